@@ -21,7 +21,11 @@ export interface Updates {
   /** Call in the transaction that writes the rows. The writer updates its own memory itself. */
   announce(tx: Tx, subject: Subject | KeyedSubject, hosts: readonly string[]): Promise<void>;
   /** Calls `apply` for every row now, and later for each row that another replica writes. Rows are not verified. */
-  follow<S extends Subject>(subject: S, apply: (row: Schema[S], isRecent: boolean) => void): Promise<void>;
+  follow<S extends Subject>(
+    subject: S,
+    apply: (row: Schema[S], isRecent: boolean) => void,
+    options?: { readonly skipsExisting: boolean },
+  ): Promise<void>;
   /** Calls `read` with the keys that other replicas announce, or without keys if any may have been missed. */
   listen(subject: KeyedSubject, read: (from: Db, keys?: readonly string[]) => Promise<void>): void;
   /** Every writing transaction also catches up, before its first statement. */
@@ -85,7 +89,7 @@ export async function createUpdates(deps: {
           .execute();
       }
     },
-    async follow(subject, apply) {
+    async follow(subject, apply, options) {
       const readRows = (from: Db, hosts?: readonly string[]) => {
         // Kysely cannot infer the columns of a generic table.
         const all = from.selectFrom(subject as 'leases').selectAll();
@@ -93,7 +97,7 @@ export async function createUpdates(deps: {
         return readPages(query, ['host'], (row) => apply(row as never, hosts !== undefined));
       };
       readers.set(subject, readRows);
-      await readRows(db);
+      if (!options?.skipsExisting) await readRows(db);
     },
     listen: (subject, readKeys) => void readers.set(subject, readKeys),
     catchUp: () => readSnapshot(db, read),

@@ -1,9 +1,10 @@
 import { limits } from '@rollcall/core/limits';
 import { expect, it } from 'vitest';
 import { joinNew } from '../host.fixture.ts';
-import { createTestHub, type TestHub } from '../hub.fixture.ts';
+import { createTestHub, operator, type TestHub } from '../hub.fixture.ts';
 import { Pacing } from '../registry/pacing.ts';
 import { rotateSecret } from '../rotation/rotation.fixture.ts';
+import { importHosts } from './import-hosts.ts';
 import { showHost } from './show-host.ts';
 
 async function hubWithFleetOf(size: number): Promise<TestHub> {
@@ -44,4 +45,19 @@ it.each([
   expect([await liveness(hub, 'offline'), await liveness(hub, 'waiting')]).toEqual(['stale', expected]);
   await run(hub, 1, 0);
   expect(await liveness(hub, 'waiting')).toBe('stale');
+});
+
+it('stores a new interval for one batch of hosts at a time', async () => {
+  const hub = await createTestHub();
+  const hosts = Array.from({ length: limits.storeBatchRows + 7 }, (_, index) => ({ host: `web-${index}` }));
+  await importHosts(hub, { hosts, dryRun: false }, operator);
+  const storedAfterHeartbeats = async (intervalMs: number) => {
+    const seen = { lastSeenAt: hub.clock.now(), seenMonotonic: hub.clock.monotonic(), intervalMs, dirty: true };
+    for (const entry of hub.registry.entries()) Object.assign(entry, seen);
+    await hub.liveness.writeChanges();
+    return (await hub.db.selectFrom('liveness').select('host').where('interval_ms', '=', intervalMs).execute()).length;
+  };
+  expect(await storedAfterHeartbeats(10_000)).toBe(hosts.length);
+  expect(await storedAfterHeartbeats(20_000)).toBe(limits.storeBatchRows);
+  expect(await storedAfterHeartbeats(20_000)).toBe(hosts.length);
 });

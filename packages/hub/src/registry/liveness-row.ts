@@ -76,10 +76,28 @@ function toDetails(entry: HostEntry, nowMs: number): Partial<Details> {
   return details;
 }
 
-/** Applies what survives a restart of all replicas. None of it makes a host fresh. */
+/** What survives a restart of all replicas. */
+export const lastingColumns = [
+  'host',
+  'last_seen_at',
+  'interval_ms',
+  'instance',
+  'seq',
+  'address',
+  'bundle',
+  'reissuing',
+  'reloading',
+  'agent_version',
+  'auth_method',
+  'version',
+  'skew_ms',
+  'certificate_expires_at',
+] as const;
+
+/** None of these columns makes a host fresh. */
 export function applyColumns(
   entry: HostEntry,
-  row: LivenessTable,
+  row: Pick<LivenessTable, (typeof lastingColumns)[number]>,
   superseded: Details['superseded'] = noInstances.superseded,
 ): void {
   if (row.last_seen_at === 0) return;
@@ -140,10 +158,10 @@ export function summarize(entry: HostEntry): Summary {
   for (const { sentOther: sent } of entry.assignments) if (sent !== null) sentOther += JSON.stringify(sent);
   return [
     entry.skewMs,
+    intervalMs,
     isUnsynchronized(entry.skewMs),
     entry.incarnation,
     entry.instances.current?.instance,
-    intervalMs,
     entry.address,
     entry.bundleId,
     entry.isReissuing,
@@ -176,9 +194,10 @@ function pendingOf({ otherKeys, pendingHeartbeats }: HostEntry): Details['pendin
   });
 }
 
+/** Ignores the interval, whose change is not urgent. */
 export function isSameSummary(a: Summary, b: Summary): boolean {
   const isSkewClose = Math.abs((a[0] ?? 0) - (b[0] ?? 0)) <= limits.skewStoredMs;
-  return isSkewClose && a.every((value, index) => index === 0 || value === b[index]);
+  return isSkewClose && a.every((value, index) => index < 2 || value === b[index]);
 }
 
 export function later(a: number | null, b: number | null): number | null {

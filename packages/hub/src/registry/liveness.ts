@@ -7,6 +7,7 @@ import { isAuthFailing, mustWitness, type Witness } from '@rollcall/core/livenes
 import { inBatches, upsertRows } from '../database/batches.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { LivenessTable } from '../database/observation-tables.ts';
+import { readPages } from '../database/read-pages.ts';
 import type { Replicas } from '../database/replicas.ts';
 import type { Db } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
@@ -15,7 +16,16 @@ import type { Updates } from '../database/updates.ts';
 import type { Vault } from '../database/vault.ts';
 import { createEntry, type HostEntry } from './host-entry.ts';
 import { flushInventories, followInventories } from './inventories.ts';
-import { applyColumns, type Details, isSameSummary, later, mergeRow, summarize, toRow } from './liveness-row.ts';
+import {
+  applyColumns,
+  type Details,
+  isSameSummary,
+  lastingColumns,
+  later,
+  mergeRow,
+  summarize,
+  toRow,
+} from './liveness-row.ts';
 import type { Registry } from './registry.ts';
 import type { Summary } from './stored-liveness.ts';
 
@@ -41,15 +51,22 @@ export class SharedLiveness {
 
   static async create(deps: Deps): Promise<SharedLiveness> {
     const liveness = new SharedLiveness(deps);
+    const { db, registry, replicas, updates } = deps;
     // The details describe what running replicas observe, so the first replica skips them and starts faster.
-    let skipsDetails = deps.replicas.others().length === 0;
-    await deps.updates.follow('liveness', (row, isRecent) => {
-      const entry = deps.registry.get(row.host);
+    const isAlone = replicas.others().length === 0;
+    const apply = (row: LivenessTable, isRecent: boolean) => {
+      const entry = registry.get(row.host);
       if (entry === undefined) return;
-      if (!skipsDetails && row.details !== null) liveness.#merge(entry, row, isRecent);
+      if (row.details !== null) liveness.#merge(entry, row, isRecent);
       else if (entry.lastSeenAt === null) applyColumns(entry, row);
-    });
-    skipsDetails = false;
+    };
+    if (isAlone) {
+      await readPages(db.selectFrom('liveness').select(lastingColumns), ['host'], (row) => {
+        const entry = registry.get(row.host);
+        if (entry !== undefined) applyColumns(entry, row);
+      });
+    }
+    await updates.follow('liveness', apply, { skipsExisting: isAlone });
     await followInventories(deps, deps.registry);
     return liveness;
   }
@@ -70,7 +87,7 @@ export class SharedLiveness {
   async writeChanges(): Promise<void> {
     if (this.isBehind(this.#deps.clock.monotonic())) await this.catchUp();
     const nowMs = this.#deps.clock.monotonic();
-    // After a start, all rows grow old together. The limit spreads their writes.
+    // A start or a new interval makes all rows old together. The limit spreads their writes.
     let refreshes = limits.storeBatchRows;
     await this.#write(
       (entry) => this.#hasChanged(entry, nowMs) || (entry.dirty && isOld(entry, nowMs) && refreshes-- > 0),
@@ -182,10 +199,13 @@ export class SharedLiveness {
   }
 }
 
-/** Whether the stored time of the last heartbeat needs a refresh. A crash loses the later ones. */
-function isOld({ isWitnessedHere, storedMonotonic, intervalMs }: HostEntry, nowMs: number): boolean {
+/**
+ * Whether the stored interval or time of the last heartbeat needs a refresh. Both matter only after a crash. An overloaded
+ * hub changes the interval of all hosts, and must not add a write for each of them to its load.
+ */
+function isOld({ isWitnessedHere, stored, storedMonotonic, intervalMs }: HostEntry, nowMs: number): boolean {
   const afterMs = Math.max(limits.livenessRefreshMs, limits.livenessRefreshIntervals * intervalMs);
-  return isWitnessedHere && nowMs - storedMonotonic >= afterMs;
+  return isWitnessedHere && (nowMs - storedMonotonic >= afterMs || stored?.[1] !== intervalMs);
 }
 
 /** If results of `summarize` lived long, V8 would allocate all of them in its old generation, one for each heartbeat. */

@@ -15,5 +15,5 @@ export interface StoredLiveness {
   storedRefusal: number | null;
 }
 
-/** The values whose change other replicas must learn at once. An ordinary heartbeat changes none of them. */
-export type Summary = readonly [skewMs: number | null, ...exact: unknown[]];
+/** The values whose change other replicas must learn. An ordinary heartbeat changes none of them. */
+export type Summary = readonly [skewMs: number | null, intervalMs: number, ...exact: unknown[]];
