@@ -17,6 +17,7 @@ import { benchReads } from './reads.ts';
 import { benchReconnect } from './reconnect.ts';
 import { benchReissue } from './reissue.ts';
 import { fromSource } from './sandbox-cloud.ts';
+import { benchReplicas } from './scale/replicas.ts';
 import { benchRotation } from './scale/rotation.ts';
 import { benchWrites } from './scale/writes.ts';
 import { benchScale } from './scale.ts';
@@ -39,6 +40,7 @@ const benches: Readonly<Record<string, () => Promise<BenchResult[]>>> = {
   reconnect: benchReconnect,
   reissue: benchReissue,
   scale: benchScale,
+  replicas: benchReplicas,
   writes: benchWrites,
   rotation: benchRotation,
   reads: benchReads,
