@@ -1,17 +1,9 @@
 /** One of two replicas is killed, paused or cut off from the database during a rotation. */
 import { afterAll, describe, expect, it } from 'vitest';
-import { exchange } from './harness/exchange.ts';
 import { rotateMaster } from './harness/operations.ts';
 import { type Postgres, startPostgres } from './harness/postgres.ts';
-import {
-  expectRotated,
-  hosts,
-  replicasAt,
-  rotationAt,
-  startTraffic,
-  statusOf,
-  tokenPhases,
-} from './harness/replica-traffic.ts';
+import { cutOffLeader, findLeader, killLeaderInEachPhase } from './harness/replica-faults.ts';
+import { expectRotated, hosts, replicasAt, startTraffic, statusOf } from './harness/replica-traffic.ts';
 
 const postgres = (await startPostgres()) as Postgres;
 afterAll(() => void postgres?.process.stdin?.end());
@@ -20,24 +12,11 @@ afterAll(() => void postgres?.process.stdin?.end());
 describe.skipIf(postgres === undefined)('two replicas refuse no valid request', { timeout: 300_000 }, () => {
   it('when the leader is killed in each phase', async () => {
     const traffic = await startTraffic(postgres);
-    const { a, b, until, advanceTo } = traffic;
+    const { a, b, until } = traffic;
     const old = traffic.token();
-    const findLeader = () =>
-      until('a replica leads', async () => {
-        if ((await replicasAt(a))[0]?.leader) return a;
-        return (await replicasAt(b))[0]?.leader && b;
-      });
+    await killLeaderInEachPhase(traffic);
 
-    await b.ask('POST', '/v1/rotations', { secret: 'fleet' });
-    for (const phase of tokenPhases) {
-      const leader = await findLeader();
-      await advanceTo(leader, 'fleet', phase);
-      await leader.hub().kill('SIGKILL');
-      await leader.startHub();
-    }
-    await advanceTo(b, 'fleet', 'done');
-
-    const leader = await findLeader();
+    const leader = await findLeader(traffic);
     const survivor = leader === a ? b : a;
     await leader.ask('POST', '/v1/rotations', { secret: 'master' });
     await leader.hub().kill('SIGKILL');
@@ -75,22 +54,11 @@ describe.skipIf(postgres === undefined)('two replicas refuse no valid request', 
 
   it('when the leader loses the database, but hosts still reach it', async () => {
     const traffic = await startTraffic(postgres);
-    const { a, b, until } = traffic;
     const old = traffic.token();
-    const readiness = async () =>
-      (await exchange({ port: a.port }, { method: 'GET', path: '/readyz' }, a.recorder)).status;
-    expect(await readiness()).toBe(200);
-    a.link.cut();
-    await until('the rotation starts', () => b.ask('POST', '/v1/rotations', { secret: 'fleet' }));
-    await until('the rotation waits for a', async () =>
-      (await rotationAt(b, 'fleet')).blockers.some(({ who }) => who.startsWith('replica:')),
-    );
-    await traffic.advanceTo(b, 'fleet', 'done');
-    await rotateMaster(b, hosts);
-    expect(await Promise.all([readiness(), statusOf(a, old), statusOf(a, traffic.token())])).toEqual([503, 503, 503]);
-
-    a.link.reconnect();
-    await until('a is ready', async () => (await readiness()) === 200);
+    await cutOffLeader(traffic, async (other) => {
+      await traffic.until('the former leader is removed', async () => (await replicasAt(other)).length === 1);
+      await rotateMaster(other, hosts);
+    });
     await expectRotated(traffic, old);
   });
 });

@@ -1,18 +1,14 @@
 /** Rotations while a load balancer moves the agents between two replicas that differ in clock or version. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { type HubKeysAnswer, version } from '@rollcall/protocol';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { readHubRootFile } from './harness/fleet.ts';
 import { rotateMaster, succeed } from './harness/operations.ts';
 import { type Postgres, startPostgres } from './harness/postgres.ts';
+import { nextVersion, shiftClock } from './harness/replica-faults.ts';
 import { expectRotated, hosts, replicasAt, startTraffic, type Traffic } from './harness/replica-traffic.ts';
 
 const postgres = (await startPostgres()) as Postgres;
 afterAll(() => void postgres?.process.stdin?.end());
-
-const preload = (file: string) => ['--import', new URL(file, new URL('harness/', import.meta.url)).href];
 
 /** Consecutive steps go to different replicas. */
 async function rotateEverything(traffic: Traffic): Promise<void> {
@@ -39,10 +35,11 @@ async function rotateEverything(traffic: Traffic): Promise<void> {
     '--serial',
     '2',
   );
-  await until(
-    'all know the next key',
-    async () => (await b.ask<HubKeysAnswer>('GET', '/v1/hub-keys')).blockers.length === 0,
-  );
+  await until('all know the next key', async () => {
+    // Until `b` has loaded the pending keys, it lists no blockers either.
+    const { pending, blockers } = await b.ask<HubKeysAnswer>('GET', '/v1/hub-keys');
+    return pending !== null && blockers.length === 0;
+  });
   await succeed(b, 'hub-key', 'rotate', signature.trim());
   await until('both replicas use the key', () => [a, b].every((at) => readHubRootFile(at).serial === 2));
   await rotateMaster(a, hosts);
@@ -52,11 +49,10 @@ async function rotateEverything(traffic: Traffic): Promise<void> {
 // Skipped where PostgreSQL is not installed.
 describe.skipIf(postgres === undefined)('balanced replicas refuse no valid request', { timeout: 300_000 }, () => {
   it('when one runs the next version and has migrated the schema', async () => {
-    const hubNodeArgs = [...preload('other-version.mjs?99.0.0'), ...preload('next-migration.mjs')];
-    const traffic = await startTraffic(postgres, { isBalanced: true, b: { hubNodeArgs } });
+    const traffic = await startTraffic(postgres, { isBalanced: true, b: { hubNodeArgs: nextVersion } });
     const { a } = traffic;
     expect(await replicasAt(a)).toMatchObject([{ version }, { version: '99.0.0' }]);
-    await postgres.query('select region from liveness', a.database);
+    await postgres.query('select region from updates', a.database);
     await rotateEverything(traffic);
     await a.hub().kill('SIGTERM');
     await a.startHub();
@@ -64,10 +60,6 @@ describe.skipIf(postgres === undefined)('balanced replicas refuse no valid reque
   });
 
   it.each([2, -2])('when the clock of one is off by %i minutes', async (minutes) => {
-    const dir = mkdtempSync(join(tmpdir(), 'rc-clock-'));
-    onTestFinished(() => rmSync(dir, { recursive: true }));
-    writeFileSync(join(dir, 'shift'), String(minutes * 60_000));
-    const b = { hubNodeArgs: preload('shifted-clock.mjs'), hubEnv: { CLOCK_SHIFT: join(dir, 'shift') } };
-    await rotateEverything(await startTraffic(postgres, { isBalanced: true, b }));
+    await rotateEverything(await startTraffic(postgres, { isBalanced: true, b: shiftClock(minutes) }));
   });
 });

@@ -1,8 +1,11 @@
-/** Preloaded into a hub, adds a migration that hubs of this build can run beside. */
+/**
+ * Preloaded into a hub, adds a migration that hubs of this build can run beside. The table must have no MAC, because a new
+ * column would make all its rows unreadable.
+ */
 import { registerHooks } from 'node:module';
 
 const migration = `Object.assign(
-  (db) => db.schema.alterTable('liveness').addColumn('region', 'text').execute(),
+  (db) => db.schema.alterTable('updates').addColumn('region', 'text').execute(),
   { compatibleWith: migrations.length },
 )`;
 

@@ -111,10 +111,10 @@ export async function replicasAt(at: Replica): Promise<readonly ReplicaRow[]> {
   return (await at.ask<HubStatusAnswer>('GET', '/v1/status')).replicas ?? [];
 }
 
-/** Checks that the shared token's rotation has passed each phase once, and that both replicas refuse the old token. */
-export async function expectRotated({ a, b, expectServed }: Traffic, old: string): Promise<void> {
+/** Checks that each rotation of the shared token has passed each phase once, and that both replicas refuse the old tokens. */
+export async function expectRotated({ a, b, expectServed }: Traffic, ...olds: readonly string[]): Promise<void> {
   await expectServed();
-  expect([await statusOf(a, old), await statusOf(b, old)]).toEqual([401, 401]);
+  for (const old of olds) expect([await statusOf(a, old), await statusOf(b, old)]).toEqual([401, 401]);
   const { records } = await b.ask<{ records: AuditRecord[] }>('GET', '/v1/audit?action=rotation.advanced&target=fleet');
-  expect(records.map(({ details }) => details['out_of'])).toEqual(tokenPhases);
+  expect(records.map(({ details }) => details['out_of'])).toEqual(olds.flatMap(() => tokenPhases));
 }
