@@ -158,3 +158,9 @@ it('rolls a reclaim back if its audit record cannot be written', async () => {
   await hub.db.schema.alterTable('away').renameTo('audit').execute();
   expect(await renew()).toBe(1);
 });
+
+it('waits for a replica that renews from its cache, even if a failover has lost every lease', async () => {
+  hub.tamper('delete from leases');
+  hub = await hub.restart();
+  await expectReclaimAfter(30 + 60);
+});

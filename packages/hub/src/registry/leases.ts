@@ -98,8 +98,11 @@ export class Leases {
       if (entry.writing !== undefined) entry.overwritten = stored;
       apply(entry, stored);
     });
-    // An earlier hub process that has lost the database may still renew leases from its cache.
-    if (this.#entries.size > 0) this.#servingSinceMs += limits.cachedAcceptanceMs;
+    // An earlier hub process that has lost the database may still renew leases from its cache. A failover may
+    // have lost all their rows.
+    const { replicas, registry } = this.#deps;
+    if (this.#entries.size > 0 || (!replicas.isExclusive && registry.size > 0))
+      this.#servingSinceMs += limits.cachedAcceptanceMs;
   }
 
   readonly #isGone = (replica: string) => this.#deps.replicas.stateOf(replica) === 'gone';
