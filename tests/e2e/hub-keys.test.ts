@@ -71,21 +71,27 @@ it('a remote operator with the old hub-root file connects, unless the file rules
   expect(await run(newer)).toMatchObject({ code: 1, stderr: expect.stringContaining('did not prove') });
 });
 
-it('hosts reject a hub with the old keys, whether restored or stolen, until the root signs new ones', async () => {
+it('a restore keeps the new keys; without the trust record, hosts reject the old ones until the root signs others', async () => {
   const at = fleet();
   await succeed(at, 'hub', 'backup', ...backupArgs());
   await succeed(at, 'hub-key', 'rotate', await announce(5), '--now');
   for (const _ of ['in flight', 'with the new keys']) await expectAccepted(at, ['awake']);
-  await at.hub().kill('SIGKILL');
-  for (const suffix of ['', '-wal', '-shm']) rmSync(`${at.files.database}${suffix}`, { force: true });
-  await succeed(at, 'hub', 'restore', ...backupArgs(), '--backup-only');
-  await at.startHub();
-  await at.ask('POST', '/v1/restore');
-  await at.waitUntil('the hub is rejected', async () => (await results('awake')).includes('hub_untrusted'));
-  const failing = async () => (await status()).checks.filter(({ ok }) => !ok).map(({ name }) => name);
-  expect([await failing(), (await at.host('awake')).fresh]).toEqual([['hub_key'], false]);
+  const restore = async (...lost: readonly string[]) => {
+    await at.hub().kill('SIGKILL');
+    for (const suffix of ['', '-wal', '-shm']) rmSync(`${at.files.database}${suffix}`, { force: true });
+    for (const file of lost) rmSync(file);
+    await succeed(at, 'hub', 'restore', ...backupArgs(), '--backup-only');
+    await at.startHub();
+    await at.ask('POST', '/v1/restore');
+  };
+  await restore();
+  await expectAccepted(at, ['awake']);
 
-  await succeed(at, 'hub-key', 'rotate', await createAndSign(), '--now');
+  await restore(`${at.dir}/hub/trust-record.json`);
+  await at.waitUntil('the hub is rejected', async () => (await results('awake')).includes('hub_untrusted'));
+  expect((await at.host('awake')).fresh).toBe(false);
+
+  await succeed(at, 'hub-key', 'rotate', await createAndSign('--serial', '6'), '--now');
   await at.waitUntil('the host is back', async () => (await at.host('awake')).fresh, { withinMs: 70_000 });
-  expect(await failing()).toEqual([]);
+  expect((await status()).checks.filter(({ ok }) => !ok)).toEqual([]);
 }, 120_000);

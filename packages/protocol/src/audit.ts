@@ -66,6 +66,14 @@ export const acceptTimeAnswer = Type.Object({
 });
 export type AcceptTimeAnswer = Static<typeof acceptTimeAnswer>;
 
+/** `name`: the new key's fingerprint, the revoked token's id, or the auth method. `host` is `null` for the fleet. */
+const lostChange = Type.Object({
+  kind: Type.Enum(['host_key', 'host_token', 'auth_method']),
+  host: Type.Union([hostId(), Type.Null()]),
+  name: sentence(),
+});
+export type LostChange = Static<typeof lostChange>;
+
 /**
  * `problem`: why the hub needs an operator (`behind`, `missing` or `unreadable`). `recorded`, `found`: the sequence
  * number of the latest trust change in the trust record and in the database. `hosts`, `versions`: what the database
@@ -81,6 +89,8 @@ export const restoreAnswer = Type.Object({
   /** Operators whose token in the database was revoked later. */
   operators: Type.Array(name()),
   versions: Type.Array(Type.Object({ secret: name(), version: count(1) })),
+  /** Changes that the hub repeats from the trust record. */
+  lost: Type.Optional(Type.Array(lostChange)),
 });
 export type RestoreAnswer = Static<typeof restoreAnswer>;
 

@@ -148,7 +148,13 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
   },
 });
 
-function formatRestore({ problem, recorded, found, hosts, operators, versions }: RestoreAnswer): string[] {
+const repeatedChanges = {
+  host_key: 'pin the host key',
+  host_token: 'revoke the host token',
+  auth_method: 'set the later rule for',
+} as const;
+
+function formatRestore({ problem, recorded, found, hosts, operators, versions, lost = [] }: RestoreAnswer): string[] {
   return [
     problem === 'missing' || problem === 'unreadable'
       ? `The trust record is ${problem}, so the hub cannot tell what it had revoked.`
@@ -157,6 +163,7 @@ function formatRestore({ problem, recorded, found, hosts, operators, versions }:
       ({ host, status, action }) =>
         `  ${action} ${host}: it is ${status} in the database, but was later ${action === 'suspend' ? 'suspended' : 'banned or rejoined'}.`,
     ),
+    ...lost.map(({ kind, host, name }) => `  ${host ?? 'the fleet'}: ${repeatedChanges[kind]} ${name} again.`),
     ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
     ...versions.map(
       ({ secret, version }) =>

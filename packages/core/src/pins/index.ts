@@ -51,6 +51,7 @@ export {
   type PublishedWith,
 } from './publication.ts';
 export type { PinAlert, PinAnswer, PublicationCount, PublicationDecision } from './publication-decision.ts';
+export { type CredentialsSeen, findNewerPin, type RecordedCredentials, restorePolicy } from './recorded-credentials.ts';
 export { adoptRecord, reportRecord, type SharedRecord } from './shared-record.ts';
 export {
   decideRestoredHost,

@@ -11,6 +11,8 @@ export type ApprovalReason = 'copied_disk' | 'excluded_after_leak' | 'policy';
 export interface ProofHistory {
   /** The key proves no other incarnation, even if an attacker puts its row back into the database. */
   readonly incarnation: number;
+  /** Orders the keys of one incarnation. Absent until the first key rotation. */
+  readonly generation?: number;
   /** Increases with each recovery and key rotation. The host keeps the same number. */
   readonly counter: number;
   /** The host's random id of the request that last increased the counter. */

@@ -2,6 +2,7 @@
  * Each replica has its own trust record, and only some may have seen the commits that a database has lost. Those replicas
  * report their rejections in the database. All others adopt them, and wait for the same `hub accept-restore`.
  */
+import { mergeCredentials } from './recorded-credentials.ts';
 import { emptyTrustRecord, type TrustRecord } from './trust-record.ts';
 
 /**
@@ -47,6 +48,7 @@ function mergeRejections(record: TrustRecord, other: TrustRecord): TrustRecord {
   });
   return {
     ...record,
+    ...mergeCredentials(record, other),
     lowestIncarnations,
     suspended,
     operatorTokens: new Map([...record.operatorTokens, ...revoked]),

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { noCredentials } from './recorded-credentials.ts';
 import {
   decideRestoredHost,
   emptyTrustRecord,
@@ -10,6 +11,7 @@ import {
 } from './trust-record.ts';
 
 const seen = (changes: Partial<TrustSeen>): TrustSeen => ({
+  ...noCredentials,
   changes: 1,
   hosts: [],
   operatorTokens: [],

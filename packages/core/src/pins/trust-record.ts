@@ -1,10 +1,16 @@
 /**
  * What the hub stores outside its database, so that restoring an older database cannot undo a ban. The record only gets
- * stricter, except when an operator resumes a suspended host, or enables a disabled version again.
+ * stricter, except when an operator resumes a suspended host, enables a disabled version, or allows an auth method again.
  */
 import type { HostStatus } from './pin.ts';
+import {
+  type CredentialsSeen,
+  noCredentials,
+  type RecordedCredentials,
+  recordCredentials,
+} from './recorded-credentials.ts';
 
-export interface TrustRecord {
+export interface TrustRecord extends RecordedCredentials {
   /** The number of the latest trust change of the database that this record includes. */
   readonly changes: number;
   /** The database is older than this record, and no operator has accepted it yet. */
@@ -19,6 +25,10 @@ export interface TrustRecord {
   readonly versions: ReadonlyMap<string, RecordedVersion>;
   /** The highest serial of a hub key that was activated. Absent before the first rotation. */
   readonly hubKeySerial?: number;
+  /** The newest hub keys that this replica has used, encrypted. They are never part of a report. */
+  readonly hubKeys?: { readonly serial: number; readonly ciphertext: string };
+  /** An earlier release wrote the record without credentials, so the hub reads all hosts once. */
+  readonly lacksCredentials?: boolean;
   /** The newest audit record at that change. It reveals lost commits even if other replicas have reused their numbers. */
   readonly lastAudit?: { readonly seq: number; readonly digest: string } | undefined;
   /** While `isBehind`: the id of the report that an operator must accept. See `shared-record.ts`. */
@@ -35,7 +45,7 @@ export interface RecordedVersion {
 }
 
 /** Changes in the database since the last record. */
-export interface TrustSeen {
+export interface TrustSeen extends CredentialsSeen {
   readonly changes: number;
   readonly hosts: readonly RecordedHost[];
   /** The digests of all operator tokens in the database, changed or not. */
@@ -50,6 +60,7 @@ interface RecordedHost {
 }
 
 export const emptyTrustRecord: TrustRecord = {
+  ...noCredentials,
   changes: 0,
   isBehind: false,
   lowestIncarnations: new Map(),
@@ -83,7 +94,8 @@ export function recordTrust(record: TrustRecord, seen: TrustSeen): TrustRecord {
     versions.set(digest, { secret, version, refused: before === 'destroyed' ? before : (refused ?? before) });
   }
   const operatorTokens = recordOperatorTokens(record.operatorTokens, seen.operatorTokens);
-  return { ...record, changes: seen.changes, lowestIncarnations, suspended, operatorTokens, versions };
+  const credentials = recordCredentials(record, seen);
+  return { ...record, ...credentials, changes: seen.changes, lowestIncarnations, suspended, operatorTokens, versions };
 }
 
 /** A token is revoked once it has left the database. */

@@ -15,13 +15,14 @@ import { evictHost } from '../hosts/end-host.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
 import type { Hub, HubData } from '../hub.ts';
 import { listRegistry } from '../registry/hosts.ts';
+import { findRepairs } from '../registry/recorded-credentials.ts';
 import { refresh } from '../registry/refresh.ts';
 import { readVersions } from '../registry/trust-seen.ts';
 import { issuingOf, listAuthorities, writeAuthority } from '../secrets/authorities.ts';
 import { endTemporaryAccess } from './accept-time.ts';
 import { stopRollout } from './manage-releases.ts';
 
-/** Lists the hosts, operators and versions that the database accepts but the trust record rejects. */
+/** Lists the hosts, operators, versions and credentials that the database accepts but the trust record rejects. */
 export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
   const { problem, record, lowestIncarnation } = hub.trust;
   const hosts = (await listRegistry(hub.db, hub.vault)).flatMap((host) => {
@@ -35,7 +36,8 @@ export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
     const recorded = record.versions.get(digest)?.refused ?? null;
     return recorded !== null && refused === null ? [{ secret, version }] : [];
   });
-  return { problem, recorded: record.changes, found: await readLastChange(hub.db), hosts, operators, versions };
+  const lost = (await findRepairs(hub.db, hub.vault, record)).map((repair) => repair.lost);
+  return { problem, recorded: record.changes, found: await readLastChange(hub.db), hosts, operators, versions, lost };
 }
 
 /** Safe to retry: the hub keeps waiting for confirmation until this succeeds. */
@@ -58,6 +60,8 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
     // Pending keys may have been activated, leaked and replaced since.
     await deletePendingKeys(tx);
     for (const name of operators) await deleteOperator(tx, name);
+    const repairs = await findRepairs(tx, hub.vault, hub.trust.record);
+    for (const { write } of repairs) await write(tx);
     await writeMeta(tx, hub.vault, 'epoch', String(epoch));
     // SPIFFE clients may have seen a later sequence number of the trust bundle. The hub's own time is that of the backup.
     await writeAuthority(tx, hub.vault, issuingOf(await listAuthorities(tx, hub.vault)), hub.clock.wallTime().nowMs);
@@ -75,6 +79,7 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
         evicted,
         suspended,
         removedOperators: operators,
+        repeated: repairs.map(({ lost }) => `${lost.kind} ${lost.host ?? 'fleet'} ${lost.name}`),
         refused: versions.map(({ secret, version }) => `${secret} ${version}`),
       },
     });

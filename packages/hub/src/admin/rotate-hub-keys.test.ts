@@ -3,9 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { joinNew } from '../host.fixture.ts';
 import { addHost } from '../hosts/add-host.ts';
 import { auditOf, codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
+import { encodeTrustRecord } from '../registry/trust-record-file.ts';
 import { acceptRestore } from './accept-restore.ts';
 import { signPending } from './rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys, showHubKeys } from './rotate-hub-keys.ts';
+import { runSelfCheck } from './self-checks.fixture.ts';
 
 const activate = (hub: TestHub, serial = 2, now = false) =>
   codeOf(activateHubKeys(hub, { ...signPending(hub, serial), now }, operator));
@@ -77,5 +79,12 @@ describe('a rotation of the hub’s keys', () => {
     expect(await codeOf(activateHubKeys(hub, signed, operator))).toBe('hub_key_not_pending');
     await createHubKeys(hub, operator);
     expect([await activate(hub, 5), await activate(hub, 6)]).toEqual(['hub_key_serial_too_low', 'done']);
+  });
+
+  it('fails a check if the trust record knows only the serial of lost keys', async () => {
+    const hub = await createTestHub();
+    expect(await runSelfCheck(hub, 'hub_key')).toMatchObject({ ok: true });
+    hub.trustStorage.bytes = encodeTrustRecord(hub.vault, { ...hub.trust.record, hubKeySerial: 2 });
+    expect(await runSelfCheck(await hub.restart(), 'hub_key')).toMatchObject({ ok: false });
   });
 });

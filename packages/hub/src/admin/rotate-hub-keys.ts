@@ -10,6 +10,7 @@ import { decideActivation } from '@rollcall/core/seal';
 import type { ActivateHubKeysBody, HubKeysAnswer } from '@rollcall/protocol';
 import { type Actor, type AuditEntry, appendAudit } from '../audit/audit.ts';
 import { type HubKeys, idOfKeys, type KeySet, putHubKeys, readHubKeys } from '../certificates/hub-keys.ts';
+import { recordHubKeys } from '../certificates/recorded-hub-keys.ts';
 import { createServerKey } from '../certificates/server-key.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
@@ -54,7 +55,7 @@ export async function activateHubKeys(hub: Hub, body: ActivateHubKeysBody, actor
     return recordChange(hub, tx, { actor, action: 'hub.keys_activated', details });
   });
   hub.keys.set(stored);
-  await hub.trust.recordHubKey(stored.current.hubKey.serial);
+  await recordHubKeys(hub, stored);
   return showHubKeys(hub);
 }
 

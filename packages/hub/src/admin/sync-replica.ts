@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { findLacks, type Holdings, holdingOf, type Rotation } from '@rollcall/core/rotation';
 import { type ReplicaRow, version } from '@rollcall/protocol';
 import { idOfKeys, reloadHubKeys } from '../certificates/hub-keys.ts';
+import { recordHubKeys } from '../certificates/recorded-hub-keys.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import { beforeWrites, readSnapshot } from '../database/transaction.ts';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
@@ -32,7 +33,7 @@ export async function syncReplica(hub: Hub): Promise<void> {
   if (hub.replicas.others().length === 0) {
     // A replica may have changed the keys just before it stopped.
     await reloadKeys(hub, hub.db);
-    await recordHubKey(hub);
+    await recordHubKeys(hub, hub.keys.get());
     // No other replica needs a report. The renewal notices a new replica.
     await hub.replicas.publish({ holds: {}, settings, recordedUntilMs: 0 });
     if (hub.replicas.others().length === 0) return;
@@ -41,12 +42,8 @@ export async function syncReplica(hub: Hub): Promise<void> {
   const applied = running.filter((rotation) => kindOf(rotation.secret).hasPassedOwnProbe?.(hub, rotation) ?? true);
   const recordedUntilMs = await hub.evidence.flush();
   await hub.replicas.publish({ holds: withRotations(wanted, applied), settings, recordedUntilMs });
-  await recordHubKey(hub);
+  await recordHubKeys(hub, hub.keys.get());
   await hub.trust.save();
-}
-
-async function recordHubKey({ hubKey: { serial }, trust }: Hub): Promise<void> {
-  if (serial > (trust.record.hubKeySerial ?? 1)) await trust.recordHubKey(serial);
 }
 
 /** This replica comes first. Without the database, it reports itself and what it last knew about the others. */

@@ -10,6 +10,7 @@ import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { waitingRecovery } from '../registry/host-entry.ts';
 import { deleteHostKeys, findHostKeys, historyOf, writePin } from '../registry/host-keys.ts';
+import { refresh } from '../registry/refresh.ts';
 import { issueAssignments } from '../rotation/issue-assignments.ts';
 import { readCurrentMasterVersion } from '../secrets/master-versions.ts';
 import { listRotationsOf } from '../secrets/rotations.ts';
@@ -54,6 +55,8 @@ export async function proveKey(hub: Hub, { body, from, checkRateLimit }: KeyProo
     return decided;
   });
   hub.counts.add(wants === 'recovery' ? 'recoveries' : 'key_rotations', decision.kind);
+  // The trust record must have the new key before the host relies on it.
+  if (next !== undefined) await refresh(hub);
   const entry = await hub.registry.reload(host);
   if (decision.kind !== 'granted') throw new RollcallError(refusals[decision.kind]);
   const fingerprint = next?.fingerprint ?? proven.fingerprint;
@@ -127,7 +130,11 @@ async function rotate(change: Change, history: ProofHistory, next: HostPublicKey
     if (key.state !== 'approved') await deleteHostKeys(tx, host.id, key.fingerprint);
   }
   const rotated = { ...pin, fingerprint, public: next.bytes, since: hub.clock.now() };
-  await writePin(tx, hub.vault, rotated, { ...history, isRotationRequested: false });
+  await writePin(tx, hub.vault, rotated, {
+    ...history,
+    generation: (history.generation ?? 0) + 1,
+    isRotationRequested: false,
+  });
   await record(change, 'pin.rotated', 'done', { fingerprint, replaces: pin.fingerprint });
 }
 

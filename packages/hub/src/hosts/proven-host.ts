@@ -10,6 +10,7 @@ import { awaitOrUnavailable } from '../database/trust-row.ts';
 import type { HubData, HubMemory } from '../hub.ts';
 import { findKeysWhere, historyOf, keysInState, type PinnedKey } from '../registry/host-keys.ts';
 import { findHosts, type HostRecord } from '../registry/hosts.ts';
+import { newestPin } from '../registry/recorded-credentials.ts';
 import { listMasterVersions } from '../secrets/master-versions.ts';
 import { MASTER } from '../secrets/secrets.ts';
 
@@ -42,14 +43,17 @@ export async function readActingHosts(
     const [host, keys = []] = [hosts.get(id), keysByHost.get(id)];
     if (host === 'unreadable' || keys === 'unreadable')
       throw new RollcallError('unavailable', { because: 'store_unreadable' });
-    const [pin] = keysInState(keys, 'pinned');
+    const [stored] = keysInState(keys, 'pinned');
+    const pin = stored && newestPin(hub.trust.record, stored);
     const isPin = pin !== undefined && pin.fingerprint === proven.fingerprint && pin.trust_source !== 'first-use';
     const isActive = host?.status === 'active' && host.incarnation >= hub.trust.lowestIncarnation(id);
     if (!isActive || !isPin) throw new RollcallError('unauthenticated');
     if (historyOf(pin).incarnation !== host.incarnation) throw new RollcallError('unauthenticated');
     // Certificates must not expire while a restore waits for confirmation. But without the record, this host may be banned.
     const { problem } = hub.trust;
-    if (problem !== null && problem !== 'behind') throw new RollcallError('unavailable', { because: 'trust_frozen' });
+    // A replaced key in the database also needs a confirmation, or a write could leave two pinned keys.
+    if (problem === null ? pin !== stored : problem !== 'behind')
+      throw new RollcallError('unavailable', { because: 'trust_frozen' });
     if (!unused.delete(proven.id)) throw new RollcallError('unauthenticated');
     return { host, pin };
   };

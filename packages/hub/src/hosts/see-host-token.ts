@@ -6,14 +6,12 @@
 import { appendAudit } from '../audit/audit.ts';
 import type { AuthenticatedHost } from '../auth/authenticate.ts';
 import { transact } from '../database/transaction.ts';
-import type { HubData, HubMemory } from '../hub.ts';
+import type { Hub } from '../hub.ts';
 import { deleteHostToken, findHostTokens, writeHostToken } from '../registry/host-tokens.ts';
 import { readHost } from '../registry/hosts.ts';
+import { refresh } from '../registry/refresh.ts';
 
-export async function seeHostToken(
-  hub: HubData & HubMemory,
-  { entry, hostToken, incarnation }: AuthenticatedHost,
-): Promise<void> {
+export async function seeHostToken(hub: Hub, { entry, hostToken, incarnation }: AuthenticatedHost): Promise<void> {
   if (hostToken === null || hostToken.seenAtMs !== null) return;
   await transact(hub.db, async (tx) => {
     const now = hub.clock.now();
@@ -37,5 +35,7 @@ export async function seeHostToken(
       details: { token: seen.id, ended: older.filter(({ isLive }) => isLive).map(({ id }) => id) },
     });
   });
+  // The trust record must reject the older tokens before the host gets its response.
+  if (entry.hostTokens.length > 1) await refresh(hub);
   await hub.registry.reload(entry.id);
 }

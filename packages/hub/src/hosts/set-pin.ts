@@ -1,6 +1,6 @@
 /** Pins a key: replaces all other keys of the host, and issues new assignments. */
 import { limits } from '@rollcall/core/limits';
-import { type NewPin, noProofs } from '@rollcall/core/pins';
+import { findNewerPin, type NewPin, noProofs } from '@rollcall/core/pins';
 import type { HostPublicKey } from '@rollcall/core/seal';
 import type { Tx } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
@@ -35,6 +35,9 @@ export async function setPin(
   await updateHost(tx, hub.vault, after);
   // Deletes the former pin and all pending keys.
   await deleteHostKeys(tx, host.id);
+  // After a pin was lost, the trust record may still have a key of this incarnation. The new key must count as newer.
+  const recorded = findNewerPin(hub.trust.record, host.id, { incarnation: after.incarnation });
+  const history = { ...noProofs, ...(recorded && { generation: recorded.generation + 1 }) };
   await writePin(
     tx,
     hub.vault,
@@ -46,7 +49,7 @@ export async function setPin(
       public: key.bytes,
       trust_source: taken.trustSource,
     },
-    { ...noProofs, incarnation: after.incarnation, grantedVersion: await readCurrentMasterVersion(tx, hub.vault) },
+    { ...history, incarnation: after.incarnation, grantedVersion: await readCurrentMasterVersion(tx, hub.vault) },
   );
   // Tokens are valid for one incarnation only.
   if (taken.raisesIncarnation) await deleteHostTokens(tx, host.id);

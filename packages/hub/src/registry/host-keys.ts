@@ -126,6 +126,16 @@ export async function findKeysWhere(
   return keys as Map<string, Readable<readonly HostKeyRecord[]>>;
 }
 
+/** The intact pins that a key rotation has set. The query skips all others, which saves verifying them. */
+export async function listRotatedPins(db: Db, vault: Vault, filter: HostFilter): Promise<PinnedKey[]> {
+  const pins = db.selectFrom('host_keys').selectAll().where(filter('host')).where('state', '=', 'pinned');
+  const rows = await pins.where('proofs', 'like', '%"generation"%').execute();
+  const opened = rows.map((row) =>
+    readOrUnreadable(() => openRow<HostKeysTable>(vault, 'host_keys', row) as PinnedKey),
+  );
+  return opened.filter((pin) => pin !== 'unreadable');
+}
+
 export function keysInState<Wanted extends State>(
   keys: readonly HostKeyRecord[],
   state: Wanted,

@@ -14,6 +14,7 @@ import { FLEET, findAuthMethodPolicy } from './auth-policies.ts';
 import { applyTrust, createEntry, type HostEntry, type StoredTrust } from './host-entry.ts';
 import { createHostTokenIndex } from './host-token-entries.ts';
 import { inSlices } from './in-slices.ts';
+import { newestPolicy, withRecord } from './recorded-credentials.ts';
 import { readStoredTrust } from './stored-trust.ts';
 import type { TrustKeeper } from './trust-record.ts';
 
@@ -55,7 +56,7 @@ export async function createRegistry(deps: {
   db: Db;
   vault: Vault;
   clock: Pick<HubClock, 'monotonic' | 'sleep'>;
-  trust: Pick<TrustKeeper, 'lowestIncarnation' | 'readLiftedBans' | 'onAdopted'>;
+  trust: Pick<TrustKeeper, 'record' | 'lowestIncarnation' | 'readLiftedBans' | 'onAdopted'>;
 }): Promise<Registry> {
   const { db, vault, clock, trust } = deps;
   const held = new Map<string, HostEntry>();
@@ -73,7 +74,7 @@ export async function createRegistry(deps: {
     const entry = held.get(id) ?? createEntry(id);
     if (!held.has(id)) sorted = undefined;
     held.set(id, entry);
-    applyTrust(entry, stored);
+    applyTrust(entry, withRecord(trust.record, id, stored));
     // The trust record has a later incarnation of this host, so the database is an older copy. An operator has to
     // decide about the host.
     entry.isOutdated = entry.status === 'active' && entry.incarnation < trust.lowestIncarnation(id);
@@ -100,10 +101,14 @@ export async function createRegistry(deps: {
     for (const id of missing) forget(id);
   };
 
+  const readFleetPolicy = async (tx: Db): Promise<void> => {
+    fleetAuthMethods = newestPolicy(trust.record, FLEET, await findAuthMethodPolicy(tx, vault, FLEET));
+  };
+
   const readAll = async (tx: Db): Promise<void> => {
     const version = await readLastChange(tx);
     await readHosts(tx);
-    fleetAuthMethods = await findAuthMethodPolicy(tx, vault, FLEET);
+    await readFleetPolicy(tx);
     readUpTo = Math.max(readUpTo, version);
     readSince.clear();
   };
@@ -118,8 +123,7 @@ export async function createRegistry(deps: {
   const readChanges = async (tx: Db): Promise<void> => {
     const changes = await listChanges(tx, readUpTo);
     const unread = changes.filter(({ host, version }) => host !== EVERY_HOST && (readSince.get(host) ?? 0) < version);
-    if (changes.some(({ host }) => host === EVERY_HOST))
-      fleetAuthMethods = await findAuthMethodPolicy(tx, vault, FLEET);
+    if (changes.some(({ host }) => host === EVERY_HOST)) await readFleetPolicy(tx);
     await readHosts(
       tx,
       unread.map(({ host }) => host),

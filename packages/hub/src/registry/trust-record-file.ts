@@ -15,11 +15,27 @@ type Body = {
   readonly suspended: readonly string[];
   readonly operatorTokens: readonly (readonly [digest: string, state: 'valid' | 'revoked'])[];
   readonly versions: readonly (readonly [digest: string, version: RecordedVersion])[];
+  readonly pins?: Entries<TrustRecord['pins']>;
+  readonly hostTokens?: Entries<TrustRecord['hostTokens']>;
+  readonly revokedHostTokens?: readonly string[];
+  readonly policies?: Entries<TrustRecord['policies']>;
 };
+
+type Entries<Of> = Of extends Iterable<infer Entry> ? readonly Entry[] : never;
 
 export function encodeTrustRecord(
   vault: Vault,
-  { lowestIncarnations, suspended, operatorTokens, versions, ...plain }: TrustRecord,
+  {
+    lowestIncarnations,
+    suspended,
+    operatorTokens,
+    versions,
+    pins,
+    hostTokens,
+    revokedHostTokens,
+    policies,
+    ...plain
+  }: TrustRecord,
 ): Uint8Array {
   const body: Body = {
     ...plain,
@@ -27,6 +43,10 @@ export function encodeTrustRecord(
     suspended: [...suspended],
     operatorTokens: [...operatorTokens],
     versions: [...versions],
+    pins: [...pins],
+    hostTokens: [...hostTokens],
+    revokedHostTokens: [...revokedHostTokens],
+    policies: [...policies],
   };
   const text = JSON.stringify(body);
   const mac = encodeHex(vault.mac('trust_record', { text }));
@@ -43,5 +63,10 @@ export function decodeTrustRecord(vault: Vault, bytes: Uint8Array): TrustRecord 
     suspended: new Set(record.suspended),
     operatorTokens: new Map(record.operatorTokens),
     versions: new Map(record.versions),
+    pins: new Map(record.pins),
+    hostTokens: new Map(record.hostTokens),
+    revokedHostTokens: new Set(record.revokedHostTokens),
+    policies: new Map(record.policies),
+    ...(record.pins === undefined ? { lacksCredentials: true } : {}),
   };
 }

@@ -1,6 +1,7 @@
 /**
- * The trust record is a file outside the database. It contains the number of the last change, and the hosts, operators
- * and versions that the hub rejects. With it, the hub detects that its database was restored from an older copy, and still
+ * The trust record is a file outside the database. It contains the number of the last change, the hosts, operators,
+ * versions and tokens that the hub rejects, and the keys that have replaced others.
+ * With it, the hub detects that its database was restored from an older copy, and still
  * rejects hosts that were banned since. Every change is committed first, then recorded before the operator gets an
  * answer; after a crash, the next start records it. So the record is never ahead of its database.
  */
@@ -47,8 +48,8 @@ export interface TrustKeeper extends RefusedValues {
   refusesOperator(tokenDigest: Uint8Array): boolean;
   /** Records the latest changes and exchanges reports with other replicas. Rejects only if the database fails. */
   save(): Promise<void>;
-  /** Call after a hub key was activated, and at startup in case a crash came in between. */
-  recordHubKey(serial: number): Promise<void>;
+  /** Ignores keys that are not newer than the recorded ones. */
+  saveHubKeys(keys: NonNullable<TrustRecord['hubKeys']>): Promise<void>;
   /** Call when an operator has confirmed the database. The rejections in the record still apply. */
   accept(): Promise<void>;
 }
@@ -104,7 +105,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       log.error('the database is older than the trust record', { recorded: record.changes, found: newest });
       // New changes will eventually close the gap, so persist `isBehind` to keep the restore detectable.
       record = { ...record, isBehind: true };
-    } else if (newest > record.changes) record = await withChanges(tx, record, record.changes);
+    } else if (record.lacksCredentials) record = { ...(await withChanges(tx, record, 0)), lacksCredentials: false };
+    else if (newest > record.changes) record = await withChanges(tx, record, record.changes);
   };
 
   const readReports = async (tx: Tx): Promise<void> => {
@@ -175,10 +177,10 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       record = (await listLiftedBans(tx, vault, record.changes)).reduce(liftBan, record);
     },
     onAdopted: (reload) => void reloads.push(reload),
-    recordHubKey: (hubKeySerial) =>
+    saveHubKeys: (hubKeys) =>
       serialized(async () => {
-        if (keeper.problem !== null || hubKeySerial <= (record.hubKeySerial ?? 1)) return;
-        record = { ...record, hubKeySerial };
+        if (fileProblem !== null || hubKeys.serial <= (record.hubKeys?.serial ?? 1)) return;
+        record = { ...record, hubKeys, hubKeySerial: Math.max(hubKeys.serial, record.hubKeySerial ?? 1) };
         await write();
       }),
     accept: () => serialized(accept),

@@ -1,16 +1,25 @@
 /** Each replica has its own trust record, and all give the same answer. */
 import { copyFileSync, rmSync } from 'node:fs';
+import { emptyTrustRecord } from '@rollcall/core/pins';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { acceptRestore } from '../admin/accept-restore.ts';
+import { signPending } from '../admin/rotate-hub-keys.fixture.ts';
+import { activateHubKeys, createHubKeys, showHubKeys } from '../admin/rotate-hub-keys.ts';
+import { syncReplica } from '../admin/sync-replica.ts';
 import { readLastChange } from '../database/changes.ts';
-import { attackerBearer, joinNew, type TestHost } from '../host.fixture.ts';
+import { attackerBearer, createHostKey, joinNew, type TestHost } from '../host.fixture.ts';
+import { certify, newRequest, proofBody } from '../hosts/certificate.fixture.ts';
 import { evictHost } from '../hosts/end-host.ts';
+import { issueHostToken, revokeHostToken } from '../hosts/issue-host-token.ts';
+import { prove } from '../hosts/key-proof.fixture.ts';
 import { resumeHost, suspendHost } from '../hosts/suspend-host.ts';
-import { codeOf, createTestHub, operator, type TestHub } from '../hub.fixture.ts';
+import { auditOf, codeOf, createTestHub, operator, type TestHub } from '../hub.fixture.ts';
+import { decideAuthMethodRule } from '../rotation/decide-auth-method.ts';
 import { retireRotation } from '../rotation/retire.ts';
 import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
 import { refresh } from './refresh.ts';
+import { encodeTrustRecord } from './trust-record-file.ts';
 
 const [ACCEPTED, REFUSED] = ['done', 'unauthenticated'].map((code) => [code, code]);
 let a: TestHub;
@@ -119,4 +128,85 @@ it('a failover that loses nothing needs no confirmation', async () => {
   await startA();
   await b.trust.save();
   expect([a.trust.problem, b.trust.problem]).toEqual([null, null]);
+});
+
+describe('a failover brings back no replaced credential', () => {
+  const copyToStandby = () => {
+    rmSync(`${a.file}.standby`);
+    a.tamper(`vacuum into '${a.file}.standby'`);
+  };
+
+  /** Checks before and after the confirmation, and on a new replica, which has only the database. */
+  async function expectAfterFailover(lost: readonly object[], check: (hub: TestHub) => Promise<void>): Promise<void> {
+    await failOver();
+    await startA();
+    await b.trust.save();
+    for (const hub of [a, b]) await check(hub);
+    expect((await acceptRestore(b, operator)).lost).toMatchObject(lost);
+    await refresh(a);
+    b.trustStorage.bytes = encodeTrustRecord(b.vault, emptyTrustRecord);
+    for (const hub of [a, b, await b.replica('c')]) await check(hub);
+  }
+
+  it('pins the host key that has replaced the stored one', async () => {
+    const stolen = { ...good };
+    await prove(a, good, { next: createHostKey() });
+    const { fingerprint } = good.key.public;
+    await expectAfterFailover([{ kind: 'host_key', host: 'good', name: fingerprint }], async (hub) => {
+      const certifies = (host: TestHost) => codeOf(async () => certify(hub, proofBody(hub, host, newRequest().csr)));
+      expect([await certifies(stolen), await certifies(good)]).toEqual(['challenge_unopenable', 'done']);
+      expect((await good.heartbeat(hub)).pin).toEqual({ state: 'pinned', fingerprint });
+    });
+    await prove(a, good, { next: createHostKey(), counter: 1 });
+  });
+
+  it.each(['dropped', 'replaced'])('rejects a random host token that was %s', async (how) => {
+    const [old, next] = [await issueHostToken(a, 'good', operator), await issueHostToken(a, 'good', operator)];
+    expect(await answers(good, { bearer: old.token })).toEqual(ACCEPTED);
+    copyToStandby();
+    await (how === 'dropped'
+      ? revokeHostToken(a, 'good', old.id, operator)
+      : good.heartbeat(a, { bearer: next.token }));
+    await expectAfterFailover([{ kind: 'host_token', name: old.id }], async (hub) => {
+      expect(await codeOf(good.heartbeat(hub, { bearer: old.token }))).toBe('unauthenticated');
+      await good.heartbeat(hub);
+    });
+    expect(await answers(good, { bearer: next.token })).toEqual(ACCEPTED);
+  });
+
+  it('rejects a token that was issued before the record had tokens', async () => {
+    const { id, token } = await issueHostToken(a, 'good', operator);
+    const earlier = { ...a.trust.record, hostTokens: new Map(), lacksCredentials: true };
+    a.trustStorage.bytes = encodeTrustRecord(a.vault, earlier);
+    a = await a.restart();
+    copyToStandby();
+    await revokeHostToken(a, 'good', id, operator);
+    await failOver();
+    await startA();
+    expect(await codeOf(good.heartbeat(a, { bearer: token }))).toBe('unauthenticated');
+  });
+
+  it('denies an auth method again, except for a host with an override, until an operator allows it', async () => {
+    await decideAuthMethodRule(a, 'host-token', { isAccepted: true, reason: 'old', host: 'good' }, operator);
+    await decideAuthMethodRule(a, 'host-token', { isAccepted: false, reason: 'leak', exclude: ['bad'] }, operator);
+    await expectAfterFailover([{ host: null }, { host: 'good' }], async (hub) => {
+      expect([await codeOf(good.heartbeat(hub)), await codeOf(bad.heartbeat(hub))]).toEqual([
+        'done',
+        'unauthenticated',
+      ]);
+    });
+    await decideAuthMethodRule(a, 'host-token', { isAccepted: true, reason: 'over' }, operator);
+    expect(await answers(bad)).toEqual(ACCEPTED);
+  });
+
+  it('returns to the newest hub keys without an operator', async () => {
+    const { pending } = await createHubKeys(a, operator);
+    await activateHubKeys(a, signPending(a, 2), operator);
+    await failOver();
+    expect(b.hubKey.serial).toBe(1);
+    await startA();
+    await syncReplica(b);
+    for (const hub of [a, b]) expect(showHubKeys(hub).current).toEqual({ ...pending, serial: 2 });
+    expect(await auditOf(b)).toContain('hub.keys_recovered hub done');
+  });
 });

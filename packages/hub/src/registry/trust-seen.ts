@@ -12,6 +12,7 @@ import { keyIdOf, listAuthorities } from '../secrets/authorities.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
 import { listHostsIgnoringCase } from './hosts.ts';
+import { readCredentials } from './recorded-credentials.ts';
 
 interface Deps {
   readonly db: Db;
@@ -21,14 +22,16 @@ interface Deps {
 export async function readSeen(deps: Deps, after: number): Promise<TrustSeen> {
   const { db, vault } = deps;
   const changes = await listChanges(db, after);
-  const ids = changes.map(({ host }) => host).filter((host) => host !== EVERY_HOST);
+  const scopes = changes.map(({ host }) => host);
+  const ids = scopes.filter((host) => host !== EVERY_HOST);
   const rows = await listHostsIgnoringCase(db, vault, ids);
   // A deadline counts only once that time is stored. Until then, the next start may move the deadline.
   const storedMs = await awaitOrUnreadable(readStoredTime(db, vault));
   const endedByMs = storedMs === 'unreadable' ? NO_FLOOR : storedMs;
-  // These rows need no MAC check, because the record grants nothing.
+  // These rows need no MAC check, because the record can only reject a token.
   const operators = await db.selectFrom('operators').select('token_digest').execute();
   return {
+    ...(await readCredentials(db, vault, scopes)),
     changes: changes.at(-1)?.version ?? after,
     hosts: rows.flatMap(({ host }) => (host === 'unreadable' ? [] : [host])),
     operatorTokens: operators.map(({ token_digest }) => encodeHex(token_digest)),

@@ -10,8 +10,9 @@ import type { TrustStorage } from '../adapters/files.ts';
 import { resumeTime } from '../admin/accept-time.ts';
 import { followReplicas } from '../admin/sync-replica.ts';
 import { createChallenges } from '../auth/challenges.ts';
-import { createLiveHubKeys, describeKeys, readHubKeys } from '../certificates/hub-keys.ts';
+import { createLiveHubKeys, describeKeys } from '../certificates/hub-keys.ts';
 import { createLiveAuthorities } from '../certificates/live-authorities.ts';
+import { loadHubKeys, recordHubKeys } from '../certificates/recorded-hub-keys.ts';
 import { createServerCertificate, type ServerCertificate } from '../certificates/server-certificate.ts';
 import { createStatements } from '../certificates/statements.ts';
 import { createWithBundle } from '../certificates/trust-bundle.ts';
@@ -76,8 +77,8 @@ export async function assembleHub(
   // Created first, because the trust record may refuse what the database accepts.
   const trust = await createTrustKeeper({ db, vault, log, random, storage: trustStorage });
   const authorities = await createLiveAuthorities({ db, vault, trust });
-  const keys = createLiveHubKeys(await readHubKeys(db, vault));
-  await trust.recordHubKey(keys.get().current.hubKey.serial);
+  const keys = createLiveHubKeys(await loadHubKeys({ db, vault, clock }, trust.record));
+  await recordHubKeys({ vault, trust }, keys.get());
   const reachedAt = addressForHosts(options.listen, await readMeta(db, vault, 'listen'));
   const { trustDomain } = authorities.issuing.authority;
   const certificate = createServerCertificate({
