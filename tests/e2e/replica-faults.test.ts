@@ -35,7 +35,9 @@ describe.skipIf(postgres === undefined)('two replicas refuse no valid request', 
 
   it('when the leader is paused, and resumes after the rotations', async () => {
     const traffic = await startTraffic(postgres);
-    const { a, b, until } = traffic;
+    const { until } = traffic;
+    const a = await findLeader(traffic);
+    const b = a === traffic.a ? traffic.b : traffic.a;
     const old = traffic.token();
     expect(await replicasAt(a)).toMatchObject([{ leader: true }, { leader: false }]);
     await a.ask('POST', '/v1/rotations', { secret: 'fleet' });

@@ -17,7 +17,6 @@ export const hosts = ['web-1', 'web-2'] as const;
 export const tokenPhases = ['accept', 'switch', 'observe', 'disable'] as const;
 
 export interface Traffic {
-  /** Holds the job lease at first. */
   readonly a: Replica;
   readonly b: Replica;
   /** The shared token that callers send now. */
