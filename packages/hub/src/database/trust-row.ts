@@ -22,7 +22,7 @@ export function openRow<Row extends Trusted>(vault: Vault, table: string, stored
   return toPlain(verifyRow(vault, table, stored)) as Unsealed<Row>;
 }
 
-/** Like `openRow`, without the copy. The result still contains the MAC, so use it only to read single columns. */
+/** Like `openRow`, without the copy. The result still contains the MAC, so do not compare or print it. */
 export function verifyRow<Row extends Trusted>(vault: Vault, table: string, stored: Row): Unsealed<Row> {
   // SQLite allows values of any type in every column.
   vault.assertMac(table, stored as unknown as MacFields, stored.mac instanceof Uint8Array ? stored.mac : NO_MAC);
@@ -78,7 +78,7 @@ function toUnreadable(error: unknown): 'unreadable' {
 
 /**
  * Groups rows by host. `key` must begin with the host. One damaged row makes all rows of its host `unreadable`, because
- * the damaged one may be the one that matters.
+ * the damaged one may be the one that matters. The rows still contain their MAC, as with `verifyRow`.
  */
 export async function openByHost<Row extends Trusted & { readonly host: string }>(
   vault: Vault,
@@ -86,17 +86,14 @@ export async function openByHost<Row extends Trusted & { readonly host: string }
   query: SelectQueryBuilder<Schema, never, Row>,
   key: readonly (keyof Row & string)[],
 ): Promise<Map<string, Readable<readonly Unsealed<Row>[]>>> {
-  const rows = await readPages(query, key, (row) => ({
-    host: row.host,
-    opened: readOrUnreadable(() => openRow(vault, table, row)),
-  }));
   const byHost = new Map<string, Unsealed<Row>[] | 'unreadable'>();
-  for (const { host, opened } of rows) {
-    const before = byHost.get(host);
-    if (opened === 'unreadable' || before === 'unreadable') byHost.set(host, 'unreadable');
-    else if (before === undefined) byHost.set(host, [opened]);
+  await readPages(query, key, (row) => {
+    const opened = readOrUnreadable(() => verifyRow(vault, table, row));
+    const before = byHost.get(row.host);
+    if (opened === 'unreadable' || before === 'unreadable') byHost.set(row.host, 'unreadable');
+    else if (before === undefined) byHost.set(row.host, [opened]);
     else before.push(opened);
-  }
+  });
   return byHost;
 }
 

@@ -71,9 +71,12 @@ export async function createRegistry(deps: {
   let fleetAuthMethods = noPolicy;
 
   const project = (id: string, stored: StoredTrust): HostEntry => {
-    const entry = held.get(id) ?? createEntry(id);
-    if (!held.has(id)) sorted = undefined;
-    held.set(id, entry);
+    let entry = held.get(id);
+    if (entry === undefined) {
+      entry = createEntry(id);
+      held.set(id, entry);
+      sorted = undefined;
+    }
     applyTrust(entry, withRecord(trust.record, id, stored));
     // The trust record has a later incarnation of this host, so the database is an older copy. An operator has to
     // decide about the host.
