@@ -1,5 +1,5 @@
 /** For tests: a new database with the current schema. Uses SQLite unless the test file selects another backend. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Kysely } from 'kysely';
@@ -22,6 +22,8 @@ export interface TestDatabase extends OpenDatabase {
 export const CONSTRAINT: RegExp = /^(?:SQLITE_CONSTRAINT|POSTGRES_23)/;
 
 let create = createOnSqlite;
+/** The content of an empty database. Copying it is much faster than running the migrations for each test. */
+let migrated: Promise<Uint8Array> | undefined;
 
 /** Selects the database factory for the calling test file. */
 export function createTestDatabasesWith(other: () => Promise<TestDatabase>): void {
@@ -37,9 +39,9 @@ async function createOnSqlite(): Promise<TestDatabase> {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-hub-'));
   const file = join(dir, 'hub.db');
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-  const open = async (create: boolean) => closeWithTest(await openSqlite(file, { create }));
-  const opened = await open(true);
-  await migrate(opened.db);
+  migrated ??= createMigratedFile(join(dir, 'template.db'));
+  writeFileSync(file, await migrated);
+  const open = async () => closeWithTest(await openSqlite(file, { create: false }));
   const openSecondConnection = async () => {
     const sqlite = new SqliteDatabase(file);
     sqlite.exec('pragma foreign_keys = off');
@@ -47,7 +49,14 @@ async function createOnSqlite(): Promise<TestDatabase> {
     onTestFinished(() => sqlite.close());
     return otherDb;
   };
-  return { ...opened, file, reopen: () => open(false), openSecondConnection };
+  return { ...(await open()), file, reopen: open, openSecondConnection };
+}
+
+async function createMigratedFile(file: string): Promise<Uint8Array> {
+  const { db, close } = await openSqlite(file, { create: true });
+  await migrate(db);
+  await close();
+  return readFileSync(file);
 }
 
 /** Closes the database after the test, unless the test has closed it. */
