@@ -56,6 +56,8 @@ export default defineConfig({
           name: 'unit',
           include: ['packages/*/src/**/*.test.ts', 'examples/**/*.test.ts'],
           testTimeout: 20_000,
+          isolate: false,
+          setupFiles: ['scripts/reset-between-files.ts'],
           // Each has hundreds of modules, which every test file would load again.
           deps: { optimizer: { ssr: { enabled: true, include: ['typebox', 'kysely'] } } },
           ...everyCore,

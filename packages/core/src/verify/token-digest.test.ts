@@ -1,6 +1,6 @@
 /** Replaces the hash function, because no texts with nearly equal SHA-256 digests are known. */
 import { type BinaryToTextEncoding, hash } from 'node:crypto';
-import { expect, test, vi } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 import { refusalOf } from '../refusal.fixture.ts';
 import { createTokenVerifier } from './token.ts';
 
@@ -14,6 +14,8 @@ vi.mock('node:crypto', async (importOriginal) => {
       chosen.get(text) ?? original.hash(algorithm, text, encoding),
   };
 });
+// The next test file runs in the same process.
+afterAll(() => vi.doUnmock('node:crypto'));
 
 const current = { version: 4, value: 'c'.repeat(30) };
 const next = { version: 5, value: 'n'.repeat(30) };

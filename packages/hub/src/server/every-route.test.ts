@@ -28,6 +28,8 @@ vi.mock('fastify', async (original) => {
     },
   };
 });
+// The next test file runs in the same process.
+afterAll(() => vi.doUnmock('fastify'));
 
 const dir = mkdtempSync(join(tmpdir(), 'rc-routes-'));
 let hub: RunningHub | undefined;

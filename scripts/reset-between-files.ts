@@ -1,0 +1,12 @@
+/**
+ * Vitest runs this before each file of unit tests. The files share worker processes, because starting a process and
+ * loading the dependencies takes longer than most files do.
+ */
+import { afterAll, vi } from 'vitest';
+
+// Each file gets new copies of our modules, so a fixture's seeded random bytes do not depend on the order of files.
+vi.resetModules();
+
+// Starting a hub changes the umask of the process.
+const umask = process.umask();
+afterAll(() => void process.umask(umask));
