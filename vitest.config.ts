@@ -14,7 +14,7 @@ const alone = [
   'tests/e2e/slow-senders.test.ts',
 ];
 
-/** Each takes minutes: most kill or break something at every possible point. Only `npm run test:long` runs them. */
+/** Too slow for `npm test`: most kill or break something at every possible point. Only `npm run test:long` runs them. */
 const long = [
   'tests/e2e/backup-faults.test.ts',
   'tests/e2e/backup.test.ts',
@@ -32,11 +32,15 @@ const long = [
   'tests/e2e/sandbox-cloud/control-plane.test.ts',
   'tests/e2e/sandbox-cloud/faults.test.ts',
   'tests/e2e/sandbox-cloud/rotations.test.ts',
+  'tests/e2e/service-identities.test.ts',
+  'tests/e2e/slow-guides.test.ts',
   'tests/e2e/stolen-database.test.ts',
   'tests/e2e/token-kills.test.ts',
+  'tests/e2e/token-rotation.test.ts',
   'tests/e2e/previous-release.test.ts',
   'tests/e2e/upgrade-faults.test.ts',
   'tests/e2e/upgrade.test.ts',
+  'tests/sim/many-seeds.test.ts',
 ];
 
 const e2e = { testTimeout: 120_000, hookTimeout: 60_000, globalSetup: 'scripts/bundle.ts' } as const;
@@ -72,7 +76,10 @@ export default defineConfig({
           ...everyCore,
         },
       },
-      { extends: true, test: { name: 'sim', include: ['tests/sim/**/*.test.ts'], testTimeout: 900_000, ...everyCore } },
+      {
+        extends: true,
+        test: { name: 'sim', include: ['tests/sim/**/*.test.ts'], exclude: long, testTimeout: 900_000, ...everyCore },
+      },
       {
         extends: true,
         test: { name: 'e2e', include: ['tests/e2e/**/*.test.ts'], exclude: [...alone, ...long], ...e2e, ...twoAtATime },

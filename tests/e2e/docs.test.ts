@@ -10,16 +10,16 @@ import { describe, expect, test } from 'vitest';
 import { root } from './harness/child.ts';
 import { createDocumentWorld, type DocumentWorld } from './harness/document-world.ts';
 import { type Block, findHiddenSteps, readBlocks, readMentions } from './harness/documents.ts';
-import { comparePrinted, shorten } from './harness/printed.ts';
+import { follow, isWriting, slowGuides } from './harness/follow-page.ts';
 
 // proxies.test.ts and integrations/ test the snippets of connect-a-service.md.
 const guides = readdirSync(join(root, 'docs/guides'))
   .filter((file) => file !== 'connect-a-service.md')
   .map((file) => `docs/guides/${file}`);
 const documents = ['README.md', ...guides];
-const isWriting = process.env['ROLLCALL_WRITE_DOCS'] === '1';
+const fastDocuments = documents.filter((path) => !slowGuides.includes(path));
 
-test.each(documents)('%s does what it says', { timeout: 300_000 }, async (path) => {
+test.each(fastDocuments)('%s does what it says', { timeout: 300_000 }, async (path) => {
   await follow(join(root, path), isWriting);
 });
 
@@ -117,30 +117,6 @@ test('the hub serves docs/reference/openapi.json', async () => {
     await world.close();
   }
 });
-
-/** Runs a whole page. With `rewrites`, updates its output blocks instead of checking them. */
-async function follow(path: string, rewrites: boolean): Promise<void> {
-  const text = readFileSync(path, 'utf8');
-  let world = await createDocumentWorld();
-  const pieces: string[] = [];
-  let from = 0;
-  try {
-    for (const block of readBlocks(text)) {
-      if (block.fleet !== undefined) {
-        await world.close();
-        world = await createDocumentWorld();
-      }
-      const printed = await world.run(block);
-      if (block.printed === undefined) continue;
-      if (!rewrites) comparePrinted(block.printed, printed, block.steps[0]?.line ?? 0);
-      pieces.push(text.slice(from, block.printedAt[0]), shorten(printed, block.printed));
-      from = block.printedAt[1];
-    }
-  } finally {
-    await world.close();
-  }
-  if (rewrites) writeFileSync(path, `${pieces.join('')}${text.slice(from)}`);
-}
 
 async function followText(text: string): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'rc-page-'));

@@ -1,0 +1,10 @@
+/** From 300 seeds on, the simulator also fails if an event of `must-occur.ts` never occurs. */
+import { it } from 'vitest';
+import { expectSeedsToPass } from './fleet.fixture.ts';
+
+const SEEDS = 400;
+
+it(`keeps every guarantee over ${SEEDS} seeds, replays exactly, and covers every fault`, { timeout: 1_800_000 }, () => {
+  // One worker leaves a core to the end-to-end test that runs at the same time.
+  expectSeedsToPass(0, SEEDS, '--workers', '1');
+});
