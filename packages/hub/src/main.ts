@@ -14,6 +14,7 @@ import { createTrustStorage, exists, readKek, removeStaleSocket } from './adapte
 import { hubPaths } from './adapters/hub-paths.ts';
 import { readOpenFilesLimit } from './adapters/open-files.ts';
 import { replicaNameOf } from './adapters/replica-name.ts';
+import { tuneHeap } from './adapters/tune-heap.ts';
 import { yieldAfterPages } from './adapters/yield-after-pages.ts';
 import { createMetrics } from './admin/create-metrics.ts';
 import { observeHub } from './admin/doctor.ts';
@@ -141,6 +142,7 @@ export interface RunningHub {
 
 export async function startHub(options: RunOptions, beforeListening?: () => Promise<void>): Promise<RunningHub> {
   process.umask(OWNER_ONLY);
+  tuneHeap();
   const paths = hubPaths(options.dir, options.kekFile, options.trustRecord);
   const log = createLog(options.logLevel ?? DEFAULT_LOG_LEVEL);
   const clock = createSystemClock();

@@ -27,7 +27,6 @@ import {
   toRow,
 } from './liveness-row.ts';
 import type { Registry } from './registry.ts';
-import type { Summary } from './stored-liveness.ts';
 
 interface Deps {
   readonly db: Db;
@@ -152,7 +151,7 @@ export class SharedLiveness {
     entry.isWitnessedHere = mustWitness(entry, nowMs);
     if (entry.isWitnessedHere) entry.witness = null;
     entry.dirty = false;
-    entry.stored = toKept(summarize(entry));
+    entry.stored = summarize(entry);
     entry.storedMonotonic = nowMs;
     entry.storedRefusal = isAuthFailing(entry, clock.startedMonotonic, nowMs) ? entry.refusedMonotonic : null;
     const witness = entry.isWitnessedHere ? replicas.id : (entry.witness?.id ?? null);
@@ -182,7 +181,7 @@ export class SharedLiveness {
     const stored = withoutObservations(entry);
     mergeRow(stored, row, details, nowMs);
     mergeRow(entry, row, details, nowMs);
-    entry.stored = toKept(summarize(stored));
+    entry.stored = summarize(stored);
     entry.storedMonotonic = nowMs;
     entry.storedRefusal = isAuthFailing(stored, clock.startedMonotonic, nowMs) ? stored.refusedMonotonic : null;
     // This replica may know something that the row lacks.
@@ -206,11 +205,6 @@ export class SharedLiveness {
 function isOld({ isWitnessedHere, stored, storedMonotonic, intervalMs }: HostEntry, nowMs: number): boolean {
   const afterMs = Math.max(limits.livenessRefreshMs, limits.livenessRefreshIntervals * intervalMs);
   return isWitnessedHere && (nowMs - storedMonotonic >= afterMs || stored?.[1] !== intervalMs);
-}
-
-/** If results of `summarize` lived long, V8 would allocate all of them in its old generation, one for each heartbeat. */
-function toKept(summary: Summary): Summary {
-  return [...summary];
 }
 
 function withoutObservations({
