@@ -2,10 +2,11 @@
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { limits } from '@rollcall/core/limits';
 import { askOperator } from './heartbeat/registry.ts';
 import { atLeast, atMost, type BenchResult, figure, median } from './measure.ts';
 import { createFleet, PER_ROUND, runRounds } from './scale/fleet.ts';
-import { type Replica, startReplica } from './scale/replica.ts';
+import { type HubLocation, type Replica, startReplica } from './scale/replica.ts';
 import { seedHub } from './scale/seed.ts';
 import { measureStart } from './scale/start.ts';
 
@@ -20,7 +21,9 @@ export async function benchScale(): Promise<BenchResult[]> {
     const small = { dir: join(dir, 'small') };
     const large = { dir: join(dir, 'large') };
     await Promise.all([seedHub(small, SMALL), seedHub(large, LARGE)]);
-    const hubs = await Promise.all([startReplica(small), startReplica(large)]);
+    // On a slow machine, hosts would miss a shorter interval, and the hub would store that they are offline.
+    const start = (location: HubLocation) => startReplica({ ...location, heartbeatMs: limits.heartbeatMaxMs });
+    const hubs = await Promise.all([start(small), start(large)]);
     started.push(...hubs);
     const results = await compareSizes(...hubs);
     await Promise.all(hubs.map((hub) => hub.stop()));
