@@ -450,6 +450,8 @@ export const limits = {
   secretFileMaxBytes: 65_536, // 64 KiB
   /** The hub's trust record needs about 60 bytes for each host that was ever banned or has rejoined. */
   trustRecordBytes: 67_108_864, // 64 MiB
+  /** The trust record keeps this many rotated host keys, because every trust change rewrites the whole record. */
+  recordedPins: 5_000,
   configFileMaxBytes: 65_536, // 64 KiB
 
   // Doctor

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import type { AuthMethodPolicy } from '../auth-methods/policy.ts';
+import { limits } from '../limits.ts';
 import {
   findNewerPin,
   mergeCredentials,
@@ -49,8 +50,18 @@ it.each([
 ])('replaces the stored key %j with: %s', (stored, key) => {
   const pinned = (incarnation: number, generation: number, name: string) => ({
     ...noCredentials,
-    pins: new Map([['h', { incarnation, generation, key: name }]]),
+    pins: new Map([['h', { incarnation, generation, sinceMs: 0, key: name }]]),
   });
   const all = [pinned(1, 5, 'former'), pinned(2, 2, 'new'), pinned(2, 1, 'old'), pinned(1, 5, 'former')];
   expect(findNewerPin(all.reduce(mergeCredentials, noCredentials), 'h', stored)?.key).toBe(key);
+});
+
+it('forgets the oldest key rotation first, also if it was recorded last', () => {
+  const rotatedAt = (...times: readonly number[]) => ({
+    ...noCredentials,
+    pins: new Map(times.map((sinceMs) => [`h${sinceMs}`, { incarnation: 1, generation: 1, sinceMs, key: 'k' }])),
+  });
+  const full = rotatedAt(...Array.from({ length: limits.recordedPins }, (_, index) => index + 1));
+  const { pins } = recordCredentials(full, rotatedAt(1e9, 0));
+  expect(['h0', 'h1', 'h2', 'h1000000000'].map((host) => pins.has(host))).toEqual([false, false, true, true]);
 });

@@ -1,9 +1,10 @@
 /** The part of the trust record that changes within one incarnation: host keys, random host tokens and auth methods. */
 import { type AuthMethod, authMethods } from '../auth-methods/auth-method.ts';
 import type { AuthMethodPolicy, AuthMethodRule } from '../auth-methods/policy.ts';
+import { limits } from '../limits.ts';
 
 export interface RecordedCredentials {
-  /** The newest key of each host that has rotated its key. */
+  /** The newest key of each host that has rotated its key recently. See `limits.recordedPins`. */
   readonly pins: ReadonlyMap<string, RecordedPin>;
   /** The keyed digests of each host's valid random tokens. */
   readonly hostTokens: ReadonlyMap<string, readonly string[]>;
@@ -15,6 +16,7 @@ export interface RecordedCredentials {
 export interface RecordedPin {
   readonly incarnation: number;
   readonly generation: number;
+  readonly sinceMs: number;
   /** The public key in base64url. */
   readonly key: string;
 }
@@ -72,7 +74,8 @@ function withNewerPins(pins: RecordedCredentials['pins'], others: RecordedCreden
     const { incarnation = 0, generation = 0 } = pins.get(host) ?? {};
     if ((pin.incarnation - incarnation || pin.generation - generation) >= 0) newest.set(host, pin);
   }
-  return newest;
+  if (newest.size <= limits.recordedPins) return newest;
+  return new Map([...newest].sort(([, a], [, b]) => b.sinceMs - a.sinceMs).slice(0, limits.recordedPins));
 }
 
 /** The key that has replaced this stored one; `undefined` if the stored key is the newest. */

@@ -22,14 +22,14 @@ import { readStoredTrust } from './stored-trust.ts';
 
 /** `scopes`: host ids, or `FLEET`. Skips damaged rows, so that the record keeps what it has. */
 export async function readCredentials(db: Db, vault: Vault, scopes: readonly string[]): Promise<CredentialsSeen> {
-  const pins = new Map<string, { incarnation: number; generation: number; key: string }>();
+  const pins = new Map<string, { incarnation: number; generation: number; sinceMs: number; key: string }>();
   const hostTokens = new Map<string, string[]>();
   const policies = new Map<string, AuthMethodPolicy>();
   for (const batch of inBatches(scopes)) {
     const filter = onlyHosts(batch);
     for (const pin of await listRotatedPins(db, vault, filter)) {
       const { incarnation, generation = 0 } = historyOf(pin);
-      pins.set(pin.host, { incarnation, generation, key: encodeBase64url(pin.public) });
+      pins.set(pin.host, { incarnation, generation, sinceMs: pin.since, key: encodeBase64url(pin.public) });
     }
     const tokensOf = await listHostTokens(db, vault, filter);
     const policyOf = await listAuthMethodPolicies(db, vault, filter);
