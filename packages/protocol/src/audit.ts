@@ -28,11 +28,15 @@ export type AuditRecord = Static<typeof auditRecord>;
 export const auditQuery = Type.Object({
   /** Returns only records after this sequence number. */
   after: Type.Optional(digits()),
+  /** Returns only records before this sequence number. */
+  before: Type.Optional(digits()),
+  /** Which records come first; by default, the oldest. */
+  order: Type.Optional(Type.Enum(['oldest', 'newest'])),
   limit: Type.Optional(digits()),
   actor: Type.Optional(sentence(200)),
   /** `pin.set`, or `pin` for every action on pins. */
   action: Type.Optional(word()),
-  /** A secret or `auth-method:shared-token` also selects the records of its rotations. */
+  /** A host id selects the history of that host. A secret or `auth-method:shared-token` also selects the records of its rotations. */
   target: Type.Optional(sentence(200)),
   since: Type.Optional(time()),
   outcome: Type.Optional(Type.Union([Type.Literal('done'), Type.Literal('refused')])),

@@ -2,7 +2,7 @@
 
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
-import { authMethodRow } from './auth-methods.ts';
+import { authMethod, authMethodRow } from './auth-methods.ts';
 import { count, position } from './heartbeat.ts';
 import { ceilings, inventoryRow } from './inventory.ts';
 import { hostLease } from './leases.ts';
@@ -147,6 +147,27 @@ const releasedRow = Type.Object({ secret: name(), wanted: position, acked: nulla
 /** Tables in which this host has a corrupt or forged row. `host rejoin` replaces such rows. */
 export const unreadableRows = Type.Array(word());
 
+/** Requests in a host's name that the hub refused for one reason. Anyone can send such a request. */
+const refusedRequest = Type.Object({
+  reason: Type.Enum([
+    'host_not_joined',
+    'host_suspended',
+    'host_evicted',
+    'auth_method_denied',
+    'certificate_expired',
+    'certificate_revoked',
+    'authority_removed',
+    'token_disabled',
+    'invalid_credential',
+  ]),
+  count: count(1),
+  /** This field and the next two describe the latest request. */
+  at: time(),
+  authMethod,
+  address: networkAddress(),
+});
+export type RefusedRequest = Static<typeof refusedRequest>;
+
 export const showHostAnswer = Type.Object({
   host: hostRow,
   seenFrom: nullable(networkAddress()),
@@ -162,6 +183,8 @@ export const showHostAnswer = Type.Object({
   /** The effective auth method rules for this host. */
   authMethods: Type.Array(authMethodRow),
   refused: Type.Array(Type.Object({ secret: name(), reason: word() })),
+  /** What the responding replica has refused since it started, newest first. Older hubs omit this field. */
+  refusedRequests: Type.Optional(Type.Array(refusedRequest)),
   unreadable: unreadableRows,
 });
 export type ShowHostAnswer = Static<typeof showHostAnswer>;

@@ -29,6 +29,7 @@ export * from './metrics.ts';
 export * from './network.ts';
 export * from './openapi.ts';
 export * from './operators.ts';
+export * from './overview.ts';
 export * from './pins.ts';
 export * from './problem.ts';
 export * from './recovery.ts';

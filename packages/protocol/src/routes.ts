@@ -22,6 +22,7 @@ import { identityRoutes } from './identities.ts';
 import { joinAnswer, joinBody, trustBundle } from './join.ts';
 import { nullable } from './nullable.ts';
 import { addOperatorBody, listOperatorsAnswer, operatorRow, operatorToken } from './operators.ts';
+import { overviewRoutes } from './overview.ts';
 import {
   acceptFirstUseAnswer,
   acceptFirstUseBody,
@@ -120,6 +121,7 @@ export const routes = {
   openApi: get('operator', '/v1/openapi.json', 'viewer', 'Get this OpenAPI document', openApiAnswer),
   ...hubKeyRoutes,
   ...hostRoutes,
+  ...overviewRoutes,
   ...recoveryRoutes,
   ...identityRoutes,
   listAuthMethods: get(
@@ -264,7 +266,7 @@ export const routes = {
     operatorToken,
   ),
   listAudit: {
-    ...get('operator', '/v1/audit', 'viewer', 'List audit records, oldest first', listAuditAnswer),
+    ...get('operator', '/v1/audit', 'viewer', 'List audit records', listAuditAnswer),
     query: auditQuery,
   },
 
