@@ -1,13 +1,16 @@
 /**
- * Bundles the `rollcall` command of a clone from its sources. Unbundled, every command spends most of its time loading
- * more than 500 modules. Vitest calls `setup` before the end-to-end tests, so they never test stale code.
+ * Bundles the dashboard and the `rollcall` command of a clone from their sources. Unbundled, every command spends most
+ * of its time loading more than 500 modules. Vitest calls `setup` before the end-to-end tests, so they never test stale
+ * code.
  */
 import { join } from 'node:path';
 import { build } from 'rolldown';
+import { buildDashboard } from './dashboard.ts';
 import { sources } from './package/bundle.ts';
 import { root } from './package/workspace.ts';
 
 export async function setup(): Promise<void> {
+  await buildDashboard();
   await build({
     ...sources,
     input: { main: sources.input.cli, 'search-main': sources.input.search },

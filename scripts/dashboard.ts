@@ -1,0 +1,24 @@
+/** Builds the dashboard into `packages/dashboard/dist`. */
+import { join } from 'node:path';
+import { build, defaultClientConditions } from 'vite';
+import { root } from './package/workspace.ts';
+
+export async function buildDashboard(): Promise<void> {
+  await build({
+    root: join(root, 'packages/dashboard'),
+    configFile: false,
+    logLevel: 'warn',
+    resolve: { conditions: ['rollcall-source', ...defaultClientConditions] },
+    // Vitest sets NODE_ENV, and the tests must see the same files as users.
+    oxc: { jsx: { runtime: 'automatic', importSource: 'preact', development: false } },
+    build: {
+      // The first versions with `light-dark()`.
+      target: ['chrome123', 'firefox120', 'safari17.5'],
+      modulePreload: { polyfill: false },
+      // The content security policy forbids `data:` URLs.
+      assetsInlineLimit: 0,
+    },
+  });
+}
+
+if (import.meta.main) await buildDashboard();
