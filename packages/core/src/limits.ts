@@ -280,6 +280,24 @@ export const limits = {
   /** How often an event stream checks its token again and sends a comment. */
   eventKeepAliveMs: 5_000,
 
+  // Data for the dashboard
+  fleetWindowHosts: 100,
+  /** In a large fleet, filters and totals may be this old. */
+  fleetSurveyKeptMs: 5_000,
+  certificateExpirySteps: 24,
+  /** The shortest pause between two events of a change stream. */
+  changePollMs: 1_000,
+  /** In a large fleet, the pause grows so that a change stream surveys at most this many hosts per second. */
+  changeHostsPerSecond: 50_000,
+  /** A change stream names all topics this often. */
+  changeRepeatMs: 10_000,
+  historyStepMs: 10_000,
+  /** After this time, the history keeps one sample for each `historyOldStepMs`. */
+  historyDetailMs: 3_600_000,
+  historyOldStepMs: 300_000,
+  historyKeptMs: 604_800_000,
+  historyPoints: 120,
+
   // Leases
   leaseTimeoutMs: 300_000,
   /** A lease lasts at least this many heartbeat intervals. */
@@ -440,6 +458,8 @@ export const limits = {
   outputListRows: 20,
   namesInSentence: 10,
   auditPageRecords: 500,
+  /** A search without an index reads this many audit records at a time. */
+  auditSearchRecords: 10_000,
   auditListRecords: 10_000,
   watchIntervalMs: 1_000,
   /** How long a watch continues without a response, because the hub may be restarting. */

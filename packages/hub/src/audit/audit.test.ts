@@ -1,3 +1,4 @@
+import type { AuditQuery } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Db } from '../database/schema.ts';
 import { createTestDatabase } from '../database/test-database.fixture.ts';
@@ -5,6 +6,7 @@ import { transact } from '../database/transaction.ts';
 import { createTestVault, operator } from '../hub.fixture.ts';
 import { insertRotation } from '../secrets/rotations.ts';
 import { type Actor, type AuditFilter, appendAudit, listAudit } from './audit.ts';
+import { searchAudit } from './search-audit.ts';
 
 const host: Actor = { id: 'agent-7', kind: 'host', authMethod: 'host-token', verified: true };
 let db: Db;
@@ -83,4 +85,20 @@ describe('audit records', () => {
     expect(await seqs({ actor: 'ada' }, 4, 2)).toEqual([5, 6]);
     expect(await seqs({ actor: 'ada' }, 6, 2)).toEqual([]);
   });
+});
+
+it.each<[AuditQuery, readonly number[]]>([
+  [{}, [1, 2, 3, 4, 5, 6]],
+  [{ order: 'newest' }, [6, 5, 4, 3, 2, 1]],
+  [{ order: 'newest', before: '6', after: '1', limit: '3' }, [5, 4, 3]],
+  [{ order: 'newest', actor: 'ada', after: '1' }, [6, 5, 4]],
+  [{ order: 'newest', target: 'agent-8', limit: '2' }, [6, 5]],
+  [{ outcome: 'refused', before: '6' }, [3]],
+  [{ after: '6' }, []],
+  [{ after: '4', before: '2', target: 'agent-8' }, []],
+])('a search for %j finds %j, however the log is divided', async (query, expected) => {
+  for (const recordsPerPart of [1, 4, 100]) {
+    const records = await searchAudit({ db, clock: { sleep: async () => undefined } }, query, recordsPerPart);
+    expect(records.map(({ seq }) => seq)).toEqual(expected);
+  }
 });

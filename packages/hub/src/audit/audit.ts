@@ -32,11 +32,15 @@ export function appendAudit(tx: Tx, entry: AuditEntry): Promise<void> {
 
 /** Appends the records in this order. */
 export async function appendAudits(tx: Tx, entries: readonly AuditEntry[]): Promise<void> {
-  const last = await tx.selectFrom('audit').select('seq').orderBy('seq', 'desc').limit(1).executeTakeFirst();
-  const first = (last?.seq ?? 0) + 1;
+  const first = (await lastAuditSeq(tx)) + 1;
   for (const batch of inBatches(entries.map((entry, at) => toRow(entry, first + at)))) {
     await tx.insertInto('audit').values(batch).execute();
   }
+}
+
+export async function lastAuditSeq(db: Db): Promise<number> {
+  const last = await db.selectFrom('audit').select('seq').orderBy('seq', 'desc').limit(1).executeTakeFirst();
+  return last?.seq ?? 0;
 }
 
 function toRow(entry: AuditEntry, seq: number): AuditTable {
@@ -66,6 +70,9 @@ export interface AuditFilter {
   readonly target?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly outcome?: string | undefined;
+  readonly beforeSeq?: number | undefined;
+  /** Which records come first; by default, the oldest. */
+  readonly order?: 'oldest' | 'newest' | undefined;
 }
 
 /** Filters in the database, so that every page is full. */
@@ -75,14 +82,14 @@ export async function listAudit(
   limit: number,
   filter: AuditFilter = {},
 ): Promise<AuditRecord[]> {
-  const { actor, action, target, sinceMs, outcome } = filter;
+  const { actor, action, target, sinceMs, outcome, beforeSeq, order } = filter;
   let query = db.selectFrom('audit').selectAll().where('seq', '>', after);
+  if (beforeSeq !== undefined) query = query.where('seq', '<', beforeSeq);
   if (actor !== undefined) query = query.where('actor_id', '=', actor);
   if (target !== undefined) {
-    query = query.where((e) => {
-      const rotations = e.selectFrom('rotations').select('id').where('secret', '=', target);
-      return e.or([e('target', '=', target), e('target', 'in', rotations)]);
-    });
+    // A list instead of a subquery, so that the database uses the index.
+    const rotations = await db.selectFrom('rotations').select('id').where('secret', '=', target).execute();
+    query = query.where('target', 'in', [target, ...rotations.map(({ id }) => id)]);
   }
   if (outcome !== undefined) query = query.where('outcome', '=', outcome);
   if (sinceMs !== undefined) query = query.where('at', '>=', sinceMs);
@@ -92,7 +99,10 @@ export async function listAudit(
       e.or([e('action', '=', action), e.and([e('action', '>=', `${action}.`), e('action', '<', `${action}/`)])]),
     );
   }
-  const rows = await query.orderBy('seq').limit(limit).execute();
+  const rows = await query
+    .orderBy('seq', order === 'newest' ? 'desc' : 'asc')
+    .limit(limit)
+    .execute();
   return rows.map((row) => ({
     seq: row.seq,
     at: new Date(row.at).toISOString(),

@@ -1,7 +1,5 @@
 /** The routes for the hub itself: status, readiness, audit log and operators. */
 
-import { limits } from '@rollcall/core/limits';
-import { parseInstant } from '@rollcall/core/time';
 import { createOpenApi, routes } from '@rollcall/protocol';
 import { acceptRestore, showRestore } from '../admin/accept-restore.ts';
 import { acceptTime } from '../admin/accept-time.ts';
@@ -9,7 +7,7 @@ import type { HubStatus } from '../admin/hub-status.ts';
 import { addOperator, removeOperator, rotateOperatorToken, toOperatorRow } from '../admin/manage-operators.ts';
 import { activateHubKeys, createHubKeys, showHubKeys } from '../admin/rotate-hub-keys.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
-import { listAudit } from '../audit/audit.ts';
+import { searchAudit } from '../audit/search-audit.ts';
 import { listOperators } from '../auth/operators.ts';
 import type { Hub } from '../hub.ts';
 import { showReadiness } from '../rotation/show-rotation.ts';
@@ -26,18 +24,9 @@ export function registerHubRoutes(on: OperatorRegister, hub: Hub, checks: SelfCh
   on(routes.restore, async () => showRestore(hub));
   on(routes.acceptRestore, async ({ actor }) => acceptRestore(hub, actor));
   on(routes.readiness, async () => showReadiness(hub, await checks()));
-  on(routes.listAudit, async ({ query }) => ({
-    records: await listAudit(hub.db, Number(query.after ?? 0), pageOf(query.limit), {
-      ...query,
-      sinceMs: query.since === undefined ? undefined : parseInstant(query.since),
-    }),
-  }));
+  on(routes.listAudit, async ({ query }) => ({ records: await searchAudit(hub, query) }));
   on(routes.listOperators, async () => ({ operators: (await listOperators(hub.db, hub.vault)).map(toOperatorRow) }));
   on(routes.addOperator, async ({ body, actor }) => addOperator(hub, body.name, body.role, actor));
   on(routes.removeOperator, async ({ name, actor }) => removeOperator(hub, name, actor));
   on(routes.rotateOperatorToken, async ({ name, actor }) => rotateOperatorToken(hub, name, actor));
-}
-
-function pageOf(limit: string | undefined): number {
-  return Math.min(Math.max(Number(limit ?? limits.auditPageRecords), 1), limits.auditPageRecords);
 }
