@@ -1,5 +1,6 @@
 /** Hosts, as an operator sees them. */
 
+import { refusalReasons } from '@rollcall/core/auth-methods';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { authMethod, authMethodRow } from './auth-methods.ts';
@@ -149,17 +150,7 @@ export const unreadableRows = Type.Array(word());
 
 /** Requests in a host's name that the hub refused for one reason. Anyone can send such a request. */
 const refusedRequest = Type.Object({
-  reason: Type.Enum([
-    'host_not_joined',
-    'host_suspended',
-    'host_evicted',
-    'auth_method_denied',
-    'certificate_expired',
-    'certificate_revoked',
-    'authority_removed',
-    'token_disabled',
-    'invalid_credential',
-  ]),
+  reason: Type.Enum(refusalReasons),
   count: count(1),
   /** This field and the next two describe the latest request. */
   at: time(),

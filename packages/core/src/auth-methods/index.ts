@@ -30,4 +30,5 @@ export {
   noPolicy,
   ruleOf,
 } from './policy.ts';
+export { explainRefusal, type RefusalReason, refusalReasons } from './refusal-reason.ts';
 export { type AuthMethodHost, hostsNeeding, isAffected, replacementsOf } from './standing.ts';

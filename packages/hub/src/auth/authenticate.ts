@@ -287,7 +287,7 @@ function judgeAuthMethod(
 }
 
 /** The host that a request names, or that its random host token belongs to. */
-function findEntry(hub: AuthHub, claim: Claim): HostEntry | undefined {
+export function findEntry(hub: AuthHub, claim: Claim): HostEntry | undefined {
   if (claim.kind === 'random') return hub.registry.findByHostToken(digestOf(hub, claim.bearer));
   return claim.host === null ? undefined : hub.registry.get(claim.host);
 }

@@ -58,6 +58,11 @@ export function presentedCertificate(
   );
 }
 
+/** The certificate that `presentedCertificate` has found for this connection. */
+export function knownCertificate(socket: Socket): PeerCertificate | null {
+  return byConnection.get(socket) ?? null;
+}
+
 export function isCertificateValid(hub: CertificateHub, certificate: PeerCertificate | null, nowMs?: number): boolean {
   if (certificate === null) return false;
   const host = hub.registry.get(certificate.host);

@@ -19,6 +19,7 @@ import type { RefusedCallers } from '../secrets/refused-callers.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { type AuthHub, authenticate, type Sender } from './authenticate.ts';
 import { readClaim } from './claim.ts';
+import { noteRefusal } from './note-refusal.ts';
 
 /** An auth method has no versions, but its evidence has the same form. */
 export const ANY_VERSION = 1;
@@ -43,25 +44,25 @@ export async function authenticateAndNote(
 }
 
 /** Runs for every refused request and never affects the response, so refusals stay uniform. */
-function noteRefusedUses(hub: RefusalRecorders, request: IncomingMessage, route: string): void {
+function noteRefusedUses(hub: AuthHub & RefusalRecorders, request: IncomingMessage, route: string): void {
   const claim = readClaim(request.rawHeaders);
   const nowMs = hub.clock.monotonic();
   const named = hub.registry.get(claim.host ?? '');
   if (named !== undefined && route === routes.heartbeat.path) named.refusedMonotonic = nowMs;
+  let hasDisabledToken = false;
   for (const presented of claim.kind === 'shared' ? [claim.token] : claim.tokens) {
     const found = hub.secrets.findDisabled(presented);
     if (found === undefined) continue;
+    hasDisabledToken = true;
     const address = request.socket.remoteAddress ?? '';
     const caller = { verifier: REPLICA, address, userAgent: userAgentOf(request), host: claim.host };
     hub.refused.note(found.secret, found.version, { ...caller, count: 1, atMs: hub.clock.now() });
   }
+  noteRefusal(hub, claim, request.socket, hasDisabledToken);
 }
 
 interface RefusalRecorders {
-  readonly clock: HubClock;
-  readonly registry: Pick<Registry, 'get'>;
   readonly refused: Pick<RefusedCallers, 'note'>;
-  readonly secrets: Pick<LiveSecrets, 'findDisabled'>;
 }
 
 interface Recorders {

@@ -1,9 +1,10 @@
 /** `host list` and `host show`. */
 
-import { authMethods } from '@rollcall/core/auth-methods';
+import { authMethods, noPolicy } from '@rollcall/core/auth-methods';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { hasWitness, isAuthFailing, isHostFresh, isUnsynchronized, witnessForMs } from '@rollcall/core/liveness';
+import type { HubTime } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { HostRow, ListHostsAnswer, ShowHostAnswer } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
@@ -56,6 +57,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
       toAuthMethodRow(authMethod, registry.fleetAuthMethods, entry.authMethods),
     ),
     refused: refusedBy(hub, entry).map(({ secret, reason }) => ({ secret, reason })),
+    refusedRequests: entry.refusals.map(({ atMs, ...refusal }) => ({ ...refusal, at: toTime(atMs) })),
     unreadable: await listUnreadableRows(hub, db, id),
   };
 }
@@ -92,7 +94,7 @@ export function failsToAuthenticate({ clock }: Pick<Hub, 'clock'>, entry: HostEn
 }
 
 export function toRow(hub: Hub, entry: HostEntry, nowMs = hub.clock.monotonic()): HostRow {
-  const { otherKeys, pinFingerprint: fingerprint, pinTrustSource: trustSource, provenVersion: version } = entry;
+  const { pinFingerprint: fingerprint, pinTrustSource: trustSource, provenVersion: version } = entry;
   return {
     id: entry.id,
     status: statusOf(entry),
@@ -105,7 +107,7 @@ export function toRow(hub: Hub, entry: HostEntry, nowMs = hub.clock.monotonic())
     ...showInventory(entry),
     lastSeenAt: toTimeOrNull(lastSeenAt(hub, entry, nowMs)),
     pin: trustSource === null ? null : { fingerprint, trustSource },
-    pending: keysInState(otherKeys, 'pending').length > 0,
+    pending: hasPendingKey(hub, entry),
     incarnation: entry.status === 'unreadable' ? 1 : entry.incarnation,
     proven: version === null ? {} : { master: { epoch: hub.epoch, version } },
     skewMs: entry.skewMs,
@@ -114,31 +116,37 @@ export function toRow(hub: Hub, entry: HostEntry, nowMs = hub.clock.monotonic())
   };
 }
 
+type Check = (hub: Hub, entry: HostEntry, time: HubTime) => boolean;
+
+export const hasPendingKey = (_hub: Hub, { otherKeys }: HostEntry) =>
+  otherKeys.some(({ state }) => state === 'pending');
+
+export const hostFlags = {
+  unreadable: (_, entry) =>
+    isUnreadable(entry) || (entry.authMethods !== noPolicy && Object.values(entry.authMethods).includes('unreadable')),
+  banned: (_, entry) => entry.isBanned,
+  approved_key_awaited: (_, entry) => keysInState(entry.otherKeys, 'approved').length > 0,
+  stale: (hub, entry, time) => livenessAt(hub, entry, time.monotonicMs) === 'stale',
+  auth_failing: (hub, entry, time) => failsToAuthenticate(hub, entry, time.monotonicMs),
+  over_ceiling: (_, entry) => isOverCeiling(entry),
+  ceilings_unreadable: (_, entry) => entry.ceilings === 'unreadable',
+  clock_unsynchronized: (_, entry, time) => isUnsynchronized(entry.skewMs) && time.aheadMs === 0,
+  renewal_overdue: (_, entry, time) => hasOverdueRenewal(entry, time),
+  unusable_key: (_, entry) => entry.unusableKey,
+  weaker_credential_seen: (_, entry) => entry.weakerCredentialSeenAt !== null,
+  copied_disk: (_, entry) => entry.proofs.isFrozen,
+  recovery_needs_approval: (_, entry) => waitingRecovery(entry) !== null,
+  cloned: (_, entry) => entry.cloneAlertedAt !== null,
+  refuses_delivery: (hub, entry) => refusedBy(hub, entry).length > 0,
+} satisfies Record<string, Check>;
+
 function flagsOf(hub: Hub, entry: HostEntry): string[] {
-  const { clock } = hub;
-  const isAnyUnreadable = isUnreadable(entry) || Object.values(entry.authMethods).includes('unreadable');
-  const flags: [string, boolean][] = [
-    ['unreadable', isAnyUnreadable],
-    ['banned', entry.isBanned],
-    ['approved_key_awaited', keysInState(entry.otherKeys, 'approved').length > 0],
-    ['stale', livenessAt(hub, entry, clock.monotonic()) === 'stale'],
-    ['auth_failing', failsToAuthenticate(hub, entry, clock.monotonic())],
-    ['over_ceiling', isOverCeiling(entry)],
-    ['ceilings_unreadable', entry.ceilings === 'unreadable'],
-    ['clock_unsynchronized', isUnsynchronized(entry.skewMs) && clock.read().aheadMs === 0],
-    ['renewal_overdue', hasOverdueRenewal(entry, clock.read())],
-    ['unusable_key', entry.unusableKey],
-    ['weaker_credential_seen', entry.weakerCredentialSeenAt !== null],
-    ['copied_disk', entry.proofs.isFrozen],
-    ['recovery_needs_approval', waitingRecovery(entry) !== null],
-    ['cloned', entry.cloneAlertedAt !== null],
-    ['refuses_delivery', refusedBy(hub, entry).length > 0],
-  ];
-  return flags.filter(([, holds]) => holds).map(([flag]) => flag);
+  const time = hub.clock.read();
+  return Object.entries<Check>(hostFlags).flatMap(([flag, holds]) => (holds(hub, entry, time) ? flag : []));
 }
 
 /** A witness does not store each heartbeat, so this is the earliest time at which it can have received the last one. */
-function lastSeenAt({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): number | null {
+export function lastSeenAt({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): number | null {
   if (!hasWitness(entry, nowMs)) return entry.lastSeenAt;
   return Math.max(entry.lastSeenAt ?? 0, clock.now() - witnessForMs(entry.intervalMs));
 }

@@ -7,18 +7,16 @@ import { type AuthMethodPolicy, type ClientCertificate, noPolicy } from '@rollca
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { type InstanceState, noInstances } from '@rollcall/core/liveness';
 import { type HostStatus, keyRotationDueMs, noProofs, type PinAnswer, type ProofHistory } from '@rollcall/core/pins';
-import type { HeartbeatBody } from '@rollcall/protocol';
+import type { HeartbeatBody, RefusedRequest } from '@rollcall/protocol';
 import { intern } from '../database/intern.ts';
-import type { Readable } from '../database/trust-row.ts';
-import type { StoredAssignment } from '../secrets/assignments.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { type AssignmentEntry, applyAssignments } from './assignment-entries.ts';
 import { type HostKeyRecord, historyOf, keysInState, type PinnedKey } from './host-keys.ts';
 import { applyHostTokens, type HostTokenEntry } from './host-token-entries.ts';
-import type { StoredHostToken } from './host-tokens.ts';
-import { type HostRecord, identitiesOf } from './hosts.ts';
+import { identitiesOf } from './hosts.ts';
 import type { HostInventory } from './inventories.ts';
 import type { StoredLiveness } from './stored-liveness.ts';
+import type { StoredTrust } from './stored-trust.ts';
 
 export interface HostEntry extends HostTrust, HostLiveness, StoredLiveness, HostInventory, PublishedKeys, HostAlerts {}
 
@@ -134,10 +132,12 @@ export interface HostAlerts {
   weakerCredentialSeenAt: number | null;
   cloneAlertedAt: number | null;
   tokenReuseAlertedAt: number | null;
+  /** What this replica has refused in the host's name: one item for each reason, newest first. */
+  refusals: readonly (Omit<RefusedRequest, 'at'> & { readonly atMs: number })[];
 }
 
 const NO_PENDING: PublishedKeys['pendingHeartbeats'] = new Map();
-const NO_KEYS: readonly HostKeyRecord[] = [];
+const NONE: readonly never[] = [];
 
 /** Returns a blank entry for `applyTrust` to fill in. */
 export function createEntry(id: string): HostEntry {
@@ -167,7 +167,7 @@ export function createEntry(id: string): HostEntry {
     pinTrustSource: null,
     proofs: noProofs,
     keyRotationDueMs: null,
-    otherKeys: NO_KEYS,
+    otherKeys: NONE,
     assignments: [],
     hostTokens: [],
     areHostTokensReadable: true,
@@ -209,6 +209,7 @@ export function createEntry(id: string): HostEntry {
     weakerCredentialSeenAt: null,
     cloneAlertedAt: null,
     tokenReuseAlertedAt: null,
+    refusals: NONE,
   };
 }
 
@@ -235,18 +236,6 @@ export function isUnreadable(entry: HostTrust): boolean {
   return status === 'unreadable' || !areKeysReadable || !areAssigned || !areHostTokensReadable;
 }
 
-/** The rows of one host. */
-export interface StoredTrust {
-  readonly host: HostRecord | undefined;
-  readonly keys: Readable<readonly HostKeyRecord[]>;
-  /** The pinned key, if only another key is corrupt. */
-  readonly intactPin: PinnedKey | undefined;
-  readonly assignments: readonly StoredAssignment[];
-  readonly hostTokens: readonly StoredHostToken[];
-  readonly authMethods: AuthMethodPolicy;
-  readonly ceilings: HostInventory['ceilings'];
-}
-
 export function applyTrust(entry: HostEntry, stored: StoredTrust): void {
   const { host, keys, intactPin, assignments, hostTokens, authMethods } = stored;
   const [pin] = keys === 'unreadable' ? [intactPin] : keysInState(keys, 'pinned');
@@ -269,8 +258,8 @@ export function applyTrust(entry: HostEntry, stored: StoredTrust): void {
   entry.proofs = historyOf(pin);
   const { pinFingerprint: fingerprint, pinTrustSource: trustSource, pinSince: sinceMs } = entry;
   entry.keyRotationDueMs = trustSource && keyRotationDueMs({ fingerprint, trustSource, sinceMs }, entry.proofs);
-  const others = keys === 'unreadable' ? NO_KEYS : keys.filter((key) => key !== pin);
-  entry.otherKeys = others.length === 0 ? NO_KEYS : others;
+  const others = keys === 'unreadable' ? NONE : keys.filter((key) => key !== pin);
+  entry.otherKeys = others.length === 0 ? NONE : others;
   entry.assignments = applyAssignments(entry.assignments, assignments);
   applyHostTokens(entry, hostTokens);
   entry.authMethods = authMethods;

@@ -15,10 +15,9 @@ import {
   listAuthMethodPolicies,
   writeAuthMethodRule,
 } from './auth-policies.ts';
-import type { StoredTrust } from './host-entry.ts';
 import { deleteHostKeys, historyOf, keysInState, listRotatedPins, type PinnedKey, writeHostKeys } from './host-keys.ts';
 import { type HostTokenRecord, listHostTokens, type StoredHostToken, writeHostToken } from './host-tokens.ts';
-import { readStoredTrust } from './stored-trust.ts';
+import { readStoredTrust, type StoredTrust } from './stored-trust.ts';
 
 /** `scopes`: host ids, or `FLEET`. Skips damaged rows, so that the record keeps what it has. */
 export async function readCredentials(db: Db, vault: Vault, scopes: readonly string[]): Promise<CredentialsSeen> {

@@ -11,11 +11,11 @@ import { createSharedRun } from '../database/shared-run.ts';
 import { beforeWrites, readSnapshot } from '../database/transaction.ts';
 import type { Vault } from '../database/vault.ts';
 import { FLEET, findAuthMethodPolicy } from './auth-policies.ts';
-import { applyTrust, createEntry, type HostEntry, type StoredTrust } from './host-entry.ts';
+import { applyTrust, createEntry, type HostEntry } from './host-entry.ts';
 import { createHostTokenIndex } from './host-token-entries.ts';
 import { inSlices } from './in-slices.ts';
 import { newestPolicy, withRecord } from './recorded-credentials.ts';
-import { readStoredTrust } from './stored-trust.ts';
+import { readStoredTrust, type StoredTrust } from './stored-trust.ts';
 import type { TrustKeeper } from './trust-record.ts';
 
 export { createEntry, type HostEntry, isUnreadable, masterOf, statusOf } from './host-entry.ts';

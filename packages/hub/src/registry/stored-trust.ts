@@ -1,17 +1,29 @@
 /** Reads everything that the registry caches about many hosts, with one query for each table and page of hosts. */
-import { noPolicy } from '@rollcall/core/auth-methods';
+import { type AuthMethodPolicy, noPolicy } from '@rollcall/core/auth-methods';
 import { inBatches } from '../database/batches.ts';
 import { type HostFilter, hostsBetween, onlyHosts } from '../database/host-filter.ts';
 import { pagesOf } from '../database/read-pages.ts';
 import type { Db, HostsTable } from '../database/schema.ts';
-import { readOrUnreadable, verifyRow } from '../database/trust-row.ts';
+import { type Readable, readOrUnreadable, verifyRow } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
-import { listAllAssignments } from '../secrets/assignments.ts';
+import { listAllAssignments, type StoredAssignment } from '../secrets/assignments.ts';
 import { listAuthMethodPolicies } from './auth-policies.ts';
-import type { StoredTrust } from './host-entry.ts';
-import { findIntactPin, findKeysWhere } from './host-keys.ts';
-import { listHostTokens } from './host-tokens.ts';
-import { listCeilings } from './inventories.ts';
+import { findIntactPin, findKeysWhere, type HostKeyRecord, type PinnedKey } from './host-keys.ts';
+import { listHostTokens, type StoredHostToken } from './host-tokens.ts';
+import type { HostRecord } from './hosts.ts';
+import { type HostInventory, listCeilings } from './inventories.ts';
+
+/** The rows of one host. */
+export interface StoredTrust {
+  readonly host: HostRecord | undefined;
+  readonly keys: Readable<readonly HostKeyRecord[]>;
+  /** The pinned key, if only another key is corrupt. */
+  readonly intactPin: PinnedKey | undefined;
+  readonly assignments: readonly StoredAssignment[];
+  readonly hostTokens: readonly StoredHostToken[];
+  readonly authMethods: AuthMethodPolicy;
+  readonly ceilings: HostInventory['ceilings'];
+}
 
 type Page = readonly (readonly [id: string, stored: StoredTrust])[];
 

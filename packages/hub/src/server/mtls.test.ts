@@ -91,19 +91,24 @@ describe('a client certificate', () => {
     });
   });
 
-  it.each<[string, () => Promise<unknown>]>([
-    ['its host is suspended', () => suspendHost(hub, 'web-1', operator)],
-    ['its host is evicted', () => evictHost(hub, 'web-1', false, operator)],
-    ['its host is removed', () => removeHost(hub, 'web-1', operator)],
-    ['another machine joins with the name', () => removeHost(hub, 'web-1', operator).then(() => joinNew(hub, 'web-1'))],
-    ['it expires', () => hub.wall.advance(DAY_MS)],
-    ['mTLS is denied for its host', () => deny('mtls', { host: 'web-1' })],
-    ['mTLS is denied for the fleet', () => deny('mtls')],
-  ])('is refused on an open connection once %s', async (_what, revoke) => {
+  it.each<[string, () => Promise<unknown>, string | undefined]>([
+    ['its host is suspended', () => suspendHost(hub, 'web-1', operator), 'host_suspended'],
+    ['its host is evicted', () => evictHost(hub, 'web-1', false, operator), 'host_evicted'],
+    ['its host is removed', () => removeHost(hub, 'web-1', operator), undefined],
+    [
+      'another machine joins with the name',
+      () => removeHost(hub, 'web-1', operator).then(() => joinNew(hub, 'web-1')),
+      'certificate_revoked',
+    ],
+    ['it expires', () => hub.wall.advance(DAY_MS), 'certificate_expired'],
+    ['mTLS is denied for its host', () => deny('mtls', { host: 'web-1' }), 'auth_method_denied'],
+    ['mTLS is denied for the fleet', () => deny('mtls'), 'auth_method_denied'],
+  ])('is refused on an open connection once %s', async (_what, revoke, reason) => {
     const client = connect(await issued());
     expect(await client.method()).toBe('mtls');
     await revoke();
     expect(await client.ask()).toMatchObject({ status: 401, text: unauthenticatedBody, isKept: true });
+    expect(hub.registry.get('web-1')?.refusals[0]?.reason).toBe(reason);
   });
 
   it('does not speak for another host, even with that host’s token', async () => {
