@@ -32,6 +32,7 @@ import { createUpdates } from './database/updates.ts';
 import { createVault, type Vault } from './database/vault.ts';
 import { createCounts } from './http/counts.ts';
 import type { Hub, Settings } from './hub.ts';
+import { History } from './registry/history.ts';
 import { createLeases } from './registry/leases.ts';
 import { SharedLiveness } from './registry/liveness.ts';
 import { Pacing } from './registry/pacing.ts';
@@ -200,6 +201,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
       settings: allSettings,
     }),
     counts: createCounts(),
+    history: new History(),
     callers: await createCallers({ ...shared, secrets }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),

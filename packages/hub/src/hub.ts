@@ -17,6 +17,7 @@ import type { SharedReads } from './database/shared-reads.ts';
 import type { Updates } from './database/updates.ts';
 import type { Vault } from './database/vault.ts';
 import type { Counts } from './http/counts.ts';
+import type { History } from './registry/history.ts';
 import type { Leases } from './registry/leases.ts';
 import type { SharedLiveness } from './registry/liveness.ts';
 import type { Pacing } from './registry/pacing.ts';
@@ -93,6 +94,7 @@ export interface HubMemory {
   readonly pacing: Pacing;
   readonly reads: SharedReads;
   readonly counts: Counts;
+  readonly history: History;
 }
 
 /** The hub's signing keys. */

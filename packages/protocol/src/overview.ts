@@ -64,8 +64,11 @@ const fleetTotals = Type.Object({
   liveness: hostsByValue,
   authMethod: hostsByValue,
   attention: hostsByValue,
-  /** The client certificates of active hosts. `expiring[n]` counts those that expire in step n from now. */
-  certificates: Type.Object({ expired: count(), stepMs: count(1), expiring: Type.Array(count()) }),
+  /**
+   * The client certificates of active hosts. `expiring` divides the next `lifetimeMs` into equal steps, and its last
+   * step includes later certificates.
+   */
+  certificates: Type.Object({ lifetimeMs: count(1), expired: count(), expiring: Type.Array(count()) }),
 });
 export type FleetTotals = Static<typeof fleetTotals>;
 
@@ -97,7 +100,7 @@ const historyPoint = Type.Object({
   refused: rate,
   /** Active hosts, by the auth method of their last heartbeat. */
   authMethods: hostsByValue,
-  /** For each running rotation, the requests with the old version at all verifiers. */
+  /** Requests with the old version at all verifiers, for each secret or auth method whose use the hub records. */
   oldUses: Type.Record(rotated(), rate),
 });
 export type HistoryPoint = Static<typeof historyPoint>;

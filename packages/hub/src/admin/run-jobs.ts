@@ -51,6 +51,7 @@ export type JobName = (typeof jobNames)[number];
 export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertificate, 'renewIfDue'>): Jobs {
   const liveness = loop(hub, clock, 'liveness', async () => {
     hub.evidence.tick();
+    await hub.history.sampleIfDue(hub);
     await hub.liveness.writeChanges();
     await hub.evidence.flush();
     await hub.refused.flush();

@@ -51,6 +51,8 @@ export interface EvidenceRecorder {
   report(host: string, report: Report, settings: ReportSettings): void;
   /** Returns the evidence that the host reported, or `null` if there is none yet. */
   of(host: string, secret: string, version: number): Evidence | null;
+  /** The secret and the number of uses in each record. */
+  uses(): Iterable<readonly [string, number]>;
   /** Call when a rotation has ended. */
   forget(tx: Tx, secret: string): Promise<void>;
   /** Call once a second. A longer gap means that the process was paused and may have missed uses. */
@@ -228,6 +230,10 @@ export async function createEvidenceRecorder(deps: {
     },
 
     of: (host, secret, version) => held.get(keyOf(host, secret, version)) ?? null,
+
+    *uses() {
+      for (const [key, { uses }] of held) yield [key.slice(key.lastIndexOf(',') + 1), uses];
+    },
 
     async forget(tx, secret) {
       await tx.deleteFrom('evidence').where('secret', '=', secret).execute();

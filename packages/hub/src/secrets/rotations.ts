@@ -104,3 +104,9 @@ function decode(vault: Vault, stored: RotationsTable): Rotation {
     terms: { auto: row.auto, batch: row.batch, deadlineMs: row.deadline },
   };
 }
+
+/** Does not verify the rows, so use it for no decision. */
+export async function isAnyRunning(db: Db): Promise<boolean> {
+  const query = db.selectFrom('rotations').select('id').where('phase', 'not in', ['done', 'rolled_back']);
+  return (await query.limit(1).executeTakeFirst()) !== undefined;
+}

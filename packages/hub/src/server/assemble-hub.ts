@@ -25,6 +25,7 @@ import { createUpdates } from '../database/updates.ts';
 import type { Vault } from '../database/vault.ts';
 import { createCounts } from '../http/counts.ts';
 import type { Hub } from '../hub.ts';
+import { History } from '../registry/history.ts';
 import { createLeases } from '../registry/leases.ts';
 import { SharedLiveness } from '../registry/liveness.ts';
 import { Pacing } from '../registry/pacing.ts';
@@ -125,6 +126,7 @@ export async function assembleHub(
     challenges: createChallenges({ vault, random }),
     statements: createStatements({ clock, keys, epoch: () => hub.epoch, secrets, settings }),
     counts: createCounts(),
+    history: new History(),
     callers: await createCallers({ ...shared, secrets }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),

@@ -24,10 +24,10 @@ beforeEach(async () => {
 // Also shows that open streams do not block a shutdown.
 afterEach(() => app.close());
 
-async function open(bearer = token) {
+async function open(bearer = token, path = '/v1/events') {
   const options = { headers: { authorization: `Bearer ${bearer}` }, agent: false, rejectUnauthorized: false };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(`${url}/v1/events`, options, resolve).on('error', reject);
+    get(`${url}${path}`, options, resolve).on('error', reject);
   });
   const stream = { response, status: response.statusCode, text: '' };
   response.on('data', (chunk) => (stream.text += String(chunk)));
@@ -45,6 +45,12 @@ it('streams events and comments until the token is revoked', async () => {
   expect(stream.response.destroyed).toBe(false);
   await removeOperator(hub, 'plane', operator);
   await eventually(() => stream.response.destroyed).toBe(true);
+});
+
+it('streams the topics that the dashboard must fetch again', async () => {
+  expect((await open('wrong', '/v1/changes')).status).toBe(401);
+  const stream = await open(token, '/v1/changes');
+  await expect.poll(() => stream.text).toBe('data: {"changed":["hosts","rotations","audit"]}\n\n');
 });
 
 it('limits the streams of each operator, and frees closed ones', async () => {

@@ -1,22 +1,52 @@
-/** Serves `GET /v1/events` as server-sent events. */
+/** Serves `GET /v1/events` and `GET /v1/changes` as server-sent events. */
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { isRollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { routes } from '@rollcall/protocol';
+import { type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance } from 'fastify';
+import type { FleetView } from '../hosts/fleet-view.ts';
 import { watchHosts } from '../hosts/watch-hosts.ts';
 import { tooMany } from '../http/anonymous-limit.ts';
 import type { ConnectionLimit } from '../http/connection-limit.ts';
 import type { Hub } from '../hub.ts';
 import type { Identify } from './identify.ts';
 
-export function registerEventRoute(app: FastifyInstance, identify: Identify, hub: Hub, limit?: ConnectionLimit): void {
-  const { path, auth } = routes.events;
+interface Source {
+  readonly route: Route;
+  /** Starts one stream. Each call of the result yields the events since the previous call. */
+  readonly watch: () => () => Iterable<readonly unknown[]> | AsyncIterable<readonly unknown[]>;
+  /** The pause between two such calls, while this many streams of the route are open. */
+  readonly pauseMs: (streams: number) => number;
+}
+
+export function eventSources(hub: Hub, fleet: FleetView): readonly Source[] {
+  const passMs = (hostsPerSecond: number) => (1_000 * hub.registry.size) / hostsPerSecond;
+  return [
+    {
+      route: routes.events,
+      watch: () => watchHosts(hub),
+      pauseMs: (streams) => Math.max(limits.eventPollMs, streams * passMs(limits.eventHostsPerSecond)),
+    },
+    {
+      route: routes.changes,
+      watch: () => fleet.watch(),
+      pauseMs: () => Math.max(limits.changePollMs, passMs(limits.changeHostsPerSecond)),
+    },
+  ];
+}
+
+export function registerEventRoute(
+  app: FastifyInstance,
+  identify: Identify,
+  hub: Hub,
+  source: Source,
+  limit?: ConnectionLimit,
+): void {
+  const { path, auth } = source.route;
   /** The operator of each open stream. */
   const streams = new Map<ServerResponse, string>();
-  const pauseMs = () =>
-    Math.max(limits.eventPollMs, (1_000 * streams.size * hub.registry.size) / limits.eventHostsPerSecond);
+  const pauseMs = () => source.pauseMs(streams.size);
 
   // The server waits for open responses before it closes.
   let isClosing = false;
@@ -40,7 +70,10 @@ export function registerEventRoute(app: FastifyInstance, identify: Identify, hub
     response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' });
     const stream = { response, signal: ended.signal };
     try {
-      await Promise.race([sendEvents(hub, stream, pauseMs), keepAlive(hub, stream, () => identify(request, auth))]);
+      await Promise.race([
+        sendEvents(hub, stream, source, pauseMs),
+        keepAlive(hub, stream, () => identify(request, auth)),
+      ]);
     } catch (error) {
       const code = isRollcallError(error) ? error.code : 'internal';
       if (!ended.signal.aborted) hub.log.warn('closing an event stream', { operator: id, code });
@@ -57,10 +90,15 @@ interface Stream {
   readonly signal: AbortSignal;
 }
 
-async function sendEvents(hub: Hub, { response, signal }: Stream, pauseMs: () => number): Promise<void> {
-  const changes = watchHosts(hub);
+async function sendEvents(
+  hub: Hub,
+  { response, signal }: Stream,
+  { watch }: Source,
+  pauseMs: () => number,
+): Promise<void> {
+  const changes = watch();
   while (!signal.aborted) {
-    for (const events of changes()) {
+    for await (const events of changes()) {
       const text = events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join('');
       if (text !== '' && !response.write(text)) await once(response, 'drain', { signal });
       // Lets heartbeats run between batches.

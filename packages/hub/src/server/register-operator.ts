@@ -21,6 +21,9 @@ export type OperatorRegister = <R extends Route>(
   handler: (call: OperatorCall<R>) => Promise<AnswerOf<R>>,
 ) => void;
 
+/** A control plane checks its cache against one host, and the dashboard reads the others once after each change. */
+const uncached = new Set([routes.showHost.path, routes.fleet.path, routes.listAudit.path]);
+
 /**
  * In a large fleet, concurrent readers share one serialized response, because serializing it for each would delay
  * heartbeats. While the hub waits for `hub accept-restore`, it rejects all other changes.
@@ -47,8 +50,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
       }
     };
     const read = async (call: Call<typeof route>, reply: FastifyReply) => {
-      // A control plane reads one host to check its own cache, so this response must be current.
-      if (route.path === routes.showHost.path) return answer(call);
+      if (uncached.has(route.path)) return answer(call);
       // Unused query parameters must not bypass the cache.
       const query = known.map((name) => (call.query as Readonly<Record<string, unknown>>)[name]);
       const key = JSON.stringify([route.path, call.params, query]);
