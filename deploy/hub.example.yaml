@@ -28,6 +28,39 @@ listen: 0.0.0.0:7443
 # Address for operators with tokens. By default operators can only use the socket in the data directory. Variable: ROLLCALL_OPERATORS.
 #operators: 0.0.0.0:7445
 
+# Address for the dashboard; off by default. Any address other than loopback needs dashboard_url. Variable: ROLLCALL_DASHBOARD.
+#dashboard: 127.0.0.1:7446
+
+# URL at which browsers open the dashboard, through your TLS proxy or with dashboard_cert_file. Variable: ROLLCALL_DASHBOARD_URL.
+#dashboard_url: https://rollcall.example.org
+
+# PEM file with a certificate chain for the dashboard that browsers trust. A reload reads the file again. Variable: ROLLCALL_DASHBOARD_CERT_FILE.
+#dashboard_cert_file: /etc/rollcall/dashboard.crt
+
+# PEM file with the key of that certificate, mode 0600. Variable: ROLLCALL_DASHBOARD_KEY_FILE.
+#dashboard_key_file: /etc/rollcall/dashboard.key
+
+# Issuer URL of the OpenID provider for the dashboard. By default people sign in only with links. Variable: ROLLCALL_OIDC_ISSUER.
+#oidc_issuer: https://login.example.org
+
+# Client id of the dashboard at the provider. Variable: ROLLCALL_OIDC_CLIENT_ID.
+#oidc_client_id: rollcall
+
+# File with the client secret, mode 0600. Variable: ROLLCALL_OIDC_CLIENT_SECRET_FILE.
+#oidc_client_secret_file: /etc/rollcall/oidc-client-secret
+
+# Scopes to request besides openid, separated by spaces; email and profile by default. Variable: ROLLCALL_OIDC_SCOPES.
+#oidc_scopes: email profile groups
+
+# Claim that names a person in the audit log; email by default. Variable: ROLLCALL_OIDC_NAME_CLAIM.
+#oidc_name_claim: email
+
+# Claim that decides the role; groups by default. Variable: ROLLCALL_OIDC_ROLE_CLAIM.
+#oidc_role_claim: groups
+
+# Roles for values of the role claim, separated by commas. A person without any of these values is refused. Variable: ROLLCALL_OIDC_ROLES.
+#oidc_roles: sre=operator,developers=viewer
+
 # How often hosts send a heartbeat. Reloaded on SIGHUP. Variable: ROLLCALL_HEARTBEAT.
 #heartbeat: 10s
 

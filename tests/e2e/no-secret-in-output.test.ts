@@ -13,12 +13,22 @@ import { type Fleet, readHubRootFile, readToken } from './harness/fleet.ts';
 import { bearerOf, createRawHost, joinRawHost, type RawHost, random, randomMaster } from './harness/raw-host.ts';
 import { createRecorder } from './harness/recorder.ts';
 import { formsOf, type KnownSecret, scanForSecrets } from './harness/secret-scan.ts';
+import { openSession } from './harness/session.ts';
 import { useFleet } from './harness/use-fleet.ts';
 
 const planted = randomMaster();
 const fleet = useFleet({
   master: planted,
-  hubFlags: ['--heartbeat', '200ms', '--first-use-min-age', '1ms', '--operators', '127.0.0.1:0'],
+  hubFlags: [
+    '--heartbeat',
+    '200ms',
+    '--first-use-min-age',
+    '1ms',
+    '--operators',
+    '127.0.0.1:0',
+    '--dashboard',
+    '127.0.0.1:0',
+  ],
 });
 const hosts = ['raw-1', 'raw-2', 'agent-1', 'old-1', 'old-2', 'invited'];
 const incarnations = [1, 2, 3, 4];
@@ -26,6 +36,7 @@ const masters = new Map<number, Uint8Array>();
 const tokens: string[] = [];
 const operatorTokens: string[] = [];
 const hostTokens: string[] = [];
+const sessionSecrets: KnownSecret[] = [];
 const hostKeys: HostKeyPair[] = [];
 
 beforeAll(() => exerciseFleet(fleet()), 120_000);
@@ -98,6 +109,13 @@ describe('the recorded output', () => {
       'base64url+0, stdout of rollcall operator add',
       'base64url+0, stdout of rollcall operator rotate-token',
     ]);
+  });
+
+  it('contains the code of a link only where it was issued, and no secret of a session', () => {
+    const found = scanForSecrets(fleet().recorder.all(), sessionSecrets).map(
+      ({ secret, where }) => `${secret}, ${where}`,
+    );
+    expect([...new Set(found)]).toEqual(['code, stdout of rollcall dashboard --json']);
   });
 
   it('contains a host token only where it was issued', () => {
@@ -329,6 +347,15 @@ async function rotate(at: Fleet, raws: readonly RawHost[], ...flags: readonly st
 
 /** Calls each route once and records the response. */
 async function askEveryRoute(at: Fleet): Promise<void> {
+  const { url } = JSON.parse((await at.rollcall('dashboard', '--json')).stdout) as { url: string };
+  const headers = await openSession(url);
+  const texts = { code: url.split('=')[1], cookie: headers.cookie.split('=')[1], csrf: headers['x-csrf-token'] };
+  for (const [name, text = ''] of Object.entries(texts))
+    sessionSecrets.push({ name, bytes: Buffer.from(text, 'base64url') });
+  for (const { method, path } of Object.values(routes).filter(({ listener }) => listener === 'dashboard')) {
+    const response = await fetch(new URL(path, url), { method, headers });
+    at.recorder.keep('response', `${method} ${path}`, Buffer.from(await response.arrayBuffer()));
+  }
   for (const { listener, method, path } of Object.values(routes)) {
     const filled = path.replace(':host', 'raw-1').replace(':id', 'master').replace(':name', 'nobody');
     const isDone = /^\/v1\/hosts\/.*(?:evict|remove|rejoin)$/.test(path);

@@ -9,6 +9,7 @@ import { createFleet, type Fleet } from './harness/fleet.ts';
 import { expectAccepted, rotateMaster, succeed } from './harness/operations.ts';
 import { buildRelease, findPreviousRelease } from './harness/previous-release.ts';
 import { addRelease, releaseKeyFlags, rollOut, waitForVersion } from './harness/releases.ts';
+import { openSession } from './harness/session.ts';
 
 const ref = findPreviousRelease();
 const hosts = ['a', 'b'];
@@ -48,8 +49,10 @@ describe.skipIf(ref === undefined)(`with the previous release (${ref})`, { timeo
     const at = await startFleet(previous);
     await Promise.all([joinAgent(at, previous, 'a'), joinAgent(at, mainFile, 'b')]);
     await at.hub().kill('SIGTERM');
-    start(at, mainFile, 'hub', 'start', '--dir', dirname(at.files.database), '--metrics', '127.0.0.1:0', ...hubFlags);
+    const listeners = ['--metrics', '127.0.0.1:0', '--dashboard', '127.0.0.1:0'];
+    start(at, mainFile, 'hub', 'start', '--dir', dirname(at.files.database), ...listeners, ...hubFlags);
     await expectAccepted(at, hosts);
+    await openSession((await at.ask<{ url: string }>('POST', '/v1/sign-in-links', {})).url);
     await rotateMaster(at, hosts);
   });
 

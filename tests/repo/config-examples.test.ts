@@ -37,7 +37,10 @@ describe.each(rows)('deploy/%s.example.yaml', (name, rendered, table, read) => {
       const text = block.replace(/^# \S.*\n/gm, '').replace(/^#/gm, '');
       // `incarnation` is only valid with `master_file`.
       const alone = /^incarnation:/.test(text) ? `${text}\nmaster_file: /m\n` : text;
-      return Object.keys(read(source(alone), {}))[0];
+      // The keys of the dashboard need each other.
+      const key = /^(?:dashboard|oidc)\w*/.exec(text)?.[0];
+      const others = committed.match(/(?<=^#)(?:dashboard|oidc).*/gm)?.filter((line) => !line.startsWith(`${key}:`));
+      return Object.keys(read(source(key === undefined ? alone : [text, others].flat().join('\n')), {}))[0];
     });
     expect(keys.sort()).toEqual(Object.keys(table).sort());
   });

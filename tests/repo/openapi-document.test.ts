@@ -31,7 +31,7 @@ describe('docs/reference/openapi.json', () => {
       .find(({ operationId }) => operationId === name);
     expect(operation?.requestBody !== undefined).toBe(body !== nothing);
     const isFree = ['open', 'public', 'self-proving'].includes(auth);
-    expect(operation?.security).toHaveLength(isFree ? 0 : auth === 'host' ? 1 : 2);
+    expect(operation?.security).toHaveLength(isFree ? 0 : auth === 'host' || auth === 'session' ? 1 : 2);
   });
 
   it('is standard JSON Schema without custom keywords or broken references', () => {

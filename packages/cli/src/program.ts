@@ -4,6 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { Command, CommanderError, type Option } from 'commander';
 import { createCompletionVerb } from './commands/completion.ts';
+import { dashboardVerb } from './commands/dashboard.ts';
 import { disableVerb } from './commands/disable.ts';
 import { doctorVerb } from './commands/doctor.ts';
 import { nouns } from './commands/index.ts';
@@ -73,6 +74,7 @@ export function createProgram(
       '\nEnvironment: ROLLCALL_HUB, ROLLCALL_OPERATOR_TOKEN_FILE, ROLLCALL_HUB_ROOT_FILE,\nNO_COLOR.\nExit codes: 0 done, 1 failed, 2 usage or configuration, 3 blocked or not ready.',
     );
   addVerb(program, statusVerb, perform);
+  addVerb(program, dashboardVerb, perform);
   for (const noun of nouns) {
     const parent = program.command(noun.name).summary(noun.summary).description(`${noun.summary}.`);
     for (const verb of noun.verbs) addVerb(parent, verb, perform);

@@ -446,6 +446,25 @@ export const limits = {
   commonNameCharacters: 64,
   spiffeIdCharacters: 2_048,
 
+  // Dashboard
+  signInLinkMs: 600_000, // 10 min
+  /** Activity does not extend a session. */
+  sessionMs: 28_800_000, // 8 h
+  /** For one name. */
+  signInLinksPerSecond: 1,
+  signInLinksBurst: 100,
+  signInBodyBytes: 1_024,
+  /** How long a person may take to sign in at the OpenID provider. */
+  oidcAttemptMs: 600_000, // 10 min
+  oidcRequestMs: 10_000,
+  /** Each can cause a request to the provider. One network can have half. */
+  oidcPerSecond: 10,
+  oidcBurst: 100,
+  /** For one name, and for all requests without a session. One network can have half. */
+  dashboardPerSecond: 200,
+  dashboardBurst: 2_000,
+  dashboardConnections: 500,
+
   // Command line
   /** Longer than the 30 s that an eviction may wait for replicas. */
   operatorCallMs: 60_000,

@@ -182,7 +182,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
     leases: await createLeases({ ...shared, log, trust, settings: allSettings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),
     pacing: new Pacing({ clock, log, registry, secrets, settings: allSettings }),
-    connections: shareConnections(null),
+    connections: shareConnections(null, true),
     secrets,
     keys,
     get hubKey() {

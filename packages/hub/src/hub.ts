@@ -116,6 +116,8 @@ export interface HubPorts {
   readonly settings: Settings;
   /** The connection limit of each listener. */
   readonly connections: ConnectionShares;
+  /** Where browsers open the dashboard. Set once its listener is open. */
+  dashboardUrl?: string;
   /** Runs the rotation job soon. */
   readonly nudgeRotation: () => void;
 }

@@ -2,15 +2,13 @@
 
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
-import { limits } from '@rollcall/core/limits';
 import type { RecoveryPolicy } from '@rollcall/core/pins';
-import { type Examination, formatAddress, type ListenAddress, parseListenAddress, version } from '@rollcall/protocol';
+import { type DashboardConfig, type Examination, parseListenAddress, version } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { createLog, type LogLevel } from '@rollcall/protocol/adapters/log';
 import { generateP256KeyPair, systemRandom } from '@rollcall/protocol/adapters/random';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
-import type { FastifyInstance } from 'fastify';
-import { createTrustStorage, exists, readKek, removeStaleSocket } from './adapters/files.ts';
+import { createTrustStorage, exists, readKek } from './adapters/files.ts';
 import { hubPaths } from './adapters/hub-paths.ts';
 import { readOpenFilesLimit } from './adapters/open-files.ts';
 import { replicaNameOf } from './adapters/replica-name.ts';
@@ -38,13 +36,16 @@ import type { Hub } from './hub.ts';
 import type { AskVerifier } from './secrets/probes.ts';
 import { createAskVerifier } from './server/ask-verifiers.ts';
 import { assembleHub } from './server/assemble-hub.ts';
+import { createDashboardListener } from './server/dashboard-listener.ts';
 import { createFleetListener } from './server/fleet-listener.ts';
 import { keepHubRootFile } from './server/hub-root-file.ts';
+import { loadDashboard, reloadDashboardTls } from './server/load-dashboard.ts';
 import { createMetricsListener } from './server/metrics-listener.ts';
+import { open, openOperatorSocket } from './server/open-listener.ts';
 import { createOperatorSocket, createOperatorTcp } from './server/operator-listener.ts';
 import { createReload, DEFAULT_LOG_LEVEL } from './server/reload.ts';
 
-export interface RunOptions extends DatabaseOptions {
+export interface RunOptions extends DatabaseOptions, DashboardConfig {
   readonly dir: string;
   readonly kekFile?: string | undefined;
   /** The path of the trust record. By default, it is in the data directory. */
@@ -132,6 +133,7 @@ export interface RunningHub {
   readonly fleetAddress: string;
   readonly metricsAddress: string;
   readonly operatorsAddress?: string;
+  readonly dashboardUrl?: string;
   readonly operatorSocket: string;
   /** Resolves when another database server has taken over. The caller must then restart the hub. */
   readonly failedOver: Promise<void>;
@@ -199,10 +201,11 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
     });
     ask = createAskVerifier(hub, createHostClient(hub, clock), listeners.addresses.fleetAddress);
     log.info('the hub is listening', { ...listeners.addresses });
+    const reload = createReload(options, hub.settings, log);
     return {
       ...listeners.addresses,
       failedOver,
-      reload: createReload(options, hub.settings, log),
+      reload: () => reload().then(listeners.reload),
       stop: async () => {
         try {
           await listeners.close();
@@ -249,14 +252,23 @@ async function listen(
   const status = createHubStatus(hub, checks, facts);
   const operator = createOperatorSocket(hub, checks, status);
   const remote = options.operators === undefined ? undefined : createOperatorTcp(hub, tls, checks, status);
+  const dashboard =
+    options.dashboard === undefined
+      ? undefined
+      : createDashboardListener(hub, await loadDashboard(options, hub.log), checks, status);
   for (const app of [fleet, remote]) if (app !== undefined) certificate.onRenewal((next) => setCertificate(app, next));
   const close = async () => {
-    for (const app of [fleet, metrics, operator, remote]) await app?.close();
+    for (const app of [fleet, metrics, operator, remote, dashboard]) await app?.close();
   };
   try {
     // The routes that return these addresses exist already, but the ports are known only now.
     facts.fleetAddress = await open(fleet, fleetAt);
     facts.metricsAddress = await open(metrics, metricsAt);
+    if (dashboard !== undefined) {
+      const address = await open(dashboard, parseListenAddress(options.dashboard ?? ''));
+      facts.dashboardUrl = options.dashboardUrl ?? `http://${address}`;
+      hub.dashboardUrl = facts.dashboardUrl;
+    }
     await openOperatorSocket(operator, operatorSocket);
     if (remote !== undefined) facts.operatorsAddress = await open(remote, parseListenAddress(options.operators ?? ''));
   } catch (error) {
@@ -264,30 +276,5 @@ async function listen(
     throw error;
   }
   const { version: _version, ...addresses } = { ...facts, operatorSocket };
-  return { addresses, close };
-}
-
-async function open(app: FastifyInstance, at: ListenAddress): Promise<string> {
-  try {
-    await app.listen({ host: at.host, port: at.port });
-  } catch (cause) {
-    throw new RollcallError('listen_failed', { address: at.text, reason: codeOf(cause) }, { cause });
-  }
-  const bound = app.server.address();
-  return typeof bound === 'object' && bound !== null ? formatAddress(at.host, bound.port) : at.text;
-}
-
-/** The mode of the socket is the only access control. The umask applies it when the socket is created. */
-async function openOperatorSocket(app: FastifyInstance, path: string): Promise<void> {
-  if (Buffer.byteLength(path) > limits.unixSocketPathBytes) throw new RollcallError('socket_path_too_long', { path });
-  removeStaleSocket(path);
-  try {
-    await app.listen({ path });
-  } catch (cause) {
-    throw new RollcallError('listen_failed', { address: path, reason: codeOf(cause) }, { cause });
-  }
-}
-
-function codeOf(cause: unknown): string {
-  return (cause as { code?: string }).code ?? '';
+  return { addresses, close, reload: () => dashboard && reloadDashboardTls(dashboard, options, hub.log) };
 }

@@ -119,6 +119,8 @@ export const hubStatusAnswer = Type.Object({
   metricsAddress: networkAddress(),
   /** The operator TCP listener; absent if only the Unix socket is available. */
   operatorsAddress: Type.Optional(networkAddress()),
+  /** Absent if the dashboard is off. */
+  dashboardUrl: Type.Optional(networkAddress()),
   /** The replica that responds comes first. Absent in version 0.1.0. */
   replicas: Type.Optional(Type.Array(replicaRow)),
   checks: Type.Array(Type.Object({ name: word(), ok: Type.Boolean(), detail: sentence() })),

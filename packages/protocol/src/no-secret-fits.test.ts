@@ -33,6 +33,7 @@ const SAFE: ReadonlySet<string | undefined> = new Set([
 const SHOWING = [
   ...['addHost.token', 'rejoinHost.token', 'issueJoinToken.token', 'issueHostToken.token'],
   ...['addOperator.token', 'rotateOperatorToken.token'],
+  ...['createSignInLink.url', 'signIn.csrfToken'],
 ];
 
 /** Untyped fields, each with the reason that it cannot contain a secret. */
@@ -84,7 +85,7 @@ describe('every request', () => {
       fieldsOf(requests)
         .filter(({ kind }) => kind === wanted)
         .map(({ at }) => at);
-    expect(of('proof')).toEqual(['join.proof', 'issueCertificate.answer', 'proveKey.answer']);
+    expect(of('proof')).toEqual(['join.proof', 'issueCertificate.answer', 'proveKey.answer', 'signIn.code']);
     const bringing = table.filter(([, { body }]) => textFields(body).some(({ kind }) => kind === 'secret-in'));
     expect(bringing.map(([name, { listener }]) => [name, listener])).toEqual([['createSecret', 'operator']]);
     expect(fieldsOf([['heartbeat', heartbeatBody]]).map(({ kind }) => kind)).not.toContain('secret-in');

@@ -71,6 +71,7 @@ const license = { name: 'Apache-2.0', identifier: 'Apache-2.0' } as const;
 const listeners: readonly { readonly tag: Exclude<Listener, 'agent'>; readonly description: string }[] = [
   { tag: 'fleet', description: 'TLS 1.3, for agents.' },
   { tag: 'operator', description: 'A Unix socket protected by file permissions, or TCP with operator tokens.' },
+  { tag: 'dashboard', description: 'For browsers. Also serves the operator routes, to sessions.' },
   { tag: 'metrics', description: 'Plain HTTP, loopback by default.' },
 ];
 
@@ -99,12 +100,20 @@ const securitySchemes = {
   },
   hostId: { type: 'apiKey', in: 'header', name: 'X-Rollcall-Host' },
   operatorToken: { type: 'http', scheme: 'bearer', description: 'rco_…, over TCP. The Unix socket requires no token.' },
+  csrfToken: {
+    type: 'apiKey',
+    in: 'header',
+    name: 'X-CSRF-Token',
+    description: 'Valid only together with the cookie from the same response of POST /v1/sign-in.',
+  },
 } as const;
 
 function securityOf(auth: RouteAuth): readonly Readonly<Record<string, readonly string[]>>[] {
   switch (auth) {
     case 'host':
       return [{ hostBearer: [], hostId: [] }];
+    case 'session':
+      return [{ csrfToken: [] }];
     case 'viewer':
     case 'control-plane':
     case 'operator':
@@ -129,7 +138,9 @@ function describeRoute(name: string, route: Route): Readonly<Record<string, unkn
     ...parametersOf(route),
     ...(body === nothing ? {} : { requestBody: { required: true, content: json(body) } }),
     responses: {
-      200: { description: 'Done.', content: contentOf(route) },
+      ...(route.answer === nothing
+        ? { 303: { description: 'A redirect.' } }
+        : { 200: { description: 'Done.', content: contentOf(route) } }),
       ...(auth === 'open' || auth === 'public' || auth === 'local' ? {} : { 401: unauthenticated }),
       default: {
         description: 'An error. See docs/reference/errors.md for the codes.',

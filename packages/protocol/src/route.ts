@@ -9,11 +9,13 @@ import type { OperatorRole } from './operators.ts';
  * - `open`: none; reports only on the process itself.
  * - `local`: access to the agent's socket.
  * - `caller`: one of the host's shared tokens, or its command bearer.
- * - A role: an operator token with at least that role, or access to the operator socket.
+ * - `session`: a dashboard session with any role.
+ * - A role: an operator token or a dashboard session with at least that role, or access to the operator socket.
  */
-export type RouteAuth = 'host' | 'self-proving' | 'public' | 'open' | OperatorRole | 'local' | 'caller';
+export type RouteAuth = 'host' | 'self-proving' | 'public' | 'open' | OperatorRole | 'local' | 'caller' | 'session';
 
-export type Listener = 'fleet' | 'operator' | 'metrics' | 'agent';
+/** The dashboard listener also serves the routes of `operator`. */
+export type Listener = 'fleet' | 'operator' | 'dashboard' | 'metrics' | 'agent';
 
 export interface Route<
   Body extends TSchema = TSchema,
@@ -37,7 +39,7 @@ export type BodyOf<R extends Route> = Static<R['body']>;
 export type QueryOf<R extends Route> = Static<R['query']>;
 export type AnswerOf<R extends Route> = Static<R['answer']>;
 
-/** The body or query of a route that takes none. */
+/** The body or query of a route that takes none, or the answer of a route that redirects. */
 export const nothing = Type.Undefined();
 
 export function get<Answer extends TSchema>(

@@ -50,6 +50,7 @@ import {
 } from './rotations.ts';
 import { get, nothing, post, put } from './route.ts';
 import { secretRoutes } from './secret-routes.ts';
+import { signInRoutes } from './sign-in.ts';
 import { hostId, word } from './text-kinds.ts';
 import { timeAnswer, timeBody } from './time.ts';
 
@@ -265,6 +266,7 @@ export const routes = {
     nothing,
     operatorToken,
   ),
+  ...signInRoutes,
   listAudit: {
     ...get('operator', '/v1/audit', 'viewer', 'List audit records', listAuditAnswer),
     query: auditQuery,

@@ -64,7 +64,7 @@ export const signature = (): TString => text('signature', { maxLength: 128, patt
 export const digest = (): TString => text('digest', { maxLength: 43, pattern: BASE64URL });
 /** 16 random bytes that identify one run of an agent, base64url. */
 export const instance = (): TString => text('instance', { minLength: 22, maxLength: 22, pattern: BASE64URL });
-/** HMAC-SHA256, base64url. */
+/** HMAC-SHA256 or a one-time code, base64url. */
 export const proof = (): TString => text('proof', { minLength: 43, maxLength: 43, pattern: BASE64URL });
 /** DER, base64url. */
 export const certificate = (): TString => text('certificate', { maxLength: 16_384, pattern: '^[A-Za-z0-9_+/=-]*$' });

@@ -12,6 +12,7 @@ import {
   agentRoutes,
   type CertificateAnswer,
   type ChallengeAnswer,
+  isOpenToSessions,
   type OperatorToken,
   operatorRoles,
   type Route,
@@ -25,12 +26,14 @@ import { exchange } from '../harness/exchange.ts';
 import { freePort, readToken } from '../harness/fleet.ts';
 import { succeed } from '../harness/operations.ts';
 import { createRawHost, joinRawHost, type RawHost, random, randomMaster, toPublished } from '../harness/raw-host.ts';
+import { openSession } from '../harness/session.ts';
 import { useFleet } from '../harness/use-fleet.ts';
 import { type Attempt, exceptions, tryRoute } from './try-route.ts';
 
 const SHARED_TOKEN = 'the-shared-token-of-a-service';
 const ports = {
   operator: await freePort(),
+  dashboard: await freePort(),
   metrics: await freePort(),
   agent: await freePort(),
   check: await freePort(),
@@ -43,6 +46,8 @@ const fleet = useFleet({
     '200ms',
     '--operators',
     `127.0.0.1:${ports.operator}`,
+    '--dashboard',
+    `127.0.0.1:${ports.dashboard}`,
     '--metrics',
     `127.0.0.1:${ports.metrics}`,
   ],
@@ -197,7 +202,7 @@ describe('the hub', () => {
     [routes.proveKey, keyProofBody],
   ]);
 
-  it.each(routesFor('self-proving').filter((route) => route !== routes.challenge))(
+  it.each(routesFor('self-proving').filter((route) => route !== routes.challenge && route !== routes.signIn))(
     '$method $path needs the proof of the named host',
     async (route) => {
       const bodyOf = proofs.get(route) ?? expect.unreachable('add this route to `proofs`');
@@ -216,11 +221,60 @@ describe('the hub', () => {
     await prove('victim', victim, subject);
   });
 
-  it.each(routesFor('open', 'public'))('$method $path ignores credentials', async (route) => {
-    const to = route.listener === 'metrics' ? { protocol: 'http:', port: ports.metrics } : { port: fleet().port };
-    const body = JSON.stringify({ nonce: encodeBase64url(random(16)) });
-    await expectOpen({ ...to, ...asked(route), body });
+  it.each(routesFor('open', 'public').filter(({ listener }) => listener !== 'dashboard'))(
+    '$method $path ignores credentials',
+    async (route) => {
+      const to = route.listener === 'metrics' ? { protocol: 'http:', port: ports.metrics } : { port: fleet().port };
+      const body = JSON.stringify({ nonce: encodeBase64url(random(16)) });
+      await expectOpen({ ...to, ...asked(route), body });
+    },
+  );
+});
+
+describe('the dashboard', () => {
+  const to = { protocol: 'http:', port: ports.dashboard };
+  const sessions: Record<string, Attempt> = {};
+  const createLink = async (role: string) =>
+    (await fleet().ask<{ url: string }>('POST', '/v1/sign-in-links', { role })).url;
+  const signIn = async (role: string) => ({ headers: await openSession(await createLink(role)) });
+  const strangers: Record<string, Attempt> = { nothing: {} };
+
+  beforeAll(async () => {
+    for (const role of operatorRoles) sessions[role] = await signIn(role);
+    const { cookie } = (await signIn('admin')).headers;
+    Object.assign(strangers, { 'only a cookie': { headers: { cookie } }, 'an operator token': operators['admin'] });
   });
+
+  it.each(routesFor(...operatorRoles))('$method $path needs a session with the role $auth', async (route) => {
+    const attempt = { ...to, ...asked(route) };
+    const lower = Object.entries(sessions).slice(0, Object.keys(sessions).indexOf(route.auth));
+    expect(await exceptions(401, attempt, strangers)).toEqual([]);
+    expect(await exceptions(403, attempt, Object.fromEntries(lower))).toEqual([]);
+    const served = route.method === 'GET' ? [200, 404] : [400];
+    expect(isOpenToSessions(route) ? served : [403]).toContain(await tryRoute({ ...attempt, ...sessions[route.auth] }));
+  });
+
+  it.each(routesFor('session'))('$method $path needs a session', async ({ method, path }) => {
+    const credentials = { ...intruders, ...strangers, session: await signIn('viewer') };
+    expect(await exceptions(401, { ...to, method, path }, credentials)).toEqual(['session: 200']);
+  });
+
+  it('POST /v1/sign-in needs the code of an unused link', async () => {
+    const code = (await createLink('viewer')).split('=')[1];
+    const send = (given?: string) =>
+      tryRoute({ ...to, ...asked(routes.signIn), body: JSON.stringify({ code: given }) });
+    const statuses = [await send(), await send(encodeBase64url(random(32))), await send(code), await send(code)];
+    expect(statuses).toEqual([400, 401, 200, 401]);
+  });
+
+  it.each(routesFor('public').filter(({ listener }) => listener === 'dashboard'))(
+    '$method $path ignores credentials',
+    async (route) => {
+      // This hub has no OpenID provider.
+      const expected = route === routes.signInMethods ? 200 : 404;
+      expect(await exceptions(expected, { ...to, ...asked(route) }, { ...strangers, ...sessions })).toEqual([]);
+    },
+  );
 });
 
 describe('the agent', () => {

@@ -240,6 +240,7 @@ function formatStatus(answer: HubStatusAnswer, view: View): string[] {
         ['for hosts', answer.fleetAddress],
         ['metrics', answer.metricsAddress],
         ['operators', answer.operatorsAddress ?? 'Unix socket only'],
+        ...(answer.dashboardUrl === undefined ? [] : [['dashboard', answer.dashboardUrl] as const]),
         ['trust', answer.hubRoot.trustDomain],
         ['hub key', `serial ${answer.hubKey.serial}`],
         ['', answer.hubKey.kid],

@@ -72,10 +72,23 @@ const rotateToken = defineVerb({
   },
 });
 
+const signOut = defineVerb<{ readonly all?: boolean }>({
+  usage: 'sign-out [name]',
+  summary: 'End the dashboard sessions and links of a person',
+  details: 'Use the name from `rollcall audit list --action session`.',
+  examples: ['rollcall operator sign-out oidc:ada@example.org', 'rollcall operator sign-out --all'],
+  options: [{ flags: '--all', description: 'sign out everyone' }],
+  run: async (context, [name], { all = false }) => {
+    if ((name === undefined) !== all) throw usageError('give either a name or --all');
+    const answer = await context.hub().call(routes.endSessions, { body: name === undefined ? {} : { name } });
+    return { json: answer, text: [`Sessions and links ended: ${answer.ended}.`] };
+  },
+});
+
 export const operatorNoun: Noun = {
   name: 'operator',
   summary: 'Manage remote access to the hub',
-  verbs: [withTokenOut(add), list, remove, withTokenOut(rotateToken)],
+  verbs: [withTokenOut(add), list, remove, withTokenOut(rotateToken), signOut],
 };
 
 function operatorName(text: string | undefined): string {

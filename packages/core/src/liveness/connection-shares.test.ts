@@ -15,12 +15,12 @@ it.each([
   ['the usual default', 1_024, { hosts: 728, operators: 112, metrics: 56 }],
   ['too low', 64, { hosts: 8, operators: 8, metrics: 8 }],
 ])('for a limit that is %s', (_, openFiles, shares) => {
-  expect(shareConnections(openFiles)).toEqual(shares);
+  expect(shareConnections(openFiles)).toEqual({ ...shares, dashboard: 0 });
 });
 
-it('leaves files for the database for every usable limit', () => {
+it.each([false, true])('leaves files for the database for every usable limit; dashboard: %s', (hasDashboard) => {
   for (let openFiles = 256; openFiles < 50_000; openFiles += 97) {
-    const { hosts, operators, metrics } = shareConnections(openFiles);
-    expect(hosts + operators + metrics).toBeLessThanOrEqual(openFiles - limits.reservedFileDescriptors);
+    const { hosts, operators, metrics, dashboard } = shareConnections(openFiles, hasDashboard);
+    expect(hosts + operators + metrics + dashboard).toBeLessThanOrEqual(openFiles - limits.reservedFileDescriptors);
   }
 });

@@ -5,16 +5,18 @@ export interface ConnectionShares {
   readonly hosts: number;
   readonly operators: number;
   readonly metrics: number;
+  readonly dashboard: number;
 }
 
-/** `openFiles`: how many files the process may open; `null` if unknown. */
-export function shareConnections(openFiles: number | null): ConnectionShares {
+/** `openFiles`: how many files the process may open; `null` if unknown. A dashboard takes half of the operators' share. */
+export function shareConnections(openFiles: number | null, hasDashboard = false): ConnectionShares {
   const free = openFiles === null ? Number.POSITIVE_INFINITY : openFiles - limits.reservedFileDescriptors;
   const share = (part: number, most: number) =>
     Math.max(limits.connectionsMin, Math.min(Math.floor(free * part), most));
   return {
     hosts: share(13 / 16, limits.connections),
-    operators: share(2 / 16, limits.operatorConnections),
+    operators: share((hasDashboard ? 1 : 2) / 16, limits.operatorConnections),
     metrics: share(1 / 16, limits.metricsConnections),
+    dashboard: hasDashboard ? share(1 / 16, limits.dashboardConnections) : 0,
   };
 }

@@ -6,7 +6,7 @@ import { chmodSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { decodeBase64url, encodeBase64url, utf8 } from '@rollcall/core/bytes';
-import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseTokenFile, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { isSystemdCredential } from '@rollcall/protocol/adapters/systemd';
@@ -26,13 +26,20 @@ export function readKekContent(file: string): SecretBytes<'kek'> {
 }
 
 export function readDatabasePassword(file: string): string {
+  return readPrivateText(file, 'database_password_loose_mode');
+}
+
+/** Drops the last line break. Throws `ifLoose` unless only the owner can read the file. */
+export function readPrivateText(file: string, ifLoose: ErrorCode = 'file_loose_mode'): string {
   const { mode, bytes } = readSecretFile(file, 'file_unreadable');
-  if ((mode & 0o077) !== 0) {
-    throw new RollcallError('database_password_loose_mode', { file, hint: `Run chmod 600 ${file}` });
-  }
+  if ((mode & 0o077) !== 0) throw new RollcallError(ifLoose, { file, hint: `Run chmod 600 ${file}` });
   return Buffer.from(bytes)
     .toString()
     .replace(/\r?\n$/, '');
+}
+
+export function readPublicText(file: string): string {
+  return Buffer.from(readSecretFile(file, 'file_unreadable').bytes).toString();
 }
 
 function readSecretFile(

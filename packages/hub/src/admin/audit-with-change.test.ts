@@ -22,6 +22,7 @@ import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { advanceRotation, stepRotations } from '../rotation/rotation.ts';
 import { signPending } from './rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from './rotate-hub-keys.ts';
+import { createLink, endSessions, type SignedIn, signIn, signOut } from './sign-in.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -78,6 +79,15 @@ const assignIdentity: Act = (of) => changeIdentity(of, 'assign', service, operat
 const nothing: Act = async () => undefined;
 const until = () => new Date(hub.wall.now() + DAY_MS).toISOString();
 
+let code: string;
+let signedIn: SignedIn;
+const link: Act = async (of) => {
+  ({ code } = await createLink(of, { ...operator, role: 'admin' }));
+};
+const redeem: Act = async (of) => {
+  signedIn = await signIn(of, code, '127.0.0.1');
+};
+
 const acts: readonly (readonly [string, before: Act, act: Act])[] = [
   ['host add', nothing, (of) => addHost(of, { host: 'new' }, operator)],
   ['host add --token', nothing, (of) => addHost(of, { host: 'new', token: true }, operator)],
@@ -111,6 +121,10 @@ const acts: readonly (readonly [string, before: Act, act: Act])[] = [
     (of) => decideAuthMethodRule(of, 'host-token', { ...denied, host: 'older' }, operator),
     (of) => clearAuthMethodRule(of, 'host-token', { host: 'older', reason: 'x' }, operator),
   ],
+  ['dashboard', nothing, link],
+  ['a sign-in', link, redeem],
+  ['a sign-out', (of) => link(of).then(() => redeem(of)), (of) => signOut(of, signedIn.session)],
+  ['operator sign-out', link, (of) => endSessions(of, 'ada', operator)],
   ['hub-key request', nothing, (of) => createHubKeys(of, operator)],
   ['hub-key rotate', (of) => createHubKeys(of, operator), (of) => activateHubKeys(of, signPending(of, 2), operator)],
   ['identity assign', nothing, assignIdentity],

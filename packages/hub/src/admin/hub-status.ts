@@ -13,6 +13,7 @@ export interface HubInfo {
   fleetAddress: string;
   metricsAddress: string;
   operatorsAddress?: string;
+  dashboardUrl?: string;
 }
 
 export type HubStatus = () => Promise<HubStatusAnswer>;

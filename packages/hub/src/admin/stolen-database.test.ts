@@ -6,6 +6,7 @@
 import { FakeClock } from '@rollcall/core/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { listAudit } from '../audit/audit.ts';
+import { findSession } from '../auth/sessions.ts';
 import { createHubClock } from '../database/hub-clock.ts';
 import { readMeta, writeMeta } from '../database/meta.ts';
 import { transact } from '../database/transaction.ts';
@@ -18,6 +19,7 @@ import { isUnreadable } from '../registry/registry.ts';
 import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
 import { readRotation, viewRotation } from '../rotation/view.ts';
+import { createLink, signIn } from './sign-in.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -112,6 +114,18 @@ describe('a forged row', () => {
       const [entry, good] = [hub.registry.get('agent-7'), hub.registry.get('agent-8')];
       expect([entry, good].map((of) => of !== undefined && isUnreadable(of))).toEqual([true, false]);
       await other.heartbeat(hub);
+    },
+  );
+
+  it.each(["role = 'admin'", "name = 'grace'", 'expires_at = expires_at + 1', 'epoch = 2', "auth_method = 'oidc'"])(
+    'of a session cannot set %s',
+    async (change) => {
+      const { code } = await createLink(hub, { ...operator, role: 'viewer' });
+      const { cookie, csrfToken } = await signIn(hub, code, '127.0.0.1');
+      const find = () => findSession(hub, hub.db, ['session', cookie, csrfToken]);
+      expect(await find()).toMatchObject({ role: 'viewer' });
+      hub.tamper(`update sessions set ${change}`);
+      expect(await codeOf(find())).toBe('store_unreadable');
     },
   );
 

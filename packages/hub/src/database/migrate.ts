@@ -9,6 +9,7 @@ import { up as indexes } from './migrations/004-indexes.ts';
 import { up as liveness } from './migrations/004-liveness.ts';
 import { up as replicas } from './migrations/004-replicas.ts';
 import { up as rollouts } from './migrations/004-rollouts.ts';
+import { up as sessions } from './migrations/005-sessions.ts';
 import type { Db } from './schema.ts';
 import { transact } from './transaction.ts';
 
@@ -31,8 +32,10 @@ const severalHubs: Migration = async (db) => {
   await liveness(db);
 };
 
+const dashboardSessions: Migration = Object.assign(sessions, { compatibleWith: 4 });
+
 /** Append only: the version of a schema is the number of migrations that it has run. */
-export const migrations: readonly Migration[] = [firstSchema, inventory, leases, severalHubs];
+export const migrations: readonly Migration[] = [firstSchema, inventory, leases, severalHubs, dashboardSessions];
 
 /** The schema version of this program. */
 export const schemaVersion: number = migrations.length;

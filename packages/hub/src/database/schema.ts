@@ -13,6 +13,7 @@ import type { CeilingsTable, InventoriesTable } from './inventory-tables.ts';
 import type { LivenessTable, UpdateCounterTable, UpdatesTable } from './observation-tables.ts';
 import type { ReplicasTable } from './replica-table.ts';
 import type { RolloutTables } from './rollout-tables.ts';
+import type { SessionsTable } from './session-table.ts';
 
 export interface HostsTable {
   id: string;
@@ -260,6 +261,7 @@ export interface Schema extends RolloutTables {
   leases: LeasesTable;
   replicas: ReplicasTable;
   operators: OperatorsTable;
+  sessions: SessionsTable;
   changes: ChangesTable;
   meta: MetaTable;
 }

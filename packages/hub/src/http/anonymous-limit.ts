@@ -35,6 +35,13 @@ export const challengeRates: AnonymousRates = {
   perHost: { perSecond: limits.challengesPerHostPerSecond, burst: limits.challengesPerHostBurst },
 };
 
+export const dashboardRates = halfPerNetwork({ perSecond: limits.dashboardPerSecond, burst: limits.dashboardBurst });
+export const oidcRates = halfPerNetwork({ perSecond: limits.oidcPerSecond, burst: limits.oidcBurst });
+
+function halfPerNetwork(total: Rate): AnonymousRates {
+  return { total, perNetwork: { perSecond: total.perSecond / 2, burst: total.burst / 2 } };
+}
+
 /**
  * For requests that reach the database: divides the sustained rates among the running replicas. A bucket in the database
  * would cost a write for each request that it refuses.

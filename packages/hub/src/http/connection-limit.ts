@@ -11,7 +11,7 @@ import type { FastifyInstance } from 'fastify';
 
 export interface ConnectionLimitOptions {
   /** For the log. */
-  readonly listener: 'hosts' | 'operators' | 'metrics';
+  readonly listener: 'hosts' | 'operators' | 'dashboard' | 'metrics';
   readonly connections: number;
   /** The maximum number of connections per network. */
   readonly perNetwork: number;

@@ -45,6 +45,8 @@ import { type LiveOptions, settingsOf } from './reload.ts';
 export interface AssembleOptions extends LiveOptions {
   /** Replaces the address from `hub init`. A wildcard such as 0.0.0.0 only changes where the hub listens. */
   readonly listen?: string | undefined;
+  /** The address of the dashboard, if it is on. */
+  readonly dashboard?: string | undefined;
   /** Must differ between the replicas of one database. */
   readonly replicaName?: string | undefined;
   /** See `Replicas.isExclusive`. */
@@ -115,7 +117,7 @@ export async function assembleHub(
     leases: await createLeases({ ...shared, log, trust, settings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),
     pacing: new Pacing({ clock, log, registry, secrets, settings }),
-    connections: shareConnections(openFiles ?? null),
+    connections: shareConnections(openFiles ?? null, options.dashboard !== undefined),
     secrets,
     keys,
     get hubKey() {

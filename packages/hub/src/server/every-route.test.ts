@@ -36,7 +36,7 @@ let hub: RunningHub | undefined;
 
 beforeAll(async () => {
   await initHub({ dir: join(dir, 'hub'), listen: '127.0.0.1:0' });
-  const at = { dir: join(dir, 'hub'), operators: '127.0.0.1:0', metrics: '127.0.0.1:0' };
+  const at = { dir: join(dir, 'hub'), operators: '127.0.0.1:0', metrics: '127.0.0.1:0', dashboard: '127.0.0.1:0' };
   hub = await startHub({ ...at, logLevel: 'silent' });
 });
 afterAll(async () => {
@@ -59,7 +59,10 @@ describe('the listeners of a hub', () => {
     const wanted = (listener: Listener) =>
       new Set(of(listener).flatMap((route) => (bare.includes(name(route)) ? [] : [`${route.auth} ${name(route)}`])));
     // In the order that the hub creates them.
-    expect(seen.map(served)).toEqual((['fleet', 'metrics', 'operator', 'operator'] as const).map(wanted));
+    expect(seen.map(served)).toEqual([
+      ...(['fleet', 'metrics', 'operator', 'operator'] as const).map(wanted),
+      new Set([...wanted('operator'), ...wanted('dashboard'), 'public GET /*']),
+    ]);
   });
 
   it('answer HEAD only where they answer GET, with the same auth', () => {
@@ -92,9 +95,13 @@ describe('the credentials of routes', () => {
       'POST /v1/time',
       'POST /v1/key-proof',
       'GET /v1/trust-bundle',
+      'GET /v1/sign-in',
+      'POST /v1/sign-in',
+      'GET /v1/oidc/start',
+      'GET /v1/oidc/callback',
     ];
     expect([...byAuth('self-proving'), ...byAuth('public')].filter((route) => !named.includes(route))).toEqual([]);
-    expect(without.every(({ listener }) => listener === 'fleet' || listener === 'metrics')).toBe(true);
+    expect(without.every(({ listener }) => ['fleet', 'metrics', 'dashboard'].includes(listener))).toBe(true);
   });
 
   it.each(of('operator'))(
@@ -122,6 +129,7 @@ describe('the credentials of routes', () => {
         method: route.method,
         url: route.path.replaceAll(/:[a-z]+/g, 'x'),
         headers,
+        ...(route === routes.createSignInLink ? { payload: {} } : {}),
       });
       expect([200, 404], `${name(route)} ${answer.body}`).toContain(answer.statusCode);
     }

@@ -1,17 +1,15 @@
-/** Identifies operators: everyone who can open the Unix socket, or the owner of an operator token over TCP. */
+/** Identifies operators: everyone who can open the Unix socket, or the owner of an operator token or a session. */
 import { RollcallError } from '@rollcall/core/errors';
 import { parseToken } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { type OperatorRole, operatorRoles, type RouteAuth } from '@rollcall/protocol';
+import type { RouteAuth } from '@rollcall/protocol';
 import type { FastifyRequest } from 'fastify';
-import type { Actor } from '../audit/audit.ts';
-import { findOperatorByDigest } from '../auth/operators.ts';
-import { createAnonymousLimit, publicRates, tooMany } from '../http/anonymous-limit.ts';
+import { assertRole, findOperatorByToken, type Operator, type OperatorSource } from '../auth/operators.ts';
+import { type AnonymousRates, createAnonymousLimit, publicRates, tooMany } from '../http/anonymous-limit.ts';
 import { createRateLimit } from '../http/rate-limit.ts';
-import type { Hub } from '../hub.ts';
 
 /** Throws `unauthenticated`, or `role_too_low` for a known operator. */
-export type Identify = (request: FastifyRequest, needed: RouteAuth) => Promise<Actor>;
+export type Identify = (request: FastifyRequest, needed: RouteAuth) => Promise<Operator>;
 
 const DECLARED = /^[A-Za-z0-9@._ -]{1,64}$/;
 
@@ -22,33 +20,48 @@ const DECLARED = /^[A-Za-z0-9@._ -]{1,64}$/;
 export const identifyBySocket: Identify = async (request) => {
   const declared = request.headers['x-rollcall-actor'];
   const id = typeof declared === 'string' && DECLARED.test(declared) ? declared : 'unknown';
-  return { id, kind: 'operator', authMethod: 'unix-socket', verified: false };
+  return { id, kind: 'operator', authMethod: 'unix-socket', verified: false, role: 'admin' };
 };
 
-/**
- * Reads the operator from the database for every request, so that a removed token is rejected at once. Because each
- * request costs a query, there is a rate limit before it. A connection that has presented a valid token uses its
- * operator's budget, so that anonymous requests cannot starve a control plane.
- */
-export function identifyByToken(hub: Pick<Hub, 'db' | 'vault' | 'clock' | 'trust'>): Identify {
-  const limit = createAnonymousLimit(publicRates);
-  const perOperator = createRateLimit(publicRates.total, limits.rateLimitedKeys);
-  const operatorOf = new WeakMap<object, string>();
+/** Reads the operator from the database for every request, so that a removed token is rejected at once. */
+export function identifyByToken(hub: OperatorSource): Identify {
+  const authenticate = limitLookups(hub, publicRates, async (request) => {
+    const value = readBearer(request.raw.rawHeaders);
+    const operator = await findOperatorByToken(hub, hub.db, hub.vault.digest(value ?? NO_TOKEN));
+    return value === undefined ? undefined : operator;
+  });
   return async (request, needed) => {
+    const { name, role, token_digest: tokenDigest } = await authenticate(request);
+    assertRole(role, needed);
+    return { id: name, kind: 'operator', authMethod: 'operator-token', verified: true, role, tokenDigest };
+  };
+}
+
+/**
+ * Puts a rate limit before `find`, which costs a query, and throws `unauthenticated` if it finds nobody. A connection
+ * that has presented a valid credential uses its operator's budget, so that anonymous requests cannot starve it.
+ */
+export function limitLookups<Found extends { readonly name: string }>(
+  { clock }: Pick<OperatorSource, 'clock'>,
+  rates: AnonymousRates,
+  find: (request: FastifyRequest) => Promise<Found | undefined>,
+): (request: FastifyRequest) => Promise<Found> {
+  const limit = createAnonymousLimit(rates);
+  const perOperator = createRateLimit(rates.total, limits.rateLimitedKeys);
+  const operatorOf = new WeakMap<object, string>();
+  return async (request) => {
     const { socket } = request.raw;
     const known = operatorOf.get(socket);
-    if (known === undefined) limit(request.ip, '', hub.clock.monotonic());
-    const waitMs = known === undefined ? 0 : perOperator.take(known, hub.clock.monotonic());
+    if (known === undefined) limit(request.ip, '', clock.monotonic());
+    const waitMs = known === undefined ? 0 : perOperator.take(known, clock.monotonic());
     if (waitMs > 0) throw tooMany(waitMs);
-    const value = readBearer(request.raw.rawHeaders);
-    const operator = await findOperatorByDigest(hub.db, hub.vault, hub.vault.digest(value ?? NO_TOKEN));
-    if (value === undefined || operator === undefined || hub.trust.refusesOperator(operator.token_digest)) {
+    const found = await find(request);
+    if (found === undefined) {
       operatorOf.delete(socket);
       throw new RollcallError('unauthenticated');
     }
-    operatorOf.set(socket, operator.name);
-    if (!isAtLeast(operator.role, needed)) throw new RollcallError('role_too_low', { role: operator.role, needed });
-    return { id: operator.name, kind: 'operator', authMethod: 'operator-token', verified: true };
+    operatorOf.set(socket, found.name);
+    return found;
   };
 }
 
@@ -63,9 +76,4 @@ function readBearer(rawHeaders: readonly string[]): Uint8Array | undefined {
   } catch {
     return undefined;
   }
-}
-
-function isAtLeast(role: OperatorRole, needed: RouteAuth): boolean {
-  const rank = (wanted: RouteAuth) => (operatorRoles as readonly RouteAuth[]).indexOf(wanted);
-  return rank(needed) !== -1 && rank(role) >= rank(needed);
 }

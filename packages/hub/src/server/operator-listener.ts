@@ -15,6 +15,7 @@ import type { FleetTls } from './fleet-listener.ts';
 import { registerHostRoutes } from './host-routes.ts';
 import { registerHubRoutes } from './hub-routes.ts';
 import { type Identify, identifyBySocket, identifyByToken } from './identify.ts';
+import { registerLinkRoutes } from './link-routes.ts';
 import { registerOverviewRoutes } from './overview-routes.ts';
 import { createOperatorRegister } from './register-operator.ts';
 import { registerReleaseRoutes } from './release-routes.ts';
@@ -27,7 +28,7 @@ export function createOperatorSocket(hub: Hub, checks: SelfChecks, status: HubSt
     bodyLimit: limits.operatorBodyBytes,
     ajv: { customOptions: ajvOptions },
   });
-  return registerAll(app, identifyBySocket, hub, checks, status);
+  return registerOperatorApi(app, identifyBySocket, hub, checks, status);
 }
 
 export function createOperatorTcp(hub: Hub, tls: FleetTls, checks: SelfChecks, status: HubStatus): FastifyInstance {
@@ -46,10 +47,10 @@ export function createOperatorTcp(hub: Hub, tls: FleetTls, checks: SelfChecks, s
   const perNetwork = Math.ceil((connections * limits.operatorConnectionsPerNetwork) / limits.operatorConnections);
   const limit = limitConnections(app.server, { clock, log, listener: 'operators', connections, perNetwork });
   keepAuthenticated(app as unknown as FastifyInstance, limit);
-  return registerAll(app as unknown as FastifyInstance, identifyByToken(hub), hub, checks, status, limit);
+  return registerOperatorApi(app as unknown as FastifyInstance, identifyByToken(hub), hub, checks, status, limit);
 }
 
-function registerAll(
+export function registerOperatorApi(
   app: FastifyInstance,
   identify: Identify,
   hub: Hub,
@@ -60,6 +61,7 @@ function registerAll(
   prepare(app, hub.log);
   const on = createOperatorRegister(app, identify, hub);
   registerHubRoutes(on, hub, checks, status);
+  registerLinkRoutes(on, hub);
   registerHostRoutes(on, hub);
   registerAuthMethodRoutes(on, hub);
   registerRotationRoutes(on, hub);

@@ -2,14 +2,14 @@
 import { parseHostId } from '@rollcall/core/keys';
 import { type AnswerOf, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { Actor } from '../audit/audit.ts';
+import type { Operator } from '../auth/operators.ts';
 import { type Call, register } from '../http/register.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
 import type { Identify } from './identify.ts';
 
 export interface OperatorCall<R extends Route> extends Call<R> {
-  readonly actor: Actor;
+  readonly actor: Operator;
   /** The parameter `:host`, parsed; throws `malformed_host_id`. */
   readonly host: string;
   /** The raw `:id` or `:name` parameter. */
@@ -30,13 +30,13 @@ const uncached = new Set([routes.showHost.path, routes.fleet.path, routes.listAu
  */
 export function createOperatorRegister(app: FastifyInstance, identify: Identify, hub: Hub): OperatorRegister {
   const { reads, trust, replicas } = hub;
-  const actors = new WeakMap<FastifyRequest, Actor>();
+  const actors = new WeakMap<FastifyRequest, Operator>();
   return (route, handler) => {
     const known = Object.keys((route.query as { readonly properties?: object }).properties ?? {});
     const answer = (call: Call<typeof route>) =>
       handler({
         ...call,
-        actor: actors.get(call.request) as Actor,
+        actor: actors.get(call.request) as Operator,
         get host() {
           return parseHostId(call.params['host']);
         },

@@ -14,6 +14,7 @@ import {
   oneOf,
   path,
 } from './config-kinds.ts';
+import { dashboardConfigTable, findDashboardProblems } from './dashboard-config.ts';
 import type { ConfigSource } from './plain-yaml.ts';
 
 export const hubConfigTable = {
@@ -78,6 +79,7 @@ export const hubConfigTable = {
     about: 'Address for operators with tokens. By default operators can only use the socket in the data directory.',
     example: '0.0.0.0:7445',
   },
+  ...dashboardConfigTable,
   heartbeatMs: {
     key: 'heartbeat',
     kind: duration,
@@ -149,11 +151,13 @@ export function readHubConfig(source: ConfigSource | undefined, environment: Giv
 
 /** Throws `config_invalid` for values that conflict with each other or with a default. */
 function assertHubConfig(config: HubConfig): void {
-  const { dir, kekFile, listen, metrics, operators } = config;
+  const { dir, kekFile, listen, metrics, operators, dashboard } = config;
   const { heartbeatMs = limits.heartbeatMs, gracePeriodMs = limits.gracePeriodMs } = config;
   const { certificateLifetimeMs: lifetimeMs = limits.hostCertificateLifetimeMs } = config;
   const shortestMs = shortestDeadlineMs(heartbeatMs);
-  const addresses = [listen, metrics, operators].filter((given) => given !== undefined && !given.endsWith(':0'));
+  const addresses = [listen, metrics, operators, dashboard].filter(
+    (given) => given !== undefined && !given.endsWith(':0'),
+  );
   const problems = [
     gracePeriodMs < shortestMs
       ? `grace_period: must be at least ${shortestMs / 1_000}s with a heartbeat every ${heartbeatMs / 1_000}s, or rotations would cut off hosts`
@@ -163,10 +167,11 @@ function assertHubConfig(config: HubConfig): void {
       : undefined,
     new Set(addresses).size === addresses.length
       ? undefined
-      : 'listen, metrics, operators: must be different addresses',
+      : 'listen, metrics, operators, dashboard: must be different addresses',
     dir !== undefined && kekFile !== undefined && isBelow(kekFile, dir)
       ? 'kek_file: must be outside dir, or every copy of the data would include its key'
       : undefined,
+    ...findDashboardProblems(config),
   ].filter((problem) => problem !== undefined);
   if (problems.length > 0) throw new RollcallError('config_invalid', { problems });
 }

@@ -1,0 +1,92 @@
+/** The listener for browsers: the page of the dashboard, sign-in, and the operator API for sessions. */
+import { RollcallError } from '@rollcall/core/errors';
+import { decideOrigin } from '@rollcall/core/sign-in';
+import Fastify, { type FastifyInstance } from 'fastify';
+import type { PageFiles } from '../adapters/page-files.ts';
+import type { HubStatus } from '../admin/hub-status.ts';
+import type { SelfChecks } from '../admin/self-checks.ts';
+import { createAnonymousLimit, dashboardRates } from '../http/anonymous-limit.ts';
+import { keepAuthenticated, limitConnections } from '../http/connection-limit.ts';
+import { ajvOptions, fastifyOptions, httpOptions, type ServerTls, tlsOptions } from '../http/server-options.ts';
+import type { Hub } from '../hub.ts';
+import { type OidcSignIn, registerOidcRoutes } from './oidc-routes.ts';
+import { registerOperatorApi } from './operator-listener.ts';
+import { registerPage } from './page-route.ts';
+import { createSessionAuth, registerSessionRoutes } from './session-routes.ts';
+
+export interface DashboardParts {
+  readonly files: PageFiles;
+  /** The `https://` origin that browsers use. Without one, the listener serves only requests for loopback. */
+  readonly origin?: string | undefined;
+  readonly tls?: ServerTls | undefined;
+  readonly oidc?: OidcSignIn | undefined;
+}
+
+const securityHeaders = new Map([
+  [
+    'content-security-policy',
+    [
+      "default-src 'none'",
+      "script-src 'self'",
+      "style-src 'self'",
+      "img-src 'self'",
+      "font-src 'self'",
+      "connect-src 'self'",
+      "base-uri 'none'",
+      "form-action 'none'",
+      "frame-ancestors 'none'",
+      "require-trusted-types-for 'script'",
+      "trusted-types 'none'",
+    ].join('; '),
+  ],
+  ['cross-origin-opener-policy', 'same-origin'],
+  ['cross-origin-resource-policy', 'same-origin'],
+  ['referrer-policy', 'same-origin'],
+  ['x-content-type-options', 'nosniff'],
+  ['cache-control', 'no-store'],
+  // Browsers ignore this header without TLS.
+  ['strict-transport-security', 'max-age=31536000'],
+]);
+
+export function createDashboardListener(
+  hub: Hub,
+  { files, origin, tls, oidc }: DashboardParts,
+  checks: SelfChecks,
+  status: HubStatus,
+): FastifyInstance {
+  const transport =
+    tls === undefined ? { http: httpOptions } : { https: { ...tlsOptions, key: tls.key, cert: tls.certificate } };
+  const app: FastifyInstance = Fastify({ ...fastifyOptions, ...transport, ajv: { customOptions: ajvOptions } });
+  const { clock, log } = hub;
+  const { dashboard: connections } = hub.connections;
+  // Through a tunnel or a proxy, all browsers come from one network.
+  const limit = limitConnections(app.server, {
+    clock,
+    log,
+    listener: 'dashboard',
+    connections,
+    perNetwork: connections,
+  });
+  keepAuthenticated(app, limit);
+
+  const limitAnonymous = createAnonymousLimit(dashboardRates);
+  app.decorateRequest('dashboardOrigin', '');
+  app.addHook('onRequest', async (request, reply) => {
+    // On the raw response, because event streams bypass Fastify's reply.
+    reply.raw.setHeaders(securityHeaders);
+    const own = decideOrigin(origin, request.headers);
+    if (own === undefined) throw new RollcallError('origin_refused');
+    request.dashboardOrigin = own;
+    // Routes for sessions have their limit in `createSessionAuth`.
+    const { auth } = request.routeOptions.config;
+    if (auth === undefined || auth === 'public' || auth === 'self-proving')
+      limitAnonymous(request.ip, '', clock.monotonic());
+  });
+
+  const auth = createSessionAuth(hub);
+  registerOperatorApi(app, auth.identify, hub, checks, status, limit);
+  registerSessionRoutes(app, hub, auth);
+  registerOidcRoutes(app, hub, oidc);
+  registerPage(app, files);
+  return app;
+}

@@ -1,0 +1,94 @@
+/**
+ * Sign-in with OpenID Connect: the authorization code flow with PKCE, which ends in a one-time link. The attempt is in an
+ * encrypted cookie, so any replica can finish it, and anonymous requests write nothing.
+ */
+import { decodeBase64url, encodeBase64url, utf8 } from '@rollcall/core/bytes';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { limits } from '@rollcall/core/limits';
+import { identifyByClaims, type OidcPolicy } from '@rollcall/core/sign-in';
+import { type OperatorRole, operatorRoles, type Route, routes } from '@rollcall/protocol';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { OidcAttempt, OidcProvider } from '../adapters/oidc-provider.ts';
+import { createLink } from '../admin/sign-in.ts';
+import { type Actor, appendAudit } from '../audit/audit.ts';
+import { transact } from '../database/transaction.ts';
+import { readOrUnreadable } from '../database/trust-row.ts';
+import { createAnonymousLimit, oidcRates } from '../http/anonymous-limit.ts';
+import { defineCookie } from '../http/cookies.ts';
+import { register } from '../http/register.ts';
+import type { Hub } from '../hub.ts';
+import { createLinkLimit } from './link-routes.ts';
+
+export interface OidcSignIn {
+  readonly provider: OidcProvider;
+  readonly policy: OidcPolicy<OperatorRole>;
+}
+
+interface StoredAttempt extends OidcAttempt {
+  readonly expiresAtMs: number;
+}
+
+/** Browsers do not send a `Strict` cookie with the provider's redirect. */
+const attemptCookie = defineCookie('oidc', 'Lax', limits.oidcAttemptMs);
+const PLACE = { table: 'cookies', row: 'oidc', column: 'attempt' };
+
+export function registerOidcRoutes(app: FastifyInstance, hub: Hub, oidc: OidcSignIn | undefined): void {
+  const limit = createAnonymousLimit(oidcRates);
+  const limitLinks = createLinkLimit(hub);
+
+  /** The browser navigates to these routes, so the page shows their errors. */
+  const redirect = (
+    route: Route,
+    to: (oidc: OidcSignIn, request: FastifyRequest, reply: FastifyReply) => Promise<string>,
+  ) =>
+    register(app, route, async ({ request }, reply) => {
+      if (oidc === undefined) throw new RollcallError('not_found');
+      limit(request.ip, '', hub.clock.monotonic());
+      const location = await to(oidc, request, reply).catch((error: unknown) => {
+        if (!isRollcallError(error)) throw error;
+        hub.log.warn('a sign-in with OpenID Connect failed', { code: error.code, ...error.details });
+        return `/#sign-in-error=${error.code}`;
+      });
+      return reply.redirect(location, 303);
+    });
+
+  register(app, routes.signInMethods, () => ({ oidc: oidc !== undefined }));
+
+  redirect(routes.startOidc, async ({ provider }, request, reply) => {
+    const random = () => encodeBase64url(hub.random(32));
+    const expiresAtMs = hub.clock.now() + limits.oidcAttemptMs;
+    const attempt: StoredAttempt = { state: random(), nonce: random(), codeVerifier: random(), expiresAtMs };
+    attemptCookie.set(reply, encodeBase64url(hub.vault.encrypt(PLACE, utf8(JSON.stringify(attempt)))));
+    return provider.authorizationUrl(callbackOf(request), attempt);
+  });
+
+  redirect(routes.finishOidc, async ({ provider, policy }, request, reply) => {
+    attemptCookie.clear(reply);
+    const url = new URL(callbackOf(request));
+    url.search = new URL(request.url, url).search;
+    const claims = await provider.redeem(url, readAttempt(hub, request));
+    const { name, roles } = identifyByClaims(claims, policy);
+    limitLinks(name);
+    const actor: Actor = { id: name, kind: 'operator', authMethod: 'oidc', verified: true };
+    const details = { subject: claims.sub };
+    const role = operatorRoles.findLast((each) => roles.includes(each));
+    if (role !== undefined) return `/#sign-in=${(await createLink(hub, { ...actor, role }, role, details)).code}`;
+    const refusal = { actor, action: 'session.signed_in', target: name, outcome: 'refused', details } as const;
+    await transact(hub.db, (tx) => appendAudit(tx, { ...refusal, at: hub.clock.now() }));
+    throw new RollcallError('oidc_no_role');
+  });
+}
+
+function callbackOf({ dashboardOrigin }: FastifyRequest): string {
+  return `${dashboardOrigin}${routes.finishOidc.path}`;
+}
+
+function readAttempt({ vault, clock }: Hub, request: FastifyRequest): OidcAttempt {
+  const sealed = decodeBase64url(attemptCookie.read(request) ?? '') ?? new Uint8Array();
+  const opened = readOrUnreadable(() => vault.decrypt(PLACE, sealed));
+  const attempt = opened === 'unreadable' ? undefined : (JSON.parse(Buffer.from(opened).toString()) as StoredAttempt);
+  if (attempt === undefined || attempt.expiresAtMs <= clock.now()) {
+    throw new RollcallError('oidc_failed', { reason: 'no_attempt' });
+  }
+  return attempt;
+}

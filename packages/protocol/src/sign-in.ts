@@ -1,0 +1,56 @@
+/** Signing in to the dashboard: one-time links, sessions and OpenID Connect. */
+import { Type } from 'typebox';
+import { count } from './heartbeat.ts';
+import { operatorRole } from './operators.ts';
+import { get, nothing, post, type Route } from './route.ts';
+import { proof, sentence, shownOnce, time } from './text-kinds.ts';
+
+const session = { name: sentence(200), role: operatorRole, expiresAt: time() };
+const ended = Type.Object({ ended: count() });
+
+export const signInRoutes = {
+  createSignInLink: post(
+    'operator',
+    '/v1/sign-in-links',
+    'viewer',
+    'Create a one-time link to the dashboard, with at most the caller’s role',
+    Type.Object({ role: Type.Optional(operatorRole) }),
+    Type.Object({ url: shownOnce(), expiresAt: time() }),
+  ),
+  endSessions: post(
+    'operator',
+    '/v1/sessions/end',
+    'admin',
+    'End the dashboard sessions and links of one name, or of everyone',
+    Type.Object({ name: Type.Optional(sentence(200)) }),
+    ended,
+  ),
+  signInMethods: get(
+    'dashboard',
+    '/v1/sign-in',
+    'public',
+    'List ways to sign in',
+    Type.Object({ oidc: Type.Boolean() }),
+  ),
+  signIn: post(
+    'dashboard',
+    '/v1/sign-in',
+    'self-proving',
+    'Exchange the code of a link for a session',
+    Type.Object({ code: proof() }),
+    Type.Object({ ...session, csrfToken: shownOnce() }),
+  ),
+  showSession: get('dashboard', '/v1/session', 'session', 'Show the current session', Type.Object(session)),
+  signOut: post('dashboard', '/v1/sign-out', 'session', 'End the current session', nothing, ended),
+  startOidc: get('dashboard', '/v1/oidc/start', 'public', 'Redirect to the OpenID provider', nothing),
+  finishOidc: get('dashboard', '/v1/oidc/callback', 'public', 'Redirect from the OpenID provider to a link', nothing),
+} as const;
+
+/**
+ * Whether a dashboard session may call this operator route. A stolen session must not create access that outlives it. So it
+ * gets no token or link, and makes none of an admin's changes, which include secrets, keys and releases.
+ */
+export function isOpenToSessions({ method, auth, answer }: Route): boolean {
+  const showsToken = JSON.stringify(answer).includes('"kind":"shown-once"');
+  return !showsToken && (method === 'GET' || auth !== 'admin');
+}
