@@ -1,10 +1,10 @@
 /** Builds the dashboard into `packages/dashboard/dist`. */
 import { join } from 'node:path';
-import { build, defaultClientConditions } from 'vite';
+import { build, defaultClientConditions, type Rolldown } from 'vite';
 import { root } from './package/workspace.ts';
 
-export async function buildDashboard(): Promise<void> {
-  await build({
+export async function buildDashboard(outDir = 'dist'): Promise<Rolldown.RolldownOutput> {
+  const built = await build({
     root: join(root, 'packages/dashboard'),
     configFile: false,
     logLevel: 'warn',
@@ -12,6 +12,7 @@ export async function buildDashboard(): Promise<void> {
     // Vitest sets NODE_ENV, and the tests must see the same files as users.
     oxc: { jsx: { runtime: 'automatic', importSource: 'preact', development: false } },
     build: {
+      outDir,
       // The first versions with `light-dark()`.
       target: ['chrome123', 'firefox120', 'safari17.5'],
       modulePreload: { polyfill: false },
@@ -19,6 +20,7 @@ export async function buildDashboard(): Promise<void> {
       assetsInlineLimit: 0,
     },
   });
+  return built as Rolldown.RolldownOutput;
 }
 
 if (import.meta.main) await buildDashboard();

@@ -1,10 +1,14 @@
-/** Bundles the sources of the CLI, hub and agent, and their dependencies, into chunks for `loader.cjs`. */
-import { relative } from 'node:path';
+/** Bundles the sources of the CLI, hub and agent, and their dependencies, into chunks for `loader.cjs`, and builds the dashboard. */
+import { readdirSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { build, type InputOptions } from 'rolldown';
+import { buildDashboard } from '../dashboard.ts';
 import { type LockedPackage, lockedPackage, root } from './workspace.ts';
 
 export interface Bundle {
   readonly chunks: readonly { readonly fileName: string; readonly code: string }[];
+  /** The built dashboard, relative to the scratch directory. */
+  readonly pageFiles: readonly string[];
   /** The third-party packages that contributed code. */
   readonly packages: readonly LockedPackage[];
 }
@@ -20,7 +24,13 @@ export const sources = {
   onLog: (level, log, handle) => handle(log.code === 'UNRESOLVED_IMPORT' ? 'error' : level, log),
 } satisfies InputOptions;
 
-export async function createBundle(): Promise<Bundle> {
+export async function createBundle(scratch: string): Promise<Bundle> {
+  const pageDir = join(scratch, 'dashboard');
+  const page = await buildDashboard(pageDir);
+  const pageFiles = readdirSync(pageDir, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => relative(scratch, join(parentPath, name)))
+    .sort();
   const { output } = await build({
     ...sources,
     write: false,
@@ -34,9 +44,9 @@ export async function createBundle(): Promise<Bundle> {
     },
   });
   const chunks = output.filter((file) => file.type === 'chunk');
-  const paths = chunks
+  const paths = [...chunks, ...page.output.filter((file) => file.type === 'chunk')]
     .flatMap(({ modules }) => Object.entries(modules))
     .filter(([, module]) => module.renderedLength > 0)
     .flatMap(([id]) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(relative(root, id))?.[0] ?? []);
-  return { chunks, packages: [...new Set(paths)].sort().map(lockedPackage) };
+  return { chunks, pageFiles, packages: [...new Set(paths)].sort().map(lockedPackage) };
 }

@@ -26,10 +26,11 @@ export function buildExecutable(
   output: string,
   scratch: string,
 ): void {
+  const assets = [...bundle.chunks.map(({ fileName }) => fileName), ...bundle.pageFiles];
   const config = {
     // Relative, because the executable contains this path.
     main: 'loader.cjs',
-    assets: Object.fromEntries(bundle.chunks.map(({ fileName }) => [fileName, fileName])),
+    assets: Object.fromEntries(assets.map((name) => [name, name])),
     executable: 'node',
     output,
     disableExperimentalSEAWarning: true,

@@ -51,7 +51,7 @@ function readOptions() {
 async function buildAll(options: Options): Promise<string> {
   const { out } = options;
   const runtimes = selectRuntimes(options);
-  const bundle = await createBundle();
+  const bundle = await createBundle(scratch);
   mkdirSync(out, { recursive: true });
   const names = new Set(
     runtimes.flatMap((runtime) => buildArchitecture(bundle, runtime, findInjector(runtime, runtimes), options)),

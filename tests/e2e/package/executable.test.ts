@@ -9,6 +9,7 @@ import { version } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { root } from '../harness/child.ts';
 import { freePort } from '../harness/fleet.ts';
+import { openSession } from '../harness/session.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 
 const execute = promisify(execFile);
@@ -34,7 +35,9 @@ describe.skipIf(process.platform !== 'linux')('the single executable', () => {
     await execute('sha256sum', ['--check', '--strict', 'SHA256SUMS'], { cwd: dir });
     const sbom = JSON.parse(readFileSync(`${executable}.cdx.json`, 'utf8')) as { components: { name: string }[] };
     const names = sbom.components.map(({ name }) => name);
-    expect(names).toEqual(expect.arrayContaining(['node', 'fastify', 'find-my-way', 'pg', '@peculiar/asn1-x509']));
+    expect(names).toEqual(
+      expect.arrayContaining(['node', 'fastify', 'find-my-way', 'pg', 'preact', '@peculiar/asn1-x509']),
+    );
     expect(names).not.toContain('vitest');
   });
 
@@ -47,6 +50,20 @@ describe.skipIf(process.platform !== 'linux')('the single executable', () => {
   it('contains the PostgreSQL driver', async () => {
     const database = `postgres://rollcall@127.0.0.1:${await freePort()}/rollcall`;
     await expect(run(`hub init --dir pg --database ${database}`)).rejects.toThrow('ECONNREFUSED');
+  });
+
+  it('serves the dashboard, and contains the OpenID client', async () => {
+    writeFileSync(join(dir, 'client-secret'), 'secret', { mode: 0o600 });
+    const oidc = `--oidc-issuer http://127.0.0.1:${await freePort()} --oidc-client-id rollcall --oidc-roles sre=viewer`;
+    await run('hub init --dir web --listen 127.0.0.1:0');
+    start(`hub start --dir web --dashboard 127.0.0.1:0 ${oidc} --oidc-client-secret-file client-secret`);
+    await waitFor('hub status --hub unix:web/operator.sock', 'dashboard');
+    const link = (await run('dashboard --hub unix:web/operator.sock')).trim();
+    const [, script = ''] = /<script [^>]*src="([^"]+)"/.exec(await (await fetch(link)).text()) ?? [];
+    expect((await fetch(new URL(script, link))).headers.get('content-type')).toContain('javascript');
+    expect((await fetch(new URL('/v1/hosts', link), { headers: await openSession(link) })).status).toBe(200);
+    await fetch(new URL('/v1/oidc/start', link));
+    await expect.poll(() => log).toContain('"reason":"ECONNREFUSED"');
   });
 
   it('runs a hub and an agent, which still scans after its file was moved', async () => {
