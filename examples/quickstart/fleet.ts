@@ -55,7 +55,7 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
       // Shorter than the defaults, so that the example ends within a minute.
       const start = ['hub', 'start', '--dir', 'hub', '--heartbeat', '300ms', '--quiet-window', '4s'];
       terminal.show(`$ rollcall ${start.join(' ')} &`);
-      terminal.startRollcall('hub', ...start, '--metrics', '127.0.0.1:0');
+      terminal.startRollcall('hub', ...start, '--metrics', '127.0.0.1:0', '--dashboard', '127.0.0.1:0');
       await terminal.until('the hub answers', async () => (await terminal.run('hub', 'status')).exit === 0);
     },
 

@@ -89,6 +89,8 @@ async function attack(): Promise<void> {
 }
 
 async function stayUp(): Promise<void> {
+  const { stdout: link } = await terminal.run('dashboard');
+  say('Open the dashboard. This link works once, and `rollcall dashboard` prints another:', `  ${link.trim()}`);
   say(
     'The fleet keeps running until Ctrl-C. In another terminal, from this directory:',
     '  export PATH="$PWD/node_modules/.bin:$PATH"',
