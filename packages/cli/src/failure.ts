@@ -1,11 +1,11 @@
 /** Formats errors: `code: message`, details and a hint. */
+
 import { type ErrorDetails, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { encodeTime } from '@rollcall/core/time';
+import { formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import { remoteRefusal } from './client.ts';
-import { formatInstant, formatSpan } from './output/age.ts';
 import { formatFields, formatNames, type View, wrap } from './output/page.ts';
-import { printable } from './output/printable.ts';
 import type { Cell } from './output/table.ts';
 
 export interface Failure {

@@ -1,6 +1,7 @@
 /** `--token-out FILE`, for commands that create a token. */
+
 import { RollcallError } from '@rollcall/core/errors';
-import { printable } from './output/printable.ts';
+import { printable } from '@rollcall/core/wording';
 import type { Verb } from './verb.ts';
 
 const option = {

@@ -1,11 +1,12 @@
 /** Follows a rotation across hub restarts. Redraws in place on a terminal, and otherwise prints one line per change. */
+
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { Phase } from '@rollcall/core/rotation';
 import { encodeTime } from '@rollcall/core/time';
+import { formatClock } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { nameRotationInHint } from './commands/rotation-results.ts';
-import { formatClock } from './output/age.ts';
 import { createLiveBlock } from './output/live-block.ts';
 import { formatBrief, formatRotation, isEnded, phaseOrder } from './output/rotation.ts';
 import { createStyle } from './output/style.ts';

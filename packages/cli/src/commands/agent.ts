@@ -2,13 +2,12 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import { formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import { type AgentProbeAnswer, type AgentStatusAnswer, agentConfigTable, readAgentConfig } from '@rollcall/protocol';
 import { readSettings, type SettingOptions, settingOptions } from '../config-source.ts';
 import { loadAgent } from '../optional-package.ts';
-import { formatAge, formatInstant } from '../output/age.ts';
 import { leaseFields } from '../output/lease.ts';
 import { formatFields, indented, type View, wrap } from '../output/page.ts';
-import { printable } from '../output/printable.ts';
 import { formatProbesOf, formatServiceProbes, serviceFields } from '../output/services.ts';
 import type { Cell } from '../output/table.ts';
 import { tokenFileFields } from '../output/token-files.ts';

@@ -1,9 +1,10 @@
 /** `rollcall audit`: reads the audit log. */
+
 import { limits } from '@rollcall/core/limits';
+import { fingerprintStart, formatClock } from '@rollcall/core/wording';
 import { type AuditQuery, type AuditRecord, routes } from '@rollcall/protocol';
 import type { HubClient } from '../client.ts';
-import { formatClock } from '../output/age.ts';
-import { fingerprintStart, indented, type View } from '../output/page.ts';
+import { indented, type View } from '../output/page.ts';
 import { formatTable } from '../output/table.ts';
 import { pastOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';

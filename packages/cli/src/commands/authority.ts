@@ -1,14 +1,14 @@
 /** `rollcall authority`: replace the intermediate or the root, without bringing the root's key to the hub. */
+
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { AUTHORITY } from '@rollcall/core/rotation';
+import { formatInstant, printable } from '@rollcall/core/wording';
 import { routes, shellWord } from '@rollcall/protocol';
 import { createFile } from '../create-file.ts';
 import { readPlainFile, readSecretFile } from '../input-file.ts';
 import { loadHub } from '../optional-package.ts';
-import { formatInstant } from '../output/age.ts';
 import { formatFields } from '../output/page.ts';
-import { printable } from '../output/printable.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Noun } from '../verb.ts';
 import { excludeOption } from './rotation-results.ts';

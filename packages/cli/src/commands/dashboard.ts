@@ -1,7 +1,8 @@
 /** `rollcall dashboard`: prints a one-time link that signs a browser in to the dashboard. */
+
 import { limits } from '@rollcall/core/limits';
+import { formatSpan } from '@rollcall/core/wording';
 import { type OperatorRole, operatorRoles, routes } from '@rollcall/protocol';
-import { formatSpan } from '../output/age.ts';
 import { defineVerb, type Verb } from '../verb.ts';
 
 export const dashboardVerb: Verb = defineVerb<{ readonly role?: OperatorRole }>({

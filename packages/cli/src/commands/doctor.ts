@@ -1,5 +1,7 @@
 /** `rollcall doctor`: diagnoses a local hub or agent, and suggests a command to fix each finding. */
+
 import { isRollcallError } from '@rollcall/core/errors';
+import { countOf, printable } from '@rollcall/core/wording';
 import {
   type AgentConfig,
   type ConfigSource,
@@ -12,8 +14,7 @@ import {
 } from '@rollcall/protocol';
 import { databaseOptions, readConfigSource } from '../config-source.ts';
 import { loadAgent, loadHub } from '../optional-package.ts';
-import { countOf, firstOf, indented, type View, wrap } from '../output/page.ts';
-import { printable } from '../output/printable.ts';
+import { firstOf, indented, type View, wrap } from '../output/page.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../verb.ts';
 

@@ -1,10 +1,12 @@
 /** `rollcall host import`: adds a list of hosts atomically, and reports the outcome of each row. */
+
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import { countOf } from '@rollcall/core/wording';
 import { type ImportHostsAnswer, routes } from '@rollcall/protocol';
 import { type HostInFile, parseHostFile } from '../host-file.ts';
 import { readPlainFile } from '../input-file.ts';
-import { countOf, indented, type View, wrap } from '../output/page.ts';
+import { indented, type View, wrap } from '../output/page.ts';
 import { type Cell, formatTable } from '../output/table.ts';
 import { defineVerb } from '../verb.ts';
 

@@ -1,7 +1,7 @@
 /** `rollcall host join-token`: creates one join token for many hosts. */
+import { countOf, formatInstant } from '@rollcall/core/wording';
 import { type JoinTokenAnswer, routes } from '@rollcall/protocol';
-import { formatInstant } from '../output/age.ts';
-import { countOf, formatNames, type View, wrap } from '../output/page.ts';
+import { formatNames, type View, wrap } from '../output/page.ts';
 import { durationOption } from '../time-option.ts';
 import { defineVerb, type Shown } from '../verb.ts';
 

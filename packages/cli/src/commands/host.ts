@@ -1,8 +1,8 @@
 /** `rollcall host`: the registry. */
 
 import { parseHostId } from '@rollcall/core/keys';
+import { formatInstant } from '@rollcall/core/wording';
 import { type AddHostAnswer, type AddHostBody, type HostChangeAnswer, routes } from '@rollcall/protocol';
-import { formatInstant } from '../output/age.ts';
 import { formatHost, formatHosts } from '../output/hosts.ts';
 import { type View, wrap } from '../output/page.ts';
 import { readPages } from '../read-pages.ts';

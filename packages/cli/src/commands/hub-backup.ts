@@ -1,9 +1,9 @@
 /** `rollcall hub backup` and `rollcall hub restore`. They find the hub's data by the same settings as `hub start`. */
+import { countOf, formatClock } from '@rollcall/core/wording';
 import { hubConfigTable, readHubConfig } from '@rollcall/protocol';
 import { readSettings, type SettingOptions, settingOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
-import { formatClock } from '../output/age.ts';
-import { countOf, formatFields, formatNames, type View, wrap } from '../output/page.ts';
+import { formatFields, formatNames, type View, wrap } from '../output/page.ts';
 import type { HubPackage } from '../ports.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../verb.ts';

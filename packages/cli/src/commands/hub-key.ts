@@ -1,10 +1,12 @@
 /** `rollcall hub-key`: rotates the hub's signing key and TLS key. */
+
 import { decodeBase64url, decodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { certifyHubKey, HubRoot } from '@rollcall/core/seal';
+import { countOf } from '@rollcall/core/wording';
 import { type HubKeysAnswer, routes } from '@rollcall/protocol';
 import { readSecretFile } from '../input-file.ts';
-import { countOf, formatFields, type View, wrap } from '../output/page.ts';
+import { formatFields, type View, wrap } from '../output/page.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun } from '../verb.ts';
 

@@ -1,10 +1,10 @@
 /** `rollcall hub`: creates, runs and inspects a hub. */
 
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { formatClock, formatInstant } from '@rollcall/core/wording';
 import { type HubStatusAnswer, type RestoreAnswer, readHubConfig, routes, shellWord } from '@rollcall/protocol';
 import { databaseOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
-import { formatClock, formatInstant } from '../output/age.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { formatReadiness } from '../output/readiness.ts';
 import { formatReplicas } from '../output/replicas.ts';

@@ -1,7 +1,9 @@
 /** `rollcall identity`: which hosts get a certificate for a service identity. */
+
 import { expandHostPattern, parseServiceIdentity } from '@rollcall/core/keys';
+import { countOf } from '@rollcall/core/wording';
 import { type IdentityBody, type IdentityRow, routes } from '@rollcall/protocol';
-import { countOf, type View, wrap } from '../output/page.ts';
+import { type View, wrap } from '../output/page.ts';
 import { formatTable } from '../output/table.ts';
 import { defineVerb, type Noun } from '../verb.ts';
 

@@ -1,7 +1,7 @@
 /** `rollcall operator`: manages the roles and tokens of people and programs that connect over TCP. */
 
+import { formatAge } from '@rollcall/core/wording';
 import { type OperatorRole, type OperatorToken, operatorRoles, routes } from '@rollcall/protocol';
-import { formatAge } from '../output/age.ts';
 import { type View, wrap } from '../output/page.ts';
 import { formatTable } from '../output/table.ts';
 import { withTokenOut } from '../token-out.ts';

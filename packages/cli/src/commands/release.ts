@@ -1,4 +1,5 @@
 /** `rollcall release`: sign a release offline, give it to the hub, and roll it out to agents. */
+
 import { dirname, join } from 'node:path';
 import { constants, zstdCompressSync } from 'node:zlib';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -13,11 +14,11 @@ import {
   releasePlatforms,
   signRelease,
 } from '@rollcall/core/release';
+import { countOf, printable } from '@rollcall/core/wording';
 import { type ReleaseStatus, type RolloutBody, routes, shellWord } from '@rollcall/protocol';
 import { createFile } from '../create-file.ts';
 import { readPlainFile, readSecretFile } from '../input-file.ts';
-import { countOf, formatFields, formatNames, indented, type View, wrap } from '../output/page.ts';
-import { printable } from '../output/printable.ts';
+import { formatFields, formatNames, indented, type View, wrap } from '../output/page.ts';
 import { defineVerb, type Noun } from '../verb.ts';
 
 const keygen = defineVerb({

@@ -1,7 +1,8 @@
 /** `rollcall secret enable`, `disable` and `destroy` manage disabled versions. `delete` undoes a mistaken import. */
+
 import { parseSecretName } from '@rollcall/core/keys';
+import { formatInstant } from '@rollcall/core/wording';
 import { routes, type SecretRow } from '@rollcall/protocol';
-import { formatInstant } from '../output/age.ts';
 import { durationOption } from '../time-option.ts';
 import { defineVerb, type VerbOptions, yesOption } from '../verb.ts';
 import { wholeNumber } from '../whole-number.ts';

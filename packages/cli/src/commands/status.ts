@@ -1,10 +1,11 @@
 /** `rollcall status`: the hub, its running rotations and the local agent on one page. */
+
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { countOf, formatAge } from '@rollcall/core/wording';
 import { type RotationStatus, routes } from '@rollcall/protocol';
 import { describeFailure, failureJson } from '../failure.ts';
 import { loadAgent } from '../optional-package.ts';
-import { formatAge } from '../output/age.ts';
-import { countOf, formatFields, type View } from '../output/page.ts';
+import { formatFields, type View } from '../output/page.ts';
 import { formatReplicas } from '../output/replicas.ts';
 import { formatBrief, isEnded } from '../output/rotation.ts';
 import type { Cell } from '../output/table.ts';

@@ -1,9 +1,9 @@
 /** Describes what an attacker can still do after a leak, to help the operator choose a deadline. */
+
 import { AUTHORITY, type LeakAct, type LeakFact, whatAttackerCanStillDo } from '@rollcall/core/rotation';
+import { formatInstant, printable } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
-import { formatInstant } from './age.ts';
 import { indented, type View, wrap } from './page.ts';
-import { printable } from './printable.ts';
 
 /** Rollcall derives these keys but never uses them. They matter only to a fleet whose programs do. */
 const APPLICATION_KEYS = 'compute any other derived keys that your own programs use';

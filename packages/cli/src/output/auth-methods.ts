@@ -1,7 +1,7 @@
 /** Formats auth methods with their settings, reasons and host counts. */
+import { countOf, formatAge } from '@rollcall/core/wording';
 import type { AuthMethodRow, ListAuthMethodsAnswer } from '@rollcall/protocol';
-import { formatAge } from './age.ts';
-import { countOf, firstOf, indented, type View } from './page.ts';
+import { firstOf, indented, type View } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 
 export function formatAuthMethods(

@@ -1,7 +1,7 @@
 /** Formats the output of `pin exposure` and `pin accept-first-use`. */
+import { countOf, fingerprintStart, formatAge, formatInstant } from '@rollcall/core/wording';
 import type { AcceptFirstUseAnswer, ExposureAnswer } from '@rollcall/protocol';
-import { formatAge, formatInstant } from './age.ts';
-import { countOf, fingerprintStart, type View, wrap } from './page.ts';
+import { type View, wrap } from './page.ts';
 import { formatTable } from './table.ts';
 
 const reasons: Readonly<Record<string, string>> = {

@@ -1,9 +1,9 @@
 /** Formats the output of `host list` and `host show`. */
+import { countOf, formatAge, formatInstant, formatSpan } from '@rollcall/core/wording';
 import type { HostRow, ShowHostAnswer } from '@rollcall/protocol';
-import { formatAge, formatInstant, formatSpan } from './age.ts';
 import { authMethodFields } from './auth-methods.ts';
 import { leaseFields } from './lease.ts';
-import { countOf, formatFields, indented, type View, wrap } from './page.ts';
+import { formatFields, indented, type View, wrap } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 
 export function formatHosts(hosts: readonly HostRow[], view: View): string[] {

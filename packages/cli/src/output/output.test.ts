@@ -1,9 +1,8 @@
+import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatAge, formatInstant, formatSpan } from './age.ts';
 import { createLiveBlock } from './live-block.ts';
-import { countOf, firstOf, formatFields, wrap } from './page.ts';
-import { printable } from './printable.ts';
+import { firstOf, formatFields, wrap } from './page.ts';
 import { createStyle, plainStyle } from './style.ts';
 import { formatTable, truncateMiddle } from './table.ts';
 

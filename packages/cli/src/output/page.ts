@@ -1,6 +1,7 @@
 /** Text layout: labeled fields, word wrapping and counts. */
+
 import { limits } from '@rollcall/core/limits';
-import { printable } from './printable.ts';
+import { printable } from '@rollcall/core/wording';
 import type { Style } from './style.ts';
 import type { Cell } from './table.ts';
 
@@ -57,14 +58,4 @@ export function formatNames(names: readonly (string | number)[]): string {
   const more = names.length - limits.namesInSentence;
   const shown = names.slice(0, limits.namesInSentence).join(', ');
   return more > 0 ? `${shown} … and ${more} more (see --json)` : shown;
-}
-
-/** `1 host`, `2 hosts`, `no hosts`. */
-export function countOf(n: number, noun: string, plural = `${noun}s`): string {
-  return `${n === 0 ? 'no' : n} ${n === 1 ? noun : plural}`;
-}
-
-/** Enough of a fingerprint to tell keys apart, but not enough to approve one. */
-export function fingerprintStart(fingerprint: string): string {
-  return `${fingerprint.slice(0, 8)}…`;
 }

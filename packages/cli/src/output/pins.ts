@@ -2,11 +2,10 @@
  * Formats pins and pending key changes. A new key's fingerprint is truncated, so that the operator has to read it on
  * the host before approving it.
  */
+import { countOf, fingerprintStart, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { ListPinsAnswer, PendingPin, ShowPinAnswer } from '@rollcall/protocol';
-import { formatAge, formatInstant } from './age.ts';
 import { formatUnreadable } from './hosts.ts';
-import { countOf, fingerprintStart, formatFields, type View, wrap } from './page.ts';
-import { printable } from './printable.ts';
+import { formatFields, type View, wrap } from './page.ts';
 import type { Cell } from './table.ts';
 
 export function formatPendingPins({ pending, unreadable }: ListPinsAnswer, view: View): string[] {

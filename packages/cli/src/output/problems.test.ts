@@ -1,6 +1,7 @@
+import { explanations } from '@rollcall/core/wording';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { explanations, formatProblems, type Problem } from './problems.ts';
+import { formatProblems, type Problem } from './problems.ts';
 import { plainStyle } from './style.ts';
 
 const nowMs = Date.UTC(2026, 10, 29, 12);

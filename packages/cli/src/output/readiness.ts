@@ -1,7 +1,7 @@
 /** Readiness: whether every host uses the current version, whether the old one can be retired, and what is wrong. */
+import { countOf, formatInstant } from '@rollcall/core/wording';
 import type { ReadinessAnswer } from '@rollcall/protocol';
-import { formatInstant } from './age.ts';
-import { countOf, formatFields, type View } from './page.ts';
+import { formatFields, type View } from './page.ts';
 import { formatProblems, type Problem } from './problems.ts';
 
 /** Counters and their labels. All are zero in a healthy fleet. */

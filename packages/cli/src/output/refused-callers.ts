@@ -1,9 +1,9 @@
 /** Callers that were refused because they still send a disabled version of a shared token. */
+
 import { limits } from '@rollcall/core/limits';
+import { countOf, formatClock, printable } from '@rollcall/core/wording';
 import type { RefusedCallerRow } from '@rollcall/protocol';
-import { formatClock } from './age.ts';
-import { countOf, indented, type View } from './page.ts';
-import { printable } from './printable.ts';
+import { indented, type View } from './page.ts';
 
 /** `nightly-report/1 at 10.0.4.7 was refused 3 times since …`, and the command that accepts their version again. */
 export function formatRefusedCallers(

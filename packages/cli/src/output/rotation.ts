@@ -2,11 +2,10 @@
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
 import { AUTHORITY, keepFairly, type Phase, phases } from '@rollcall/core/rotation';
+import { countOf, formatAge, formatClock, formatInstant, formatSpan, nameOf, printable } from '@rollcall/core/wording';
 import { networkOf, type RotationRow, type RotationStatus } from '@rollcall/protocol';
-import { formatAge, formatClock, formatInstant, formatSpan } from './age.ts';
-import { countOf, formatFields, formatNames, type View, wrap } from './page.ts';
-import { printable } from './printable.ts';
-import { formatProblems, nameOf } from './problems.ts';
+import { formatFields, formatNames, type View, wrap } from './page.ts';
+import { formatProblems } from './problems.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { type Cell, formatTable } from './table.ts';
 

@@ -1,10 +1,10 @@
 /** Formats the copies of a shared token that a scan found, with a fix for each. */
 
 import { findScanGap } from '@rollcall/core/rotation';
+import { countOf, printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
 import type { SkippedPath } from '../ports.ts';
-import { countOf, formatNames, indented, type View } from './page.ts';
-import { printable } from './printable.ts';
+import { formatNames, indented, type View } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 
 type Copy = ScanAnswer['hosts'][number]['copies'][number];

@@ -1,8 +1,7 @@
 /** Secrets and their versions, without values. */
+import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
-import { formatAge, formatInstant } from './age.ts';
-import { countOf, formatFields, type View } from './page.ts';
-import { printable } from './printable.ts';
+import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { type Cell, formatTable } from './table.ts';
 

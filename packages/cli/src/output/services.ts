@@ -1,7 +1,7 @@
 /** Formats an agent's services for `agent status` and `agent probe`. */
+import { printable } from '@rollcall/core/wording';
 import type { AgentProbeAnswer, ServiceStatus } from '@rollcall/protocol';
 import type { View } from './page.ts';
-import { printable } from './printable.ts';
 import { type Cell, formatTable } from './table.ts';
 
 export function serviceFields(services: readonly ServiceStatus[] | undefined, view: View): readonly [string, Cell][] {

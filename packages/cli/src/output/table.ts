@@ -1,5 +1,5 @@
 /** Formats tables to fit a width by truncating elastic columns in the middle. */
-import { printable } from './printable.ts';
+import { printable } from '@rollcall/core/wording';
 import type { Paint } from './style.ts';
 
 export type Cell = string | { readonly text: string; readonly paint: Paint };

@@ -1,7 +1,7 @@
 /** Formats an agent's token files for `agent status`. */
+import { printable } from '@rollcall/core/wording';
 import { isIdentity, type TokenFileStatus } from '@rollcall/protocol';
 import type { View } from './page.ts';
-import { printable } from './printable.ts';
 import type { Cell } from './table.ts';
 
 export function tokenFileFields(

@@ -1,0 +1,177 @@
+/** What blocks a rotation or keeps a fleet from being ready: one sentence and the fix for each code. */
+import type { HostProblemCode } from '../rotation/index.ts';
+
+const wait = 'Wait a few heartbeats. If this persists, run `rollcall agent status` on the host.';
+const askAgent = 'Run `rollcall agent status` on the host, and fix what it reports.';
+const probe = 'Check which program listens there: run `rollcall agent probe` on the host.';
+const readLog = 'If this persists, check the hub’s log.';
+
+/** `fillIn` replaces SECRET and the words in braces. HOST stays: the output names the hosts above the sentence. */
+export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: string, fix: string]>> = {
+  host_not_joined: [
+    'The host has not joined yet.',
+    'Start its agent with the join token, or remove the host: `rollcall host remove HOST`.',
+  ],
+  host_suspended: ['The host is suspended.', 'Resume it: `rollcall host resume HOST`.'],
+  host_key_missing: [
+    'The hub has no pinned key for this host, so it cannot deliver anything.',
+    'Rejoin the host: `rollcall host rejoin HOST`.',
+  ],
+  host_key_invalid: ['The host published an invalid key.', askAgent],
+  key_change_pending: [
+    'The host published a key that differs from its pinned key.',
+    'Compare both keys, then approve or reject the new one: `rollcall pin show HOST`.',
+  ],
+  host_data_damaged: ['The host’s database records are corrupt.', 'Rejoin the host: `rollcall host rejoin HOST`.'],
+  host_offline: [
+    'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
+    'Start its agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
+  ],
+  delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
+
+  report_missing: ['The host has not reported its listener and token files since the hub started.', wait],
+  switch_pending: ['The hub has not told this host to switch yet.', 'Wait: hosts switch in batches.'],
+  version_unused: ['The host has not used {version} yet.', wait],
+  switched_back: [
+    'The host used another version after it had switched.',
+    'Look for a second agent with the same identity, or for a restored disk: `rollcall host show HOST`.',
+  ],
+  disable_unconfirmed: ['The host has not confirmed yet that it rejects the old version.', wait],
+  release_unconfirmed: ['This token was unassigned from the host, but the host may still use it.', wait],
+  token_file_outdated: ['The token file {tokenFile} does not contain {version} yet{problem}.', askAgent],
+  token_file_not_reloaded: [
+    'The program that reads the token file {tokenFile} has not reloaded it yet{problem}.',
+    askAgent,
+  ],
+
+  listener_closed: ['The host’s listener is closed.', askAgent],
+  listener_not_probed: [
+    'The host’s listener has not been probed in this phase yet.',
+    'If this persists, check that the hub can connect to the listener, and run `rollcall agent status` on the host.',
+  ],
+  any_token_accepted: ['The listener accepts any token.', probe],
+  version_rejected: ['The listener rejects {version}, which callers may use.', probe],
+  version_accepted: ['The listener still accepts {version}.', probe],
+  usage_unknown: ['The host has not recently reported whether callers still use the old version.', wait],
+  old_version_used: [
+    'This verifier received {version} from {program}, {at}.',
+    'Switch that program to the other version. If {version} stays unused, the phase can end at {until}.',
+  ],
+  quiet_window: [
+    'The quiet window has not elapsed yet.',
+    'Wait. If the old credential stays unused, the phase can end at {until}.',
+  ],
+
+  service_missing: [
+    'The host stopped reporting this service during the rotation.',
+    'Add it to `token_files` again. If it is gone, continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
+  ],
+  service_not_probed: [
+    'The hub does not know yet which tokens this service accepts{problem}.',
+    'If this persists, check that the service is running and that its probe URL is correct.',
+  ],
+  usage_unreported: [
+    'The service accepts this token, but does not report who uses it.',
+    'Connect it (docs/guides/connect-a-service.md), or continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
+  ],
+  scan_pending: ['The host is still scanning for copies of the old version.', wait],
+  scan_timed_out: [
+    'The search for copies of the old version timed out.',
+    'Narrow `scan_paths` in the agent configuration, then run `rollcall secret scan SECRET`.',
+  ],
+  path_unreadable: [
+    'The agent could not search for copies of the old version in {place}{more}.',
+    'Give the agent read access, then run `rollcall secret scan SECRET`. If no copy is there, dismiss the path: `rollcall secret dismiss SECRET HOST:PLACE --reason TEXT`.',
+  ],
+  many_paths_unreadable: [
+    'The agent could not read many of the paths that it searches for copies of the old version.',
+    'Run the agent as root or narrow its `scan_paths`, then run `rollcall secret scan SECRET`.',
+  ],
+  copy_found: [
+    'There is a copy of {version} in {place}{more}. Programs that use it will be rejected.',
+    'Make them read a token file, then run `rollcall secret scan SECRET`. If nothing uses the copy, dismiss it: `rollcall secret dismiss SECRET HOST:PLACE --reason TEXT`.',
+  ],
+
+  bundle_outdated: [
+    'The host has not reported the current trust bundle.',
+    `${wait} Give a host without an agent the output of \`rollcall authority bundle\`, then exclude it.`,
+  ],
+  certificate_files_outdated: [
+    'A program on the host has not loaded its new certificate or trust bundle.',
+    'If this lasts, run `rollcall agent status` on the host. It shows which token file is not written or reloaded.',
+  ],
+  certificate_outdated: ['The host has not replaced all of its certificates yet.', wait],
+  clock_unsynchronized: [
+    'The host has not replaced its certificates, and its clock is wrong.',
+    'Synchronize its clock. `rollcall host show HOST` prints the difference.',
+  ],
+  old_certificates_valid: [
+    'Programs may still use certificates of the old version.',
+    'Wait until {until}, when these certificates expire or the quiet window ends.',
+  ],
+
+  hub_not_probed: ['The hub has not probed itself in this phase yet.', readLog],
+  hub_probe_failed: ['The hub rejected a valid credential when it probed itself.', readLog],
+  replica_missing: ['No replica of the hub is running.', 'Start one: `rollcall hub start`.'],
+  replica_silent: [
+    'This replica of the hub has stopped or cannot reach the database.',
+    'Check its log. The other replicas stop waiting for it within a minute.',
+  ],
+  replica_outdated: [
+    'This replica of the hub has not applied this phase yet.',
+    'If this persists, restart the replica.',
+  ],
+
+  host_token_denied: [
+    'The hub does not accept host tokens from this host.',
+    'Accept them: `rollcall auth-method allow host-token --host HOST --reason TEXT`.',
+  ],
+  host_token_unused: [
+    'The host has not used a host token yet.',
+    'Rejoin the host: `rollcall host rejoin HOST`. A host without an agent needs its own token: `rollcall host token HOST`.',
+  ],
+  host_token_used: [
+    'The hub received a host token without a valid certificate from {program}, {at}.',
+    'Move that program to mTLS, or allow host tokens for its host. Without more such requests, the phase can end at {until}.',
+  ],
+  host_token_accepted: ['The hub still accepts requests with only a host token.', 'See `rollcall auth-method list`.'],
+  mtls_denied: [
+    'The hub does not accept mTLS from this host.',
+    'Accept it: `rollcall auth-method allow mtls --host HOST --reason TEXT`.',
+  ],
+  mtls_unused: [
+    'The hub has not seen the host with a certificate that is still valid.',
+    'The host needs a running agent and a confirmed pin. See `rollcall host show HOST`.',
+  ],
+  shared_token_used: [
+    'The hub received a request with only a shared token from {program}, {at}.',
+    'Give that program a host token. If no more such requests arrive, the phase can end at {until}.',
+  ],
+  shared_token_accepted: [
+    'The hub still accepts requests with only a shared token.',
+    'See `rollcall auth-method list`.',
+  ],
+
+  deadline_pending: [
+    'The old version is accepted until {until}.',
+    'Wait, or set an earlier deadline: `rollcall rotation set-deadline SECRET --until TIME`.',
+  ],
+  empty_registry: ['No hosts are registered.', 'Add the first one: `rollcall host add NAME`.'],
+  token_unassigned: ['No host or caller has this token.', 'Assign it: `rollcall secret assign SECRET NAME`.'],
+};
+
+/** Overrides for problems that concern a service rather than a host's listener. */
+export const serviceExplanations: Partial<typeof explanations> = {
+  any_token_accepted: [
+    'The service accepts any token.',
+    'Make it check the token, or use a probe URL that requires one.',
+  ],
+  version_rejected: [
+    'The service rejects {version}, which callers may use.',
+    'Make it accept every token in its token file. Check all of its instances.',
+  ],
+  version_accepted: [
+    'The service still accepts {version}.',
+    'Make it reload its token file. Check all of its instances.',
+  ],
+};

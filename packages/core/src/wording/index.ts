@@ -1,0 +1,6 @@
+/** Text that the command line and the dashboard share. It runs in browsers, so it must not need Node. */
+export { formatAge, formatClock, formatInstant, formatSpan } from './age.ts';
+export { explanations } from './explanations.ts';
+export { countOf, fingerprintStart } from './phrases.ts';
+export { printable } from './printable.ts';
+export { fillIn, nameOf, type Problem, templatesOf } from './problems.ts';

@@ -1,0 +1,49 @@
+/** Turns a problem into sentences, for the command line and the dashboard. */
+import { VERIFIER_PREFIX } from '../keys/participant.ts';
+import type { HostProblemCode, Reason } from '../rotation/index.ts';
+import { formatAge, formatInstant } from './age.ts';
+import { explanations, serviceExplanations } from './explanations.ts';
+import { countOf } from './phrases.ts';
+
+/** A blocker as the hub sends it, with everyone whom it concerns. */
+export interface Problem extends Omit<Reason, 'code' | 'atMs' | 'untilMs'> {
+  readonly code: string;
+  readonly names: readonly string[];
+  readonly at?: string;
+  readonly until?: string;
+}
+
+/** `api on web-1` for the service `web-1/api`. Other names stay as they are. */
+export function nameOf(participant: string): string {
+  if (participant === 'replica:local') return 'the hub';
+  const at = participant.indexOf('/');
+  return at < 0 ? participant : `${participant.slice(at + 1)} on ${participant.slice(0, at)}`;
+}
+
+/** The sentence and the fix, with placeholders for `fillIn`. Commands are in backticks. */
+export function templatesOf({ code, names }: Problem): readonly string[] {
+  // A newer hub may know more codes.
+  if (!Object.hasOwn(explanations, code)) return [`${code.replaceAll('_', ' ')}: see the documentation of the hub.`];
+  const known = code as HostProblemCode;
+  const isService = names.some((name) => name.includes('/') || name.startsWith(VERIFIER_PREFIX));
+  return (isService ? serviceExplanations[known] : undefined) ?? explanations[known];
+}
+
+/** The result contains text from hosts and callers, which may include backticks and control characters. */
+export function fillIn(template: string, problem: Problem, secret: string, nowMs: number): string {
+  const { version, at = null, until, address, userAgent, tokenFile, problem: cause } = problem;
+  const { place = '', pid, more = 0 } = problem;
+  // Functions, so that only the needed facts are formatted: a large fleet has many problems.
+  const facts: Readonly<Record<string, () => string>> = {
+    SECRET: () => secret,
+    '{version}': () => (version === undefined ? 'the current version' : `version ${version}`),
+    '{at}': () => formatAge(at, nowMs),
+    '{until}': () => (until === undefined ? 'an unknown time' : formatInstant(until, nowMs)),
+    '{program}': () => `${userAgent || 'a program'} at ${address}`,
+    '{tokenFile}': () => tokenFile ?? '',
+    '{place}': () => (pid === undefined ? place : `process ${place} (PID ${pid})`),
+    '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),
+    '{problem}': () => (cause === undefined ? '' : ` (${cause})`),
+  };
+  return template.replaceAll(/\{\w+\}|\bSECRET\b/g, (word) => facts[word]?.() ?? word);
+}
