@@ -13,8 +13,8 @@ export async function buildDashboard(outDir = 'dist'): Promise<Rolldown.Rolldown
     oxc: { jsx: { runtime: 'automatic', importSource: 'preact', development: false } },
     build: {
       outDir,
-      // The first versions with `light-dark()`.
-      target: ['chrome123', 'firefox120', 'safari17.5'],
+      // The first versions with `light-dark()` and `AbortSignal.any`.
+      target: ['chrome123', 'firefox124', 'safari17.5'],
       modulePreload: { polyfill: false },
       // The content security policy forbids `data:` URLs.
       assetsInlineLimit: 0,

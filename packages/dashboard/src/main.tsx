@@ -1,4 +1,8 @@
 import { render } from 'preact';
-import './styles/tokens.css';
+import { windowBrowser } from './adapters/window-browser.ts';
+import { App } from './app/app.tsx';
+import { applyStoredTheme } from './app/theme-button.tsx';
+import './styles/index.css';
 
-render(<h1>Rollcall</h1>, document.getElementById('app') ?? document.body);
+applyStoredTheme(windowBrowser);
+render(<App browser={windowBrowser} />, document.getElementById('app') ?? document.body);

@@ -5,7 +5,38 @@
 import type { AnswerOf, BodyOf, QueryOf, RouteName, routes as table } from '@rollcall/protocol';
 
 export const routes = {
+  signInMethods: ['GET', '/v1/sign-in', 'public'],
+  signIn: ['POST', '/v1/sign-in', 'self-proving'],
+  showSession: ['GET', '/v1/session', 'session'],
+  signOut: ['POST', '/v1/sign-out', 'session'],
+
+  changes: ['GET', '/v1/changes', 'viewer'],
+  fleet: ['GET', '/v1/fleet', 'viewer'],
+  history: ['GET', '/v1/history', 'viewer'],
   hubStatus: ['GET', '/v1/status', 'viewer'],
+  listAudit: ['GET', '/v1/audit', 'viewer'],
+  listPins: ['GET', '/v1/pins', 'viewer'],
+  listRotations: ['GET', '/v1/rotations', 'viewer'],
+  listSecrets: ['GET', '/v1/secrets', 'viewer'],
+  showHost: ['GET', '/v1/hosts/:host', 'viewer'],
+  showPin: ['GET', '/v1/pins/:host', 'viewer'],
+  showRotation: ['GET', '/v1/rotations/:id', 'viewer'],
+
+  advanceRotation: ['POST', '/v1/rotations/:id/advance', 'operator'],
+  approvePin: ['POST', '/v1/pins/:host/approve', 'operator'],
+  approveRecovery: ['POST', '/v1/hosts/:host/recover', 'operator'],
+  disableVersion: ['POST', '/v1/secrets/:name/disable', 'operator'],
+  dismissCopy: ['POST', '/v1/secrets/:name/dismiss', 'operator'],
+  enableVersion: ['POST', '/v1/secrets/:name/enable', 'operator'],
+  evictHost: ['POST', '/v1/hosts/:host/evict', 'operator'],
+  excludeRotation: ['POST', '/v1/rotations/:id/exclude', 'operator'],
+  pauseRotation: ['POST', '/v1/rotations/:id/pause', 'operator'],
+  rejectPin: ['POST', '/v1/pins/:host/reject', 'operator'],
+  resumeHost: ['POST', '/v1/hosts/:host/resume', 'operator'],
+  resumeRotation: ['POST', '/v1/rotations/:id/resume', 'operator'],
+  rollBackRotation: ['POST', '/v1/rotations/:id/rollback', 'operator'],
+  scanHosts: ['POST', '/v1/secrets/:name/scan', 'operator'],
+  suspendHost: ['POST', '/v1/hosts/:host/suspend', 'operator'],
 } as const satisfies Partial<Record<RouteName, readonly [method: string, path: string, role: string]>>;
 
 export type Name = keyof typeof routes;

@@ -1,0 +1,79 @@
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type HubError, toHubError } from '../api/hub-error.ts';
+import { useServices } from '../app/services.ts';
+import { ErrorNotice, Notice } from '../ui/notice.tsx';
+import { Prose } from '../ui/prose.tsx';
+import type { Action } from './action.ts';
+import { ActionField } from './action-field.tsx';
+import { mayAct } from './may-act.ts';
+
+interface Props {
+  readonly action: Action;
+  readonly onDone: () => void;
+  readonly onClose: () => void;
+}
+
+export function ActionDialog({ action, onDone, onClose }: Props) {
+  const { hub, session } = useServices();
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [problem, setProblem] = useState<string | undefined>(undefined);
+  const [error, setError] = useState<HubError | null>(null);
+  const [isSending, setIsSending] = useState(false);
+  const isAllowed = mayAct(session);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+
+  const submit = async (form: HTMLFormElement) => {
+    const value = form.querySelector<HTMLInputElement>('[name=value]')?.value.trim() ?? '';
+    const found = action.field?.problemWith?.(value);
+    setProblem(found);
+    if (found !== undefined || isSending) return;
+    setError(null);
+    setIsSending(true);
+    try {
+      await hub.call(action.route, action.input(value));
+      onDone();
+      dialog.current?.close();
+    } catch (failure) {
+      setError(toHubError(failure));
+      setIsSending(false);
+    }
+  };
+
+  return (
+    <dialog ref={dialog} aria-labelledby="question" aria-describedby="effects" onClose={onClose}>
+      <form
+        class="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void submit(event.currentTarget);
+        }}
+      >
+        <h2 id="question">{action.question}</h2>
+        <div id="effects" class="stack tight">
+          {action.effects}
+        </div>
+        {isAllowed && action.field !== undefined && <ActionField field={action.field} problem={problem} />}
+        {!isAllowed && (
+          <Notice tone="neutral" title={`You have the ${session.role} role, and this needs the operator role.`}>
+            <Prose text="Ask an operator, or sign in as one: `rollcall dashboard --role operator`." />
+          </Notice>
+        )}
+        {error !== null && <ErrorNotice error={error} />}
+        <div class="row end">
+          <button type="button" class="button" onClick={() => dialog.current?.close()}>
+            {isAllowed ? 'Cancel' : 'Close'}
+          </button>
+          {isAllowed && (
+            <button
+              type="submit"
+              class={`button ${action.isDangerous ? 'danger' : 'primary'}`}
+              aria-disabled={isSending}
+            >
+              {action.label}
+            </button>
+          )}
+        </div>
+      </form>
+    </dialog>
+  );
+}

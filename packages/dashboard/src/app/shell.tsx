@@ -1,0 +1,78 @@
+import { formatClock } from '@rollcall/core/wording';
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { AuditPage } from '../audit/audit-page.tsx';
+import { FleetPage } from '../fleet/fleet-page.tsx';
+import { HostPage } from '../host/host-page.tsx';
+import { KeysPage } from '../keys/keys-page.tsx';
+import { RotationPage } from '../rotation/rotation-page.tsx';
+import { RotationsPage } from '../rotation/rotations-page.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { Page } from '../ui/page.tsx';
+import { Prose } from '../ui/prose.tsx';
+import { type Address, links, useAddress } from './address.ts';
+import { useLostAtMs } from './live.tsx';
+import { TopBar } from './top-bar.tsx';
+
+export function Shell({ onSignOut }: { readonly onSignOut: () => Promise<void> }) {
+  const address = useAddress();
+  const path = address.path.join('/');
+  const main = useRef<HTMLElement>(null);
+  const shownPath = useRef(path);
+
+  // After a link was followed, the keyboard and screen readers continue at the start of the new page.
+  useLayoutEffect(() => {
+    if (shownPath.current === path) return;
+    shownPath.current = path;
+    main.current?.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }, [path]);
+
+  return (
+    <>
+      <TopBar section={address.path[0] ?? 'hosts'} onSkip={() => main.current?.focus()} onSignOut={onSignOut} />
+      <main ref={main} tabIndex={-1}>
+        <LostConnection />
+        <CurrentPage key={path} {...address} />
+      </main>
+    </>
+  );
+}
+
+function CurrentPage({ path: [section, id], filters }: Address) {
+  const [error] = useErrorBoundary();
+  if (error !== undefined) {
+    return (
+      <Page title="This page failed">
+        <p>
+          <Prose text="Reload the page, because the hub may have been upgraded. If that does not help, run `rollcall status`." />
+        </p>
+      </Page>
+    );
+  }
+  if (section === undefined) return <FleetPage filters={filters} />;
+  if (section === 'hosts' && id !== undefined) return <HostPage id={id} />;
+  if (section === 'rotations') return id === undefined ? <RotationsPage /> : <RotationPage id={id} />;
+  if (section === 'keys') return <KeysPage />;
+  if (section === 'audit') return <AuditPage filters={filters} />;
+  return (
+    <Page title="Page not found">
+      <p>
+        Check the address, or go to the <a href={links.fleet()}>fleet</a>.
+      </p>
+    </Page>
+  );
+}
+
+function LostConnection() {
+  const lostAtMs = useLostAtMs();
+  if (lostAtMs === null) return null;
+  return (
+    <div class="lost-connection" role="alert">
+      <Notice tone="warn" title="The connection to the hub is lost. Reconnecting…">
+        <Prose
+          text={`This page shows the state of ${formatClock(new Date(lostAtMs).toISOString())}. Check your network, then run \`rollcall status\` on the hub.`}
+        />
+      </Notice>
+    </div>
+  );
+}

@@ -1,0 +1,48 @@
+import { useState } from 'preact/hooks';
+import { useQuery } from '../api/use-query.ts';
+import { Badge } from '../ui/badge.tsx';
+import { links } from './address.ts';
+import { Brand } from './brand.tsx';
+import { useLostAtMs } from './live.tsx';
+import { useServices } from './services.ts';
+import { ThemeButton } from './theme-button.tsx';
+
+interface Props {
+  readonly section: string;
+  readonly onSkip: () => void;
+  readonly onSignOut: () => Promise<void>;
+}
+
+export function TopBar({ section, onSkip, onSignOut }: Props) {
+  const { session } = useServices();
+  const isLost = useLostAtMs() !== null;
+  const pendingKeys = useQuery('listPins', 'hosts').data?.pending.length ?? 0;
+  const [hasFailed, setHasFailed] = useState(false);
+  const link = (name: string, href: string) => ({ href, 'aria-current': section === name && ('page' as const) });
+  return (
+    <header class="top-bar">
+      <button type="button" class="button skip" onClick={onSkip}>
+        Skip to content
+      </button>
+      <Brand />
+      <nav aria-label="Pages">
+        <a {...link('hosts', links.fleet())}>Fleet</a>
+        <a {...link('rotations', links.rotations())}>Rotations</a>
+        <a {...link('keys', links.keys())}>
+          Keys {pendingKeys > 0 && <span class="count warn">{pendingKeys} pending</span>}
+        </a>
+        <a {...link('audit', links.audit())}>Audit</a>
+      </nav>
+      <div class="account">
+        {isLost ? <Badge tone="warn">Disconnected</Badge> : <span class="live">Live</span>}
+        <span class="who">
+          <bdi>{session.name}</bdi> <span class="count">{session.role}</span>
+        </span>
+        <ThemeButton />
+        <button type="button" class="button quiet" onClick={() => void onSignOut().catch(() => setHasFailed(true))}>
+          {hasFailed ? 'Sign-out failed. Try again' : 'Sign out'}
+        </button>
+      </div>
+    </header>
+  );
+}

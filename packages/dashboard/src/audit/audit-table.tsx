@@ -1,0 +1,53 @@
+import { fingerprintStart, formatClock } from '@rollcall/core/wording';
+import type { AuditRecord } from '@rollcall/protocol';
+import { Badge } from '../ui/badge.tsx';
+import { Empty } from '../ui/empty.tsx';
+import { Untrusted } from '../ui/prose.tsx';
+import { Table } from '../ui/table.tsx';
+
+export function AuditTable({ records }: { readonly records: readonly AuditRecord[] }) {
+  if (records.length === 0) return <Empty title="No records" text="Nothing in the audit log matches." />;
+  return (
+    <div class="audit">
+      <Table
+        label="Audit records"
+        rows={records}
+        keyOf={({ seq }) => seq}
+        columns={{
+          'Time (UTC)': ({ at }) => <time dateTime={at}>{formatClock(at).replace('T', ' ').replace('Z', '')}</time>,
+          Action: ({ action, outcome }) => (
+            <>
+              <strong>{action}</strong> {outcome !== 'done' && <Badge tone="bad">{outcome}</Badge>}
+            </>
+          ),
+          Target: ({ target }) => <Untrusted text={target} />,
+          Actor: ({ actor }) => (
+            <>
+              <Untrusted text={actor.id} /> {!actor.verified && <span class="muted">(unverified)</span>}
+            </>
+          ),
+          Details: ({ details }) => <Details details={details} />,
+        }}
+      />
+    </div>
+  );
+}
+
+function Details({ details }: Pick<AuditRecord, 'details'>) {
+  return (
+    <ul class="pairs">
+      {Object.entries(details)
+        .filter(([, value]) => value !== null)
+        .map(([name, value]) => (
+          <li key={name}>
+            <span class="muted">{name}</span> <Untrusted text={shorten(value)} />
+          </li>
+        ))}
+    </ul>
+  );
+}
+
+/** Fingerprints are cut, or an operator could copy a pending one from here instead of reading it on the host. */
+function shorten(value: unknown): string {
+  return (typeof value === 'string' ? value : JSON.stringify(value)).replaceAll(/\b[0-9a-f]{64}\b/g, fingerprintStart);
+}

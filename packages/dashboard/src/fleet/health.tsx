@@ -1,0 +1,74 @@
+import type { FleetAnswer, FleetTotals } from '@rollcall/protocol';
+import { allOf } from '../api/all-of.ts';
+import { type Query, useQuery } from '../api/use-query.ts';
+import { useLostAtMs } from '../app/live.tsx';
+import { Card } from '../ui/card.tsx';
+import { Icon, type Tone } from '../ui/icon.tsx';
+import { Loaded } from '../ui/loaded.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { counted, formatNumber } from '../ui/numbers.ts';
+import { Prose } from '../ui/prose.tsx';
+import { findIssues, type Issue } from './issues.ts';
+
+/** Is the fleet healthy? If not, what is wrong, and where to go next. */
+export function Health({ fleet }: { readonly fleet: Query<FleetAnswer> }) {
+  const query = allOf(fleet, useQuery('hubStatus', 'rotations'), useQuery('listSecrets', 'rotations'));
+  const isCurrent = useLostAtMs() === null && query.error === undefined;
+  return (
+    <Card title="Health">
+      <Loaded query={query}>
+        {([{ totals }, status, { secrets }]) => {
+          const issues = findIssues(totals, status, secrets);
+          const [tone, verdict] = isCurrent ? judge(totals, issues) : (['neutral', 'Health is unknown'] as const);
+          return (
+            <>
+              <div class={`verdict ${tone}`}>
+                <Icon name={tone} />
+                <div>
+                  <strong role="status">{verdict}</strong>
+                  <p class="muted">
+                    {formatNumber(totals.liveness['fresh'] ?? 0)} of {counted(totals.hosts, 'host')} online · hub{' '}
+                    {status.version}
+                  </p>
+                </div>
+              </div>
+              <ul class="notices">
+                {issues.map((issue) => (
+                  <IssueItem key={issue.id} issue={issue} />
+                ))}
+              </ul>
+            </>
+          );
+        }}
+      </Loaded>
+    </Card>
+  );
+}
+
+function judge({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): readonly [Tone, string] {
+  const [worst] = issues;
+  if (worst !== undefined) {
+    return [worst.tone, `${counted(issues.length, 'problem')} ${issues.length === 1 ? 'needs' : 'need'} attention`];
+  }
+  if (hosts === 0) return ['neutral', 'No hosts yet'];
+  if (liveness['unconfirmed'] !== undefined) return ['busy', 'Hosts are reconnecting'];
+  if (liveness['fresh'] === undefined) return ['neutral', 'No host is active'];
+  return ['good', 'The fleet is healthy'];
+}
+
+function IssueItem({ issue: { tone, title, text, link } }: { readonly issue: Issue }) {
+  // The filtered table is further down on the same page.
+  const reveal = () => link?.href.startsWith('#/?') && document.getElementById('host-state')?.focus();
+  const action = link && (
+    <a class="button" href={link.href} onClick={reveal}>
+      {link.label}
+    </a>
+  );
+  return (
+    <li>
+      <Notice tone={tone} title={title} action={action}>
+        <Prose text={text} />
+      </Notice>
+    </li>
+  );
+}

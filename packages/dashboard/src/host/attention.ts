@@ -1,0 +1,78 @@
+import type { AttentionReason } from '@rollcall/protocol';
+
+interface Attention {
+  readonly tone: 'warn' | 'bad';
+  readonly label: string;
+  readonly meaning: string;
+  /** HOST stands for the host's id. */
+  readonly fix: string;
+}
+
+const askAgent = 'Run `rollcall agent status` on the host, and fix what it reports.';
+
+/** Why a host needs an operator, the most urgent first. */
+export const attentions: Readonly<Record<AttentionReason, Attention>> = {
+  unreadable: {
+    tone: 'bad',
+    label: 'Corrupt records',
+    meaning: 'The hub does not trust its database records of the host.',
+    fix: 'Rejoin the host: `rollcall host rejoin HOST`.',
+  },
+  cloned: {
+    tone: 'bad',
+    label: 'Cloned',
+    meaning: 'Two machines send heartbeats with the same identity.',
+    fix: 'Find the copy and stop its agent. If the copy is not yours, evict the host.',
+  },
+  copied_disk: {
+    tone: 'bad',
+    label: 'Copied disk',
+    meaning: 'The host’s disk was copied or restored, so the hub froze its key.',
+    fix: 'If only one machine has the disk, run `rollcall pin rotate HOST --unfreeze`. Otherwise, evict the host.',
+  },
+  auth_failing: {
+    tone: 'bad',
+    label: 'Authentication fails',
+    meaning: 'The hub refuses heartbeats in the host’s name, and receives no valid ones.',
+    fix: askAgent,
+  },
+  pending_key: {
+    tone: 'warn',
+    label: 'Key change',
+    meaning: 'The host published a key that differs from its pinned key.',
+    fix: 'Compare the fingerprints, then approve or reject the new key.',
+  },
+  recovery_needs_approval: {
+    tone: 'warn',
+    label: 'Recovery requested',
+    meaning: 'A machine with the host’s key asks for current credentials.',
+    fix: 'Approve the recovery if the machine is yours, and its disk was not stolen.',
+  },
+  refuses_delivery: {
+    tone: 'warn',
+    label: 'Delivery rejected',
+    meaning: 'The host rejected a secret that the hub sent.',
+    fix: askAgent,
+  },
+  unusable_key: { tone: 'warn', label: 'Invalid key', meaning: 'The host published an invalid key.', fix: askAgent },
+  renewal_overdue: {
+    tone: 'warn',
+    label: 'Renewal overdue',
+    meaning: 'The host has not renewed its certificate in time.',
+    fix: askAgent,
+  },
+  clock_unsynchronized: {
+    tone: 'warn',
+    label: 'Wrong clock',
+    meaning: 'The host’s clock differs from the hub’s.',
+    fix: 'Synchronize the host’s clock.',
+  },
+  stale: {
+    tone: 'warn',
+    label: 'Offline',
+    meaning: 'The hub receives no heartbeats from the host.',
+    fix: 'Check that the machine is up, then run `rollcall agent status` on it.',
+  },
+};
+
+export const attentionReasons = Object.keys(attentions) as AttentionReason[];

@@ -1,0 +1,67 @@
+import type { ShowHostAnswer } from '@rollcall/protocol';
+import type { Action } from '../actions/action.ts';
+import { Notice } from '../ui/notice.tsx';
+import { Untrusted } from '../ui/prose.tsx';
+
+export function suspendHost(host: string): Action<'suspendHost'> {
+  return {
+    label: 'Suspend',
+    question: `Suspend ${host}?`,
+    effects: <p>The hub refuses every request from {host} until you resume it. The host keeps its pinned key.</p>,
+    isDangerous: true,
+    route: 'suspendHost',
+    input: () => ({ params: { host } }),
+    result: `${host} is suspended.`,
+  };
+}
+
+export function resumeHost(host: string): Action<'resumeHost'> {
+  return {
+    label: 'Resume',
+    question: `Resume ${host}?`,
+    effects: <p>The hub accepts the credentials of {host} again, and delivers its current secrets.</p>,
+    route: 'resumeHost',
+    input: () => ({ params: { host } }),
+    result: `${host} is active again.`,
+  };
+}
+
+export function evictHost({ host: { id }, assignments }: ShowHostAnswer): Action<'evictHost'> {
+  const shared = assignments.map(({ secret }) => secret).filter((secret) => secret !== 'master');
+  return {
+    label: 'Evict',
+    question: `Evict ${id}?`,
+    effects: (
+      <>
+        <p>This revokes the pin, keys and tokens of {id} at once. The host needs a new join token to come back.</p>
+        {shared.length > 0 && (
+          <Notice tone="warn" title={`The host knows ${shared.join(', ')}.`}>
+            Shared tokens stay valid until you rotate them.
+          </Notice>
+        )}
+      </>
+    ),
+    isDangerous: true,
+    field: { label: 'Name of the host', problemWith: (typed) => (typed === id ? undefined : `Type ${id} to confirm.`) },
+    route: 'evictHost',
+    input: () => ({ params: { host: id }, body: {} }),
+    result: `${id} is evicted.`,
+  };
+}
+
+export function approveRecovery(host: string, from: string): Action<'approveRecovery'> {
+  return {
+    label: 'Approve recovery',
+    question: `Let ${host} recover?`,
+    effects: (
+      <p>
+        For one hour, <strong>any machine with the pinned key</strong> of {host} gets its current credentials. The
+        request came from <Untrusted text={from} />.
+      </p>
+    ),
+    isDangerous: true,
+    route: 'approveRecovery',
+    input: () => ({ params: { host } }),
+    result: `${host} may recover within the next hour.`,
+  };
+}

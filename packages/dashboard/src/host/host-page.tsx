@@ -1,0 +1,55 @@
+import type { ShowHostAnswer } from '@rollcall/protocol';
+import { ActionButton } from '../actions/action-button.tsx';
+import { allOf } from '../api/all-of.ts';
+import { useQuery } from '../api/use-query.ts';
+import { KeyChange } from '../keys/key-change.tsx';
+import { Loaded } from '../ui/loaded.tsx';
+import { Page } from '../ui/page.tsx';
+import { evictHost, resumeHost, suspendHost } from './host-actions.tsx';
+import { Connection, Identity, Secrets } from './host-details.tsx';
+import { HostHistory } from './host-history.tsx';
+import { HostProblems } from './host-problems.tsx';
+import { HostStatus } from './host-status.tsx';
+import { RefusedRequests } from './refused-requests.tsx';
+
+export function HostPage({ id }: { readonly id: string }) {
+  const input = { params: { host: id } };
+  const host = useQuery('showHost', 'hosts', input);
+  const pins = useQuery('showPin', 'hosts', input);
+  return (
+    <Page
+      title={id}
+      badge={host.data && <HostStatus host={host.data.host} />}
+      actions={host.data && <Actions answer={host.data} />}
+    >
+      <Loaded query={allOf(host, pins)}>
+        {([answer, keys]) => (
+          <>
+            <HostProblems answer={answer} keys={keys} />
+            {keys.pending.map((change) => (
+              <KeyChange key={change.new} change={change} />
+            ))}
+            <RefusedRequests requests={answer.refusedRequests ?? []} />
+            <div class="halves">
+              <Connection answer={answer} />
+              <Identity answer={answer} keys={keys} />
+            </div>
+            <Secrets answer={answer} />
+          </>
+        )}
+      </Loaded>
+      {(host.data ?? host.error) !== undefined && <HostHistory id={id} />}
+    </Page>
+  );
+}
+
+function Actions({ answer }: { readonly answer: ShowHostAnswer }) {
+  const { id, status } = answer.host;
+  return (
+    <>
+      {status === 'active' && <ActionButton action={suspendHost(id)} />}
+      {status === 'suspended' && <ActionButton action={resumeHost(id)} isPrimary />}
+      {(status === 'active' || status === 'suspended') && <ActionButton action={evictHost(answer)} />}
+    </>
+  );
+}

@@ -1,0 +1,31 @@
+import type { ShowHostAnswer, ShowPinAnswer } from '@rollcall/protocol';
+import { ActionButton } from '../actions/action-button.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { Prose } from '../ui/prose.tsx';
+import { attentionReasons, attentions } from './attention.ts';
+import { approveRecovery } from './host-actions.tsx';
+
+export function HostProblems({ answer, keys }: { readonly answer: ShowHostAnswer; readonly keys: ShowPinAnswer }) {
+  const { id, flags, status } = answer.host;
+  const fill = (part: string) => part.replace('HOST', id);
+  const recover = keys.recovery && <ActionButton action={approveRecovery(id, keys.recovery.from)} />;
+  return (
+    <>
+      {attentionReasons
+        .filter((reason) => flags.includes(reason))
+        .map((reason) => {
+          const { tone, meaning, fix } = attentions[reason];
+          return (
+            <Notice key={reason} tone={tone} title={meaning} action={reason === 'recovery_needs_approval' && recover}>
+              <Prose text={fix} fill={fill} />
+            </Notice>
+          );
+        })}
+      {(status === 'invited' || status === 'evicted') && (
+        <Notice tone="neutral" title="The host needs a join token.">
+          <Prose text="Start its agent with one. To create a new token, run `rollcall host rejoin HOST`." fill={fill} />
+        </Notice>
+      )}
+    </>
+  );
+}

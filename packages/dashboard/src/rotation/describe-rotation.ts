@@ -1,0 +1,72 @@
+/** The words for a rotation and its phases. */
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import type { Tone } from '../ui/icon.tsx';
+import { counted } from '../ui/numbers.ts';
+import { needsOperator } from './group-blockers.ts';
+
+type Phase = RotationRow['phase'];
+
+export interface Step {
+  readonly phase: Phase;
+  readonly name: string;
+  readonly meaning: string;
+}
+
+const AUTH_METHOD_PREFIX = 'auth-method:';
+
+export function kindOf({ secret }: RotationRow): 'master' | 'authority' | 'auth-method' | 'token' {
+  if (secret === 'master' || secret === 'authority') return secret;
+  return secret.startsWith(AUTH_METHOD_PREFIX) ? 'auth-method' : 'token';
+}
+
+export function isRunning({ phase }: RotationRow): boolean {
+  return phase !== 'done' && phase !== 'rolled_back';
+}
+
+export function titleOf(rotation: RotationRow): string {
+  const { secret, from, to } = rotation;
+  return kindOf(rotation) === 'auth-method' ? `Disabling ${oldOf(rotation)}` : `${secret} ${from} → ${to}`;
+}
+
+/** What the rotation replaces: `version 1`, or `shared-token`. */
+export function oldOf(rotation: RotationRow): string {
+  const { secret, from } = rotation;
+  return kindOf(rotation) === 'auth-method' ? secret.slice(AUTH_METHOD_PREFIX.length) : `version ${from}`;
+}
+
+function newOf(rotation: RotationRow): string {
+  return kindOf(rotation) === 'auth-method' ? 'a stronger auth method' : `version ${rotation.to}`;
+}
+
+/** The four phases, or the two of a rollback. */
+export function stepsOf(rotation: RotationRow): readonly Step[] {
+  const [old, next] = [oldOf(rotation), newOf(rotation)];
+  if (['reverting', 'withdrawing', 'rolled_back'].includes(rotation.phase)) {
+    return [
+      { phase: 'reverting', name: 'Revert', meaning: `Callers return to ${old}.` },
+      { phase: 'withdrawing', name: 'Withdraw', meaning: `Verifiers reject ${next}.` },
+    ];
+  }
+  return [
+    { phase: 'accept', name: 'Accept', meaning: `Verifiers accept ${old} and ${next}.` },
+    { phase: 'switch', name: 'Switch', meaning: `Callers change to ${next}.` },
+    { phase: 'observe', name: 'Observe', meaning: `The hub waits until ${old} is unused.` },
+    { phase: 'disable', name: 'Disable', meaning: `Verifiers reject ${old}.` },
+  ];
+}
+
+/** The phase that an operator can begin next. The hub advances the master key and ends the last phase by itself. */
+export function nextStepOf(rotation: RotationRow): Step | undefined {
+  if (!isRunning(rotation) || kindOf(rotation) === 'master') return undefined;
+  const steps = stepsOf(rotation);
+  return steps[steps.findIndex(({ phase }) => phase === rotation.phase) + 1];
+}
+
+export function stateOf({ rotation, blockers, cutOff }: RotationStatus): readonly [Tone, string] {
+  if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} locked out`];
+  if (!isRunning(rotation)) return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
+  if (rotation.pausedBecause !== null) return ['warn', 'Paused'];
+  if (blockers.some(needsOperator)) return ['warn', 'Blocked'];
+  if (blockers.length === 0 && nextStepOf(rotation) !== undefined) return ['good', 'Ready to continue'];
+  return ['busy', 'In progress'];
+}

@@ -1,0 +1,49 @@
+import type { BlockerCode } from '@rollcall/core/rotation';
+import type { Problem } from '@rollcall/core/wording';
+import type { BlockerRow } from '@rollcall/protocol';
+
+/** These clear by themselves in a healthy fleet. */
+const WAITING: ReadonlySet<string> = new Set<BlockerCode>([
+  'bundle_outdated',
+  'certificate_files_outdated',
+  'certificate_outdated',
+  'deadline_pending',
+  'disable_unconfirmed',
+  'hub_not_probed',
+  'listener_not_probed',
+  'old_certificates_valid',
+  'quiet_window',
+  'release_unconfirmed',
+  'replica_outdated',
+  'report_missing',
+  'scan_pending',
+  'service_not_probed',
+  'switch_pending',
+  'token_file_outdated',
+  'usage_unknown',
+  'version_unused',
+]);
+
+/** A reported error does not clear by itself. */
+export function needsOperator({ code, problem }: Pick<Problem, 'code' | 'problem'>): boolean {
+  return !WAITING.has(code) || problem !== undefined;
+}
+
+/** Merges blockers that differ only in whom they concern. Those that need an operator come first. */
+export function groupBlockers(blockers: readonly BlockerRow[]): Problem[] {
+  const groups = new Map<string, Problem & { readonly names: string[] }>();
+  for (const { who, since: _since, ...facts } of blockers) {
+    const key = JSON.stringify(facts);
+    const group = groups.get(key) ?? { ...facts, names: [] };
+    group.names.push(who);
+    groups.set(key, group);
+  }
+  const all = [...groups.values()];
+  return [...all.filter(needsOperator), ...all.filter((group) => !needsOperator(group))];
+}
+
+/** `web-1` for `web-1` and its service `web-1/api`. Replicas, other callers, addresses and the secret have no host. */
+export function hostOf(who: string, secret: string): string | undefined {
+  const isOther = [secret, 'registry', 'hub'].includes(who) || /:|^\d+\.\d+\.\d+\.\d+$/.test(who);
+  return isOther ? undefined : who.split('/')[0];
+}

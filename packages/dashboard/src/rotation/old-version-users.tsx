@@ -1,0 +1,52 @@
+import { nameOf } from '@rollcall/core/wording';
+import type { RotationStatus } from '@rollcall/protocol';
+import { Age } from '../ui/age.tsx';
+import { Card } from '../ui/card.tsx';
+import { Empty } from '../ui/empty.tsx';
+import { counted } from '../ui/numbers.ts';
+import { Untrusted } from '../ui/prose.tsx';
+import { Table } from '../ui/table.tsx';
+import { Caller, keyOfCaller, type Source } from './caller.tsx';
+import { kindOf, oldOf } from './describe-rotation.ts';
+
+type Use = Source & { readonly at: string };
+
+export function OldVersionUsers({ status }: { readonly status: RotationStatus }) {
+  const { rotation, oldUses, callersBehind } = status;
+  const old = oldOf(rotation);
+  // Only for a shared token does the hub know which version each caller sent last.
+  const isToken = kindOf(rotation) === 'token';
+  const listed = isToken ? callersBehind : oldUses.sources;
+  const total = <span class="muted">{counted(oldUses.count, 'request')} since the start</span>;
+  return (
+    <Card title={isToken ? `Who still uses ${old}` : `Who has used ${old}`} aside={total}>
+      {listed.length === 0 ? (
+        <Empty title="No known caller" text="A job that runs rarely appears here only after it has run." />
+      ) : (
+        <Uses label={`Callers with ${old}`} uses={listed} />
+      )}
+      {isToken && oldUses.sources.length > 0 && (
+        <details class="card-details">
+          <summary>Everyone who has used {old} during this rotation</summary>
+          <Uses label="All callers" uses={oldUses.sources} />
+        </details>
+      )}
+    </Card>
+  );
+}
+
+function Uses({ label, uses }: { readonly label: string; readonly uses: readonly Use[] }) {
+  return (
+    <Table
+      label={label}
+      rows={uses}
+      keyOf={keyOfCaller}
+      columns={{
+        Caller: (use) => <Caller caller={use} />,
+        From: ({ address }) => <Untrusted text={address} />,
+        Calls: ({ verifier = 'the hub' }) => <Untrusted text={nameOf(verifier)} />,
+        'Last use': ({ at }) => <Age time={at} />,
+      }}
+    />
+  );
+}

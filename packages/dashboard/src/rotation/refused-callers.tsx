@@ -1,0 +1,120 @@
+import { nameOf } from '@rollcall/core/wording';
+import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
+import type { Action } from '../actions/action.ts';
+import { ActionButton } from '../actions/action-button.tsx';
+import { Age } from '../ui/age.tsx';
+import { Card } from '../ui/card.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { counted } from '../ui/numbers.ts';
+import { Untrusted } from '../ui/prose.tsx';
+import { Table } from '../ui/table.tsx';
+import { Caller, CallerList, keyOfCaller } from './caller.tsx';
+
+type Version = SecretRow['versions'][number];
+
+const HOUR_MS = 3_600_000;
+
+/** Callers that send a disabled version of a shared token, and the way to let them back in. */
+export function RefusedCallers({ secret }: { readonly secret: SecretRow }) {
+  const { name, versions, refusedCallers = [] } = secret;
+  const callersOf = ({ version }: Version) => refusedCallers.filter((caller) => caller.version === version);
+  const concerned = versions.filter((version) => version.state === 'enabled' || callersOf(version).length > 0);
+  if (concerned.length === 0) return null;
+  return (
+    <Card title={`Refused callers of ${name}`}>
+      <ul class="notices">
+        {concerned.map((version) => (
+          <li key={version.version}>
+            <VersionNotice secret={name} version={version} callers={callersOf(version)} />
+          </li>
+        ))}
+      </ul>
+      {refusedCallers.length > 0 && (
+        <Table
+          label="Refused callers"
+          rows={refusedCallers}
+          keyOf={(caller) => keyOfCaller(caller) + caller.version}
+          columns={{
+            Caller: (caller) => <Caller caller={caller} />,
+            From: ({ address }) => <Untrusted text={address} />,
+            Version: ({ version }) => version,
+            'Refused by': ({ verifier }) => <Untrusted text={nameOf(verifier)} />,
+            Refused: ({ count }) => counted(count, 'time'),
+            'Last refusal': ({ lastAt }) => <Age time={lastAt} />,
+          }}
+        />
+      )}
+    </Card>
+  );
+}
+
+interface Props {
+  readonly secret: string;
+  readonly version: Version;
+  readonly callers: readonly RefusedCallerRow[];
+}
+
+function VersionNotice(props: Props) {
+  const { version, state, verifyUntil } = props.version;
+  if (state === 'enabled') {
+    return (
+      <Notice
+        tone="warn"
+        title={`Version ${version} is accepted again`}
+        action={<ActionButton action={disable(props)} />}
+      >
+        The hub disables it <Age time={verifyUntil} />. Give its callers the current version before then.
+      </Notice>
+    );
+  }
+  const action = state === 'disabled' && <ActionButton action={enable(props)} isPrimary />;
+  return (
+    <Notice tone="bad" title={`Version ${version} is ${state}, but callers still send it`} action={action}>
+      Give them the current version.{action && ' Until then, you can accept the old one again.'}
+    </Notice>
+  );
+}
+
+function enable({ secret, version: { version }, callers }: Props): Action<'enableVersion'> {
+  return {
+    label: 'Let them back in',
+    question: `Accept version ${version} of ${secret} again?`,
+    effects: (
+      <>
+        <p>
+          Every verifier accepts this version from <strong>anyone who has it</strong>, until the time is over. No
+          planned rotation of {secret} can start meanwhile.
+        </p>
+        <Notice tone="neutral" title="These callers were refused:">
+          <CallerList callers={callers} />
+        </Notice>
+      </>
+    ),
+    isDangerous: true,
+    field: { label: 'Accept it for', options: { 1: '1 hour', 8: '8 hours', 24: '24 hours', 168: '7 days' } },
+    route: 'enableVersion',
+    input: (hours) => ({ params: { name: secret }, body: { version, forMs: Number(hours) * HOUR_MS } }),
+    result: `The hub accepts version ${version}. Hosts accept it after their next heartbeat.`,
+  };
+}
+
+function disable({ secret, version: { version }, callers }: Props): Action<'disableVersion'> {
+  return {
+    label: 'Disable now',
+    question: `Disable version ${version} of ${secret} again?`,
+    effects: (
+      <>
+        <p>Verifiers reject every caller that still sends this version.</p>
+        {callers.length > 0 && (
+          <Notice tone="warn" title="These callers were refused before:">
+            <CallerList callers={callers} />
+          </Notice>
+        )}
+      </>
+    ),
+    isDangerous: true,
+    route: 'disableVersion',
+    input: () => ({ params: { name: secret }, body: { version } }),
+    result: `Version ${version} is disabled.`,
+  };
+}

@@ -1,0 +1,128 @@
+import { nameOf, type Problem } from '@rollcall/core/wording';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import { type Action, reasonField } from '../actions/action.ts';
+import { Notice } from '../ui/notice.tsx';
+import { counted } from '../ui/numbers.ts';
+import { Untrusted } from '../ui/prose.tsx';
+import { CallerList } from './caller.tsx';
+import { oldOf, type Step, titleOf } from './describe-rotation.ts';
+
+export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
+  const { rotation, progress, callersBehind } = status;
+  const isDisable = next.phase === 'disable';
+  return {
+    label: isDisable ? `Disable ${oldOf(rotation)}` : `Continue to ${next.phase}`,
+    question: `Begin the ${next.name.toLowerCase()} phase of ${titleOf(rotation)}?`,
+    effects: (
+      <>
+        <p>
+          {next.meaning} The rotation covers {counted(progress.total, 'host')}.
+          {isDisable && ' You cannot roll it back afterward.'}
+        </p>
+        {isDisable && callersBehind.length > 0 && (
+          <Notice tone="bad" title={`These callers last sent ${oldOf(rotation)}, and will be rejected:`}>
+            <CallerList callers={callersBehind} />
+          </Notice>
+        )}
+        {isDisable && rotation.excluded.length > 0 && (
+          <Notice tone="warn" title="These were excluded, and may be locked out:">
+            {rotation.excluded.map(nameOf).join(', ')}
+          </Notice>
+        )}
+      </>
+    ),
+    isDangerous: isDisable,
+    route: 'advanceRotation',
+    // The hub refuses if someone else has advanced the rotation meanwhile.
+    input: () => ({ params: { id: rotation.id }, body: { from: rotation.phase } }),
+    result: `The ${next.name.toLowerCase()} phase has begun.`,
+  };
+}
+
+export function pause(rotation: RotationRow): Action<'pauseRotation'> {
+  return {
+    label: 'Pause',
+    question: `Pause ${titleOf(rotation)}?`,
+    effects: <p>No more hosts switch until someone resumes the rotation. A deadline still applies.</p>,
+    field: reasonField,
+    route: 'pauseRotation',
+    input: (reason) => ({ params: { id: rotation.id }, body: { reason } }),
+    result: 'The rotation is paused.',
+  };
+}
+
+export function resume(rotation: RotationRow): Action<'resumeRotation'> {
+  return {
+    label: 'Resume',
+    question: `Resume ${titleOf(rotation)}?`,
+    effects: <p>The rotation continues in the {rotation.phase} phase.</p>,
+    route: 'resumeRotation',
+    input: () => ({ params: { id: rotation.id } }),
+    result: 'The rotation continues.',
+  };
+}
+
+export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBackRotation'> {
+  return {
+    label: 'Roll back',
+    question: `Roll back ${titleOf(rotation)}?`,
+    effects: (
+      <p>
+        All callers return to {oldOf(rotation)}, including {counted(progress.switched, 'host')} that the hub has
+        switched. Then the hub discards the new version. A program with a manual copy of it will be rejected.
+      </p>
+    ),
+    isDangerous: true,
+    field: reasonField,
+    route: 'rollBackRotation',
+    input: (reason) => ({ params: { id: rotation.id }, body: { reason } }),
+    result: 'The rollback has begun.',
+  };
+}
+
+export function exclude(rotation: RotationRow, names: readonly string[]): Action<'excludeRotation'> {
+  return {
+    label: 'Exclude',
+    question: `Continue ${titleOf(rotation)} without these?`,
+    effects: (
+      <>
+        <p>The rotation stops waiting for them. They may be locked out when {oldOf(rotation)} is disabled.</p>
+        <Notice tone="warn" title={names.map(nameOf).join(', ')} />
+      </>
+    ),
+    isDangerous: true,
+    field: reasonField,
+    route: 'excludeRotation',
+    input: (reason) => ({ params: { id: rotation.id }, body: { exclude: [...names], reason } }),
+    result: 'The rotation no longer waits for them.',
+  };
+}
+
+export function dismiss(rotation: RotationRow, host: string, { place = '', pid }: Problem): Action<'dismissCopy'> {
+  return {
+    label: 'Dismiss',
+    question: `Dismiss this ${pid === undefined ? 'path' : 'process'} on ${host}?`,
+    effects: (
+      <>
+        <p>It stops blocking the rotation. A program that reads {oldOf(rotation)} from there will be rejected.</p>
+        <Notice tone="warn" title={<Untrusted text={pid === undefined ? place : `${place} (PID ${pid})`} />} />
+      </>
+    ),
+    isDangerous: true,
+    field: reasonField,
+    route: 'dismissCopy',
+    input: (reason) => ({ params: { name: rotation.secret }, body: { host, place: String(pid ?? place), reason } }),
+    result: 'The copy no longer blocks the rotation.',
+  };
+}
+
+export function scan({ secret }: RotationRow): Action<'scanHosts'> {
+  return {
+    label: 'Search again',
+    question: `Search for copies of ${secret} again?`,
+    effects: <p>Every host that has the token searches its files and processes. That can take up to 10 minutes.</p>,
+    route: 'scanHosts',
+    input: () => ({ params: { name: secret } }),
+    result: 'The hosts search after their next heartbeat.',
+  };
+}

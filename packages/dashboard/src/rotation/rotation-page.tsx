@@ -1,0 +1,134 @@
+import { nameOf } from '@rollcall/core/wording';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import { ActionButton } from '../actions/action-button.tsx';
+import { useQuery } from '../api/use-query.ts';
+import { links } from '../app/address.ts';
+import { Age } from '../ui/age.tsx';
+import { Badge } from '../ui/badge.tsx';
+import { Card } from '../ui/card.tsx';
+import { Loaded } from '../ui/loaded.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { formatNumber } from '../ui/numbers.ts';
+import { Page } from '../ui/page.tsx';
+import { Blockers } from './blockers.tsx';
+import { isRunning, kindOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
+import { NextStep } from './next-step.tsx';
+import { OldVersionUsers } from './old-version-users.tsx';
+import { Progress } from './progress.tsx';
+import { RefusedCallers } from './refused-callers.tsx';
+import { pause, rollBack } from './rotation-actions.tsx';
+import { Timeline } from './timeline.tsx';
+
+const LISTED_BLOCKERS = 25;
+const LISTED_NAMES = 50;
+
+/** `id` may be the name of a secret, which stands for its newest rotation. */
+export function RotationPage({ id }: { readonly id: string }) {
+  const query = useQuery('showRotation', 'rotations', { params: { id } });
+  const secrets = useQuery('listSecrets', 'rotations');
+  const status = query.data;
+  return (
+    <Page title="Rotation" {...(status && headingOf(status))}>
+      <Loaded query={query}>
+        {(loaded) => (
+          <>
+            <LeftBehind status={loaded} />
+            <div class="card">
+              <Timeline rotation={loaded.rotation} />
+              {isRunning(loaded.rotation) && <Progress progress={loaded.progress} />}
+              {isRunning(loaded.rotation) && <NextStep status={loaded} />}
+            </div>
+            <Loaded query={secrets}>
+              {(list) =>
+                list.secrets
+                  .filter(({ name }) => name === loaded.rotation.secret)
+                  .map((secret) => <RefusedCallers key={secret.name} secret={secret} />)
+              }
+            </Loaded>
+            {isRunning(loaded.rotation) && <Evidence status={loaded} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function headingOf(status: RotationStatus) {
+  const { rotation, verifyUntil } = status;
+  const [tone, state] = stateOf(status);
+  return {
+    title: titleOf(rotation),
+    badge: <Badge tone={tone}>{state}</Badge>,
+    subtitle: (
+      <>
+        {rotation.reason === 'leak' ? 'Rotation after a leak' : 'Planned rotation'}, started{' '}
+        <Age time={rotation.startedAt} />
+        {isRunning(rotation) && verifyUntil !== null && (
+          <>
+            {' '}
+            · deadline for {oldOf(rotation)}: <Age time={verifyUntil} />
+          </>
+        )}{' '}
+        · <a href={links.audit({ target: rotation.secret })}>audit log</a>
+      </>
+    ),
+    actions: (
+      <>
+        {isRunning(rotation) && rotation.pausedBecause === null && <ActionButton action={pause(rotation)} />}
+        {canRollBack(rotation) && <ActionButton action={rollBack(status)} />}
+      </>
+    ),
+  };
+}
+
+function canRollBack({ terms, phase }: RotationRow): boolean {
+  return terms?.deadline === null && ['accept', 'switch', 'observe'].includes(phase);
+}
+
+function LeftBehind({ status }: { readonly status: RotationStatus }) {
+  const lists = [
+    ['bad', 'Locked out by the deadline', status.cutOff],
+    ['warn', 'The deadline will lock out these unless they switch', status.wouldCutOff],
+    ['neutral', 'Excluded from this rotation', status.rotation.excluded],
+    ['neutral', 'Silent for a long time; these update when they return', status.asleep ?? []],
+  ] as const;
+  return (
+    <>
+      {lists
+        .filter(([, , names]) => names.length > 0)
+        .map(([tone, title, names]) => (
+          <Notice key={title} tone={tone} title={title}>
+            {names.slice(0, LISTED_NAMES).map(nameOf).join(', ')}
+            {names.length > LISTED_NAMES && ` and ${formatNumber(names.length - LISTED_NAMES)} more`}
+          </Notice>
+        ))}
+    </>
+  );
+}
+
+function Evidence({ status }: { readonly status: RotationStatus }) {
+  const { rotation, blockers } = status;
+  const [first] = blockers;
+  return (
+    <>
+      {first !== undefined && (
+        <Card
+          title="Blockers"
+          aside={
+            <span class="muted">
+              This phase began <Age time={first.since} />
+            </span>
+          }
+        >
+          <Blockers status={status} most={LISTED_BLOCKERS} />
+        </Card>
+      )}
+      {/* The hub does not count uses of certificates. */}
+      {kindOf(rotation) !== 'authority' && (
+        <div class="halves">
+          <OldVersionUsers status={status} />
+        </div>
+      )}
+    </>
+  );
+}
