@@ -1,0 +1,99 @@
+/** Turns the hub's responses into what the charts draw. */
+import type { FleetTotals, HistoryPoint } from '@rollcall/protocol';
+import { durationTicks, formatDuration, formatNumber, formatTime, type Tick, timeTicks } from './axes.ts';
+
+export interface Series {
+  readonly label: string;
+  /** The number below the label. */
+  readonly figure: string;
+  readonly color: 'series-1' | 'series-2' | 'series-3' | 'warn' | 'bad';
+  /** Tells the series apart without color. */
+  readonly texture: 'solid' | 'stripes' | 'dots';
+  /** One for each column. */
+  readonly values: readonly number[];
+}
+
+export interface ChartData {
+  /** `lines` are rates. `stack` and `bars` are counts, which add up. */
+  readonly shape: 'lines' | 'stack' | 'bars';
+  /** In ascending order of `x`. A bar is centered on its `x`. */
+  readonly columns: readonly { readonly x: number; readonly label: string }[];
+  readonly columnHeading: string;
+  readonly domain: readonly [from: number, to: number];
+  readonly ticks: (most: number) => readonly Tick[];
+  /** From the bottom of a stack to its top. */
+  readonly series: readonly Series[];
+}
+
+type Look = Pick<Series, 'label' | 'color' | 'texture'>;
+
+export function heartbeatData(points: readonly HistoryPoint[]): ChartData {
+  return overTime('lines', points, [
+    [{ label: 'Accepted', color: 'series-1', texture: 'solid' }, ({ accepted }) => accepted],
+    [{ label: 'Refused', color: 'bad', texture: 'stripes' }, ({ refused }) => refused],
+  ]);
+}
+
+export function authMethodData(points: readonly HistoryPoint[]): ChartData {
+  const hosts = (method: string) => (point: HistoryPoint) => point.authMethods[method] ?? 0;
+  return overTime('stack', points, [
+    [{ label: 'mTLS', color: 'series-1', texture: 'solid' }, hosts('mtls')],
+    [{ label: 'Host token', color: 'series-2', texture: 'dots' }, hosts('host-token')],
+    [{ label: 'Shared token', color: 'series-3', texture: 'stripes' }, hosts('shared-token')],
+  ]);
+}
+
+/** Leaves out the time in which the hub recorded no uses, because a zero there would be a guess. */
+export function oldVersionData(points: readonly HistoryPoint[], secret: string): ChartData {
+  const recorded = points.filter(({ oldUses }) => Object.hasOwn(oldUses, secret));
+  return overTime('lines', recorded, [
+    [{ label: 'Old version', color: 'warn', texture: 'solid' }, ({ oldUses }) => 60 * (oldUses[secret] ?? 0)],
+  ]);
+}
+
+function overTime(
+  shape: ChartData['shape'],
+  points: readonly HistoryPoint[],
+  series: readonly (readonly [Look, (point: HistoryPoint) => number])[],
+): ChartData {
+  const times = points.map(({ at }) => Date.parse(at));
+  const domain = [times[0] ?? 0, times.at(-1) ?? 0] as const;
+  return {
+    shape,
+    columns: times.map((x) => ({ x, label: formatTime(x) })),
+    columnHeading: 'Time',
+    domain,
+    ticks: (most) => timeTicks(...domain, most),
+    series: series.map(([look, read]) => {
+      const values = points.map(read);
+      return { ...look, values, figure: formatNumber(values.at(-1) ?? 0) };
+    }),
+  };
+}
+
+/** A renewal is overdue in the last quarter of a certificate's lifetime. */
+export function certificateData({ lifetimeMs, expired, expiring }: FleetTotals['certificates']): ChartData {
+  const stepMs = lifetimeMs / expiring.length;
+  const counts = [expired, ...expiring];
+  const overdue = expiring.length / 4;
+  const between = (first: number, last: number, look: Look): Series => {
+    const values = counts.map((count, at) => (at >= first && at <= last ? count : 0));
+    return { ...look, values, figure: formatNumber(values.reduce((sum, count) => sum + count)) };
+  };
+  const labelOf = (at: number) =>
+    at === 1
+      ? `Under ${formatDuration(stepMs)} left`
+      : `${formatDuration((at - 1) * stepMs)} to ${formatDuration(at * stepMs)} left`;
+  return {
+    shape: 'bars',
+    columns: counts.map((_, at) => ({ x: (at - 0.5) * stepMs, label: at === 0 ? 'Expired' : labelOf(at) })),
+    columnHeading: 'Time left',
+    domain: [-stepMs, lifetimeMs],
+    ticks: (most) => durationTicks(lifetimeMs, most),
+    series: [
+      between(0, 0, { label: 'Expired', color: 'bad', texture: 'stripes' }),
+      between(1, overdue, { label: 'Overdue', color: 'warn', texture: 'dots' }),
+      between(overdue + 1, counts.length, { label: 'On time', color: 'series-1', texture: 'solid' }),
+    ],
+  };
+}

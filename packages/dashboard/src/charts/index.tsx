@@ -1,0 +1,88 @@
+/** The charts. Each is a card that fetches its own data. Load this module on demand. */
+import type { HistoryAnswer } from '@rollcall/protocol';
+import { useState } from 'preact/hooks';
+import { type Query, useQuery } from '../api/use-query.ts';
+import { useNowMs } from '../app/live.tsx';
+import { Select } from '../ui/select.tsx';
+import { formatDuration, formatTime } from './axes.ts';
+import { ChartCard, type ChartContent } from './chart-card.tsx';
+import { authMethodData, certificateData, heartbeatData, oldVersionData } from './chart-data.ts';
+import './charts.css';
+
+export function HeartbeatChart() {
+  const [seconds, control] = useRange('Time range of heartbeats');
+  const content = contentOf(useHistory(seconds), (history) => ({
+    body: history.points.length < 2 ? collecting : heartbeatData(history.points),
+    caption: `${history.replica === null ? '' : `Only replica ${history.replica}. `}${coverage(history, seconds)}`,
+  }));
+  return <ChartCard title="Heartbeats per second" control={control} {...content} />;
+}
+
+export function AuthMethodChart() {
+  const [seconds, control] = useRange('Time range of auth methods');
+  const content = contentOf(useHistory(seconds), (history) => ({
+    body: history.points.length < 2 ? collecting : authMethodData(history.points),
+    caption: coverage(history, seconds),
+  }));
+  return <ChartCard title="Hosts by auth method" control={control} {...content} />;
+}
+
+/** `since`: when the rotation started. */
+export function OldVersionChart({ secret, since }: { readonly secret: string; readonly since: string }) {
+  const sinceMs = Date.parse(since);
+  // Grows in steps, because each new value causes a request.
+  const seconds = 2 ** Math.ceil(Math.log2(Math.max(0, useNowMs() - sinceMs) / 1_000 + 60));
+  const content = contentOf(useHistory(seconds), ({ points, startedAt }) => {
+    const data = oldVersionData(
+      points.filter(({ at }) => Date.parse(at) > sinceMs),
+      secret,
+    );
+    const from = Date.parse(startedAt) > sinceMs ? 'the hub' : 'the rotation';
+    return {
+      body: data.columns.length < 2 ? noUses : data,
+      caption: `Counted by all verifiers that report usage, since ${from} started. Times are UTC.`,
+    };
+  });
+  return <ChartCard title="Requests per minute with the old version" {...content} />;
+}
+
+export function CertificateExpiryChart() {
+  const content = contentOf(useQuery('fleet', 'hosts', { query: { limit: '0' } }), ({ totals: { certificates } }) => ({
+    body:
+      certificates.expired > 0 || certificates.expiring.some(Boolean) ? certificateData(certificates) : noCertificates,
+    caption: `Active hosts. Under ${formatDuration(certificates.lifetimeMs / 4)}, a renewal is overdue.`,
+  }));
+  return <ChartCard title="Time until certificates expire" {...content} />;
+}
+
+const collecting = { empty: 'Collecting data', detail: 'The chart appears 30 seconds after the hub has started.' };
+const noUses = {
+  empty: 'No data for this rotation',
+  detail: 'While a rotation runs, the hub adds a point every 10 seconds.',
+};
+const noCertificates = { empty: 'No client certificates', detail: 'Hosts appear here once they use mTLS.' };
+
+function useRange(label: string) {
+  const [seconds, setSeconds] = useState('3600');
+  const options = { 3600: '1 hour', 86400: '24 hours', 604800: '7 days' };
+  const control = <Select label={label} value={seconds} options={options} onChange={setSeconds} />;
+  return [Number(seconds), control] as const;
+}
+
+/** The hub names each topic as often as it adds a point, and `audit` is the quietest. */
+function useHistory(seconds: number) {
+  return useQuery('history', 'audit', { query: { seconds: String(seconds) } });
+}
+
+function coverage({ time, startedAt }: HistoryAnswer, seconds: number): string {
+  const startedMs = Date.parse(startedAt);
+  if (Date.parse(time) - startedMs < 1_000 * seconds) return `Since the hub started: ${formatTime(startedMs)}.`;
+  return `The last ${formatDuration(1_000 * seconds)}. Times are UTC.`;
+}
+
+/** Keeps the last data if an update fails. */
+function contentOf<Data>({ data, error }: Query<Data>, describe: (data: Data) => ChartContent): ChartContent {
+  if (data !== undefined) return describe(data);
+  if (error === undefined) return { body: { empty: '', detail: 'Loading…' }, caption: '' };
+  return { body: { empty: 'Cannot load this chart', detail: error.message }, caption: '' };
+}
