@@ -20,7 +20,7 @@ export function ChartCard({ title, control, body, caption }: Props) {
   const [isTable, setIsTable] = useState(false);
   const View = isTable ? ValueTable : Plot;
   return (
-    <Card title={title} aside={control}>
+    <Card title={title} aside={control && <div class="chart-range">{control}</div>}>
       <div class="chart">
         {'empty' in body ? (
           <div class="chart-empty">

@@ -10,6 +10,8 @@ it('shows uses per minute, and only while the hub recorded them', () => {
     oldUses,
   }));
   expect(oldVersionData(points, 'fleet')).toMatchObject({ domain: [10_000, 20_000], series: [{ values: [30, 0] }] });
+  expect(oldVersionData(points, 'fleet').zone?.label).toBe('No use seen for 10 s');
+  expect(oldVersionData(points, 'master').zone).toBeUndefined();
   expect(oldVersionData(points, 'constructor').columns).toEqual([]);
 });
 

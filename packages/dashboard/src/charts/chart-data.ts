@@ -23,6 +23,13 @@ export interface ChartData {
   readonly ticks: (most: number) => readonly Tick[];
   /** From the bottom of a stack to its top. */
   readonly series: readonly Series[];
+  /** A range of `x` that has a meaning of its own. */
+  readonly zone?: {
+    readonly from: number;
+    readonly to: number;
+    readonly label: string;
+    readonly color: 'good' | 'warn';
+  };
 }
 
 type Look = Pick<Series, 'label' | 'color' | 'texture'>;
@@ -46,9 +53,13 @@ export function authMethodData(points: readonly HistoryPoint[]): ChartData {
 /** Leaves out the time in which the hub recorded no uses, because a zero there would be a guess. */
 export function oldVersionData(points: readonly HistoryPoint[], secret: string): ChartData {
   const recorded = points.filter(({ oldUses }) => Object.hasOwn(oldUses, secret));
-  return overTime('lines', recorded, [
+  const data = overTime('lines', recorded, [
     [{ label: 'Old version', color: 'warn', texture: 'solid' }, ({ oldUses }) => 60 * (oldUses[secret] ?? 0)],
   ]);
+  const [first, to] = data.domain;
+  const from = data.columns[recorded.findLastIndex(({ oldUses }) => oldUses[secret] !== 0)]?.x ?? first;
+  if (from === to) return data;
+  return { ...data, zone: { from, to, label: `No use seen for ${formatDuration(to - from)}`, color: 'good' } };
 }
 
 function overTime(
@@ -90,6 +101,7 @@ export function certificateData({ lifetimeMs, expired, expiring }: FleetTotals['
     columnHeading: 'Time left',
     domain: [-stepMs, lifetimeMs],
     ticks: (most) => durationTicks(lifetimeMs, most),
+    zone: { from: 0, to: overdue * stepMs, label: 'Overdue', color: 'warn' },
     series: [
       between(0, 0, { label: 'Expired', color: 'bad', texture: 'stripes' }),
       between(1, overdue, { label: 'Overdue', color: 'warn', texture: 'dots' }),

@@ -22,7 +22,7 @@ interface Layer {
 
 export function Drawing({ data, width, cursor }: { data: ChartData; width: number; cursor: number | null }) {
   const id = useId();
-  const { shape, columns, series } = data;
+  const { shape, columns, series, zone } = data;
   const toX = scaleX(data, width);
   const right = width - RIGHT;
   const below = (layer: number, at: number) =>
@@ -57,6 +57,7 @@ export function Drawing({ data, width, cursor }: { data: ChartData; width: numbe
           </text>
         </g>
       ))}
+      {zone && <Zone {...zone} from={toX(zone.from)} to={toX(zone.to)} />}
       {cursorX !== undefined && <line class="chart-cursor" x1={cursorX} x2={cursorX} y1={TOP} y2={BOTTOM} />}
       {layers.map((layer, at) => (
         <g key={layer.series.label} class={`chart-${shape} chart-${layer.series.color} chart-${layer.series.texture}`}>
@@ -70,6 +71,17 @@ export function Drawing({ data, width, cursor }: { data: ChartData; width: numbe
       ))}
       <Labels layers={layers} shape={shape} x={right + 12} />
     </svg>
+  );
+}
+
+function Zone({ from, to, label, color }: NonNullable<ChartData['zone']>) {
+  return (
+    <g class={`chart-zone chart-${color}`}>
+      <rect x={from} y={TOP} width={to - from} height={BOTTOM - TOP} />
+      <text x={to - 4} y={TOP + 15} text-anchor="end">
+        {label}
+      </text>
+    </g>
   );
 }
 
@@ -127,7 +139,7 @@ function Labels({ layers, shape, x }: { layers: readonly Layer[]; shape: ChartDa
     return { lines: top, stack: (top + base) / 2, bars: BOTTOM }[shape];
   };
   const sorted = (shape === 'lines' ? layers : layers.toReversed()).toSorted((a, b) => wantedY(a) - wantedY(b));
-  const positions = spreadLabels(sorted.map(wantedY), LABEL_HEIGHT, TOP + 6, BOTTOM - 6);
+  const positions = spreadLabels(sorted.map(wantedY), LABEL_HEIGHT, TOP + 7, BOTTOM - 13);
   return sorted.map(({ series: { label, figure, color, texture }, fill }, at) => (
     <g key={label} class={`chart-${color} chart-${texture}`} transform={`translate(${x} ${positions[at]})`}>
       {shape === 'lines' ? (

@@ -77,7 +77,7 @@ function useHistory(seconds: number) {
 function coverage({ time, startedAt }: HistoryAnswer, seconds: number): string {
   const startedMs = Date.parse(startedAt);
   if (Date.parse(time) - startedMs < 1_000 * seconds) return `Since the hub started: ${formatTime(startedMs)}.`;
-  return `The last ${formatDuration(1_000 * seconds)}. Times are UTC.`;
+  return `Since ${formatTime(Date.parse(time) - 1_000 * seconds)}.`;
 }
 
 /** Keeps the last data if an update fails. */
