@@ -30,11 +30,16 @@ export function AuthMethodChart() {
 /** `since`: when the rotation started. */
 export function OldVersionChart({ secret, since }: { readonly secret: string; readonly since: string }) {
   const sinceMs = Date.parse(since);
+  // The history knows only the secret, so the chart must end where the secret's next rotation begins.
+  const later = useQuery('listRotations', 'audit').data?.rotations.findLast(
+    (one) => one.secret === secret && one.startedAt > since,
+  );
+  const isDuring = (at: string) => at > since && (later === undefined || at <= later.startedAt);
   // Grows in steps, because each new value causes a request.
   const seconds = 2 ** Math.ceil(Math.log2(Math.max(0, useNowMs() - sinceMs) / 1_000 + 60));
   const content = contentOf(useHistory(seconds), ({ points, startedAt }) => {
     const data = oldVersionData(
-      points.filter(({ at }) => Date.parse(at) > sinceMs),
+      points.filter(({ at }) => isDuring(at)),
       secret,
     );
     const from = Date.parse(startedAt) > sinceMs ? 'the hub' : 'the rotation';
