@@ -2,6 +2,7 @@ import { useQuery } from '../api/use-query.ts';
 import type { Filters } from '../app/address.ts';
 import { RunningRotations } from '../rotation/running-rotations.tsx';
 import { Page } from '../ui/page.tsx';
+import { WithCharts } from '../ui/with-charts.tsx';
 import { Health } from './health.tsx';
 import { Hosts } from './hosts.tsx';
 
@@ -14,6 +15,17 @@ export function FleetPage({ filters }: { readonly filters: Filters }) {
         <Health fleet={fleet} />
         <RunningRotations />
       </div>
+      {totals !== undefined && totals.hosts > 0 && (
+        <WithCharts>
+          {({ HeartbeatChart, AuthMethodChart, CertificateExpiryChart }) => (
+            <>
+              <HeartbeatChart />
+              <AuthMethodChart />
+              <CertificateExpiryChart />
+            </>
+          )}
+        </WithCharts>
+      )}
       {(totals ?? fleet.error) !== undefined && <Hosts filters={filters} />}
     </Page>
   );

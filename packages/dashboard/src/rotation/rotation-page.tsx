@@ -10,6 +10,7 @@ import { Loaded } from '../ui/loaded.tsx';
 import { Notice } from '../ui/notice.tsx';
 import { formatNumber } from '../ui/numbers.ts';
 import { Page } from '../ui/page.tsx';
+import { WithCharts } from '../ui/with-charts.tsx';
 import { Blockers } from './blockers.tsx';
 import { isRunning, kindOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
 import { NextStep } from './next-step.tsx';
@@ -127,6 +128,9 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
       {kindOf(rotation) !== 'authority' && (
         <div class="halves">
           <OldVersionUsers status={status} />
+          <WithCharts>
+            {({ OldVersionChart }) => <OldVersionChart secret={rotation.secret} since={rotation.startedAt} />}
+          </WithCharts>
         </div>
       )}
     </>
