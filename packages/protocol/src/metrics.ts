@@ -201,7 +201,7 @@ export const metricTable = {
   rollcall_frozen_host_keys: { type: 'gauge', help: 'Hosts whose disk was copied or restored.', labels: {} },
   rollcall_deliveries_due: {
     type: 'gauge',
-    help: 'Active hosts that have not confirmed their newest assignment.',
+    help: 'Active hosts with a pinned key that have not confirmed their newest assignment.',
     labels: { secret },
   },
   rollcall_rotation_phase: {
@@ -215,6 +215,11 @@ export const metricTable = {
   rollcall_rotation_blockers: {
     type: 'gauge',
     help: 'Blockers of the running rotation; `rollcall rotation status` names them.',
+    labels: { secret: rotated },
+  },
+  rollcall_rotation_actionable_blockers: {
+    type: 'gauge',
+    help: 'Blockers of the running rotation, except those that only wait for the quiet window, a deadline or the expiry of old certificates.',
     labels: { secret: rotated },
   },
   rollcall_rotation_would_cut_off: {

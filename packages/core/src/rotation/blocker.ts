@@ -88,3 +88,10 @@ export type BlockerCode =
   | 'deadline_pending'
   | 'empty_registry'
   | 'token_unassigned';
+
+/** Every healthy rotation has some of these for days. They end when enough time has passed. */
+const waitsForTime: ReadonlySet<BlockerCode> = new Set(['quiet_window', 'deadline_pending', 'old_certificates_valid']);
+
+export function isActionable({ code }: Reason): boolean {
+  return !waitsForTime.has(code);
+}

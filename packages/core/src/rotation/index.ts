@@ -21,7 +21,7 @@ export {
   splitAuthorityHosts,
 } from './authority.ts';
 export { type Batch, type BatchPolicy, planBatch } from './batch.ts';
-export type { Blocker, BlockerCode, Reason } from './blocker.ts';
+export { type Blocker, type BlockerCode, isActionable, type Reason } from './blocker.ts';
 export { type Caller, callerKey, callersBehind } from './callers.ts';
 export {
   assertDestroyable,

@@ -3,15 +3,17 @@
 import { type AuthMethod, authMethods, isAccepted, noPolicy } from '@rollcall/core/auth-methods';
 import { limits } from '@rollcall/core/limits';
 import { isHostFresh, isUnsynchronized } from '@rollcall/core/liveness';
-import { phases, type Rotation } from '@rollcall/core/rotation';
+import { isActionable, phases, type Rotation } from '@rollcall/core/rotation';
 import { anyErrorCode, certificateHorizonsMs, type MetricName, metricTable } from '@rollcall/protocol';
 import { isOverCeiling } from '../hosts/inventory.ts';
 import { failsToAuthenticate } from '../hosts/show-host.ts';
 import { authCounts, type CountName } from '../http/counts.ts';
 import type { HistogramReading } from '../http/histogram.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
+import type { HostEntry } from '../registry/host-entry.ts';
 import { statusOf } from '../registry/registry.ts';
 import { hostsDeadlineWouldCutOff } from '../rotation/cut-off.ts';
+import type { ObservedRotation } from '../rotation/kind.ts';
 import { viewRegistry, viewRotation } from '../rotation/view.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
@@ -111,6 +113,11 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
   const ofMaster = (value: number): Sample => ({ labels: { secret: MASTER }, value });
   const tokens = await viewTokens(hub);
   const rotations: readonly ReadRotation[] = [...tokens, ...(await readNamedRotations(hub))];
+  const ofRotations = (list: (view: ObservedRotation) => readonly unknown[]) =>
+    [{ secret: MASTER, view: ofRunning }, ...rotations].map(({ secret, view }) => ({
+      labels: { secret },
+      value: view === undefined ? 0 : list(view).length,
+    }));
   return {
     rollcall_hosts: byLabel('status', byStatus.labels.status, hosts.byStatus),
     rollcall_hosts_clock_unsynchronized: [{ value: hub.clock.read().aheadMs === 0 ? hosts.unsynchronized : 0 }],
@@ -147,14 +154,9 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
       ...phaseValues(MASTER, rotation),
       ...rotations.flatMap(({ secret, view }) => phaseValues(secret, view?.rotation ?? null)),
     ],
-    rollcall_rotation_blockers: [
-      ofMaster(ofRunning?.blockers.length ?? 0),
-      ...rotations.map(({ secret, view }) => ({ labels: { secret }, value: view?.blockers.length ?? 0 })),
-    ],
-    rollcall_rotation_would_cut_off: [{ secret: MASTER, view: ofRunning }, ...rotations].map(({ secret, view }) => ({
-      labels: { secret },
-      value: view === undefined ? 0 : hostsDeadlineWouldCutOff(view, hub.clock.now()).length,
-    })),
+    rollcall_rotation_blockers: ofRotations(({ blockers }) => blockers),
+    rollcall_rotation_actionable_blockers: ofRotations(({ blockers }) => blockers.filter(isActionable)),
+    rollcall_rotation_would_cut_off: ofRotations((view) => hostsDeadlineWouldCutOff(view, hub.clock.now())),
     rollcall_master_version_verify_until_seconds: [{ value: (sweep.previousVerifiesUntilMs ?? 0) / 1_000 }],
   };
 }
@@ -201,12 +203,17 @@ async function countHosts({ db, registry, leases, clock }: HubData & HubMemory):
         if (entry.authMethods[authMethod] !== undefined) count(counts.exceptions, authMethod);
       }
     }
-    if (entry.status !== 'active') return;
-    for (const { secret, wanted } of entry.assignments) {
-      if (wanted !== undefined && wanted.ackedRevision < wanted.revision) count(counts.deliveriesDue, secret);
-    }
+    countDeliveriesDue(counts.deliveriesDue, entry);
   });
   return counts;
+}
+
+function countDeliveriesDue(counts: Map<string, number>, { status, pinState, assignments }: HostEntry): void {
+  // A host without a pin, such as one without an agent, gets no deliveries and would count forever.
+  if (status !== 'active' || pinState !== 'pinned') return;
+  for (const { secret, wanted } of assignments) {
+    if (wanted !== undefined && wanted.ackedRevision < wanted.revision) count(counts, secret);
+  }
 }
 
 function count<Word>(counts: Map<Word, number>, word: Word): void {
@@ -242,6 +249,7 @@ const unreadableRegistry = {
   rollcall_deliveries_due: [],
   rollcall_rotation_phase: [],
   rollcall_rotation_blockers: [],
+  rollcall_rotation_actionable_blockers: [],
   rollcall_rotation_would_cut_off: [],
   rollcall_master_version_verify_until_seconds: [],
 } satisfies Partial<MetricValues>;

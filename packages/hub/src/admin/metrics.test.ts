@@ -76,6 +76,14 @@ async function disableSharedToken(): Promise<void> {
 async function step(): Promise<void> {
   while (await stepRotations(hub));
 }
+/** Afterward, the rotation only waits for its deadline. */
+async function rotateUntilObserve(): Promise<void> {
+  await rotate();
+  for (let round = 0; round < 4; round += 1) {
+    await step();
+    await host.heartbeat(hub);
+  }
+}
 
 describe('the metrics', () => {
   it.each(Object.entries(contract))('%s is %j', async (name, [type, ...labels]) => {
@@ -127,6 +135,7 @@ describe('an event updates its metric:', () => {
     ['rollcall_frozen_host_keys', 1, async () => { await prove(hub, host); await codeOf(prove(hub, host, { attempt: 9 })); }],
     ['rollcall_pending_pins', 1, () => host.heartbeat(hub, { key: createHostKey() })],
     ['rollcall_deliveries_due{secret="master"}', 1, async () => { await rotate(); await step(); }],
+    ['rollcall_deliveries_due{secret="master"}', 0, () => addExisting(hub, 'agent-8')],
     ['rollcall_delivery_refusals_total{reason="disk_full"}', 1, () => host.heartbeat(hub, { body: { refused: [{ secret: 'master', reason: 'disk_full' }] } })],
     ['rollcall_rotation_phase{secret="master",phase="accept"}', 1, rotate],
     ['rollcall_rotation_phase{secret="auth-method:shared-token",phase="accept"}', 1, disableSharedToken],
@@ -134,6 +143,9 @@ describe('an event updates its metric:', () => {
     ['rollcall_rotation_would_cut_off{secret="master"}', 0, async () => { await rotate(); await hub.wall.advance(3 * DAY_MS); }],
     ['rollcall_rotation_would_cut_off{secret="master"}', 1, async () => { await rotate(); await hub.wall.advance(4 * DAY_MS); }],
     ['rollcall_rotation_blockers{secret="master"}', 1, async () => { await rotate(); await step(); }],
+    ['rollcall_rotation_actionable_blockers{secret="master"}', 1, async () => { await rotate(); await step(); }],
+    ['rollcall_rotation_blockers{secret="master"}', 1, rotateUntilObserve],
+    ['rollcall_rotation_actionable_blockers{secret="master"}', 0, rotateUntilObserve],
     ['rollcall_instances_total{kind="new"}', 1, () => { host.newInstance(); return host.heartbeat(hub); }],
     ['rollcall_instances_total{kind="replay"}', 1, () => { host.seq -= 1; return host.heartbeat(hub); }],
     ['rollcall_publications_total{result="unusable_key"}', 1, () => host.heartbeat(hub, { body: { hostKey: { suite: 'x25519', public: 'A'.repeat(43) } } })],
