@@ -1,277 +1,487 @@
-/** For each alert in deploy/prometheus, a scenario in which only that alert fires; and scenarios in which none does. */
+/** For each alert in deploy/prometheus: a scenario in which only that alert fires, and a similar one in which none does. */
 
-/** In the notation of `promtool test rules`, a value a minute. */
+/**
+ * In the notation of `promtool test rules`, a value a minute. The replicas `a` and `b` of the job `rollcall` both export
+ * each series, unless it names an instance or a job.
+ */
 export type SeriesByName = Readonly<Record<string, string>>;
 
-export interface Alert {
-  readonly alert: string;
+/** `series` replaces the same series of a healthy hub. */
+export interface Scenario {
   readonly when: string;
-  readonly at: string;
   readonly series: SeriesByName;
-  readonly labels: Readonly<Record<string, string>>;
 }
 
-export interface Quiet {
-  readonly what: string;
+export interface AlertCase {
+  readonly alert: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** How long both scenarios run. */
   readonly at: string;
-  readonly series: SeriesByName;
+  /** The evaluation interval, if a minute would make the test slow. */
+  readonly every?: string;
+  readonly fires: Scenario;
+  readonly silent: Scenario;
 }
 
 /** A healthy hub with 100 hosts. */
-const healthy: SeriesByName = {
-  'rollcall_info{version="0.1.0"}': '1x1440',
-  'rollcall_check_ok{check="database"}': '1x1440',
-  'rollcall_job_failures_in_a_row{job="rotation"}': '0x1440',
-  'rollcall_hosts{status="active"}': '100x1440',
-  rollcall_hosts_fresh: '100x1440',
-  'rollcall_auth_total{auth_method="host-token",result="ok"}': '0+600x1440',
-  'rollcall_auth_total{auth_method="host-token",result="refused"}': '0+1x1440',
-  'rollcall_instances_total{kind="clone"}': '0x1440',
-  rollcall_pending_pins: '0x1440',
-  rollcall_frozen_host_keys: '0x1440',
-  rollcall_recoveries_waiting: '0x1440',
-  'rollcall_delivery_refusals_total{reason="disk_full"}': '0x1440',
-  'rollcall_hosts_not_proven{secret="master"}': '0x1440',
-  'rollcall_rotation_blockers{secret="master"}': '0x1440',
-  'rollcall_refused_callers{secret="fleet"}': '0x1440',
-  'rollcall_rotation_would_cut_off{secret="master"}': '0x1440',
-  'rollcall_rotation_phase{secret="master",phase="observe"}': '0x1440',
-  'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0x1440',
-  rollcall_master_version_verify_until_seconds: '0x1440',
-  rollcall_hosts_renewal_overdue: '0x1440',
-  'rollcall_certificates_expiring{kind="hub",within="7d"}': '0x1440',
-  'rollcall_certificates_expiring{kind="intermediate",within="30d"}': '0x1440',
-  'rollcall_heartbeat_duration_seconds_bucket{le="0.5"}': '0+600x1440',
-  'rollcall_heartbeat_duration_seconds_bucket{le="+Inf"}': '0+600x1440',
-  rollcall_hosts_clock_unsynchronized: '0x1440',
-  'rollcall_clock_skew_seconds_bucket{le="60"}': '0+600x1440',
-  'rollcall_clock_skew_seconds_bucket{le="300"}': '0+600x1440',
-  'rollcall_clock_skew_seconds_bucket{le="+Inf"}': '0+600x1440',
+export const healthy: SeriesByName = {
+  up: '1x1500',
+  'rollcall_replica_leader{instance="a"}': '1x1500',
+  'rollcall_replica_leader{instance="b"}': '0x1500',
+  'rollcall_heartbeats_total{result="internal"}': '0x1500',
+  rollcall_hosts_auth_failing: '0x1500',
+  'rollcall_deliveries_due{secret="master"}': '0x1500',
+  'rollcall_rotation_actionable_blockers{secret="master"}': '0x1500',
+  'rollcall_info{version="0.1.0"}': '1x1500',
+  'rollcall_check_ok{check="database"}': '1x1500',
+  'rollcall_job_failures_in_a_row{exported_job="rotation"}': '0x1500',
+  'rollcall_hosts{status="active"}': '100x1500',
+  rollcall_hosts_fresh: '100x1500',
+  'rollcall_auth_total{auth_method="host-token",result="ok"}': '0+600x1500',
+  'rollcall_auth_total{auth_method="host-token",result="refused"}': '0+1x1500',
+  'rollcall_instances_total{kind="clone"}': '0x1500',
+  rollcall_pending_pins: '0x1500',
+  rollcall_frozen_host_keys: '0x1500',
+  rollcall_recoveries_waiting: '0x1500',
+  'rollcall_delivery_refusals_total{reason="disk_full"}': '0x1500',
+  'rollcall_rotation_blockers{secret="master"}': '0x1500',
+  'rollcall_refused_callers{secret="fleet"}': '0x1500',
+  'rollcall_rotation_would_cut_off{secret="master"}': '0x1500',
+  'rollcall_rotation_phase{secret="master",phase="observe"}': '0x1500',
+  'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0x1500',
+  rollcall_hosts_renewal_overdue: '0x1500',
+  'rollcall_certificates_expiring{kind="hub",within="7d"}': '0x1500',
+  'rollcall_certificates_expiring{kind="intermediate",within="30d"}': '0x1500',
+  'rollcall_heartbeat_duration_seconds_bucket{le="0.5"}': '0+600x1500',
+  'rollcall_heartbeat_duration_seconds_bucket{le="+Inf"}': '0+600x1500',
+  rollcall_hosts_clock_unsynchronized: '0x1500',
+  'rollcall_clock_skew_seconds_bucket{le="60"}': '0+600x1500',
+  'rollcall_clock_skew_seconds_bucket{le="300"}': '0+600x1500',
+  'rollcall_clock_skew_seconds_bucket{le="+Inf"}': '0+600x1500',
 };
 
-const healthyExcept = (changes: SeriesByName): SeriesByName => ({ ...healthy, ...changes });
-
-const page = { severity: 'page' };
-const ticket = { severity: 'ticket' };
-
-export const alertCases: readonly Alert[] = [
+export const alertCases: readonly AlertCase[] = [
   {
     alert: 'RollcallHubGone',
-    when: 'nothing was scraped for three minutes',
-    at: '4m',
-    series: { up: '0x10' },
-    labels: page,
+    labels: { severity: 'page' },
+    at: '20m',
+    fires: {
+      when: 'all replicas are down',
+      series: {
+        'up{instance="a"}': '1x9 0x60',
+        'rollcall_info{version="0.1.0",instance="a"}': '1x9 stale _x60',
+        'up{instance="b"}': '1x9 0x60',
+        'rollcall_info{version="0.1.0",instance="b"}': '1x9 stale _x60',
+      },
+    },
+    silent: {
+      when: 'they restart within two minutes',
+      series: {
+        rollcall_hosts_fresh: '100x9 stale _ 0 50 100x60',
+        'rollcall_job_failures_in_a_row{exported_job="rotation"}': '0x9 stale _ 3 0x60',
+        up: '1x9 0 0 1x60',
+        'rollcall_info{version="0.1.0"}': '1x9 stale _ 1x60',
+      },
+    },
+  },
+  {
+    alert: 'RollcallHubGone',
+    labels: { severity: 'page', job: 'east' },
+    at: '15m',
+    fires: {
+      when: 'one of two hubs is down',
+      series: { 'up{job="east"}': '1x9 0x60', 'rollcall_info{job="east"}': '1x9 stale' },
+    },
+    silent: { when: 'another program is down', series: { 'up{job="node"}': '1x9 0x60' } },
+  },
+  {
+    alert: 'RollcallHubGone',
+    labels: { severity: 'page', job: '' },
+    at: '5m',
+    fires: { when: 'the hub has no targets', series: { up: '_', 'rollcall_info{version="0.1.0"}': '_' } },
+    silent: {
+      when: 'its scrape job was renamed',
+      series: { 'up{job="old"}': '1 stale', 'rollcall_info{job="old"}': '1 stale' },
+    },
+  },
+  {
+    alert: 'RollcallReplicaDown',
+    labels: { severity: 'ticket', instance: 'b' },
+    at: '21m',
+    fires: {
+      when: 'one replica is down',
+      series: { 'up{instance="b"}': '1x9 0x60', 'rollcall_info{version="0.1.0",instance="b"}': '1x9 stale _x60' },
+    },
+    silent: {
+      when: 'it restarts',
+      series: { 'up{instance="b"}': '1x9 0 1x60', 'rollcall_info{version="0.1.0",instance="b"}': '1x9 stale 1x60' },
+    },
   },
   {
     alert: 'RollcallHubCheckFailed',
-    when: 'the database did not answer for two minutes',
+    labels: { severity: 'page', check: 'database' },
     at: '12m',
-    series: healthyExcept({ 'rollcall_check_ok{check="database"}': '1x9 0x10' }),
-    labels: { ...page, check: 'database' },
+    fires: { when: 'the database is down', series: { 'rollcall_check_ok{check="database"}': '1x9 0x10' } },
+    silent: { when: 'it fails over within a minute', series: { 'rollcall_check_ok{check="database"}': '1x9 0 1x10' } },
+  },
+  {
+    alert: 'RollcallHubCheckFailed',
+    labels: { severity: 'page', check: 'jobs' },
+    at: '12m',
+    fires: {
+      when: 'one replica fails a check',
+      series: {
+        'rollcall_check_ok{check="jobs",instance="a"}': '1x20',
+        'rollcall_check_ok{check="jobs",instance="b"}': '1x9 0x10',
+      },
+    },
+    silent: {
+      when: 'only the notices of the authority fail',
+      series: {
+        'rollcall_check_ok{check="root_lifetime"}': '0x20',
+        'rollcall_check_ok{check="intermediate_lifetime"}': '0x20',
+      },
+    },
+  },
+  {
+    alert: 'RollcallHubCheckWarning',
+    labels: { severity: 'ticket', check: 'replica_settings' },
+    at: '35m',
+    fires: { when: 'settings differ', series: { 'rollcall_check_ok{check="replica_settings"}': '0x60' } },
+    silent: {
+      when: 'a change rolls out in 20 minutes',
+      series: { 'rollcall_check_ok{check="replica_settings"}': '1x14 0x19 1x60' },
+    },
   },
   {
     alert: 'RollcallHubTimeUnconfirmed',
-    when: 'the wall clock is unconfirmed for five minutes',
+    labels: { severity: 'page' },
     at: '16m',
-    series: healthyExcept({ 'rollcall_check_ok{check="hub_time"}': '1x9 0x10' }),
-    labels: { ...page, check: 'hub_time' },
-  },
-  {
-    alert: 'RollcallReplicaBehind',
-    when: 'a replica lacks a change for five minutes',
-    at: '16m',
-    series: healthyExcept({ 'rollcall_replicas{state="behind"}': '0x9 1x10' }),
-    labels: { ...ticket, state: 'behind' },
+    fires: {
+      when: 'the wall clock is unconfirmed for five minutes',
+      series: { 'rollcall_check_ok{check="hub_time"}': '1x9 0x10' },
+    },
+    silent: {
+      when: 'hosts confirm it within three',
+      series: { 'rollcall_check_ok{check="hub_time"}': '1x9 0x2 1x10' },
+    },
   },
   {
     alert: 'RollcallJobFails',
-    when: 'the rotation job fails for five minutes',
+    labels: { severity: 'page', exported_job: 'rotation' },
     at: '16m',
-    series: healthyExcept({ 'rollcall_job_failures_in_a_row{job="rotation"}': '0x9 12+12x10' }),
-    labels: { ...page, job: 'rotation' },
+    fires: {
+      when: 'a job fails for five minutes',
+      series: { 'rollcall_job_failures_in_a_row{exported_job="rotation"}': '0x9 12+12x10' },
+    },
+    silent: {
+      when: 'it fails for two',
+      series: { 'rollcall_job_failures_in_a_row{exported_job="rotation"}': '0x9 12 24 0x10' },
+    },
+  },
+  {
+    alert: 'RollcallReplicaBehind',
+    labels: { severity: 'ticket', state: 'behind' },
+    at: '16m',
+    fires: {
+      when: 'a replica lacks a change for five minutes',
+      series: { 'rollcall_replicas{state="behind"}': '0x9 1x10' },
+    },
+    silent: {
+      when: 'it catches up',
+      series: { 'rollcall_replicas{state="behind"}': '0x9 1 0x10', 'rollcall_replicas{state="current"}': '2x20' },
+    },
+  },
+  {
+    alert: 'RollcallNoLeader',
+    labels: { severity: 'ticket' },
+    at: '21m',
+    fires: { when: 'no replica takes the lease', series: { 'rollcall_replica_leader{instance="a"}': '1x9 0x20' } },
+    silent: {
+      when: 'the other replica takes it',
+      series: {
+        'rollcall_replica_leader{instance="a"}': '1x9 0x20',
+        'rollcall_replica_leader{instance="b"}': '0x10 1x20',
+      },
+    },
+  },
+  {
+    alert: 'RollcallHeartbeatErrors',
+    labels: { severity: 'ticket' },
+    at: '20m',
+    fires: { when: 'errors continue', series: { 'rollcall_heartbeats_total{result="internal"}': '0+1x30' } },
+    silent: { when: 'there is one burst', series: { 'rollcall_heartbeats_total{result="internal"}': '0x9 50x20' } },
   },
   {
     alert: 'RollcallHubSlow',
-    when: 'two in a hundred heartbeats took more than half a second',
+    labels: { severity: 'ticket' },
     at: '30m',
-    series: healthyExcept({
-      'rollcall_heartbeat_duration_seconds_bucket{le="0.5"}': '0+588x60',
-      'rollcall_heartbeat_duration_seconds_bucket{le="1"}': '0+600x60',
-      'rollcall_heartbeat_duration_seconds_bucket{le="+Inf"}': '0+600x60',
-    }),
-    labels: ticket,
+    fires: {
+      when: '2% of heartbeats are slow',
+      series: {
+        'rollcall_heartbeat_duration_seconds_bucket{le="0.5"}': '0+588x60',
+        'rollcall_heartbeat_duration_seconds_bucket{le="1"}': '0+600x60',
+      },
+    },
+    silent: {
+      when: '0.5% are',
+      series: {
+        'rollcall_heartbeat_duration_seconds_bucket{le="0.5"}': '0+597x60',
+        'rollcall_heartbeat_duration_seconds_bucket{le="1"}': '0+600x60',
+      },
+    },
   },
   {
     alert: 'RollcallCertificateEnds',
-    when: 'the certificate of the listener has a week left',
+    labels: { severity: 'ticket' },
     at: '10m',
-    series: healthyExcept({ 'rollcall_certificates_expiring{kind="hub",within="7d"}': '1x60' }),
-    labels: { ...ticket, kind: 'hub', within: '7d' },
+    fires: {
+      when: 'the certificate has a week left',
+      series: { 'rollcall_certificates_expiring{kind="hub",within="7d"}': '1x60' },
+    },
+    silent: {
+      when: 'it has a month left',
+      series: { 'rollcall_certificates_expiring{kind="hub",within="30d"}': '1x60' },
+    },
   },
   {
     alert: 'RollcallAuthorityRotationDue',
-    when: 'the root has 2y left',
+    labels: { severity: 'ticket', kind: 'root' },
     at: '10m',
-    series: healthyExcept({ 'rollcall_certificates_expiring{kind="root",within="2y"}': '1x60' }),
-    labels: { ...ticket, kind: 'root', within: '2y' },
+    fires: {
+      when: 'the root has two years left',
+      series: {
+        'rollcall_certificates_expiring{kind="root",within="2y"}': '1x60',
+        'rollcall_check_ok{check="root_lifetime"}': '0x60',
+      },
+    },
+    silent: {
+      when: 'the intermediate has',
+      series: { 'rollcall_certificates_expiring{kind="intermediate",within="2y"}': '1x60' },
+    },
   },
   {
     alert: 'RollcallAuthorityRotationDue',
-    when: 'the intermediate has 90d left',
+    labels: { severity: 'ticket', kind: 'intermediate' },
     at: '10m',
-    series: healthyExcept({ 'rollcall_certificates_expiring{kind="intermediate",within="90d"}': '1x60' }),
-    labels: { ...ticket, kind: 'intermediate', within: '90d' },
+    fires: {
+      when: 'the intermediate has 90 days left',
+      series: {
+        'rollcall_certificates_expiring{kind="intermediate",within="90d"}': '1x60',
+        'rollcall_check_ok{check="intermediate_lifetime"}': '0x60',
+      },
+    },
+    silent: {
+      when: 'the certificate of the hub has',
+      series: { 'rollcall_certificates_expiring{kind="hub",within="90d"}': '1x60' },
+    },
   },
   {
     alert: 'RollcallAuthorityEnds',
-    when: 'the authority has a month left',
+    labels: { severity: 'page' },
     at: '10m',
-    series: healthyExcept({ 'rollcall_certificates_expiring{kind="intermediate",within="30d"}': '1x60' }),
-    labels: { ...page, kind: 'intermediate', within: '30d' },
+    fires: {
+      when: 'the intermediate has a month left',
+      series: { 'rollcall_certificates_expiring{kind="intermediate",within="30d"}': '1x60' },
+    },
+    silent: {
+      when: 'it has a year left',
+      series: { 'rollcall_certificates_expiring{kind="intermediate",within="2y"}': '1x60' },
+    },
   },
   {
     alert: 'RollcallRenewalOverdue',
-    when: 'a host has stopped renewing',
+    labels: { severity: 'page' },
     at: '10m',
-    series: healthyExcept({ rollcall_hosts_renewal_overdue: '1x60' }),
-    labels: page,
+    fires: { when: 'a host has stopped renewing', series: { rollcall_hosts_renewal_overdue: '1x60' } },
+    silent: { when: 'a retry succeeds', series: { rollcall_hosts_renewal_overdue: '1x2 0x60' } },
   },
   {
     alert: 'RollcallMostHostsSilent',
-    when: 'only 40 of 100 hosts are online',
+    labels: { severity: 'page' },
     at: '15m',
-    series: healthyExcept({ rollcall_hosts_fresh: '100x9 40x60' }),
-    labels: page,
+    fires: { when: '40 of 100 hosts are online', series: { rollcall_hosts_fresh: '100x9 40x60' } },
+    silent: { when: 'only one replica sees so few', series: { 'rollcall_hosts_fresh{instance="b"}': '100x9 40x60' } },
   },
   {
     alert: 'RollcallHostsSilent',
-    when: 'one of a hundred was silent for an hour',
+    labels: { severity: 'ticket' },
     at: '80m',
-    series: healthyExcept({ rollcall_hosts_fresh: '100x9 99x120' }),
-    labels: ticket,
+    fires: { when: 'a host is offline for an hour', series: { rollcall_hosts_fresh: '100x9 99x120' } },
+    silent: { when: 'it returns after 50 minutes', series: { rollcall_hosts_fresh: '100x9 99x49 100x60' } },
+  },
+  {
+    alert: 'RollcallHostsRefused',
+    labels: { severity: 'ticket' },
+    at: '15m',
+    fires: { when: 'a host stays locked out', series: { rollcall_hosts_auth_failing: '1x60' } },
+    silent: { when: 'it recovers by itself', series: { rollcall_hosts_auth_failing: '1x4 0x60' } },
   },
   {
     alert: 'RollcallManyRefusals',
-    when: 'two requests a second were refused for ten minutes',
+    labels: { severity: 'ticket' },
     at: '30m',
-    series: healthyExcept({ 'rollcall_auth_total{auth_method="host-token",result="refused"}': '0+120x60' }),
-    labels: ticket,
+    fires: {
+      when: 'each replica refuses 40 requests a minute',
+      series: { 'rollcall_auth_total{auth_method="host-token",result="refused"}': '0+40x60' },
+    },
+    silent: {
+      when: 'each refuses 20',
+      series: { 'rollcall_auth_total{auth_method="host-token",result="refused"}': '0+20x60' },
+    },
   },
   {
     alert: 'RollcallClone',
-    when: 'a clone was seen once, ten minutes ago',
+    labels: { severity: 'page' },
     at: '20m',
-    series: healthyExcept({ 'rollcall_instances_total{kind="clone"}': '0x10 1x60' }),
-    labels: { ...page, kind: 'clone' },
-  },
-  {
-    alert: 'RollcallDiskCopied',
-    when: 'a host key is frozen',
-    at: '12m',
-    series: healthyExcept({ rollcall_frozen_host_keys: '0x9 1x60' }),
-    labels: page,
-  },
-  {
-    alert: 'RollcallRecoveryWaiting',
-    when: 'a recovery needs approval',
-    at: '12m',
-    series: healthyExcept({ rollcall_recoveries_waiting: '0x9 1x60' }),
-    labels: ticket,
+    fires: {
+      when: 'a clone was seen ten minutes ago',
+      series: { 'rollcall_instances_total{kind="clone"}': '0x10 1x60' },
+    },
+    silent: { when: 'agents only restart', series: { 'rollcall_instances_total{kind="new"}': '0+5x60' } },
   },
   {
     alert: 'RollcallPinPending',
-    when: 'a key change is pending',
+    labels: { severity: 'page' },
     at: '12m',
-    series: healthyExcept({ rollcall_pending_pins: '0x9 1x60' }),
-    labels: page,
+    fires: { when: 'a key change is pending', series: { rollcall_pending_pins: '0x9 1x60' } },
+    silent: { when: 'an operator approves it at once', series: { rollcall_pending_pins: '0x9 1 0x60' } },
+  },
+  {
+    alert: 'RollcallDiskCopied',
+    labels: { severity: 'page' },
+    at: '12m',
+    fires: { when: 'a host key is frozen', series: { rollcall_frozen_host_keys: '0x9 1x60' } },
+    silent: { when: 'an operator unfreezes it at once', series: { rollcall_frozen_host_keys: '0x9 1 0x60' } },
+  },
+  {
+    alert: 'RollcallRecoveryWaiting',
+    labels: { severity: 'ticket' },
+    at: '12m',
+    fires: { when: 'a recovery needs approval', series: { rollcall_recoveries_waiting: '0x9 1x60' } },
+    silent: { when: 'an operator approves it at once', series: { rollcall_recoveries_waiting: '0x9 1 0x60' } },
   },
   {
     alert: 'RollcallDeliveriesRefused',
-    when: 'a host says at each heartbeat that its disk is full',
+    labels: { severity: 'ticket', reason: 'disk_full' },
     at: '30m',
-    series: healthyExcept({ 'rollcall_delivery_refusals_total{reason="disk_full"}': '0x9 1+6x60' }),
-    labels: { ...ticket, reason: 'disk_full' },
+    fires: {
+      when: 'a host reports a full disk',
+      series: { 'rollcall_delivery_refusals_total{reason="disk_full"}': '0x9 1+6x60' },
+    },
+    silent: {
+      when: 'a restart resets an old count',
+      series: { 'rollcall_delivery_refusals_total{reason="disk_full"}': '7x9 0x60' },
+    },
+  },
+  {
+    alert: 'RollcallDeliveriesUnconfirmed',
+    labels: { severity: 'ticket', secret: 'master' },
+    at: '35m',
+    fires: {
+      when: 'a confirmation never arrives',
+      series: {
+        'rollcall_deliveries_due{secret="master"}': '1x60',
+        'rollcall_rotation_phase{secret="master",phase="switch"}': '1x60',
+      },
+    },
+    silent: {
+      when: 'a token switches in batches',
+      series: {
+        'rollcall_deliveries_due{secret="fleet"}': '1x60',
+        'rollcall_rotation_phase{secret="fleet",phase="switch"}': '1x60',
+      },
+    },
   },
   {
     alert: 'RollcallHostClockUnsynchronized',
-    when: 'the clock of one host stays wrong',
+    labels: { severity: 'ticket' },
     at: '20m',
-    series: healthyExcept({ rollcall_hosts_clock_unsynchronized: '1x60' }),
-    labels: ticket,
+    fires: { when: 'the clock of a host stays wrong', series: { rollcall_hosts_clock_unsynchronized: '1x60' } },
+    silent: { when: 'its sync command corrects it', series: { rollcall_hosts_clock_unsynchronized: '1x9 0x60' } },
   },
   {
     alert: 'RollcallClocksWrong',
-    when: 'two in a hundred clocks are minutes off',
+    labels: { severity: 'ticket' },
     at: '45m',
-    series: healthyExcept({ 'rollcall_clock_skew_seconds_bucket{le="60"}': '0+588x60' }),
-    labels: ticket,
+    fires: {
+      when: '2% of clocks are minutes off',
+      series: { 'rollcall_clock_skew_seconds_bucket{le="60"}': '0+588x60' },
+    },
+    silent: { when: '0.5% are', series: { 'rollcall_clock_skew_seconds_bucket{le="60"}': '0+597x60' } },
   },
   {
     alert: 'RollcallDeadlineCutsOffHosts',
-    when: 'a host has not switched halfway to the deadline',
+    labels: { severity: 'page', secret: 'master' },
     at: '31m',
-    series: healthyExcept({ 'rollcall_rotation_would_cut_off{secret="master"}': '0x29 1x30' }),
-    labels: { ...page, secret: 'master' },
+    fires: {
+      when: 'a host has not switched halfway to the deadline',
+      series: { 'rollcall_rotation_would_cut_off{secret="master"}': '0x29 1x30' },
+    },
+    silent: { when: 'that host is excluded', series: { 'rollcall_hosts_not_proven{secret="master"}': '1x60' } },
   },
   {
     alert: 'RollcallRefusedCallers',
-    when: 'a forgotten job sends a disabled version once',
+    labels: { severity: 'page', secret: 'fleet' },
     at: '31m',
-    series: healthyExcept({ 'rollcall_refused_callers{secret="fleet"}': '0x29 1x60' }),
-    labels: { ...page, secret: 'fleet' },
+    fires: {
+      when: 'a job sends a disabled version once',
+      series: { 'rollcall_refused_callers{secret="fleet"}': '0x29 1x60' },
+    },
+    silent: {
+      when: 'the version is still accepted',
+      series: { 'rollcall_secret_uses_total{secret="fleet",kind="retiring"}': '0x29 1x60' },
+    },
   },
   {
     alert: 'RollcallRotationHeldUp',
-    when: 'a phase was blocked for six hours',
+    labels: { severity: 'ticket', secret: 'master' },
     at: '7h',
-    series: healthyExcept({ 'rollcall_rotation_blockers{secret="master"}': '1x1440' }),
-    labels: { ...ticket, secret: 'master' },
+    every: '10m',
+    fires: {
+      when: 'one blocker stays while others come and go',
+      series: { 'rollcall_rotation_actionable_blockers{secret="master"}': '0x9 1x39 3x39 1x199 2x200' },
+    },
+    silent: {
+      when: 'a rollout takes all day',
+      series: { 'rollcall_rotation_actionable_blockers{secret="master"}': '1000-1x500' },
+    },
+  },
+  {
+    alert: 'RollcallRotationWaiting',
+    labels: { severity: 'ticket', secret: 'master' },
+    at: '25h',
+    every: '30m',
+    fires: {
+      when: 'nobody advances a rotation for a day',
+      series: { 'rollcall_rotation_phase{secret="master",phase="observe"}': '1x1500' },
+    },
+    silent: {
+      when: 'it waits for its deadline',
+      series: {
+        'rollcall_rotation_phase{secret="master",phase="observe"}': '1x1500',
+        'rollcall_rotation_blockers{secret="master"}': '1x1500',
+      },
+    },
   },
   {
     alert: 'RollcallOldMasterVersionInUse',
-    when: 'the old version is still used after all hosts have used the new one',
+    labels: { severity: 'ticket', secret: 'master' },
     at: '3h',
-    series: healthyExcept({
-      'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0+1x240',
-      'rollcall_rotation_phase{secret="master",phase="observe"}': '1x240',
-    }),
-    labels: { ...ticket, secret: 'master', kind: 'retiring' },
-  },
-];
-
-export const quietCases: readonly Quiet[] = [
-  { what: 'the fleet is healthy', at: '20h', series: healthy },
-  {
-    what: 'a rotation with a one-week deadline proceeds normally',
-    at: '2h',
-    series: healthyExcept({
-      rollcall_master_version_verify_until_seconds: '604800x240',
-      'rollcall_hosts_not_proven{secret="master"}': '100-1x100 0x140',
-      'rollcall_rotation_blockers{secret="master"}': '100-1x100 0x140',
-      'rollcall_rotation_phase{secret="master",phase="observe"}': '0x100 1x140',
-      'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0+600x60 36000x180',
-    }),
-  },
-  {
-    what: 'the hub restarts, and its hosts come back within two minutes',
-    at: '12m',
-    series: healthyExcept({
-      rollcall_hosts_fresh: '100x9 _ 0 50 100x60',
-      'rollcall_info{version="0.1.0"}': '1x9 _ 1x60',
-      'rollcall_job_failures_in_a_row{job="rotation"}': '0x9 _ 3 0x60',
-    }),
-  },
-  {
-    what: 'the hub was off for a month, and its hosts confirm its clock within two minutes',
-    at: '20m',
-    series: healthyExcept({ 'rollcall_check_ok{check="hub_time"}': '1x9 0x1 1x60' }),
-  },
-  {
-    what: 'an excluded host is still offline after the deadline',
-    at: '30m',
-    series: healthyExcept({
-      rollcall_master_version_verify_until_seconds: '600x60',
-      'rollcall_hosts_not_proven{secret="master"}': '1x60',
-    }),
+    every: '5m',
+    fires: {
+      when: 'a job uses the old version once during observe',
+      series: {
+        'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0x169 1x60',
+        'rollcall_rotation_phase{secret="master",phase="observe"}': '1x240',
+      },
+    },
+    silent: {
+      when: 'uses end when observe begins',
+      series: {
+        'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0+600x40 24000x200',
+        'rollcall_rotation_phase{secret="master",phase="observe"}': '0x39 1x200',
+      },
+    },
   },
 ];

@@ -7,7 +7,7 @@ import { findPromtool } from '../harness/debian-tools.ts';
 import { joinRawHost } from '../harness/raw-host.ts';
 import { runTool, type ToolRan } from '../harness/tool.ts';
 import { useFleet } from '../harness/use-fleet.ts';
-import { type Alert, alertCases, type Quiet, quietCases } from './alert-cases.ts';
+import { type AlertCase, alertCases, healthy, type SeriesByName } from './alert-cases.ts';
 
 const { program = '', missing = '' } = await findPromtool();
 if (program === '') console.warn(`promtool is unavailable, skipping its tests: ${missing}`);
@@ -53,15 +53,7 @@ describe.skipIf(program === '')('the alerts', () => {
     expect(alertCases.map(({ alert }) => alert)).toEqual(expect.arrayContaining(names));
   });
 
-  it.each(alertCases.map((one) => [one.alert, one.when, one] as const))(
-    '%s fires when %s',
-    async (_alert, _when, one) => {
-      const tested = await testRules(one);
-      expect([tested.code, tested.code === 0 ? '' : `${tested.stdout}${tested.stderr}`]).toEqual([0, '']);
-    },
-  );
-
-  it.each(quietCases.map((one) => [one.what, one] as const))('none fires while %s', async (_what, one) => {
+  it.each(alertCases)('$alert fires once when $fires.when, but not when $silent.when', async (one) => {
     const tested = await testRules(one);
     expect([tested.code, tested.code === 0 ? '' : `${tested.stdout}${tested.stderr}`]).toEqual([0, '']);
   });
@@ -74,9 +66,13 @@ describe.skipIf(program === '')('the alerts', () => {
     expect(asked.size).toBeGreaterThan(10);
     for (const selector of asked) {
       const [name = '', labels = ''] = selector.replace('}', '').split('{');
-      const words = labels.split(',').filter((word) => word !== '');
+      // `a=~"x|y"` needs both `a="x"` and `a="y"`. So does a negation, because a misspelled value excludes nothing.
+      const words = [...labels.matchAll(/(\w+)[=!~]+"([^"]*)"/g)].flatMap(([, label, values = '']) =>
+        values.split('|').map((value) => `${label}="${value}"`),
+      );
       const lines = text.split('\n').filter((line) => new RegExp(`^${name}[ {]`).test(line));
-      expect([selector, lines.some((line) => words.every((word) => line.includes(word)))]).toEqual([selector, true]);
+      expect(lines, selector).not.toEqual([]);
+      for (const word of words) expect(lines.join('\n'), selector).toContain(word);
     }
   });
 });
@@ -86,20 +82,42 @@ function promtool(args: readonly string[], input = ''): Promise<ToolRan> {
 }
 
 /** Asserts the complete set of firing alerts. The file is JSON, which is valid YAML. */
-async function testRules(one: Alert | Quiet): Promise<ToolRan> {
-  const firing = 'alert' in one ? { alertname: one.alert, alertstate: 'firing', ...one.labels } : undefined;
-  const labels = Object.entries(firing ?? {}).map(([label, word]) => `${label}="${word}"`);
-  const test = {
+async function testRules({ alert, labels, at, every = '1m', fires, silent }: AlertCase): Promise<ToolRan> {
+  const expected = Object.entries({ alertname: alert, alertstate: 'firing', job: 'rollcall', ...labels })
+    .filter(([, value]) => value !== '')
+    .map(([label, value]) => `${label}="${value}"`);
+  const test = (changes: SeriesByName, expr: string, samples: readonly object[]) => ({
     interval: '1m',
-    input_series: Object.entries(one.series).map(([series, values]) => ({ series, values })),
-    promql_expr_test: [
-      {
-        expr: 'ALERTS{alertstate="firing"}',
-        eval_time: one.at,
-        exp_samples: firing === undefined ? [] : [{ labels: `ALERTS{${labels.join(',')}}`, value: 1 }],
-      },
-    ],
-  };
-  const file = fleet().write('rules.test.json', JSON.stringify({ rule_files: [rulesFile], tests: [test] }));
+    input_series: [...new Map([...scraped(healthy), ...scraped(changes)])].map(([series, values]) => ({
+      series,
+      values,
+    })),
+    promql_expr_test: [{ expr, eval_time: at, exp_samples: samples }],
+  });
+  const tests = [
+    test(fires.series, 'ALERTS{alertstate="firing"}', [{ labels: `ALERTS{${expected.join(',')}}`, value: 1 }]),
+    // The range also finds an alert that fired earlier and has resolved.
+    test(silent.series, `last_over_time(ALERTS{alertstate="firing"}[${at}])`, []),
+  ];
+  const file = fleet().write(
+    'rules.test.json',
+    JSON.stringify({ rule_files: [rulesFile], evaluation_interval: every, tests }),
+  );
   return promtool(['test', 'rules', file]);
+}
+
+/** Adds the target labels that Prometheus would add. */
+function scraped(series: SeriesByName): readonly (readonly [series: string, values: string])[] {
+  return Object.entries(series).flatMap(([selector, values]) => {
+    const [name, ...labels] = selector.split(/[{,}]/).filter((part) => part !== '');
+    const has = (label: string) => labels.some((one) => one.startsWith(`${label}=`));
+    return ['a', 'b'].map((replica) => {
+      const all = [
+        ...labels,
+        ...(has('job') ? [] : ['job="rollcall"']),
+        ...(has('instance') ? [] : [`instance="${replica}"`]),
+      ];
+      return [`${name}{${all.sort().join(',')}}`, values] as const;
+    });
+  });
 }
