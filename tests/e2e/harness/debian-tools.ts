@@ -26,6 +26,10 @@ export function findPromtool(): Promise<Found> {
   return find({ name: 'promtool', package: 'prometheus', path: 'usr/bin/promtool', version: '--version' });
 }
 
+export function findPrometheus(): Promise<Found> {
+  return find({ name: 'prometheus', package: 'prometheus', path: 'usr/bin/prometheus', version: '--version' });
+}
+
 export function findNginx(): Promise<Found> {
   return find({ name: 'nginx', package: 'nginx', path: 'usr/sbin/nginx', version: '-v' });
 }

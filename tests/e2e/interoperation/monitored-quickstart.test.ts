@@ -1,0 +1,185 @@
+/** A real Prometheus scrapes the fleet of `npm start`, with the unchanged rules and the queries of the Grafana dashboard. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { mainFile, root } from '../harness/child.ts';
+import { findPrometheus } from '../harness/debian-tools.ts';
+import { freePort } from '../harness/fleet.ts';
+import { runTool } from '../harness/tool.ts';
+import { waitUntil } from '../harness/wait-until.ts';
+
+interface Rule {
+  readonly name: string;
+  readonly health: string;
+  readonly state: 'inactive' | 'pending' | 'firing';
+  readonly alerts: readonly { readonly annotations: { readonly summary: string } }[];
+}
+
+interface Series {
+  readonly metric: Readonly<Record<string, string>>;
+  readonly value: readonly [time: number, value: string];
+}
+
+interface Panel {
+  readonly title: string;
+  readonly datasource?: { readonly uid: string };
+  readonly targets?: readonly { readonly expr: string }[];
+}
+
+const { program = '', missing = '' } = await findPrometheus();
+if (program === '') console.warn(`prometheus is unavailable, skipping its tests: ${missing}`);
+
+const rulesFile = join(root, 'deploy/prometheus/rollcall.rules.yaml');
+const { panels } = JSON.parse(readFileSync(join(root, 'deploy/grafana/rollcall.json'), 'utf8')) as { panels: Panel[] };
+
+const stops: (() => Promise<unknown>)[] = [];
+let output = '';
+let dir: string;
+let fleetDir: string;
+let prometheus: string;
+
+// Skipped if Prometheus is neither installed nor available from Debian.
+describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => {
+  beforeAll(async () => {
+    dir = mkdtempSync(join(tmpdir(), 'rc-prom-'));
+    start(process.execPath, join(root, 'examples/quickstart/main.ts'));
+    await until('the hub runs', () => output.includes('secret import'));
+    fleetDir = join(dir, readdirSync(dir).find((name) => name.startsWith('rollcall-')) ?? '');
+    const { metricsAddress } = JSON.parse(await rollcall('hub', 'status', '--json')) as { metricsAddress: string };
+    await startPrometheus(metricsAddress);
+    await until('the rotation is done', () => output.includes('keeps running'));
+  }, 240_000);
+
+  afterAll(async () => {
+    for (const stop of stops.reverse()) await stop();
+    rmSync(dir, { recursive: true, force: true });
+  });
+
+  it('raises one alert, because the quick start tries the disabled token at the end', async () => {
+    expect(await summariesOf('RollcallRefusedCallers')).toEqual([
+      'Callers are refused, because they send a disabled version of fleet-token.',
+    ]);
+    const fired = await query('last_over_time(ALERTS{alertstate="firing"}[1h])');
+    expect(fired.map(({ metric }) => metric['alertname'])).toEqual(['RollcallRefusedCallers']);
+  });
+
+  it('has no firing or pending alert once that token is destroyed, and evaluates every rule', async () => {
+    await rollcall('secret', 'destroy', 'fleet-token', '--version', '1', '--yes');
+    await until('all rules are inactive', async () => {
+      const active = (await readRules()).filter(({ state }) => state !== 'inactive');
+      expect(active.map(({ name }) => name)).toEqual([]);
+      return true;
+    });
+    const rules = await readRules();
+    expect(rules.map(({ health }) => health)).toEqual(
+      readFileSync(rulesFile, 'utf8')
+        .match(/- alert:/g)
+        ?.fill('ok'),
+    );
+    await expect.poll(() => valuesOf('Fleet'), { timeout: 30_000 }).toEqual([0]);
+    expect(await valuesOf('Hosts online')).toEqual([4]);
+    expect(await valuesOf('Firing alerts')).toEqual([]);
+    expect(await valuesOf('Running rotations')).toEqual([]);
+  });
+
+  it('gives the background jobs the label that the rules group by', async () => {
+    expect(await query('rollcall_job_failures_in_a_row{job="rollcall",exported_job="rotation"}')).toHaveLength(1);
+  });
+
+  it('pages when a copy of a host starts', async () => {
+    const copy = join(dir, 'copy');
+    const filter = (path: string) => !statSync(path).isSocket();
+    await cp(join(fleetDir, 'web-1/state'), copy, { recursive: true, filter });
+    start(process.execPath, mainFile, 'agent', 'start', '--state', copy);
+    expect(await summariesOf('RollcallClone')).toEqual(['Two machines use the identity of one host.']);
+    await expect.poll(() => valuesOf('Fleet'), { timeout: 30_000 }).toEqual([2]);
+  });
+
+  it('answers every query of the dashboard while an alert fires and a rotation runs', async () => {
+    await rollcall('rotation', 'start', 'fleet-token');
+    await until('the rotation is scraped', async () => (await valuesOf('Running rotations')).length > 0);
+    const charts = panels.filter(({ targets }) => targets !== undefined);
+    expect(charts.length).toBeGreaterThan(15);
+    for (const { title, datasource, targets = [] } of charts) {
+      expect(datasource?.uid, title).toMatch(/^\$\{datasource\}$/);
+      for (const { expr } of targets) expect((await evaluate(expr)).filter(Number.isFinite), expr).not.toEqual([]);
+    }
+  });
+});
+
+function start(command: string, ...args: readonly string[]): void {
+  const child = spawn(command, args, { env: { PATH: process.env['PATH'], TMPDIR: dir } });
+  const closed = once(child, 'close');
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (chunk: Buffer) => {
+      output += chunk;
+    });
+  }
+  stops.push(() => {
+    child.kill();
+    return closed;
+  });
+}
+
+async function startPrometheus(target: string): Promise<void> {
+  const config = {
+    global: { scrape_interval: '1s', evaluation_interval: '1s' },
+    scrape_configs: [{ job_name: 'rollcall', static_configs: [{ targets: [target] }] }],
+    rule_files: [rulesFile],
+  };
+  const file = join(dir, 'prometheus.yml');
+  writeFileSync(file, JSON.stringify(config));
+  prometheus = `127.0.0.1:${await freePort()}`;
+  start(program, `--config.file=${file}`, `--storage.tsdb.path=${dir}/tsdb`, `--web.listen-address=${prometheus}`);
+}
+
+function until<T>(what: string, probe: () => T | false | Promise<T | false>): Promise<T> {
+  return waitUntil(what, probe, { withinMs: 110_000, everyMs: 250, story: () => output.slice(-3_000) });
+}
+
+async function rollcall(...args: readonly string[]): Promise<string> {
+  const env = { ROLLCALL_HUB: `unix:${fleetDir}/hub/operator.sock` };
+  const { code, stdout, stderr } = await runTool(process.execPath, [mainFile, ...args], { env });
+  expect(code, stderr).toBe(0);
+  return stdout.toString();
+}
+
+async function ask<Data>(path: string): Promise<Data> {
+  const response = await fetch(`http://${prometheus}/api/v1/${path}`);
+  const { data, error } = (await response.json()) as { data: Data; error?: string };
+  expect(error, path).toBeUndefined();
+  return data;
+}
+
+async function readRules(): Promise<readonly Rule[]> {
+  return (await ask<{ groups: { rules: Rule[] }[] }>('rules')).groups.flatMap(({ rules }) => rules);
+}
+
+/** Waits until the alert fires. */
+async function summariesOf(alert: string): Promise<readonly string[]> {
+  await until(
+    `${alert} fires`,
+    async () => (await query(`ALERTS{alertname="${alert}",alertstate="firing"}`)).length > 0,
+  );
+  const alerts = (await readRules()).find(({ name }) => name === alert)?.alerts ?? [];
+  return alerts.map(({ annotations }) => annotations.summary);
+}
+
+async function query(expr: string): Promise<readonly Series[]> {
+  return (await ask<{ result: Series[] }>(`query?query=${encodeURIComponent(expr)}`)).result;
+}
+
+/** Fills in the variables as Grafana does. */
+async function evaluate(expr: string): Promise<readonly number[]> {
+  const series = await query(expr.replaceAll('$job', 'rollcall').replaceAll('$__rate_interval', '1m'));
+  return series.map(({ value }) => Number(value[1]));
+}
+
+/** The result of the panel's first query. */
+function valuesOf(title: string): Promise<readonly number[]> {
+  return evaluate(panels.find((panel) => panel.title === title)?.targets?.[0]?.expr ?? '');
+}
