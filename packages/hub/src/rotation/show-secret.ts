@@ -51,7 +51,7 @@ async function showVersions({ vault, clock }: SecretHub, db: Db, name: string): 
 
 export async function listSecretRows(hub: SecretHub & Pick<Hub, 'db'>): Promise<SecretRow[]> {
   const rows: SecretRow[] = [];
-  for (const name of await listSecretNames(hub.db)) rows.push(await showVersions(hub, hub.db, name));
+  for (const name of await listSecretNames(hub.db)) rows.push(await showSecret(hub, hub.db, name));
   return rows;
 }
 
