@@ -6,7 +6,7 @@ import { useServices } from './services.ts';
 const LostAtContext = createContext<number | null>(null);
 const NowContext = createContext(0);
 
-/** When the connection to the hub was lost; `null` while it works. */
+/** When the hub was last heard before the connection was lost; `null` while it works. */
 export const useLostAtMs = (): number | null => useContext(LostAtContext);
 
 /** The hub's time, updated every second. It stops while the connection is lost, or all hosts would look silent. */
@@ -24,12 +24,14 @@ export function Live({ children }: { readonly children: ComponentChildren }) {
   // A browser opens only six connections to one server, so hidden tabs must not keep one each.
   useEffect(() => {
     if (!isVisible) return undefined;
+    let heardAtMs = hub.nowMs();
     return followChanges(hub, browser, {
       onChange: (topics) => {
+        heardAtMs = hub.nowMs();
         setLostAtMs(null);
         for (const topic of topics) changes.dispatchEvent(new Event(topic));
       },
-      onLost: () => setLostAtMs((earlier) => earlier ?? hub.nowMs()),
+      onLost: () => setLostAtMs((earlier) => earlier ?? heardAtMs),
     });
   }, [hub, browser, changes, isVisible]);
 

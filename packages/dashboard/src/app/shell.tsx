@@ -1,4 +1,3 @@
-import { formatClock } from '@rollcall/core/wording';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { AuditPage } from '../audit/audit-page.tsx';
 import { FleetPage } from '../fleet/fleet-page.tsx';
@@ -6,6 +5,7 @@ import { HostPage } from '../host/host-page.tsx';
 import { KeysPage } from '../keys/keys-page.tsx';
 import { RotationPage } from '../rotation/rotation-page.tsx';
 import { RotationsPage } from '../rotation/rotations-page.tsx';
+import { formatUtc } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';
 import { Prose } from '../ui/prose.tsx';
@@ -70,7 +70,7 @@ function LostConnection() {
     <div class="lost-connection" role="alert">
       <Notice tone="warn" title="The connection to the hub is lost. Reconnecting…">
         <Prose
-          text={`This page shows the state of ${formatClock(new Date(lostAtMs).toISOString())}. Check your network, then run \`rollcall status\` on the hub.`}
+          text={`This page shows the state of ${formatUtc(lostAtMs)} UTC. Check your network, then run \`rollcall status\` on the hub.`}
         />
       </Notice>
     </div>

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import type { HubClient } from '../api/hub-client.ts';
 import { toHubError } from '../api/hub-error.ts';
 import { useServices } from '../app/services.ts';
-import { counted } from '../ui/numbers.ts';
+import { counted } from '../ui/format.ts';
 import { toCsv, toJsonLines } from './export-formats.ts';
 
 export function AuditExport({ query }: { readonly query: AuditQuery }) {

@@ -1,7 +1,8 @@
-import { fingerprintStart, formatClock } from '@rollcall/core/wording';
+import { fingerprintStart } from '@rollcall/core/wording';
 import type { AuditRecord } from '@rollcall/protocol';
 import { Badge } from '../ui/badge.tsx';
 import { Empty } from '../ui/empty.tsx';
+import { formatUtc, listed } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 
@@ -14,7 +15,7 @@ export function AuditTable({ records }: { readonly records: readonly AuditRecord
         rows={records}
         keyOf={({ seq }) => seq}
         columns={{
-          'Time (UTC)': ({ at }) => <time dateTime={at}>{formatClock(at).replace('T', ' ').replace('Z', '')}</time>,
+          'Time (UTC)': ({ at }) => <time dateTime={at}>{formatUtc(Date.parse(at))}</time>,
           Action: ({ action, outcome }) => (
             <>
               <strong>{action}</strong> {outcome !== 'done' && <Badge tone="bad">{outcome}</Badge>}
@@ -49,5 +50,6 @@ function Details({ details }: Pick<AuditRecord, 'details'>) {
 
 /** Fingerprints are cut, or an operator could copy a pending one from here instead of reading it on the host. */
 function shorten(value: unknown): string {
+  if (Array.isArray(value)) return value.length === 0 ? 'none' : listed(value.map(shorten));
   return (typeof value === 'string' ? value : JSON.stringify(value)).replaceAll(/\b[0-9a-f]{64}\b/g, fingerprintStart);
 }

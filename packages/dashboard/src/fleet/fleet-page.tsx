@@ -7,7 +7,7 @@ import { Health } from './health.tsx';
 import { Hosts } from './hosts.tsx';
 
 export function FleetPage({ filters }: { readonly filters: Filters }) {
-  const fleet = useQuery('fleet', 'hosts', { query: { limit: '0' } });
+  const fleet = useQuery('fleet', 'hosts', { query: { attention: 'any', limit: '50' } });
   const totals = fleet.data?.totals;
   return (
     <Page title="Fleet">

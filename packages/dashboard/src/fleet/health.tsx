@@ -1,12 +1,13 @@
 import type { FleetAnswer, FleetTotals } from '@rollcall/protocol';
 import { allOf } from '../api/all-of.ts';
 import { type Query, useQuery } from '../api/use-query.ts';
+import { links } from '../app/address.ts';
 import { useLostAtMs } from '../app/live.tsx';
 import { Card } from '../ui/card.tsx';
+import { counted, formatNumber } from '../ui/format.ts';
 import { Icon, type Tone } from '../ui/icon.tsx';
 import { Loaded } from '../ui/loaded.tsx';
 import { Notice } from '../ui/notice.tsx';
-import { counted, formatNumber } from '../ui/numbers.ts';
 import { Prose } from '../ui/prose.tsx';
 import { findIssues, type Issue } from './issues.ts';
 
@@ -17,8 +18,9 @@ export function Health({ fleet }: { readonly fleet: Query<FleetAnswer> }) {
   return (
     <Card title="Health">
       <Loaded query={query}>
-        {([{ totals }, status, { secrets }]) => {
-          const issues = findIssues(totals, status, secrets);
+        {([answer, status, { secrets }]) => {
+          const { totals } = answer;
+          const issues = findIssues(answer, status, secrets);
           const [tone, verdict] = isCurrent ? judge(totals, issues) : (['neutral', 'Health is unknown'] as const);
           return (
             <>
@@ -56,7 +58,7 @@ function judge({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): read
   return ['good', 'The fleet is healthy'];
 }
 
-function IssueItem({ issue: { tone, title, text, link } }: { readonly issue: Issue }) {
+function IssueItem({ issue: { tone, title, text, hosts = [], link } }: { readonly issue: Issue }) {
   // The filtered table is further down on the same page.
   const reveal = () => link?.href.startsWith('#/?') && document.getElementById('host-state')?.focus();
   const action = link && (
@@ -68,6 +70,13 @@ function IssueItem({ issue: { tone, title, text, link } }: { readonly issue: Iss
     <li>
       <Notice tone={tone} title={title} action={action}>
         <Prose text={text} />
+        <div class="row">
+          {hosts.map((host) => (
+            <a key={host} href={links.host(host)}>
+              {host}
+            </a>
+          ))}
+        </div>
       </Notice>
     </li>
   );

@@ -1,8 +1,9 @@
-import type { FleetTotals, HubStatusAnswer, SecretRow } from '@rollcall/protocol';
+import { formatSpan } from '@rollcall/core/wording';
+import type { FleetAnswer, HubStatusAnswer, SecretRow } from '@rollcall/protocol';
 import { links } from '../app/address.ts';
 import { attentionReasons, attentions } from '../host/attention.ts';
-import { stillRefused } from '../rotation/still-refused.ts';
-import { counted } from '../ui/numbers.ts';
+
+import { counted } from '../ui/format.ts';
 
 /** Something that needs an operator. */
 export interface Issue {
@@ -10,12 +11,18 @@ export interface Issue {
   readonly tone: 'warn' | 'bad';
   readonly title: string;
   readonly text: string;
+  /** The hosts that have it, if they are few. */
+  readonly hosts?: readonly string[];
   readonly link?: { readonly label: string; readonly href: string };
 }
 
+const HOUR_MS = 3_600_000;
+const NAMED_HOSTS = 5;
+
 /** The most urgent first. */
-export function findIssues(totals: FleetTotals, status: HubStatusAnswer, secrets: readonly SecretRow[]): Issue[] {
-  const issues = [...hubIssues(status), ...secrets.flatMap(callerIssues), ...hostIssues(totals)];
+export function findIssues(fleet: FleetAnswer, status: HubStatusAnswer, secrets: readonly SecretRow[]): Issue[] {
+  const refusals = secrets.flatMap((secret) => callerIssues(secret, Date.parse(fleet.time)));
+  const issues = [...hubIssues(status), ...refusals, ...hostIssues(fleet)];
   return [...issues.filter(({ tone }) => tone === 'bad'), ...issues.filter(({ tone }) => tone === 'warn')];
 }
 
@@ -35,29 +42,38 @@ function hubIssues({ checks, replicas = [] }: HubStatusAnswer): Issue[] {
   ];
 }
 
-function callerIssues(secret: SecretRow): Issue[] {
-  const callers = stillRefused(secret);
-  if (callers.length === 0) return [];
+/** The hub lists a refused caller for 30 days, even if it was fixed. It is an issue until a daily job has run again. */
+function callerIssues({ name, versions, refusedCallers = [] }: SecretRow, nowMs: number): Issue[] {
+  const enabled = versions.filter(({ state }) => state === 'enabled').map(({ version }) => version);
+  const agesMs = refusedCallers
+    .filter(({ version }) => !enabled.includes(version))
+    .map(({ lastAt }) => nowMs - Date.parse(lastAt))
+    .filter((ageMs) => ageMs < 25 * HOUR_MS);
+  if (agesMs.length === 0) return [];
+  const newestMs = Math.min(...agesMs);
   return [
     {
-      id: `secret:${secret.name}`,
-      tone: 'bad',
-      title: `${counted(callers.length, 'caller')} refused`,
-      text: `A disabled version of ${secret.name} is still in use.`,
-      link: { label: 'Show callers', href: links.rotation(secret.name) },
+      id: `secret:${name}`,
+      tone: newestMs < HOUR_MS ? 'bad' : 'warn',
+      title: `Refused: ${counted(agesMs.length, 'caller')}`,
+      text: `A caller sent a disabled version of ${name} ${formatSpan(newestMs)} ago.`,
+      link: { label: 'Show callers', href: links.rotation(name) },
     },
   ];
 }
 
-function hostIssues({ attention }: FleetTotals): Issue[] {
+function hostIssues({ totals, hosts: rows }: FleetAnswer): Issue[] {
   return attentionReasons.flatMap((reason) => {
-    const hosts = attention[reason];
-    if (hosts === undefined) return [];
+    const count = totals.attention[reason];
+    if (count === undefined) return [];
     const { tone, label, meaning } = attentions[reason];
+    const hosts = rows.filter(({ attention }) => attention.includes(reason)).map(({ id }) => id);
     const link =
       reason === 'pending_key'
         ? { label: 'Review keys', href: links.keys() }
         : { label: 'Show hosts', href: links.fleet({ state: reason }) };
-    return { id: reason, tone, title: `${label}: ${counted(hosts, 'host')}`, text: meaning, link };
+    const isFew = count === hosts.length && count <= NAMED_HOSTS;
+    const title = `${label}: ${counted(count, 'host')}`;
+    return { id: reason, tone, title, text: meaning, hosts: isFew ? hosts : [], link };
   });
 }

@@ -3,7 +3,7 @@ import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
 import { Facts } from '../ui/facts.tsx';
-import { formatNumber } from '../ui/numbers.ts';
+import { formatNumber } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 import { attentions } from './attention.ts';
@@ -50,10 +50,10 @@ export function Identity({ answer, keys: { pin, approved, rotatesAt } }: Props &
           'Auth method': host.authMethod ?? 'None seen',
           'Denied methods': list(authMethods.filter(({ accepted }) => !accepted).map(({ authMethod }) => authMethod)),
           'Certificate expires': host.certificateExpiresAt && <Age time={host.certificateExpiresAt} />,
-          'Pinned key': pin === null ? 'None' : <span class="mono">{pin.fingerprint}</span>,
+          'Pinned key': pin === null ? 'None' : <span class="mono fingerprint">{pin.fingerprint}</span>,
           Trust: pin && trustSources[pin.trustSource],
           'Key rotates': rotatesAt && <Age time={rotatesAt} />,
-          'Approved key': approved && <span class="mono">{approved}</span>,
+          'Approved key': approved && <span class="mono fingerprint">{approved}</span>,
           'Host tokens': list(tokens.map(({ id, seenAt }) => (seenAt === null ? `${id} (unused)` : id))),
           'Service identities': list(identities),
         }}
@@ -73,7 +73,7 @@ export function Secrets({ answer: { assignments, refused } }: Props) {
         columns={{
           Secret: ({ secret }) => secret,
           Sends: ({ send }) => `version ${send}`,
-          Accepts: ({ accept }) => `version ${accept.join(' and ')}`,
+          Accepts: ({ accept }) => `version ${accept.toSorted((a, b) => a - b).join(' and ')}`,
           Delivery: ({ secret, wanted, acked }) => {
             const reason = refused.find((refusal) => refusal.secret === secret)?.reason;
             if (reason !== undefined) return <Badge tone="bad">Rejected: {reason}</Badge>;

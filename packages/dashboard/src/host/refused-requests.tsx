@@ -1,7 +1,7 @@
 import type { RefusedRequest } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
 import { Card } from '../ui/card.tsx';
-import { formatNumber } from '../ui/numbers.ts';
+import { formatNumber } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 

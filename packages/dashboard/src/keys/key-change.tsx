@@ -4,8 +4,8 @@ import { ActionButton } from '../actions/action-button.tsx';
 import { links } from '../app/address.ts';
 import { Age } from '../ui/age.tsx';
 import { Facts } from '../ui/facts.tsx';
+import { counted } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
-import { counted } from '../ui/numbers.ts';
 import { Prose, Untrusted } from '../ui/prose.tsx';
 import { approveKey, rejectKey } from './key-actions.tsx';
 
@@ -41,7 +41,7 @@ export function KeyChange({ change }: { readonly change: PendingPin }) {
           <h3>Pinned key</h3>
           <Facts
             facts={{
-              Fingerprint: <span class="mono">{pinned}</span>,
+              Fingerprint: <span class="mono fingerprint">{pinned}</span>,
               'Last seen': <Age time={evidence.pinnedKeyLastSeenAt} />,
               Address: <Untrusted text={evidence.addressBefore ?? 'unknown'} />,
             }}

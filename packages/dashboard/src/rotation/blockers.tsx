@@ -1,12 +1,12 @@
 import { fillIn, nameOf, type Problem, templatesOf } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
-import { Fragment } from 'preact';
+import { type ComponentChildren, Fragment } from 'preact';
 import { ActionButton } from '../actions/action-button.tsx';
 import { links } from '../app/address.ts';
 import { useNowMs } from '../app/live.tsx';
 import { resumeHost } from '../host/host-actions.tsx';
+import { counted, formatNumber } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
-import { formatNumber } from '../ui/numbers.ts';
 import { Prose, Untrusted } from '../ui/prose.tsx';
 import { groupBlockers, hostOf, needsOperator } from './group-blockers.ts';
 import { dismiss, exclude, scan } from './rotation-actions.tsx';
@@ -18,8 +18,15 @@ interface Props {
   readonly rotation: RotationRow;
 }
 
-/** `most`: how many groups of blockers to show. */
-export function Blockers({ status, most }: { readonly status: RotationStatus; readonly most: number }) {
+interface ListProps {
+  readonly status: RotationStatus;
+  /** How many groups of blockers to show. */
+  readonly most: number;
+  /** Where to find the others. */
+  readonly rest: ComponentChildren;
+}
+
+export function Blockers({ status, most, rest }: ListProps) {
   const { rotation, blockers } = status;
   const groups = groupBlockers(blockers);
   const more = groups.slice(most).reduce((sum, { names }) => sum + names.length, 0);
@@ -32,7 +39,7 @@ export function Blockers({ status, most }: { readonly status: RotationStatus; re
       ))}
       {more > 0 && (
         <li class="card-foot muted">
-          <Prose text={`${formatNumber(more)} more: \`rollcall rotation status ${rotation.secret} --json\``} />
+          {counted(more, 'more blocker')}: {rest}
         </li>
       )}
     </ul>
@@ -94,7 +101,12 @@ function Remedy({ problem, rotation }: Props) {
     case 'usage_unreported':
       return <ActionButton action={exclude(rotation, names)} />;
     case 'host_suspended':
-      return only === undefined ? null : <ActionButton action={resumeHost(only)} />;
+      return (
+        <>
+          {only !== undefined && <ActionButton action={resumeHost(only)} />}
+          <ActionButton action={exclude(rotation, names)} />
+        </>
+      );
     case 'copy_found':
     case 'path_unreadable':
       return (

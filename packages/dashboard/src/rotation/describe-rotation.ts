@@ -1,7 +1,7 @@
 /** The words for a rotation and its phases. */
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import { counted } from '../ui/format.ts';
 import type { Tone } from '../ui/icon.tsx';
-import { counted } from '../ui/numbers.ts';
 import { needsOperator } from './group-blockers.ts';
 
 type Phase = RotationRow['phase'];
@@ -34,7 +34,7 @@ export function oldOf(rotation: RotationRow): string {
   return kindOf(rotation) === 'auth-method' ? secret.slice(AUTH_METHOD_PREFIX.length) : `version ${from}`;
 }
 
-function newOf(rotation: RotationRow): string {
+export function newOf(rotation: RotationRow): string {
   return kindOf(rotation) === 'auth-method' ? 'a stronger auth method' : `version ${rotation.to}`;
 }
 
@@ -48,9 +48,9 @@ export function stepsOf(rotation: RotationRow): readonly Step[] {
     ];
   }
   return [
-    { phase: 'accept', name: 'Accept', meaning: `Verifiers accept ${old} and ${next}.` },
+    { phase: 'accept', name: 'Accept', meaning: `Verifiers also accept ${next}.` },
     { phase: 'switch', name: 'Switch', meaning: `Callers change to ${next}.` },
-    { phase: 'observe', name: 'Observe', meaning: `The hub waits until ${old} is unused.` },
+    { phase: 'observe', name: 'Observe', meaning: `Use of ${old} falls to zero.` },
     { phase: 'disable', name: 'Disable', meaning: `Verifiers reject ${old}.` },
   ];
 }

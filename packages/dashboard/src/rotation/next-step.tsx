@@ -1,6 +1,6 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
-import { counted } from '../ui/numbers.ts';
+import { counted } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { nextStepOf } from './describe-rotation.ts';
 import { advance, resume } from './rotation-actions.tsx';

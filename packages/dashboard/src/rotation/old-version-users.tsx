@@ -3,7 +3,7 @@ import type { RotationStatus } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
 import { Card } from '../ui/card.tsx';
 import { Empty } from '../ui/empty.tsx';
-import { counted } from '../ui/numbers.ts';
+import { counted } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 import { Caller, keyOfCaller, type Source } from './caller.tsx';

@@ -1,12 +1,17 @@
 import type { RotationStatus } from '@rollcall/protocol';
-import { formatNumber } from '../ui/numbers.ts';
+import { formatNumber } from '../ui/format.ts';
+import { kindOf, newOf } from './describe-rotation.ts';
 
-export function Progress({ progress: { accepting, switched, proven, total } }: Pick<RotationStatus, 'progress'>) {
+export function Progress({ status: { rotation, progress } }: { readonly status: RotationStatus }) {
+  const { accepting, switched, proven, total } = progress;
   return (
     <div class="meters">
-      <Meter label="Accept both" value={accepting} total={total} />
-      <Meter label="Told to switch" value={switched} total={total} />
-      <Meter label="Seen switched" value={proven} total={total} />
+      {kindOf(rotation) === 'auth-method' ? (
+        <Meter label="Hosts that may use a stronger auth method" value={accepting} total={total} />
+      ) : (
+        <Meter label="Hosts told to switch" value={switched} total={total} />
+      )}
+      <Meter label={`Hosts seen with ${newOf(rotation)}`} value={proven} total={total} />
     </div>
   );
 }

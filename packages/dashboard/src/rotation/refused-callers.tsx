@@ -4,8 +4,8 @@ import type { Action } from '../actions/action.ts';
 import { ActionButton } from '../actions/action-button.tsx';
 import { Age } from '../ui/age.tsx';
 import { Card } from '../ui/card.tsx';
+import { counted } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
-import { counted } from '../ui/numbers.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 import { Caller, CallerList, keyOfCaller } from './caller.tsx';
@@ -69,8 +69,9 @@ function VersionNotice(props: Props) {
   }
   const action = state === 'disabled' && <ActionButton action={enable(props)} isPrimary />;
   return (
-    <Notice tone="bad" title={`Version ${version} is ${state}, but callers still send it`} action={action}>
-      Give them the current version.{action && ' Until then, you can accept the old one again.'}
+    <Notice tone="bad" title={`Version ${version} is ${state}, so these callers were refused`} action={action}>
+      Give them the current version, if nobody has done that yet.
+      {action && ' Until then, you can accept the old one again.'}
     </Notice>
   );
 }

@@ -1,18 +1,19 @@
 import { nameOf, type Problem } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { type Action, reasonField } from '../actions/action.ts';
+import { counted, listed } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
-import { counted } from '../ui/numbers.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { CallerList } from './caller.tsx';
 import { oldOf, type Step, titleOf } from './describe-rotation.ts';
 
 export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
   const { rotation, progress, callersBehind } = status;
+  const phase = next.name.toLowerCase();
   const isDisable = next.phase === 'disable';
   return {
-    label: isDisable ? `Disable ${oldOf(rotation)}` : `Continue to ${next.phase}`,
-    question: `Begin the ${next.name.toLowerCase()} phase of ${titleOf(rotation)}?`,
+    label: isDisable ? `Disable ${oldOf(rotation)}` : `Continue to ${phase}`,
+    question: `Begin the ${phase} phase of ${titleOf(rotation)}?`,
     effects: (
       <>
         <p>
@@ -26,7 +27,7 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
         )}
         {isDisable && rotation.excluded.length > 0 && (
           <Notice tone="warn" title="These were excluded, and may be locked out:">
-            {rotation.excluded.map(nameOf).join(', ')}
+            {listed(rotation.excluded.map(nameOf))}
           </Notice>
         )}
       </>
@@ -35,7 +36,7 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
     route: 'advanceRotation',
     // The hub refuses if someone else has advanced the rotation meanwhile.
     input: () => ({ params: { id: rotation.id }, body: { from: rotation.phase } }),
-    result: `The ${next.name.toLowerCase()} phase has begun.`,
+    result: `The ${phase} phase has begun.`,
   };
 }
 
@@ -87,7 +88,7 @@ export function exclude(rotation: RotationRow, names: readonly string[]): Action
     effects: (
       <>
         <p>The rotation stops waiting for them. They may be locked out when {oldOf(rotation)} is disabled.</p>
-        <Notice tone="warn" title={names.map(nameOf).join(', ')} />
+        <Notice tone="warn" title={listed(names.map(nameOf))} />
       </>
     ),
     isDangerous: true,

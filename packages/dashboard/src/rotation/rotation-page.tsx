@@ -6,10 +6,11 @@ import { links } from '../app/address.ts';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
+import { listed } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Notice } from '../ui/notice.tsx';
-import { formatNumber } from '../ui/numbers.ts';
 import { Page } from '../ui/page.tsx';
+import { Prose } from '../ui/prose.tsx';
 import { WithCharts } from '../ui/with-charts.tsx';
 import { Blockers } from './blockers.tsx';
 import { isRunning, kindOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
@@ -21,7 +22,6 @@ import { pause, rollBack } from './rotation-actions.tsx';
 import { Timeline } from './timeline.tsx';
 
 const LISTED_BLOCKERS = 25;
-const LISTED_NAMES = 50;
 
 /** `id` may be the name of a secret, which stands for its newest rotation. */
 export function RotationPage({ id }: { readonly id: string }) {
@@ -36,7 +36,7 @@ export function RotationPage({ id }: { readonly id: string }) {
             <LeftBehind status={loaded} />
             <div class="card">
               <Timeline rotation={loaded.rotation} />
-              {isRunning(loaded.rotation) && <Progress progress={loaded.progress} />}
+              {isRunning(loaded.rotation) && <Progress status={loaded} />}
               {isRunning(loaded.rotation) && <NextStep status={loaded} />}
             </div>
             <Loaded query={secrets}>
@@ -99,8 +99,7 @@ function LeftBehind({ status }: { readonly status: RotationStatus }) {
         .filter(([, , names]) => names.length > 0)
         .map(([tone, title, names]) => (
           <Notice key={title} tone={tone} title={title}>
-            {names.slice(0, LISTED_NAMES).map(nameOf).join(', ')}
-            {names.length > LISTED_NAMES && ` and ${formatNumber(names.length - LISTED_NAMES)} more`}
+            {listed(names.map(nameOf))}
           </Notice>
         ))}
     </>
@@ -121,7 +120,11 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
             </span>
           }
         >
-          <Blockers status={status} most={LISTED_BLOCKERS} />
+          <Blockers
+            status={status}
+            most={LISTED_BLOCKERS}
+            rest={<Prose text={`\`rollcall rotation status ${rotation.secret} --json\``} />}
+          />
         </Card>
       )}
       {/* The hub does not count uses of certificates. */}

@@ -4,8 +4,8 @@ import { links } from '../app/address.ts';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
 import { Empty } from '../ui/empty.tsx';
+import { formatNumber } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
-import { formatNumber } from '../ui/numbers.ts';
 import { Blockers } from './blockers.tsx';
 import { isRunning, stateOf, titleOf } from './describe-rotation.ts';
 import { NextStep } from './next-step.tsx';
@@ -49,7 +49,7 @@ function Summary({ status }: { readonly status: RotationStatus }) {
       </div>
       <Timeline rotation={rotation} isBrief />
       {blockers.length > 0 && rotation.pausedBecause === null ? (
-        <Blockers status={status} most={1} />
+        <Blockers status={status} most={1} rest={<a href={links.rotation(rotation.id)}>open the rotation</a>} />
       ) : (
         <NextStep status={status} />
       )}
