@@ -160,7 +160,7 @@ it('rolls a reclaim back if its audit record cannot be written', async () => {
 });
 
 it('waits for a replica that renews from its cache, even if a failover has lost every lease', async () => {
-  hub.tamper('delete from leases');
+  await hub.db.deleteFrom('leases').execute();
   hub = await hub.restart();
   await expectReclaimAfter(30 + 60);
 });
