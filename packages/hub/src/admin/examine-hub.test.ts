@@ -86,7 +86,7 @@ describe('a healthy hub', () => {
 
   it('is read together with its WAL after it was killed', async () => {
     const otherDb = new SqliteDatabase(join(dir, 'hub.db'));
-    otherDb.exec('update schema_version set version = 999');
+    otherDb.exec('update schema_version set version = 999, compatible_with = null');
     // After `kill -9`, the WAL has not been written back.
     for (const name of ['hub.db', 'hub.db-wal']) copyFileSync(join(dir, name), join(parent, name));
     otherDb.close();
@@ -148,7 +148,7 @@ const seeds: readonly Seed[] = [
   },
   {
     code: 'schema_newer',
-    seed: () => sql(`update schema_version set version = ${schemaVersion + 1}`),
+    seed: () => sql(`update schema_version set version = ${schemaVersion + 1}, compatible_with = null`),
     remedy: /^npm install @rollcall/,
   },
   {
@@ -198,7 +198,7 @@ describe('a misconfiguration', () => {
     chmodSync(dir, 0o755);
     chmodSync(kek(), 0o644);
     writeFileSync(`${dir}.offline-root-key`, '');
-    sql('update schema_version set version = 999');
+    sql('update schema_version set version = 999, compatible_with = null');
     expect(codes(await examine())).toEqual([
       'data_dir_loose_mode',
       'kek_loose_mode',

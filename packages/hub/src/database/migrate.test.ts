@@ -16,7 +16,7 @@ describe('the schema', () => {
     const { db } = await createTestDatabase();
     const { rows } = await sql<{ version: number }>`select version from schema_version`.execute(db);
     const known = rows[0]?.version ?? 0;
-    await sql`update schema_version set version = ${known + 1}`.execute(db);
+    await sql`update schema_version set version = ${known + 1}, compatible_with = null`.execute(db);
     expect(await codeOf(migrate(db))).toBe('schema_newer');
     expect((await sql<{ version: number }>`select version from schema_version`.execute(db)).rows).toEqual([
       { version: known + 1 },

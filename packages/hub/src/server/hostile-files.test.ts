@@ -143,7 +143,7 @@ describe('the database', () => {
     ['that is not a database', 'database_unreadable', () => writeFileSync(database(), 'x'.repeat(10_000))],
     ['that is empty', 'hub_missing', () => truncateSync(database(), 0)],
     ['that lost its second half', 'database_unreadable', () => truncateSync(database(), statSync(database()).size / 2)],
-    ['of a newer program', 'schema_newer', sql('update schema_version set version = 999')],
+    ['of a newer program', 'schema_newer', sql('update schema_version set version = 999, compatible_with = null')],
     ['without its hub root', 'store_unreadable', sql(`delete from meta where key = 'hub_root'`)],
     ['whose hub key was replaced', 'store_unreadable', sql(`update hub_keys set serial = serial + 1`)],
     ['whose authority was replaced', 'store_unreadable', sql(`update authorities set certificate = x'00'`)],
