@@ -90,7 +90,7 @@ describe('rollcall hub start --config', () => {
     const run = await transcript(['hub', 'start', '--config', '/bad.yaml'], { parts, files });
     expect(run).toMatchObject({ exit: 2, stdout: '' });
     expect(run.stderr).toMatch(
-      /config_invalid: .*\n {2}problems {2}\/bad\.yaml:2: heartbeat: must be .*\n(?: +.*\n)* +\/bad\.yaml:3: color: unknown/,
+      /config_invalid: .*\n {2}problems {2}\/bad\.yaml:2: heartbeat: must be .*\n(?: .*\n)* +\/bad\.yaml:3: color: unknown/,
     );
     expect(run.stderr.split('\n').filter((line) => line.length > 80)).toEqual([]);
     expect(hub).toEqual([]);
