@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { groupBlockers, hostOf } from './group-blockers.ts';
+
+const since = '2026-11-29T12:00:00Z';
+
+it('merges equal blockers, and puts those first that need an operator', () => {
+  const groups = groupBlockers([
+    { who: 'a', code: 'token_file_outdated', since },
+    { who: 'b', code: 'token_file_outdated', since, problem: 'disk_full' },
+    { who: 'c', code: 'token_file_outdated', since },
+    { who: 'd', code: 'from_a_newer_hub', since },
+  ]);
+  expect(groups.map(({ names }) => names)).toEqual([['b'], ['d'], ['a', 'c']]);
+});
+
+it.each([
+  ['web-1', 'web-1'],
+  ['web-1/api', 'web-1'],
+  ['replica:local', undefined],
+  ['10.0.0.7', undefined],
+  ['api-token', undefined],
+])('finds the host of %s', (who, host) => {
+  expect(hostOf(who, 'api-token')).toBe(host);
+});
