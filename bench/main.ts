@@ -6,6 +6,7 @@ import { benchBearer } from './bearer.ts';
 import { benchBlockers } from './blockers.ts';
 import { benchCertificates } from './certificates.ts';
 import { benchCheck } from './check.ts';
+import { benchDashboard } from './dashboard.ts';
 import { benchFlood } from './flood.ts';
 import { benchHeartbeat } from './heartbeat.ts';
 import { benchInventory } from './inventory.ts';
@@ -44,6 +45,7 @@ const benches: Readonly<Record<string, () => Promise<BenchResult[]>>> = {
   writes: benchWrites,
   rotation: benchRotation,
   reads: benchReads,
+  dashboard: benchDashboard,
   'slow-senders': benchSlowSenders,
   proxies: benchProxies,
   placement: fromSource('placement'),

@@ -10,7 +10,9 @@ export interface HubLocation {
 
 export type Replica = Awaited<ReturnType<typeof startReplica>>;
 
-export async function startReplica(options: HubLocation & { readonly heartbeatMs?: number }) {
+export async function startReplica(
+  options: HubLocation & { readonly heartbeatMs?: number; readonly dashboard?: string },
+) {
   const child = startProcess<ReplicaAnswers>('../scale/server.js', [JSON.stringify(options)], undefined);
   const address = await child.ask('started');
   return {

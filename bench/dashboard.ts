@@ -1,0 +1,133 @@
+/**
+ * The dashboard in Chromium, on a hub with 100,000 hosts that send 1,000 heartbeats a second. Set ROLLCALL_SCREENSHOTS to
+ * a directory to get a picture of each page.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '@rollcall/core/limits';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import { askOperator, type HubAddress, readOperator } from './heartbeat/registry.ts';
+import { atMost, type BenchResult, figure, median, p99 } from './measure.ts';
+import { createFleet, type Fleet } from './scale/fleet.ts';
+import { startReplica } from './scale/replica.ts';
+import { hostIds, seedHub } from './scale/seed.ts';
+
+const HOSTS = 100_000;
+/** The others are offline. */
+const ONLINE = 99_000;
+const HEARTBEAT_MS = 100_000;
+const ROUND_MS = 20;
+const ROW = 'a[href^="#/hosts/"]';
+
+export async function benchDashboard(): Promise<BenchResult[]> {
+  const browser = await chromium.launch({ executablePath: process.env['CHROMIUM'] ?? '/usr/bin/chromium' });
+  const dir = mkdtempSync(join(tmpdir(), 'rollcall-bench-'));
+  const location = { dir: join(dir, 'hub') };
+  await seedHub(location, HOSTS);
+  const replica = await startReplica({ ...location, heartbeatMs: HEARTBEAT_MS, dashboard: '127.0.0.1:0' });
+  const fleet = createFleet(ONLINE, [replica]);
+  try {
+    await fleet.send(ONLINE);
+    const [, aloneMs] = await besideHeartbeats(fleet, () => sleep(limits.freshMinMs));
+    const [results, besideMs] = await besideHeartbeats(fleet, () => measure(browser, replica.address));
+    const pictures = process.env['ROLLCALL_SCREENSHOTS'];
+    if (pictures !== undefined) await besideHeartbeats(fleet, () => photograph(browser, replica.address, pictures));
+    return [
+      ...results,
+      figure('dashboard.heartbeats_alone', aloneMs, 'ms, p99'),
+      figure('dashboard.heartbeats_beside', besideMs, 'ms, p99, with the browser on the same machine'),
+    ];
+  } finally {
+    fleet.disconnect();
+    await Promise.all([browser.close(), replica.end()]);
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+/** Returns the result of `act`, and the 99th percentile of the time for a round of heartbeats meanwhile. */
+async function besideHeartbeats<T>(fleet: Fleet, act: () => Promise<T>): Promise<[T, number]> {
+  const roundsMs: number[] = [];
+  let isActing = true;
+  const send = async () => {
+    while (isActing) {
+      const round = timed(() => fleet.send((HOSTS * ROUND_MS) / HEARTBEAT_MS));
+      roundsMs.push((await Promise.all([round, sleep(ROUND_MS)]))[0]);
+    }
+  };
+  const [result] = await Promise.all([act().finally(() => (isActing = false)), send()]);
+  return [result, p99(roundsMs)];
+}
+
+async function measure(browser: Browser, hub: HubAddress): Promise<BenchResult[]> {
+  const paintsMs: number[] = [];
+  for (let round = 0; round < 5; round += 1) {
+    const page = await signIn(browser, hub);
+    paintsMs.push(await page.evaluate<number>('window.firstRowMs'));
+    await page.close();
+  }
+  const page = await signIn(browser, hub);
+  await page.locator(ROW).first().scrollIntoViewIfNeeded();
+  await sleep(2_000);
+  const framesMs = await page.evaluate<number[]>(SCROLL);
+  await page.getByRole('link', { name: hostIds(HOSTS).at(-1) ?? '' }).waitFor();
+  const searchesMs: number[] = [];
+  for (let round = 0; round < 50; round += 1) {
+    searchesMs.push(await timed(() => readOperator(hub, `/v1/fleet?search=${round}&liveness=fresh&offset=500`)));
+  }
+  await page.close();
+  return [
+    atMost('dashboard.first_rows', median(paintsMs), 'ms from opening the link, with an empty cache', 1_000),
+    atMost('dashboard.longest_frame', Math.max(...framesMs), `ms, of ${framesMs.length} frames while scrolling`, 50),
+    atMost('dashboard.search', median(searchesMs), 'ms', 50),
+  ];
+}
+
+/** Resolves when the page has painted its first host. */
+async function signIn(browser: Browser, hub: HubAddress): Promise<Page> {
+  const { url } = (await askOperator(hub, '/v1/sign-in-links', {})) as { url: string };
+  const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  await page.addInitScript(`window.firstRowMs = (async () => {
+    while (document.querySelector('${ROW}') === null) await new Promise(requestAnimationFrame);
+    await new Promise(requestAnimationFrame);
+    return performance.now();
+  })()`);
+  await page.goto(url);
+  await page.locator(ROW).first().waitFor();
+  return page;
+}
+
+/** Runs in the page: 300 frames at the speed of a fast wheel, then 300 frames that drag the scrollbar to the end. */
+const SCROLL = `(async () => {
+  const list = document.querySelector('.host-scroller');
+  const framesMs = [];
+  let lastMs = await new Promise(requestAnimationFrame);
+  for (let frame = 1; frame <= 600; frame += 1) {
+    list.scrollTop = frame <= 300 ? frame * 120 : (list.scrollHeight * (frame - 300)) / 300;
+    const nowMs = await new Promise(requestAnimationFrame);
+    framesMs.push(nowMs - lastMs);
+    lastMs = nowMs;
+  }
+  return framesMs;
+})()`;
+
+async function photograph(browser: Browser, hub: HubAddress, dir: string): Promise<void> {
+  await askOperator(hub, '/v1/rotations', { secret: 'master' });
+  const page = await signIn(browser, hub);
+  for (const path of ['hosts/worker-eu1-099999', 'keys', 'audit', 'rotations', '', 'rotations/master']) {
+    await page.evaluate(`location.hash = '/${path}'`);
+    await sleep(5_000);
+    for (const colorScheme of ['light', 'dark'] as const) {
+      await page.emulateMedia({ colorScheme });
+      const name = `${path.replace('/', '-') || 'fleet'}-${colorScheme}.png`;
+      await page.screenshot({ path: join(dir, name), fullPage: true });
+    }
+  }
+}
+
+async function timed(act: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  await act();
+  return performance.now() - startedAt;
+}
