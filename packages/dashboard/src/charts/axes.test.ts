@@ -16,14 +16,15 @@ it.each([
 
 it.each([
   ['2026-03-01T12:00:05Z', '2026-03-01T12:00:35Z', '12:00:10|12:00:20|12:00:30'],
+  ['2026-03-01T12:00:20Z', '2026-03-01T12:02:35Z', '12:01|12:02'],
   ['2026-03-01T23:20:00Z', '2026-03-02T00:20:00Z', '23:30|23:45|Mar 2|00:15'],
   ['2026-03-01T12:00:00Z', '2026-03-05T12:00:00Z', 'Mar 2|Mar 3|Mar 4|Mar 5'],
 ])('an axis from %s to %s reads %s', (from, to, expected) => {
-  expect(labels(timeTicks(Date.parse(from), Date.parse(to), 5))).toBe(expected);
+  expect(labels(timeTicks(Date.parse(from), Date.parse(to), 260))).toBe(expected);
 });
 
 it('an axis of durations starts now', () => {
-  expect(labels(durationTicks(86_400_000, 5))).toBe('now|6 h|12 h|18 h|1 d');
+  expect(labels(durationTicks(86_400_000, 260))).toBe('now|6 h|12 h|18 h|1 d');
 });
 
 it('a rare use does not read as zero', () => {

@@ -51,21 +51,22 @@ export function valueTicks(max: number, smallestStep: number): Tick[] {
   return multiples(step, 0, Math.ceil(top / step) * step).map((value) => ({ value, label: compact.format(value) }));
 }
 
-/** At most `most` round times in UTC. */
-export function timeTicks(fromMs: number, toMs: number, most: number): Tick[] {
-  const step = timeStep(toMs - fromMs, most);
+/** Round times in UTC, as many as fit into `width` pixels. */
+export function timeTicks(fromMs: number, toMs: number, width: number): Tick[] {
+  const step = timeStep(toMs - fromMs, width);
   const label = (ms: number) =>
     ms % DAY === 0 ? day.format(ms) : new Date(ms).toISOString().slice(11, step < MINUTE ? 19 : 16);
   return multiples(step, fromMs, toMs).map((value) => ({ value, label: label(value) }));
 }
 
-/** At most `most` round durations, starting with 0. */
-export function durationTicks(toMs: number, most: number): Tick[] {
-  return multiples(timeStep(toMs, most), 0, toMs).map((value) => ({ value, label: formatDuration(value) }));
+/** Round durations from 0, as many as fit into `width` pixels. */
+export function durationTicks(toMs: number, width: number): Tick[] {
+  return multiples(timeStep(toMs, width), 0, toMs).map((value) => ({ value, label: formatDuration(value) }));
 }
 
-function timeStep(spanMs: number, most: number): number {
-  return timeSteps.find((step) => spanMs / step < most) ?? Math.ceil(spanMs / DAY) * DAY;
+function timeStep(spanMs: number, width: number): number {
+  const labelWidth = (step: number) => (step < MINUTE || step >= DAY ? 64 : 48);
+  return timeSteps.find((step) => (width * step) / spanMs >= labelWidth(step)) ?? Math.ceil(spanMs / DAY) * DAY;
 }
 
 function multiples(step: number, from: number, to: number): number[] {

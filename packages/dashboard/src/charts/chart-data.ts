@@ -20,7 +20,7 @@ export interface ChartData {
   readonly columns: readonly { readonly x: number; readonly label: string }[];
   readonly columnHeading: string;
   readonly domain: readonly [from: number, to: number];
-  readonly ticks: (most: number) => readonly Tick[];
+  readonly ticks: (width: number) => readonly Tick[];
   /** From the bottom of a stack to its top. */
   readonly series: readonly Series[];
   /** A range of `x` that has a meaning of its own. */
@@ -74,7 +74,7 @@ function overTime(
     columns: times.map((x) => ({ x, label: formatTime(x) })),
     columnHeading: 'Time',
     domain,
-    ticks: (most) => timeTicks(...domain, most),
+    ticks: (width) => timeTicks(...domain, width),
     series: series.map(([look, read]) => {
       const values = points.map(read);
       return { ...look, values, figure: formatNumber(values.at(-1) ?? 0) };
@@ -100,7 +100,7 @@ export function certificateData({ lifetimeMs, expired, expiring }: FleetTotals['
     columns: counts.map((_, at) => ({ x: (at - 0.5) * stepMs, label: at === 0 ? 'Expired' : labelOf(at) })),
     columnHeading: 'Time left',
     domain: [-stepMs, lifetimeMs],
-    ticks: (most) => durationTicks(lifetimeMs, most),
+    ticks: (width) => durationTicks(lifetimeMs, width),
     zone: { from: 0, to: overdue * stepMs, label: 'Overdue', color: 'warn' },
     series: [
       between(0, 0, { label: 'Expired', color: 'bad', texture: 'stripes' }),

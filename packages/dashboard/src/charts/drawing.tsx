@@ -6,7 +6,6 @@ import type { ChartData, Series } from './chart-data.ts';
 const HEIGHT = 184;
 const [LEFT, RIGHT, TOP, BOTTOM] = [40, 104, 10, HEIGHT - 24];
 const LABEL_HEIGHT = 36;
-const TICK_WIDTH = 64;
 
 /** Returns the function from an `x` of the data to pixels. */
 export function scaleX({ domain: [from, to] }: ChartData, width: number): (x: number) => number {
@@ -49,7 +48,7 @@ export function Drawing({ data, width, cursor }: { data: ChartData; width: numbe
           </text>
         </g>
       ))}
-      {data.ticks((right - LEFT) / TICK_WIDTH + 1).map(({ value, label }) => (
+      {data.ticks(right - LEFT).map(({ value, label }) => (
         <g key={value} transform={`translate(${Math.round(toX(value)) + 0.5} ${BOTTOM})`}>
           <line class="chart-axis" y2={5} />
           <text y={19} text-anchor="middle">
