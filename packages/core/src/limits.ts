@@ -283,12 +283,12 @@ export const limits = {
   // Data for the dashboard
   fleetWindowHosts: 100,
   /** In a large fleet, filters and totals may be this old. */
-  fleetSurveyKeptMs: 5_000,
+  fleetSurveyKeptMs: 10_000,
   certificateExpirySteps: 24,
   /** The shortest pause between two events of a change stream. */
   changePollMs: 1_000,
   /** In a large fleet, the pause grows so that a change stream surveys at most this many hosts per second. */
-  changeHostsPerSecond: 50_000,
+  changeHostsPerSecond: 25_000,
   /** A change stream names all topics this often. */
   changeRepeatMs: 10_000,
   historyStepMs: 10_000,

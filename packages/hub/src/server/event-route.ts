@@ -31,7 +31,8 @@ export function eventSources(hub: Hub, fleet: FleetView): readonly Source[] {
     {
       route: routes.changes,
       watch: () => fleet.watch(),
-      pauseMs: () => Math.max(limits.changePollMs, passMs(limits.changeHostsPerSecond)),
+      pauseMs: () =>
+        Math.max(limits.changePollMs, Math.min(passMs(limits.changeHostsPerSecond), limits.changeRepeatMs)),
     },
   ];
 }
