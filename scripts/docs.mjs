@@ -28,8 +28,16 @@ const { agentConfigTable } = await load('packages/protocol/src/config/agent-conf
 writeFileSync(join(root, 'deploy', 'hub.example.yaml'), renderConfigExample(hubConfigTable, hubExampleOptions));
 writeFileSync(join(root, 'deploy', 'agent.example.yaml'), renderConfigExample(agentConfigTable, agentExampleOptions));
 
+const { renderConfiguration } = await load('scripts/render-configuration.ts');
+writeFileSync(join(root, 'docs/reference/configuration.md'), renderConfiguration(hubConfigTable, agentConfigTable));
+
+const { renderCommands } = await load('packages/cli/src/reference.ts');
+writeFileSync(join(root, 'docs/reference/commands.md'), renderCommands());
+
 /** Loads source files, so that a stale build cannot produce stale documents. */
 async function load(path) {
-  const { module } = await runnerImport(join(root, path), { root, configFile: false, logLevel: 'error' });
+  const resolve = { conditions: ['rollcall-source'], noExternal: [/^@rollcall\//] };
+  const config = { root, configFile: false, logLevel: 'error', environments: { inline: { resolve } } };
+  const { module } = await runnerImport(join(root, path), config);
   return module;
 }

@@ -11,12 +11,18 @@ import {
   renderConfigExample,
 } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
+import { renderConfiguration } from '../../scripts/render-configuration.ts';
 import { root } from './source-tree.ts';
 
 const rows = [
   ['hub', renderConfigExample(hubConfigTable, hubExampleOptions), hubConfigTable, readHubConfig],
   ['agent', renderConfigExample(agentConfigTable, agentExampleOptions), agentConfigTable, readAgentConfig],
 ] as const;
+
+it('docs/reference/configuration.md is up to date (fix: npm run docs)', () => {
+  const committed = readFileSync(join(root, 'docs/reference/configuration.md'), 'utf8');
+  expect(committed).toBe(renderConfiguration(hubConfigTable, agentConfigTable));
+});
 
 describe.each(rows)('deploy/%s.example.yaml', (name, rendered, table, read) => {
   const committed = readFileSync(join(root, 'deploy', `${name}.example.yaml`), 'utf8');
