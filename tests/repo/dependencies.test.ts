@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { type Manifest, manifests, root } from './source-tree.ts';
+import { type Manifest, manifests, readManifest, root } from './source-tree.ts';
 
 const text = readFileSync(join(root, 'docs/decisions/dependencies.md'), 'utf8');
 
 it('docs/decisions/dependencies.md names every declared dependency with a reason, and no other', () => {
-  expect(compare(text, [...manifests().values()])).toEqual({ unnamed: [], undeclared: [], withoutReason: [] });
+  const all = [...manifests().values(), readManifest('scripts/site')];
+  expect(compare(text, all)).toEqual({ unnamed: [], undeclared: [], withoutReason: [] });
 });
 
 it('detects an added or removed dependency, and a missing reason', () => {
