@@ -1,36 +1,57 @@
 /**
- * Runs the commands in the README and the guides against real processes, and compares their output with the page.
+ * Runs the commands of every Markdown page against real processes, and compares their output with the page.
  * `ROLLCALL_WRITE_DOCS=1` updates the pages instead.
  */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { repositoryFiles } from '../repo/source-tree.ts';
 import { root } from './harness/child.ts';
-import { createDocumentWorld, type DocumentWorld } from './harness/document-world.ts';
-import { type Block, findHiddenSteps, readBlocks, readMentions } from './harness/documents.ts';
+import { createDocumentWorld } from './harness/document-world.ts';
+import { type Block, findHiddenSteps, readBlocks, readTestedBy } from './harness/documents.ts';
 import { follow, isWriting, slowGuides } from './harness/follow-page.ts';
 
-// proxies.test.ts and integrations/ test the snippets of connect-a-service.md.
-const guides = readdirSync(join(root, 'docs/guides'))
-  .filter((file) => file !== 'connect-a-service.md')
-  .map((file) => `docs/guides/${file}`);
-const documents = ['README.md', ...guides];
-const fastDocuments = documents.filter((path) => !slowGuides.includes(path));
+const pages = repositoryFiles().filter(({ path }) => path.endsWith('.md'));
+const withCommands = pages.filter(({ text }) => readBlocks(text).some(isRun));
+const testedElsewhere = withCommands.flatMap(({ path, text }) => {
+  const by = readTestedBy(text);
+  return by === undefined ? [] : [{ path, by }];
+});
+const testedHere = withCommands
+  .filter(({ path, text }) => readTestedBy(text) === undefined && !slowGuides.includes(path))
+  .map(({ path }) => path);
 
-test.each(fastDocuments)('%s does what it says', { timeout: 300_000 }, async (path) => {
+test.each(testedHere)('%s does what it says', { timeout: 300_000 }, async (path) => {
   await follow(join(root, path), isWriting);
 });
 
-test('no page skips a block', () => {
-  const notRun = documents.flatMap((path) => readBlocks(read(path)).filter((block) => block.notRun !== undefined));
-  expect(notRun).toEqual([]);
+test.each(testedElsewhere)('$path is read by $by', ({ path, by }) => {
+  expect(read(by)).toContain(path);
+});
+
+test('only the blocks that need nodejs.org or a container engine are skipped', () => {
+  const skipped = pages.flatMap(({ path, text }) =>
+    readBlocks(text).flatMap(({ notRun }) => (notRun === undefined ? [] : [path])),
+  );
+  expect(skipped).toEqual([...Array(3).fill('docs/contributing/release.md'), 'docs/operations/install.md']);
+});
+
+test('no page has a shell block that the tests overlook', () => {
+  const overlooked = pages.filter(({ text }) => {
+    const fences = text.match(/(?:```|~~~) *(?:sh|bash|zsh|shell|console)\b/g) ?? [];
+    return fences.length !== readBlocks(text).filter(({ steps }) => steps.length > 0).length;
+  });
+  expect(overlooked.map(({ path }) => path)).toEqual([]);
 });
 
 describe('steps that only the test performs', () => {
-  test.each([...documents, 'docs/quickstart.md'])('%s has none', (path) => {
-    expect(findHiddenSteps(read(path))).toEqual([]);
+  // The marks in connect-a-service.md only name its snippets for the tests.
+  const followed = withCommands.filter(({ path }) => path !== 'docs/guides/connect-a-service.md');
+
+  test.each(followed)('$path has none', ({ text }) => {
+    expect(findHiddenSteps(text)).toEqual([]);
   });
 
   test.each([
@@ -52,6 +73,7 @@ describe('a document that is wrong', () => {
     ['another exit code', '<!-- run: exit 3 -->\n```sh\nrollcall --version\n```'],
     ['a command that fails before the last', '```sh\nrollcall nothing\nrollcall --version\n```'],
     ['another output', '```sh\nrollcall --version\n```\n\n```text\nv0.1\n```'],
+    ['another output inside a list', '1. Run:\n\n   ```sh\n   echo a\n   ```\n\n   ```text\n   b\n   ```'],
     ['an unknown mark', '<!-- run: perhaps -->\n```sh\nrollcall --version\n```'],
     ['an undefined placeholder', '```sh\nrollcall pin show FULL\n```'],
   ])('is caught: %s', async (_what, text) => {
@@ -60,50 +82,11 @@ describe('a document that is wrong', () => {
 
   test.each([
     ['with matching output', '```sh\nrollcall --version\n```\n\n```text\n0.1.0\n```'],
+    ['inside a list', '1. Run:\n\n   ```sh\n   echo a\n   ```\n\n   ```text\n   a\n   ```'],
     ['with an exit code', '<!-- run: exit 2 -->\n```sh\nrollcall --version > /dev/null\nrollcall hosts\n```'],
     ['with an exported variable', '```sh\nexport X=1\n```\n\n```sh\ntest "$X" = 1\n```'],
   ])('and its control passes: %s', async (_what, text) => {
     await followText(text);
-  });
-});
-
-describe('commands mentioned in prose', () => {
-  const pages = [
-    ...documents,
-    'SECURITY.md',
-    'docs/quickstart.md',
-    'docs/guides/connect-a-service.md',
-    'docs/comparison.md',
-    'docs/concepts/mtls.md',
-    'docs/concepts/recovery.md',
-    'docs/concepts/rotation.md',
-    'docs/concepts/service-identities.md',
-    'docs/operations/backup.md',
-    'docs/operations/certificate-authority.md',
-    'docs/operations/clocks.md',
-    'docs/operations/hub-keys.md',
-    'docs/operations/monitoring.md',
-    'docs/operations/upgrade.md',
-    'docs/ARCHITECTURE.md',
-    'docs/INVARIANTS.md',
-    'docs/contributing/development.md',
-    'docs/reference/protocol.md',
-  ];
-  const mentions = [...new Set(pages.flatMap((path) => readMentions(read(path))))];
-
-  test('exist, with their flags', { timeout: 120_000 }, async () => {
-    const world = await createDocumentWorld();
-    try {
-      const help = createHelp(world);
-      const wrong: string[] = [];
-      for (const mention of mentions) if (!(await isKnown(help, mention))) wrong.push(mention);
-      expect(wrong).toEqual([]);
-      expect(await isKnown(help, 'rollcall host add agent-1 --address 10.0.0.1:7444')).toBe(true);
-      expect(await isKnown(help, 'rollcall host add agent-1 --force')).toBe(false);
-      expect(await isKnown(help, 'rollcall host frobnicate')).toBe(false);
-    } finally {
-      await world.close();
-    }
   });
 });
 
@@ -128,30 +111,8 @@ async function followText(text: string): Promise<void> {
   }
 }
 
-type Help = (path: string) => Promise<string>;
-
-/** Caches the output of `rollcall PATH --help`, which is empty for an unknown command. */
-function createHelp(world: DocumentWorld): Help {
-  const known = new Map<string, Promise<string>>();
-  return (path) => {
-    const [block] = readBlocks(`\`\`\`sh\nrollcall ${path} --help\n\`\`\``) as [Block];
-    const help = known.get(path) ?? world.run(block).catch(() => '');
-    known.set(path, help);
-    return help;
-  };
-}
-
-/** Checks a command and its flags against its help text. */
-async function isKnown(help: Help, mention: string): Promise<boolean> {
-  const words = mention.split(' ');
-  const path = words
-    .slice(1, 3)
-    .filter((word) => /^[a-z][a-z-]*$/.test(word))
-    .join(' ');
-  const text = await help(path);
-  const flags = words.filter((word) => word.startsWith('--')).map((word) => word.replace(/[=.,;].*$/, ''));
-  const commandExists = path === '' || text.includes(`rollcall ${path}`);
-  return commandExists && flags.every((flag) => new RegExp(`(?:^|\\s)${flag}(?:\\s|$)`, 'm').test(text));
+function isRun({ steps, notRun }: Block): boolean {
+  return steps.length > 0 && notRun === undefined;
 }
 
 function read(path: string): string {

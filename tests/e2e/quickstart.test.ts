@@ -62,6 +62,7 @@ it('rotates the token of a fleet in Python and Perl, and finds the forgotten job
 
   await follow(0, agents);
   for (const machine of machines) await startMachine(machine, (machine === 'control' ? python : perl) as Service);
+  await verifyIntegration();
   const traffic = startTraffic();
   const nightly = startJob('nightly-report/1');
   writeFileSync(
@@ -139,6 +140,17 @@ async function startMachine(machine: string, service: Service): Promise<void> {
   await world.run(readBlocks(`\`\`\`sh\n${command}\n\`\`\``)[0] as Block);
   await waitUntil(`${machine} has the token`, () => existsSync(join(home, 'fleet-token/send')), { withinMs: 60_000 });
   running.set(machine, await startService(service, join(home, 'fleet-token')));
+}
+
+/** Runs the commands of the guide on the control plane's machine. */
+async function verifyIntegration(): Promise<void> {
+  const guide = readFileSync(join(root, 'docs/guides/connect-a-service.md'), 'utf8')
+    .replaceAll('/run/rollcall/verifiers', './control')
+    .replaceAll('/var/lib/rollcall-agent', './control/state')
+    .replaceAll('$TOKEN', OLD_TOKEN);
+  const printed: string[] = [];
+  for (const block of readBlocks(guide)) if (block.steps.length > 0) printed.push(await world.run(block));
+  expect(printed[0]).toMatch(/^HTTP\/1.1 200.*^X-Rollcall-Version: 1\r$/ims);
 }
 
 /** Every machine calls the control plane, and the control plane every machine, with the token of its token file. */

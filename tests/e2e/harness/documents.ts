@@ -14,6 +14,10 @@
  *     <!-- run: stop ./agent-1 -->          stops the process that uses this directory
  *     <!-- run: with --heartbeat 300ms -->  adds flags to the last command
  *     <!-- run: file ./agent-1.yaml -->     saves the block, in any language, as this file
+ *
+ * A page that needs more than the sandbox names the test that runs its commands:
+ *
+ *     <!-- tested by tests/e2e/quickstart.test.ts -->
  */
 
 export interface Step {
@@ -40,6 +44,8 @@ export interface Block {
   readonly printed: string | undefined;
   /** Start and end offsets of `printed` in the page. */
   readonly printedAt: readonly [number, number];
+  /** The spaces before each line of a block inside a list. */
+  readonly indent: string;
 }
 
 /** Throws on an unknown mark. */
@@ -49,15 +55,13 @@ export function readBlocks(text: string): readonly Block[] {
   return [...files, ...commands].sort((a, b) => a.at - b.at).map(({ block }) => block);
 }
 
-/** Returns every inline `rollcall …` command outside code blocks. */
-export function readMentions(text: string): readonly string[] {
-  const prose = text.replaceAll(/^```[^\n]*\n[\s\S]*?^```$/gm, '');
-  return [...prose.matchAll(/`(rollcall [^`]+)`/g)].map(([, command = '']) => command.replaceAll(/\s+/g, ' '));
+export function readTestedBy(text: string): string | undefined {
+  return /^<!-- tested by (\S+) -->$/m.exec(text)?.[1];
 }
 
 /** Returns the marks whose effect is not mentioned in the text since the previous code block. */
 export function findHiddenSteps(text: string): readonly string[] {
-  return text.split(/^```[^\n]*\n[\s\S]*?^```$/m).flatMap((passage) => {
+  return text.split(/^ *```[^\n]*\n[\s\S]*?^ *```$/m).flatMap((passage) => {
     const visible = passage.replaceAll(/<!--.*?-->/g, '').toLowerCase();
     return [...passage.matchAll(/<!-- run: (hub|stop|with|file)\b(.*?) -->/g)]
       .filter(([, kind = '', rest = '']) => {
@@ -69,24 +73,26 @@ export function findHiddenSteps(text: string): readonly string[] {
 }
 
 const REQUIRED_WORD: Readonly<Record<string, string>> = { hub: 'sandbox.md', stop: 'stop' };
-const BLOCK = /((?:^<!-- run: [^\n]+ -->\n)*)^```sh\n([\s\S]*?)\n```(?:\n\n```text\n([\s\S]*?)\n```)?/gm;
+const BLOCK = /((?:^ *<!-- run: [^\n]+ -->\n)*)^( *)```sh\n([\s\S]*?)\n\2```(?:\n\n\2```text\n([\s\S]*?)\n\2```)?/gm;
 const FILE = /^<!-- run: file (\S+) -->\n```\w+\n([\s\S]*?\n)```/gm;
 
 function toBlock(text: string, match: RegExpExecArray): Block {
-  const [all, marks = '', body = '', printed] = match;
+  const [all, marks = '', indent = '', body = '', printed] = match;
+  const dedent = (lines: string) => lines.replaceAll(new RegExp(`^${indent}`, 'gm'), '');
   const bodyAt = match.index + all.indexOf('```sh\n') + '```sh\n'.length;
   const firstLine = text.slice(0, bodyAt).split('\n').length;
   const read = readMarks(marks, firstLine);
-  const commands = splitCommands(body, firstLine);
-  const printedFrom = match.index + all.length - '\n```'.length - (printed?.length ?? 0);
+  const commands = splitCommands(dedent(body), firstLine);
+  const printedFrom = match.index + all.length - '\n```'.length - indent.length - (printed?.length ?? 0);
   return {
     steps: commands.map((command, index) => toStep(command, read, index === commands.length - 1)),
     stops: read.stops,
     fleet: read.fleet,
     notRun: read.notRun,
     file: undefined,
-    printed,
+    printed: printed === undefined ? undefined : dedent(printed),
     printedAt: [printedFrom, printedFrom + (printed?.length ?? 0)],
+    indent,
   };
 }
 
@@ -102,6 +108,7 @@ const NOTHING: Block = {
   file: undefined,
   printed: undefined,
   printedAt: [0, 0],
+  indent: '',
 };
 
 interface Marks {

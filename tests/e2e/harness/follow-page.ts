@@ -31,7 +31,10 @@ export async function follow(path: string, rewrites: boolean): Promise<void> {
       const printed = await world.run(block);
       if (block.printed === undefined) continue;
       if (!rewrites) comparePrinted(block.printed, printed, block.steps[0]?.line ?? 0);
-      pieces.push(text.slice(from, block.printedAt[0]), shorten(printed, block.printed));
+      pieces.push(
+        text.slice(from, block.printedAt[0]),
+        shorten(printed, block.printed).replaceAll(/^(?=.)/gm, block.indent),
+      );
       from = block.printedAt[1];
     }
   } finally {

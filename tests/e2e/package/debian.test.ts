@@ -199,9 +199,8 @@ describe.skipIf(!canBootMachines).each(['bookworm', 'trixie'])('the package on %
   });
 });
 
-/** Includes the blocks inside of lists. */
 function commandsOf(operation: string): string[] {
-  const text = readFileSync(join(root, `docs/operations/${operation}.md`), 'utf8').replaceAll(/^ +/gm, '');
+  const text = readFileSync(join(root, `docs/operations/${operation}.md`), 'utf8');
   return readBlocks(text).flatMap(({ steps }) => steps.map(({ command }) => command));
 }
 
