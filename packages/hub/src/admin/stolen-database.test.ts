@@ -183,3 +183,18 @@ it.each([
   expect(entries.map((entry) => entry !== undefined && isUnreadable(entry))).toEqual([true, false]);
   expect(await codeOf(other.heartbeat(hub))).toBe('done');
 });
+
+it('a copy of the table `sessions` contains no code, cookie or CSRF token', async () => {
+  const link = async () => (await createLink(hub, { ...operator, role: 'viewer' })).code;
+  const code = await link();
+  const { cookie, csrfToken } = await signIn(hub, await link(), '127.0.0.1');
+  const rows = await hub.db.selectFrom('sessions').selectAll().execute();
+  expect(rows).toHaveLength(2);
+  for (const secret of [code, cookie, csrfToken]) {
+    for (const form of [secret, Buffer.from(secret, 'base64url').toString('hex')]) {
+      expect(JSON.stringify(rows)).not.toContain(form);
+    }
+  }
+  for (const { digest } of rows) expect(await codeOf(signIn(hub, digest, '127.0.0.1'))).toBe('sign_in_refused');
+  expect(await codeOf(signIn(hub, code, '127.0.0.1'))).toBe('done');
+});

@@ -38,7 +38,7 @@ export function identifyByToken(hub: OperatorSource): Identify {
 }
 
 /**
- * Puts a rate limit before `find`, which costs a query, and throws `unauthenticated` if it finds nobody. A connection
+ * Puts a rate limit before `find`, which costs a query, and throws `unauthenticated` without a result. A connection
  * that has presented a valid credential uses its operator's budget, so that anonymous requests cannot starve it.
  */
 export function limitLookups<Found extends { readonly name: string }>(
