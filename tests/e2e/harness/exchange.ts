@@ -57,8 +57,8 @@ function talk(address: Address, request: Buffer, timeoutMs = 15_000): Promise<Bu
     socket.once('port' in address ? 'secureConnect' : 'connect', () => socket.write(request));
     socket.on('data', (chunk: Buffer) => {
       chunks.push(chunk);
-      // The event stream never ends, so stop after its list of hosts.
-      if (chunk.includes('data: {"type":"synced"}')) socket.destroy();
+      // Event streams never end, so stop after the list of hosts, or after the first change.
+      if (chunk.includes('data: {"type":"synced"}') || chunk.includes('data: {"changed":')) socket.destroy();
     });
     // A server that refuses a body it has not read may reset after its answer.
     socket.once('error', (error: Error) => (chunks.length > 0 ? resolve(Buffer.concat(chunks)) : reject(error)));
