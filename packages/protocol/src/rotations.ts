@@ -4,7 +4,7 @@ import { type Static, Type } from 'typebox';
 import { count } from './heartbeat.ts';
 import { nullable } from './nullable.ts';
 import { refusedCaller } from './secrets.ts';
-import { hostId, name, networkAddress, participant, rotated, sentence, time, word } from './text-kinds.ts';
+import { digits, hostId, name, networkAddress, participant, rotated, sentence, time, word } from './text-kinds.ts';
 
 export const phase = Type.Union([
   Type.Literal('planned'),
@@ -60,8 +60,15 @@ export const blocker = Type.Object({
   pid: Type.Optional(count(1)),
   more: Type.Optional(count()),
   problem: Type.Optional(word()),
+  /** How many further blockers of this kind the query has left out. */
+  unlisted: Type.Optional(count(1)),
 });
 export type BlockerRow = Static<typeof blocker>;
+
+export const showRotationQuery = Type.Object({
+  /** Lists at most this many blockers with the same code, version and problem; by default, all. */
+  perKind: Type.Optional(digits()),
+});
 
 export const rotationStatus = Type.Object({
   rotation: rotationRow,

@@ -45,6 +45,7 @@ import {
   retireBody,
   rollbackBody,
   rotationStatus,
+  showRotationQuery,
   startRotationAnswer,
   startRotationBody,
 } from './rotations.ts';
@@ -198,13 +199,10 @@ export const routes = {
     startRotationAnswer,
   ),
   /** `:id` may be the name of a secret: its newest rotation. */
-  showRotation: get(
-    'operator',
-    '/v1/rotations/:id',
-    'viewer',
-    'Show a rotation’s phase, blockers and progress',
-    rotationStatus,
-  ),
+  showRotation: {
+    ...get('operator', '/v1/rotations/:id', 'viewer', 'Show a rotation’s phase, blockers and progress', rotationStatus),
+    query: showRotationQuery,
+  },
   advanceRotation: post(
     'operator',
     '/v1/rotations/:id/advance',

@@ -5,7 +5,7 @@ import type { ChartData } from './chart-data.ts';
 import { Plot, ValueTable } from './plot.tsx';
 
 export interface ChartContent {
-  /** The data, or why there is none. */
+  /** The data, or the text of an empty state. */
   readonly body: ChartData | { readonly empty: string; readonly detail: string };
   /** What the data covers. */
   readonly caption: string;

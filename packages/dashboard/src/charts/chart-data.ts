@@ -23,7 +23,7 @@ export interface ChartData {
   readonly ticks: (width: number) => readonly Tick[];
   /** From the bottom of a stack to its top. */
   readonly series: readonly Series[];
-  /** A range of `x` that has a meaning of its own. */
+  /** A shaded and labeled range of `x`. */
   readonly zone?: {
     readonly from: number;
     readonly to: number;

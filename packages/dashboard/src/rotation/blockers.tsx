@@ -8,13 +8,13 @@ import { resumeHost } from '../host/host-actions.tsx';
 import { counted, formatNumber } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
-import { groupBlockers, hostOf, needsOperator } from './group-blockers.ts';
+import { type BlockerGroup, groupBlockers, hostOf, needsOperator } from './group-blockers.ts';
 import { dismiss, exclude, scan } from './rotation-actions.tsx';
 
 const LISTED_NAMES = 6;
 
 interface Props {
-  readonly problem: Problem;
+  readonly problem: BlockerGroup;
   readonly rotation: RotationRow;
 }
 
@@ -28,11 +28,12 @@ interface ListProps {
 
 export function Blockers({ status, most, rest }: ListProps) {
   const { rotation, blockers } = status;
-  const groups = groupBlockers(blockers);
-  const more = groups.slice(most).reduce((sum, { names }) => sum + names.length, 0);
+  const groups = groupBlockers(blockers).slice(0, most);
+  const total = blockers.reduce((sum, { unlisted = 0 }) => sum + 1 + unlisted, 0);
+  const more = groups.reduce((left, { count }) => left - count, total);
   return (
     <ul class="notices">
-      {groups.slice(0, most).map((problem) => (
+      {groups.map((problem) => (
         <li key={[problem.code, problem.names[0], problem.address, problem.place].join()}>
           <Blocker problem={problem} rotation={rotation} />
         </li>
@@ -73,7 +74,7 @@ function fillInHost(template: string, { names: [who = '', ...others] }: Problem,
   return template.replaceAll(/HOST(?:\/NAME)?/g, (word) => (word === 'HOST' ? (host ?? word) : who));
 }
 
-function Names({ problem: { names }, rotation }: Props) {
+function Names({ problem: { names, count }, rotation }: Props) {
   return (
     <>
       {names.slice(0, LISTED_NAMES).map((who, at) => {
@@ -85,7 +86,7 @@ function Names({ problem: { names }, rotation }: Props) {
           </Fragment>
         );
       })}
-      {names.length > LISTED_NAMES && ` and ${formatNumber(names.length - LISTED_NAMES)} more`}
+      {count > LISTED_NAMES && ` and ${formatNumber(count - LISTED_NAMES)} more`}
     </>
   );
 }

@@ -22,3 +22,12 @@ it.each([
 ])('finds the host of %s', (who, host) => {
   expect(hostOf(who, 'api-token')).toBe(host);
 });
+
+it('adds unlisted blockers only to a group whose facts they share', () => {
+  const groups = groupBlockers([
+    { who: 'a', code: 'switch_pending', since },
+    { who: 'b', code: 'switch_pending', since, unlisted: 98 },
+    { who: 'c', code: 'host_offline', since, at: since, unlisted: 7 },
+  ]);
+  expect(groups.map(({ names, count }) => `${names.join()} ${count}`)).toEqual(['c 1', 'a,b 100']);
+});

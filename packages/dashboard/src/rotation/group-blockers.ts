@@ -29,12 +29,22 @@ export function needsOperator({ code, problem }: Pick<Problem, 'code' | 'problem
   return !WAITING.has(code) || problem !== undefined;
 }
 
+/** The query for a rotation. In a large fleet, the full list of blockers has megabytes. */
+export const fewBlockers = { perKind: '500' };
+
+export interface BlockerGroup extends Problem {
+  /** Includes blockers that the hub did not list. */
+  readonly count: number;
+}
+
 /** Merges blockers that differ only in whom they concern. Those that need an operator come first. */
-export function groupBlockers(blockers: readonly BlockerRow[]): Problem[] {
-  const groups = new Map<string, Problem & { readonly names: string[] }>();
-  for (const { who, since: _since, ...facts } of blockers) {
+export function groupBlockers(blockers: readonly BlockerRow[]): BlockerGroup[] {
+  const groups = new Map<string, Problem & { readonly names: string[]; count: number }>();
+  for (const { who, since: _since, unlisted = 0, ...facts } of blockers) {
     const key = JSON.stringify(facts);
-    const group = groups.get(key) ?? { ...facts, names: [] };
+    const group = groups.get(key) ?? { ...facts, names: [], count: 0 };
+    // A blocker that is alone in its group has facts of its own, which the unlisted ones do not share.
+    group.count += group.names.length === 0 ? 1 : 1 + unlisted;
     group.names.push(who);
     groups.set(key, group);
   }

@@ -14,6 +14,7 @@ import { Prose } from '../ui/prose.tsx';
 import { WithCharts } from '../ui/with-charts.tsx';
 import { Blockers } from './blockers.tsx';
 import { isRunning, kindOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
+import { fewBlockers } from './group-blockers.ts';
 import { NextStep } from './next-step.tsx';
 import { OldVersionUsers } from './old-version-users.tsx';
 import { Progress } from './progress.tsx';
@@ -25,7 +26,7 @@ const LISTED_BLOCKERS = 25;
 
 /** `id` may be the name of a secret, which stands for its newest rotation. */
 export function RotationPage({ id }: { readonly id: string }) {
-  const query = useQuery('showRotation', 'rotations', { params: { id } });
+  const query = useQuery('showRotation', 'rotations', { params: { id }, query: fewBlockers });
   const secrets = useQuery('listSecrets', 'rotations');
   const status = query.data;
   return (

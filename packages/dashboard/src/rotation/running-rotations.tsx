@@ -8,6 +8,7 @@ import { formatNumber } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Blockers } from './blockers.tsx';
 import { isRunning, stateOf, titleOf } from './describe-rotation.ts';
+import { fewBlockers } from './group-blockers.ts';
 import { NextStep } from './next-step.tsx';
 import { Timeline } from './timeline.tsx';
 
@@ -28,7 +29,7 @@ export function RunningRotations() {
 }
 
 function RunningRotation({ id }: { readonly id: string }) {
-  const query = useQuery('showRotation', 'rotations', { params: { id } });
+  const query = useQuery('showRotation', 'rotations', { params: { id }, query: fewBlockers });
   return <Loaded query={query}>{(status) => <Summary status={status} />}</Loaded>;
 }
 

@@ -4,6 +4,7 @@ import { type Blocker, type HubCheck, type Rotation, readiness } from '@rollcall
 import type { BlockerRow, ReadinessAnswer, RotationRow, RotationStatus } from '@rollcall/protocol';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
+import { inSlices } from '../registry/in-slices.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { hostsDeadlineWouldCutOff } from './cut-off.ts';
@@ -11,18 +12,36 @@ import { kindOf } from './kind-of.ts';
 import { readRotation, viewRegistry } from './view.ts';
 import { readCutOff } from './write.ts';
 
-export async function showRotation(hub: Hub, id: string): Promise<RotationStatus> {
+export async function showRotation(hub: Hub, id: string, perKind = Number.POSITIVE_INFINITY): Promise<RotationStatus> {
   const rotation = await readRotation(hub, hub.db, id);
   const kind = kindOf(rotation.secret);
   const view = await kind.view(hub, hub.db, rotation);
   return {
     rotation: toRotationRow(view.rotation),
-    blockers: view.blockers.map(toBlockerRow),
+    blockers: await listBlockers(hub, view.blockers, perKind),
     ...kind.describeProgress(view, hub),
     verifyUntil: toTimeOrNull(kind.deadline(view)),
     cutOff: await readCutOff(hub, hub.db, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };
+}
+
+/** Lists at least one blocker of each kind, because an empty list means that the phase can end. */
+async function listBlockers({ clock }: Hub, blockers: readonly Blocker[], perKind: number): Promise<BlockerRow[]> {
+  const rows: BlockerRow[] = [];
+  const kinds = new Map<string, { listed: number; last: BlockerRow }>();
+  await inSlices(clock, blockers, (blocker) => {
+    const key = `${blocker.code} ${blocker.version} ${blocker.problem}`;
+    const kind = kinds.get(key);
+    if (kind !== undefined && kind.listed >= perKind) {
+      kind.last.unlisted = (kind.last.unlisted ?? 0) + 1;
+      return;
+    }
+    const last = toBlockerRow(blocker);
+    rows.push(last);
+    kinds.set(key, { listed: (kind?.listed ?? 0) + 1, last });
+  });
+  return rows;
 }
 
 function toBlockerRow({ sinceMs, atMs, untilMs, ...blocker }: Blocker): BlockerRow {

@@ -1,5 +1,13 @@
 import { limits } from '@rollcall/core/limits';
-import type { AnswerOf, ChangeEvent, FleetAnswer, HistoryAnswer, routes, ShowHostAnswer } from '@rollcall/protocol';
+import type {
+  AnswerOf,
+  ChangeEvent,
+  FleetAnswer,
+  HistoryAnswer,
+  RotationStatus,
+  routes,
+  ShowHostAnswer,
+} from '@rollcall/protocol';
 import type { FastifyInstance } from 'fastify';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { HubStatus } from '../admin/hub-status.ts';
@@ -12,6 +20,7 @@ import { resumeHost, suspendHost } from '../hosts/suspend-host.ts';
 import { codeOf, createTestHub, DAY_MS, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { decideAuthMethodRule } from '../rotation/decide-auth-method.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from '../rotation/rotation.fixture.ts';
+import { stepRotations } from '../rotation/rotation.ts';
 import { createOperatorSocket } from './operator-listener.ts';
 
 let hub: TestHub;
@@ -138,6 +147,20 @@ it('GET /v1/audit pages backward through the history of a host', async () => {
   const newest = await page('limit=2');
   expect(newest.map(({ action }) => action)).toEqual(['host.resumed', 'host.suspended']);
   expect([...newest, ...(await page(`before=${newest[1]?.seq}`))]).toEqual(await page(''));
+});
+
+it('GET /v1/rotations/ID can count blockers instead of listing them', async () => {
+  for (const id of ['db-1', 'db-2']) await joinNew(hub, id);
+  await rotateSecret(hub);
+  await stepRotations(hub);
+  await hub.wall.advance(MINUTE_MS);
+  const offline = async (query: string) =>
+    (await read<RotationStatus>(`/v1/rotations/master?${query}`)).blockers
+      .filter(({ code }) => code === 'host_offline')
+      .map(({ who, unlisted = 0 }) => `${who}+${unlisted}`);
+  expect(await offline('')).toEqual(['Web-1+0', 'db-1+0', 'db-2+0']);
+  expect(await offline('perKind=2')).toEqual(['Web-1+0', 'db-1+1']);
+  expect(await offline('perKind=0')).toEqual(['Web-1+2']);
 });
 
 describe('the refusals of a host', () => {

@@ -33,7 +33,9 @@ export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.deleteSecret, async ({ name, actor }) => deleteSecret(hub, name, actor));
 
   on(routes.listRotations, async () => ({ rotations: (await listRotations(hub.db, hub.vault)).map(toRotationRow) }));
-  on(routes.showRotation, async ({ name }) => showRotation(hub, name));
+  on(routes.showRotation, async ({ name, query }) =>
+    showRotation(hub, name, Number(query.perKind ?? Number.POSITIVE_INFINITY)),
+  );
   on(routes.startRotation, async ({ body, actor }) => {
     const { reason = 'planned', exclude = [], deadline, ...rest } = body;
     const deadlineMs = deadline === undefined ? null : parseInstant(deadline);
