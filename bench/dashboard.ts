@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { limits } from '@rollcall/core/limits';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { askOperator, type HubAddress, readOperator } from './heartbeat/registry.ts';
 import { atMost, type BenchResult, figure, median, p99 } from './measure.ts';
@@ -30,7 +29,7 @@ export async function benchDashboard(): Promise<BenchResult[]> {
   const fleet = createFleet(ONLINE, [replica]);
   try {
     await fleet.send(ONLINE);
-    const [, aloneMs] = await besideHeartbeats(fleet, () => sleep(limits.freshMinMs));
+    const [, aloneMs] = await besideHeartbeats(fleet, () => sleep(10_000));
     const [results, besideMs] = await besideHeartbeats(fleet, () => measure(browser, replica.address));
     const pictures = process.env['ROLLCALL_SCREENSHOTS'];
     if (pictures !== undefined) await besideHeartbeats(fleet, () => photograph(browser, replica.address, pictures));
@@ -88,6 +87,7 @@ async function measure(browser: Browser, hub: HubAddress): Promise<BenchResult[]
 async function signIn(browser: Browser, hub: HubAddress): Promise<Page> {
   const { url } = (await askOperator(hub, '/v1/sign-in-links', {})) as { url: string };
   const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
+  page.setDefaultTimeout(120_000);
   await page.addInitScript(`window.firstRowMs = (async () => {
     while (document.querySelector('${ROW}') === null) await new Promise(requestAnimationFrame);
     await new Promise(requestAnimationFrame);
@@ -121,7 +121,7 @@ async function photograph(browser: Browser, hub: HubAddress, dir: string): Promi
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
       const name = `${path.replace('/', '-') || 'fleet'}-${colorScheme}.png`;
-      await page.screenshot({ path: join(dir, name), fullPage: true });
+      await page.screenshot({ path: join(dir, name), fullPage: true, animations: 'disabled' });
     }
   }
 }
