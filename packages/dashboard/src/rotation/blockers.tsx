@@ -82,7 +82,13 @@ function Names({ problem: { names, count }, rotation }: Props) {
         return (
           <Fragment key={who}>
             {at > 0 && ', '}
-            {host === undefined ? <Untrusted text={nameOf(who)} /> : <a href={links.host(host)}>{nameOf(who)}</a>}
+            {host === undefined ? (
+              <Untrusted text={nameOf(who)} />
+            ) : (
+              <a class="host-name" href={links.host(host)}>
+                {nameOf(who)}
+              </a>
+            )}
           </Fragment>
         );
       })}

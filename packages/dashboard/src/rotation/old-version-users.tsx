@@ -37,16 +37,19 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
 
 function Uses({ label, uses }: { readonly label: string; readonly uses: readonly Use[] }) {
   return (
-    <Table
-      label={label}
-      rows={uses}
-      keyOf={keyOfCaller}
-      columns={{
-        Caller: (use) => <Caller caller={use} />,
-        From: ({ address }) => <Untrusted text={address} />,
-        Calls: ({ verifier = 'the hub' }) => <Untrusted text={nameOf(verifier)} />,
-        'Last use': ({ at }) => <Age time={at} />,
-      }}
-    />
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the list.
+    <section class="card-scroller" aria-label={label} tabIndex={0}>
+      <Table
+        label={label}
+        rows={uses}
+        keyOf={keyOfCaller}
+        columns={{
+          Caller: (use) => <Caller caller={use} />,
+          From: ({ address }) => <Untrusted text={address} />,
+          Calls: ({ verifier = 'the hub' }) => <Untrusted text={nameOf(verifier)} />,
+          'Last use': ({ at }) => <Age time={at} />,
+        }}
+      />
+    </section>
   );
 }
