@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '@rollcall/core/limits';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { askOperator, type HubAddress, readOperator } from './heartbeat/registry.ts';
 import { atMost, type BenchResult, figure, median, p99 } from './measure.ts';
@@ -61,7 +62,9 @@ async function besideHeartbeats<T>(fleet: Fleet, act: () => Promise<T>): Promise
 
 async function measure(browser: Browser, hub: HubAddress): Promise<BenchResult[]> {
   const paintsMs: number[] = [];
-  for (let round = 0; round < 5; round += 1) {
+  for (let round = 0; round < 3; round += 1) {
+    // The first visitor has to wait for a new survey of the fleet.
+    if (round > 0) await sleep(limits.fleetSurveyKeptMs);
     const page = await signIn(browser, hub);
     paintsMs.push(await page.evaluate<number>('window.firstRowMs'));
     await page.close();
@@ -77,7 +80,7 @@ async function measure(browser: Browser, hub: HubAddress): Promise<BenchResult[]
   }
   await page.close();
   return [
-    atMost('dashboard.first_rows', median(paintsMs), 'ms from opening the link, with an empty cache', 1_000),
+    atMost('dashboard.first_rows', median(paintsMs), 'ms from opening the link, with empty caches', 1_000),
     atMost('dashboard.longest_frame', Math.max(...framesMs), `ms, of ${framesMs.length} frames while scrolling`, 50),
     atMost('dashboard.search', median(searchesMs), 'ms', 50),
   ];
