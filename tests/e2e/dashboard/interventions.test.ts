@@ -77,5 +77,8 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
     const { fleet, page } = dashboard();
     await fleet.ask('POST', '/v1/sessions/end', {});
     await page.getByText('Your session has ended.').waitFor();
+    await page.reload();
+    await page.getByText('Your session has ended.').waitFor();
+    expect(await findBarriers(page)).toEqual([]);
   });
 });

@@ -16,6 +16,12 @@ export class HubError extends Error {
   }
 }
 
+export const sessionEnded = new HubError({
+  code: 'session_ended',
+  title: 'Your session has ended.',
+  hint: 'Sign in again.',
+});
+
 /** Anything but the hub's answer means that the request or its response was lost. */
 export function toHubError(error: unknown): HubError {
   if (error instanceof HubError) return error;
@@ -31,6 +37,7 @@ export async function readHubError(response: Response): Promise<HubError> {
   if (response.headers.get('content-type')?.startsWith('application/problem+json')) {
     return new HubError((await response.json()) as Problem);
   }
+  if (response.status === 401) return sessionEnded;
   return new HubError({
     code: `http_${response.status}`,
     title: `The request failed with status ${response.status}.`,

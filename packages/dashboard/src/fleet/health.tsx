@@ -1,4 +1,5 @@
 import type { FleetAnswer, FleetTotals } from '@rollcall/protocol';
+import { Fragment } from 'preact';
 import { allOf } from '../api/all-of.ts';
 import { type Query, useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
@@ -66,17 +67,16 @@ function IssueItem({ issue: { tone, title, text, hosts = [], link } }: { readonl
       {link.label}
     </a>
   );
+  const names = hosts.map((host, at) => (
+    <Fragment key={host}>
+      {at > 0 ? ', ' : ' '}
+      <a href={links.host(host)}>{host}</a>
+    </Fragment>
+  ));
   return (
     <li>
-      <Notice tone={tone} title={title} action={action}>
+      <Notice tone={tone} title={[title, names]} action={action}>
         <Prose text={text} />
-        <div class="row">
-          {hosts.map((host) => (
-            <a key={host} href={links.host(host)}>
-              {host}
-            </a>
-          ))}
-        </div>
       </Notice>
     </li>
   );

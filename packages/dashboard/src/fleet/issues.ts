@@ -11,7 +11,7 @@ export interface Issue {
   readonly tone: 'warn' | 'bad';
   readonly title: string;
   readonly text: string;
-  /** The hosts that have it, if they are few. */
+  /** The hosts to name after the title. */
   readonly hosts?: readonly string[];
   readonly link?: { readonly label: string; readonly href: string };
 }
@@ -73,7 +73,7 @@ function hostIssues({ totals, hosts: rows }: FleetAnswer): Issue[] {
         ? { label: 'Review keys', href: links.keys() }
         : { label: 'Show hosts', href: links.fleet({ state: reason }) };
     const isFew = count === hosts.length && count <= NAMED_HOSTS;
-    const title = `${label}: ${counted(count, 'host')}`;
+    const title = isFew ? `${label}:` : `${label}: ${counted(count, 'host')}`;
     return { id: reason, tone, title, text: meaning, hosts: isFew ? hosts : [], link };
   });
 }

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { CSRF_TOKEN_KEY, createHubClient, type HubClient } from '../api/hub-client.ts';
-import { HubError, toHubError } from '../api/hub-error.ts';
+import { HubError, sessionEnded, toHubError } from '../api/hub-error.ts';
 import type { Session } from '../app/services.ts';
 import type { Browser } from '../browser.ts';
 
@@ -14,8 +14,6 @@ interface SignIn {
   readonly state: State;
   readonly signOut: () => Promise<void>;
 }
-
-const sessionEnded = new HubError({ code: 'session_ended', title: 'Your session has ended.', hint: 'Sign in again.' });
 
 export function useSignIn(browser: Browser): SignIn {
   const [state, setState] = useState<State>({ kind: 'checking' });
