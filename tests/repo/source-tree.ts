@@ -11,14 +11,14 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** All text files that Git tracks or does not ignore. */
+/** All files that Git tracks or does not ignore. Binary files have no text. */
 export function repositoryFiles(): readonly SourceFile[] {
   const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: root });
   const paths = [...new Set(listed.toString('utf8').split('\0'))].filter((path) => path !== '').sort();
   return paths
     .filter((path) => existsSync(join(root, path)))
     .map((path) => ({ path, text: readFileSync(join(root, path), 'utf8') }))
-    .filter(({ text }) => !text.includes('\0'));
+    .map(({ path, text }) => ({ path, text: text.includes('\0') ? '' : text }));
 }
 
 export interface Manifest {
