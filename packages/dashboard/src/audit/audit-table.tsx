@@ -50,6 +50,6 @@ function Details({ details }: Pick<AuditRecord, 'details'>) {
 
 /** Fingerprints are cut, or an operator could copy a pending one from here instead of reading it on the host. */
 function shorten(value: unknown): string {
-  if (Array.isArray(value)) return value.length === 0 ? 'none' : listed(value.map(shorten));
+  if (Array.isArray(value)) return value.length === 0 ? 'none' : listed(value.map(shorten), 5);
   return (typeof value === 'string' ? value : JSON.stringify(value)).replaceAll(/\b[0-9a-f]{64}\b/g, fingerprintStart);
 }

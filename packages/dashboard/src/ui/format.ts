@@ -12,9 +12,9 @@ export function counted(count: number, noun: string): string {
 const LISTED_ITEMS = 30;
 
 /** `a, b, c and 970 more`. */
-export function listed(items: readonly string[]): string {
-  const more = items.length - LISTED_ITEMS;
-  return `${items.slice(0, LISTED_ITEMS).join(', ')}${more > 0 ? ` and ${formatNumber(more)} more` : ''}`;
+export function listed(items: readonly string[], most = LISTED_ITEMS): string {
+  const more = items.length - most;
+  return `${items.slice(0, most).join(', ')}${more > 0 ? ` and ${formatNumber(more)} more` : ''}`;
 }
 
 /** `2026-11-29 14:00:00` */
