@@ -21,8 +21,8 @@ export const signInRoutes = {
     'operator',
     '/v1/sessions/end',
     'admin',
-    'End the dashboard sessions and links of one name, or of everyone',
-    Type.Object({ name: Type.Optional(sentence(200)) }),
+    'End the dashboard sessions and links of one name, or with `*` of everyone',
+    Type.Object({ name: sentence(200) }),
     ended,
   ),
   signInMethods: get(

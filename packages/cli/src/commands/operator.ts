@@ -80,7 +80,7 @@ const signOut = defineVerb<{ readonly all?: boolean }>({
   options: [{ flags: '--all', description: 'sign out everyone' }],
   run: async (context, [name], { all = false }) => {
     if ((name === undefined) !== all) throw usageError('give either a name or --all');
-    const answer = await context.hub().call(routes.endSessions, { body: name === undefined ? {} : { name } });
+    const answer = await context.hub().call(routes.endSessions, { body: { name: name ?? '*' } });
     return { json: answer, text: [`Sessions and links ended: ${answer.ended}.`] };
   },
 });

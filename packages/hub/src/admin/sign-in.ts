@@ -83,14 +83,14 @@ export function signOut(hub: Hub, session: SessionRecord): Promise<{ ended: numb
   });
 }
 
-/** Ends the sessions and links of `name`, or of everyone. */
-export function endSessions(hub: Hub, name: string | undefined, actor: Actor): Promise<{ ended: number }> {
+/** Ends the sessions and links of `name`, or with `*` of everyone. */
+export function endSessions(hub: Hub, name: string, actor: Actor): Promise<{ ended: number }> {
   return revoke(hub, async (tx) => {
     const all = tx.deleteFrom('sessions').returning('expires_at');
-    const rows = await (name === undefined ? all : all.where('name', '=', name)).execute();
+    const rows = await (name === '*' ? all : all.where('name', '=', name)).execute();
     const at = hub.clock.now();
     const details = { ended: rows.filter(({ expires_at }) => expires_at > at).length };
-    await appendAudit(tx, { at, actor, action: 'session.ended', target: name ?? '*', outcome: 'done', details });
+    await appendAudit(tx, { at, actor, action: 'session.ended', target: name, outcome: 'done', details });
     return details;
   });
 }
