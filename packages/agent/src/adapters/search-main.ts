@@ -3,12 +3,13 @@
  * one with the totals. Its priority is low but not the lowest, or it would never finish on a busy host.
  */
 import { readFileSync, writeSync } from 'node:fs';
-import { constants, setPriority } from 'node:os';
+import { constants, getPriority, setPriority } from 'node:os';
 import { limits } from '@rollcall/core/limits';
 import type { SearchRequest } from '../scan/search.ts';
 import { searchHost } from './search-host.ts';
 
-setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
+// An agent with a high `Nice=` may not raise its priority.
+setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
 const parent = process.ppid;
 const request = JSON.parse(readFileSync(0, 'utf8')) as SearchRequest;
 const write = (line: unknown) => writeSync(1, `${JSON.stringify(line)}\n`);
