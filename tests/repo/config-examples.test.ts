@@ -11,12 +11,18 @@ import {
   renderConfigExample,
 } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
+import { renderConfiguration } from '../../scripts/render-configuration.ts';
 import { root } from './source-tree.ts';
 
 const rows = [
   ['hub', renderConfigExample(hubConfigTable, hubExampleOptions), hubConfigTable, readHubConfig],
   ['agent', renderConfigExample(agentConfigTable, agentExampleOptions), agentConfigTable, readAgentConfig],
 ] as const;
+
+it('docs/reference/configuration.md is up to date (fix: npm run docs)', () => {
+  const committed = readFileSync(join(root, 'docs/reference/configuration.md'), 'utf8');
+  expect(committed).toBe(renderConfiguration(hubConfigTable, agentConfigTable));
+});
 
 describe.each(rows)('deploy/%s.example.yaml', (name, rendered, table, read) => {
   const committed = readFileSync(join(root, 'deploy', `${name}.example.yaml`), 'utf8');
@@ -37,7 +43,10 @@ describe.each(rows)('deploy/%s.example.yaml', (name, rendered, table, read) => {
       const text = block.replace(/^# \S.*\n/gm, '').replace(/^#/gm, '');
       // `incarnation` is only valid with `master_file`.
       const alone = /^incarnation:/.test(text) ? `${text}\nmaster_file: /m\n` : text;
-      return Object.keys(read(source(alone), {}))[0];
+      // The keys of the dashboard need each other.
+      const key = /^(?:dashboard|oidc)\w*/.exec(text)?.[0];
+      const others = committed.match(/(?<=^#)(?:dashboard|oidc).*/gm)?.filter((line) => !line.startsWith(`${key}:`));
+      return Object.keys(read(source(key === undefined ? alone : [text, others].flat().join('\n')), {}))[0];
     });
     expect(keys.sort()).toEqual(Object.keys(table).sort());
   });

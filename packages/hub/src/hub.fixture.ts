@@ -32,6 +32,7 @@ import { createUpdates } from './database/updates.ts';
 import { createVault, type Vault } from './database/vault.ts';
 import { createCounts } from './http/counts.ts';
 import type { Hub, Settings } from './hub.ts';
+import { History } from './registry/history.ts';
 import { createLeases } from './registry/leases.ts';
 import { SharedLiveness } from './registry/liveness.ts';
 import { Pacing } from './registry/pacing.ts';
@@ -181,7 +182,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
     leases: await createLeases({ ...shared, log, trust, settings: allSettings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),
     pacing: new Pacing({ clock, log, registry, secrets, settings: allSettings }),
-    connections: shareConnections(null),
+    connections: shareConnections(null, true),
     secrets,
     keys,
     get hubKey() {
@@ -200,6 +201,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
       settings: allSettings,
     }),
     counts: createCounts(),
+    history: new History(),
     callers: await createCallers({ ...shared, secrets }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),

@@ -28,11 +28,15 @@ export type AuditRecord = Static<typeof auditRecord>;
 export const auditQuery = Type.Object({
   /** Returns only records after this sequence number. */
   after: Type.Optional(digits()),
+  /** Returns only records before this sequence number. */
+  before: Type.Optional(digits()),
+  /** Which records come first; by default, the oldest. */
+  order: Type.Optional(Type.Enum(['oldest', 'newest'])),
   limit: Type.Optional(digits()),
   actor: Type.Optional(sentence(200)),
   /** `pin.set`, or `pin` for every action on pins. */
   action: Type.Optional(word()),
-  /** A secret or `auth-method:shared-token` also selects the records of its rotations. */
+  /** A host id selects the history of that host. A secret or `auth-method:shared-token` also selects the records of its rotations. */
   target: Type.Optional(sentence(200)),
   since: Type.Optional(time()),
   outcome: Type.Optional(Type.Union([Type.Literal('done'), Type.Literal('refused')])),
@@ -115,6 +119,8 @@ export const hubStatusAnswer = Type.Object({
   metricsAddress: networkAddress(),
   /** The operator TCP listener; absent if only the Unix socket is available. */
   operatorsAddress: Type.Optional(networkAddress()),
+  /** Absent if the dashboard is off. */
+  dashboardUrl: Type.Optional(networkAddress()),
   /** The replica that responds comes first. Absent in version 0.1.0. */
   replicas: Type.Optional(Type.Array(replicaRow)),
   checks: Type.Array(Type.Object({ name: word(), ok: Type.Boolean(), detail: sentence() })),

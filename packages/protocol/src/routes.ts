@@ -22,6 +22,7 @@ import { identityRoutes } from './identities.ts';
 import { joinAnswer, joinBody, trustBundle } from './join.ts';
 import { nullable } from './nullable.ts';
 import { addOperatorBody, listOperatorsAnswer, operatorRow, operatorToken } from './operators.ts';
+import { overviewRoutes } from './overview.ts';
 import {
   acceptFirstUseAnswer,
   acceptFirstUseBody,
@@ -44,11 +45,13 @@ import {
   retireBody,
   rollbackBody,
   rotationStatus,
+  showRotationQuery,
   startRotationAnswer,
   startRotationBody,
 } from './rotations.ts';
 import { get, nothing, post, put } from './route.ts';
 import { secretRoutes } from './secret-routes.ts';
+import { signInRoutes } from './sign-in.ts';
 import { hostId, word } from './text-kinds.ts';
 import { timeAnswer, timeBody } from './time.ts';
 
@@ -120,6 +123,7 @@ export const routes = {
   openApi: get('operator', '/v1/openapi.json', 'viewer', 'Get this OpenAPI document', openApiAnswer),
   ...hubKeyRoutes,
   ...hostRoutes,
+  ...overviewRoutes,
   ...recoveryRoutes,
   ...identityRoutes,
   listAuthMethods: get(
@@ -195,13 +199,10 @@ export const routes = {
     startRotationAnswer,
   ),
   /** `:id` may be the name of a secret: its newest rotation. */
-  showRotation: get(
-    'operator',
-    '/v1/rotations/:id',
-    'viewer',
-    'Show a rotation’s phase, blockers and progress',
-    rotationStatus,
-  ),
+  showRotation: {
+    ...get('operator', '/v1/rotations/:id', 'viewer', 'Show a rotation’s phase, blockers and progress', rotationStatus),
+    query: showRotationQuery,
+  },
   advanceRotation: post(
     'operator',
     '/v1/rotations/:id/advance',
@@ -263,8 +264,9 @@ export const routes = {
     nothing,
     operatorToken,
   ),
+  ...signInRoutes,
   listAudit: {
-    ...get('operator', '/v1/audit', 'viewer', 'List audit records, oldest first', listAuditAnswer),
+    ...get('operator', '/v1/audit', 'viewer', 'List audit records', listAuditAnswer),
     query: auditQuery,
   },
 

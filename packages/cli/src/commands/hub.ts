@@ -1,10 +1,10 @@
 /** `rollcall hub`: creates, runs and inspects a hub. */
 
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { formatClock, formatInstant } from '@rollcall/core/wording';
 import { type HubStatusAnswer, type RestoreAnswer, readHubConfig, routes, shellWord } from '@rollcall/protocol';
 import { databaseOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
-import { formatClock, formatInstant } from '../output/age.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { formatReadiness } from '../output/readiness.ts';
 import { formatReplicas } from '../output/replicas.ts';
@@ -240,6 +240,7 @@ function formatStatus(answer: HubStatusAnswer, view: View): string[] {
         ['for hosts', answer.fleetAddress],
         ['metrics', answer.metricsAddress],
         ['operators', answer.operatorsAddress ?? 'Unix socket only'],
+        ...(answer.dashboardUrl === undefined ? [] : [['dashboard', answer.dashboardUrl] as const]),
         ['trust', answer.hubRoot.trustDomain],
         ['hub key', `serial ${answer.hubKey.serial}`],
         ['', answer.hubKey.kid],

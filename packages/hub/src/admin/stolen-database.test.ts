@@ -6,6 +6,7 @@
 import { FakeClock } from '@rollcall/core/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { listAudit } from '../audit/audit.ts';
+import { findSession } from '../auth/sessions.ts';
 import { createHubClock } from '../database/hub-clock.ts';
 import { readMeta, writeMeta } from '../database/meta.ts';
 import { transact } from '../database/transaction.ts';
@@ -18,6 +19,7 @@ import { isUnreadable } from '../registry/registry.ts';
 import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
 import { readRotation, viewRotation } from '../rotation/view.ts';
+import { createLink, signIn } from './sign-in.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -115,6 +117,18 @@ describe('a forged row', () => {
     },
   );
 
+  it.each(["role = 'admin'", "name = 'grace'", 'expires_at = expires_at + 1', 'epoch = 2', "auth_method = 'oidc'"])(
+    'of a session cannot set %s',
+    async (change) => {
+      const { code } = await createLink(hub, { ...operator, role: 'viewer' });
+      const { cookie, csrfToken } = await signIn(hub, code, '127.0.0.1');
+      const find = () => findSession(hub, hub.db, ['session', cookie, csrfToken]);
+      expect(await find()).toMatchObject({ role: 'viewer' });
+      hub.tamper(`update sessions set ${change}`);
+      expect(await codeOf(find())).toBe('store_unreadable');
+    },
+  );
+
   it('of the audit log is reported, and earlier records can still be read', async () => {
     const records = await listAudit(hub.db, 0, 100);
     hub.tamper(`update audit set details = '{"a":' where seq = ?`, records.length);
@@ -168,4 +182,19 @@ it.each([
   const entries = [host, other].map(({ id }) => hub.registry.get(id));
   expect(entries.map((entry) => entry !== undefined && isUnreadable(entry))).toEqual([true, false]);
   expect(await codeOf(other.heartbeat(hub))).toBe('done');
+});
+
+it('a copy of the table `sessions` contains no code, cookie or CSRF token', async () => {
+  const link = async () => (await createLink(hub, { ...operator, role: 'viewer' })).code;
+  const code = await link();
+  const { cookie, csrfToken } = await signIn(hub, await link(), '127.0.0.1');
+  const rows = await hub.db.selectFrom('sessions').selectAll().execute();
+  expect(rows).toHaveLength(2);
+  for (const secret of [code, cookie, csrfToken]) {
+    for (const form of [secret, Buffer.from(secret, 'base64url').toString('hex')]) {
+      expect(JSON.stringify(rows)).not.toContain(form);
+    }
+  }
+  for (const { digest } of rows) expect(await codeOf(signIn(hub, digest, '127.0.0.1'))).toBe('sign_in_refused');
+  expect(await codeOf(signIn(hub, code, '127.0.0.1'))).toBe('done');
 });

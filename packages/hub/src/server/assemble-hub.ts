@@ -25,6 +25,7 @@ import { createUpdates } from '../database/updates.ts';
 import type { Vault } from '../database/vault.ts';
 import { createCounts } from '../http/counts.ts';
 import type { Hub } from '../hub.ts';
+import { History } from '../registry/history.ts';
 import { createLeases } from '../registry/leases.ts';
 import { SharedLiveness } from '../registry/liveness.ts';
 import { Pacing } from '../registry/pacing.ts';
@@ -44,6 +45,8 @@ import { type LiveOptions, settingsOf } from './reload.ts';
 export interface AssembleOptions extends LiveOptions {
   /** Replaces the address from `hub init`. A wildcard such as 0.0.0.0 only changes where the hub listens. */
   readonly listen?: string | undefined;
+  /** The address of the dashboard, if it is on. */
+  readonly dashboard?: string | undefined;
   /** Must differ between the replicas of one database. */
   readonly replicaName?: string | undefined;
   /** See `Replicas.isExclusive`. */
@@ -114,7 +117,7 @@ export async function assembleHub(
     leases: await createLeases({ ...shared, log, trust, settings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),
     pacing: new Pacing({ clock, log, registry, secrets, settings }),
-    connections: shareConnections(openFiles ?? null),
+    connections: shareConnections(openFiles ?? null, options.dashboard !== undefined),
     secrets,
     keys,
     get hubKey() {
@@ -125,6 +128,7 @@ export async function assembleHub(
     challenges: createChallenges({ vault, random }),
     statements: createStatements({ clock, keys, epoch: () => hub.epoch, secrets, settings }),
     counts: createCounts(),
+    history: new History(),
     callers: await createCallers({ ...shared, secrets }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),

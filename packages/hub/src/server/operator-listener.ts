@@ -3,17 +3,20 @@ import { limits } from '@rollcall/core/limits';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { HubStatus } from '../admin/hub-status.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
+import { FleetView } from '../hosts/fleet-view.ts';
 import { type ConnectionLimit, keepAuthenticated, limitConnections } from '../http/connection-limit.ts';
 import { prepare } from '../http/register.ts';
 import { ajvOptions, fastifyOptions, httpOptions, tlsOptions } from '../http/server-options.ts';
 import type { Hub } from '../hub.ts';
 import { registerAuthMethodRoutes } from './auth-method-routes.ts';
 import { registerAuthorityRoutes } from './authority-routes.ts';
-import { registerEventRoute } from './event-route.ts';
+import { eventSources, registerEventRoute } from './event-route.ts';
 import type { FleetTls } from './fleet-listener.ts';
 import { registerHostRoutes } from './host-routes.ts';
 import { registerHubRoutes } from './hub-routes.ts';
 import { type Identify, identifyBySocket, identifyByToken } from './identify.ts';
+import { registerLinkRoutes } from './link-routes.ts';
+import { registerOverviewRoutes } from './overview-routes.ts';
 import { createOperatorRegister } from './register-operator.ts';
 import { registerReleaseRoutes } from './release-routes.ts';
 import { registerRotationRoutes } from './rotation-routes.ts';
@@ -25,7 +28,7 @@ export function createOperatorSocket(hub: Hub, checks: SelfChecks, status: HubSt
     bodyLimit: limits.operatorBodyBytes,
     ajv: { customOptions: ajvOptions },
   });
-  return registerAll(app, identifyBySocket, hub, checks, status);
+  return registerOperatorApi(app, identifyBySocket, hub, checks, status);
 }
 
 export function createOperatorTcp(hub: Hub, tls: FleetTls, checks: SelfChecks, status: HubStatus): FastifyInstance {
@@ -44,10 +47,10 @@ export function createOperatorTcp(hub: Hub, tls: FleetTls, checks: SelfChecks, s
   const perNetwork = Math.ceil((connections * limits.operatorConnectionsPerNetwork) / limits.operatorConnections);
   const limit = limitConnections(app.server, { clock, log, listener: 'operators', connections, perNetwork });
   keepAuthenticated(app as unknown as FastifyInstance, limit);
-  return registerAll(app as unknown as FastifyInstance, identifyByToken(hub), hub, checks, status, limit);
+  return registerOperatorApi(app as unknown as FastifyInstance, identifyByToken(hub), hub, checks, status, limit);
 }
 
-function registerAll(
+export function registerOperatorApi(
   app: FastifyInstance,
   identify: Identify,
   hub: Hub,
@@ -58,11 +61,14 @@ function registerAll(
   prepare(app, hub.log);
   const on = createOperatorRegister(app, identify, hub);
   registerHubRoutes(on, hub, checks, status);
+  registerLinkRoutes(on, hub);
   registerHostRoutes(on, hub);
   registerAuthMethodRoutes(on, hub);
   registerRotationRoutes(on, hub);
   registerAuthorityRoutes(on, hub);
   registerReleaseRoutes(on, hub);
-  registerEventRoute(app, identify, hub, limit);
+  const fleet = new FleetView(hub);
+  registerOverviewRoutes(on, hub, fleet);
+  for (const source of eventSources(hub, fleet)) registerEventRoute(app, identify, hub, source, limit);
   return app;
 }

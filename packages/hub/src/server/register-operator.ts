@@ -2,14 +2,14 @@
 import { parseHostId } from '@rollcall/core/keys';
 import { type AnswerOf, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { Actor } from '../audit/audit.ts';
+import type { Operator } from '../auth/operators.ts';
 import { type Call, register } from '../http/register.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
 import type { Identify } from './identify.ts';
 
 export interface OperatorCall<R extends Route> extends Call<R> {
-  readonly actor: Actor;
+  readonly actor: Operator;
   /** The parameter `:host`, parsed; throws `malformed_host_id`. */
   readonly host: string;
   /** The raw `:id` or `:name` parameter. */
@@ -21,19 +21,22 @@ export type OperatorRegister = <R extends Route>(
   handler: (call: OperatorCall<R>) => Promise<AnswerOf<R>>,
 ) => void;
 
+/** A control plane checks its cache against one host, and the dashboard reads the others once after each change. */
+const uncached = new Set([routes.showHost.path, routes.fleet.path, routes.listAudit.path]);
+
 /**
  * In a large fleet, concurrent readers share one serialized response, because serializing it for each would delay
  * heartbeats. While the hub waits for `hub accept-restore`, it rejects all other changes.
  */
 export function createOperatorRegister(app: FastifyInstance, identify: Identify, hub: Hub): OperatorRegister {
   const { reads, trust, replicas } = hub;
-  const actors = new WeakMap<FastifyRequest, Actor>();
+  const actors = new WeakMap<FastifyRequest, Operator>();
   return (route, handler) => {
     const known = Object.keys((route.query as { readonly properties?: object }).properties ?? {});
     const answer = (call: Call<typeof route>) =>
       handler({
         ...call,
-        actor: actors.get(call.request) as Actor,
+        actor: actors.get(call.request) as Operator,
         get host() {
           return parseHostId(call.params['host']);
         },
@@ -47,8 +50,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
       }
     };
     const read = async (call: Call<typeof route>, reply: FastifyReply) => {
-      // A control plane reads one host to check its own cache, so this response must be current.
-      if (route.path === routes.showHost.path) return answer(call);
+      if (uncached.has(route.path)) return answer(call);
       // Unused query parameters must not bypass the cache.
       const query = known.map((name) => (call.query as Readonly<Record<string, unknown>>)[name]);
       const key = JSON.stringify([route.path, call.params, query]);

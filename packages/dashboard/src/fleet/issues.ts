@@ -1,0 +1,79 @@
+import { formatSpan } from '@rollcall/core/wording';
+import type { FleetAnswer, HubStatusAnswer, SecretRow } from '@rollcall/protocol';
+import { links } from '../app/address.ts';
+import { attentionReasons, attentions } from '../host/attention.ts';
+
+import { counted } from '../ui/format.ts';
+
+/** Something that needs an operator. */
+export interface Issue {
+  readonly id: string;
+  readonly tone: 'warn' | 'bad';
+  readonly title: string;
+  readonly text: string;
+  /** The hosts to name after the title. */
+  readonly hosts?: readonly string[];
+  readonly link?: { readonly label: string; readonly href: string };
+}
+
+const HOUR_MS = 3_600_000;
+const NAMED_HOSTS = 5;
+
+/** The most urgent first. */
+export function findIssues(fleet: FleetAnswer, status: HubStatusAnswer, secrets: readonly SecretRow[]): Issue[] {
+  const refusals = secrets.flatMap((secret) => callerIssues(secret, Date.parse(fleet.time)));
+  const issues = [...hubIssues(status), ...refusals, ...hostIssues(fleet)];
+  return [...issues.filter(({ tone }) => tone === 'bad'), ...issues.filter(({ tone }) => tone === 'warn')];
+}
+
+function hubIssues({ checks, replicas = [] }: HubStatusAnswer): Issue[] {
+  return [
+    ...checks
+      .filter(({ ok }) => !ok)
+      .map(({ name, detail }): Issue => {
+        return { id: name, tone: 'bad', title: `Hub check failed: ${name.replaceAll('_', ' ')}`, text: detail };
+      }),
+    ...replicas
+      .filter(({ state }) => state === 'silent')
+      .map(({ name }): Issue => {
+        const text = 'It has stopped or cannot reach the database. Check its log.';
+        return { id: `replica:${name}`, tone: 'warn', title: `The replica ${name} is silent`, text };
+      }),
+  ];
+}
+
+/** The hub lists a refused caller for 30 days, even if it was fixed. It is an issue until a daily job has run again. */
+function callerIssues({ name, versions, refusedCallers = [] }: SecretRow, nowMs: number): Issue[] {
+  const enabled = versions.filter(({ state }) => state === 'enabled').map(({ version }) => version);
+  const agesMs = refusedCallers
+    .filter(({ version }) => !enabled.includes(version))
+    .map(({ lastAt }) => nowMs - Date.parse(lastAt))
+    .filter((ageMs) => ageMs < 25 * HOUR_MS);
+  if (agesMs.length === 0) return [];
+  const newestMs = Math.min(...agesMs);
+  return [
+    {
+      id: `secret:${name}`,
+      tone: newestMs < HOUR_MS ? 'bad' : 'warn',
+      title: `Refused: ${counted(agesMs.length, 'caller')}`,
+      text: `A caller sent a disabled version of ${name} ${formatSpan(newestMs)} ago.`,
+      link: { label: 'Show callers', href: links.rotation(name) },
+    },
+  ];
+}
+
+function hostIssues({ totals, hosts: rows }: FleetAnswer): Issue[] {
+  return attentionReasons.flatMap((reason) => {
+    const count = totals.attention[reason];
+    if (count === undefined) return [];
+    const { tone, label, meaning } = attentions[reason];
+    const hosts = rows.filter(({ attention }) => attention.includes(reason)).map(({ id }) => id);
+    const link =
+      reason === 'pending_key'
+        ? { label: 'Review keys', href: links.keys() }
+        : { label: 'Show hosts', href: links.fleet({ state: reason }) };
+    const isFew = count === hosts.length && count <= NAMED_HOSTS;
+    const title = isFew ? `${label}:` : `${label}: ${counted(count, 'host')}`;
+    return { id: reason, tone, title, text: meaning, hosts: isFew ? hosts : [], link };
+  });
+}

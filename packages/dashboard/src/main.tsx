@@ -1,0 +1,8 @@
+import { render } from 'preact';
+import { windowBrowser } from './adapters/window-browser.ts';
+import { App } from './app/app.tsx';
+import { applyStoredTheme } from './app/theme-button.tsx';
+import './styles/index.css';
+
+applyStoredTheme(windowBrowser);
+render(<App browser={windowBrowser} />, document.getElementById('app') ?? document.body);

@@ -1,0 +1,131 @@
+import { fillIn, nameOf, type Problem, templatesOf } from '@rollcall/core/wording';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import { type ComponentChildren, Fragment } from 'preact';
+import { ActionButton } from '../actions/action-button.tsx';
+import { links } from '../app/address.ts';
+import { useNowMs } from '../app/live.tsx';
+import { resumeHost } from '../host/host-actions.tsx';
+import { counted, formatNumber } from '../ui/format.ts';
+import { Notice } from '../ui/notice.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
+import { type BlockerGroup, groupBlockers, hostOf, needsOperator } from './group-blockers.ts';
+import { dismiss, exclude, scan } from './rotation-actions.tsx';
+
+const LISTED_NAMES = 6;
+
+interface Props {
+  readonly problem: BlockerGroup;
+  readonly rotation: RotationRow;
+}
+
+interface ListProps {
+  readonly status: RotationStatus;
+  /** How many groups of blockers to show. */
+  readonly most: number;
+  /** Where to find the others. */
+  readonly rest: ComponentChildren;
+}
+
+export function Blockers({ status, most, rest }: ListProps) {
+  const { rotation, blockers } = status;
+  const groups = groupBlockers(blockers).slice(0, most);
+  const total = blockers.reduce((sum, { unlisted = 0 }) => sum + 1 + unlisted, 0);
+  const more = groups.reduce((left, { count }) => left - count, total);
+  return (
+    <ul class="notices">
+      {groups.map((problem) => (
+        <li key={[problem.code, problem.names[0], problem.address, problem.place].join()}>
+          <Blocker problem={problem} rotation={rotation} />
+        </li>
+      ))}
+      {more > 0 && (
+        <li class="card-foot muted">
+          {counted(more, 'more blocker')}: {rest}
+        </li>
+      )}
+    </ul>
+  );
+}
+
+function Blocker({ problem, rotation }: Props) {
+  const nowMs = useNowMs();
+  const [sentence = '', fix = ''] = templatesOf(problem);
+  const fill = (part: string) => fillIn(fillInHost(part, problem, rotation), problem, rotation.secret, nowMs);
+  return (
+    <Notice
+      tone={needsOperator(problem) ? 'warn' : 'busy'}
+      title={<Names problem={problem} rotation={rotation} />}
+      action={<Remedy problem={problem} rotation={rotation} />}
+    >
+      <p>
+        <Prose text={sentence} fill={fill} />
+      </p>
+      <p class="muted">
+        <Prose text={fix} fill={fill} />
+      </p>
+    </Notice>
+  );
+}
+
+/** A command for one host names it. PLACE stays a placeholder, because the host chooses its paths. */
+function fillInHost(template: string, { names: [who = '', ...others] }: Problem, { secret }: RotationRow): string {
+  const host = hostOf(who, secret);
+  if (others.length > 0) return template;
+  return template.replaceAll(/HOST(?:\/NAME)?/g, (word) => (word === 'HOST' ? (host ?? word) : who));
+}
+
+function Names({ problem: { names, count }, rotation }: Props) {
+  return (
+    <>
+      {names.slice(0, LISTED_NAMES).map((who, at) => {
+        const host = hostOf(who, rotation.secret);
+        return (
+          <Fragment key={who}>
+            {at > 0 && ', '}
+            {host === undefined ? (
+              <Untrusted text={nameOf(who)} />
+            ) : (
+              <a class="host-name" href={links.host(host)}>
+                {nameOf(who)}
+              </a>
+            )}
+          </Fragment>
+        );
+      })}
+      {count > LISTED_NAMES && ` and ${formatNumber(count - LISTED_NAMES)} more`}
+    </>
+  );
+}
+
+/** The button for a fix that needs no work on a host. */
+function Remedy({ problem, rotation }: Props) {
+  const { code, names } = problem;
+  const only = names.length === 1 ? names[0] : undefined;
+  switch (code) {
+    case 'host_offline':
+    case 'host_not_joined':
+    case 'service_missing':
+    case 'usage_unreported':
+      return <ActionButton action={exclude(rotation, names)} />;
+    case 'host_suspended':
+      return (
+        <>
+          {only !== undefined && <ActionButton action={resumeHost(only)} />}
+          <ActionButton action={exclude(rotation, names)} />
+        </>
+      );
+    case 'copy_found':
+    case 'path_unreadable':
+      return (
+        <>
+          <ActionButton action={scan(rotation)} />
+          {only !== undefined && <ActionButton action={dismiss(rotation, only, problem)} />}
+        </>
+      );
+    case 'scan_timed_out':
+    case 'many_paths_unreadable':
+      return <ActionButton action={scan(rotation)} />;
+    default:
+      return null;
+  }
+}
