@@ -24,12 +24,23 @@ it.each([
 
 it.each([
   ['email', { email: 'ada@example.org', email_verified: true }, 'oidc:ada@example.org'],
-  ['email', { email: 'ada@example.org', email_verified: 'false' }, 'oidc:7'],
-  ['email', { email: 'ada@example.org' }, 'oidc:7'],
+  ['email', { email: 'ada@example.org', email_verified: 'false' }, 'oidc-subject:7'],
+  ['email', { email: 'ada@example.org' }, 'oidc-subject:7'],
   ['upn', { upn: 'ada' }, 'oidc:ada'],
-  ['upn', { upn: '\u0430da' }, 'oidc:7'],
-  ['upn', { upn: 'a'.repeat(191) }, 'oidc:7'],
-  ['upn', { sub: 'a\nb' }, 'oidc:a?b'],
+  ['upn', { upn: '\u0430da' }, 'oidc-subject:7'],
+  ['upn', { upn: 'a'.repeat(191) }, 'oidc-subject:7'],
+  ['upn', { sub: 'a\nb' }, 'oidc-subject:a?b'],
+  ['email', { sub: 'ada@example.org' }, 'oidc-subject:ada@example.org'],
 ])('with the name claim %s, %j is %s', (nameClaim, claims, name) => {
   expect(identifyByClaims({ sub: '7', ...claims }, { ...policy, nameClaim }).name).toBe(name);
+});
+
+it.each([
+  [true, ['admin']],
+  [false, []],
+  [undefined, []],
+])('an email address with email_verified %j grants %j', (verified, expected) => {
+  const byEmail = { ...policy, roleClaim: 'email', roles: [['ada@example.org', 'admin']] as const };
+  const claims = { sub: '7', email: 'ada@example.org', email_verified: verified };
+  expect(identifyByClaims(claims, byEmail).roles).toEqual(expected);
 });

@@ -10,17 +10,18 @@ export interface OidcPolicy<Role> {
 /** Visible ASCII only, so that one name cannot imitate another in the audit log. */
 const NAME = /^[\x21-\x7e]{1,190}$/;
 
-/** The prefix keeps these names apart from operators with tokens. Without a matching value, there is no role. */
+/** The prefixes keep names, subject ids and operators with tokens apart. Without a matching value, there is no role. */
 export function identifyByClaims<Role>(
   claims: { readonly sub: string; readonly [claim: string]: unknown },
   { nameClaim, roleClaim, roles }: OidcPolicy<Role>,
 ): { readonly name: string; readonly roles: readonly Role[] } {
   // Many providers let people enter any email address.
-  const claimed = nameClaim === 'email' && claims['email_verified'] !== true ? undefined : claims[nameClaim];
+  const read = (claim: string) => (claim === 'email' && claims['email_verified'] !== true ? undefined : claims[claim]);
+  const claimed = read(nameClaim);
   const name =
     typeof claimed === 'string' && NAME.test(claimed)
-      ? claimed
-      : claims.sub.replace(/[^\x21-\x7e]/g, '?').slice(0, 190);
-  const values: readonly unknown[] = [claims[roleClaim]].flat();
-  return { name: `oidc:${name}`, roles: roles.filter(([value]) => values.includes(value)).map(([, role]) => role) };
+      ? `oidc:${claimed}`
+      : `oidc-subject:${claims.sub.replace(/[^\x21-\x7e]/g, '?').slice(0, 180)}`;
+  const values: readonly unknown[] = [read(roleClaim)].flat();
+  return { name, roles: roles.filter(([value]) => values.includes(value)).map(([, role]) => role) };
 }
