@@ -46,11 +46,15 @@ export const signInRoutes = {
   finishOidc: get('dashboard', '/v1/oidc/callback', 'public', 'Redirect from the OpenID provider to a link', nothing),
 } as const;
 
-/**
- * Whether a dashboard session may call this operator route. A stolen session must not create access that outlives it. So it
- * gets no token or link, and makes none of an admin's changes, which include secrets, keys and releases.
- */
-export function isOpenToSessions({ method, auth, answer }: Route): boolean {
-  const showsToken = JSON.stringify(answer).includes('"kind":"shown-once"');
-  return !showsToken && (method === 'GET' || auth !== 'admin');
+/** The paths of the changes that the dashboard's page offers. */
+const pageChanges: ReadonlySet<string> = new Set([
+  ...['suspend', 'resume', 'evict', 'recover'].map((verb) => `/v1/hosts/:host/${verb}`),
+  ...['approve', 'reject'].map((verb) => `/v1/pins/:host/${verb}`),
+  ...['advance', 'pause', 'resume', 'rollback', 'exclude'].map((verb) => `/v1/rotations/:id/${verb}`),
+  ...['scan', 'dismiss', 'enable', 'disable'].map((verb) => `/v1/secrets/:name/${verb}`),
+]);
+
+/** Whether a dashboard session may call this operator route. A session is easier to steal than a token, so it can do less. */
+export function isOpenToSessions({ method, path }: Route): boolean {
+  return method === 'GET' || pageChanges.has(path);
 }

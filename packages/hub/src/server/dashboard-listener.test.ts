@@ -164,6 +164,17 @@ describe('a session', () => {
     expect(await statusOf(app, session, '/v1/operators')).toBe(200);
   });
 
+  it.each([routes.importHosts, routes.changeParticipants, routes.assignIdentity, routes.decideAuthMethod])(
+    'cannot leave access behind with $path',
+    async ({ method, path }) => {
+      const url = path.replaceAll(/:[a-z]+/g, 'x');
+      const { token } = await addOperator(hub, 'eve', 'operator', operator);
+      const bySession = await app.inject({ method, url, headers: await signIn() });
+      const byToken = await createTcp().inject({ method, url, headers: { authorization: `Bearer ${token}` } });
+      expect([bySession.statusCode, byToken.statusCode]).toEqual([403, 400]);
+    },
+  );
+
   it.each<[string, (session: Headers) => Promise<unknown>]>([
     ['sign-out', (session) => post('/v1/sign-out', session)],
     ['its lifetime', () => hub.wall.advance(limits.sessionMs)],
