@@ -47,7 +47,7 @@ function normalize(typed: string): string {
   return typed.replaceAll(/\s/g, '').toLowerCase();
 }
 
-/** The hub would record an unknown fingerprint as an approval for later. Here, the operator means this one key. */
+/** The hub would also accept another pending key of the host. Here, the operator means this one. */
 function problemWith(fingerprint: string, change: PendingPin): string | undefined {
   if (fingerprint === change.new) return undefined;
   if (!/^[0-9a-f]{64}$/.test(fingerprint)) return 'Enter all 64 hex digits of the fingerprint.';

@@ -37,6 +37,8 @@ export async function approvePin(hub: Hub, id: string, fingerprint: string, acto
     );
     const replaced = held.pin.state === 'pinned' ? held.pin.fingerprint : null;
     if (decision.kind === 'recorded') {
+      // The dashboard approves the key that it showed. Someone may have rejected that key since.
+      if (actor.authMethod === 'session') throw new RollcallError('pin_not_pending');
       if (held.approved !== null) await deleteHostKeys(tx, id, held.approved);
       await writeHostKeys(tx, hub.vault, [
         { host: id, fingerprint: decision.approved, state: 'approved', since: hub.clock.now() },

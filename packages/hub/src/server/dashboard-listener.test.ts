@@ -9,9 +9,11 @@ import type { HubStatus } from '../admin/hub-status.ts';
 import { addOperator, removeOperator, rotateOperatorToken } from '../admin/manage-operators.ts';
 import { endSessions } from '../admin/sign-in.ts';
 import { listAudit } from '../audit/audit.ts';
-import { joinNew } from '../host.fixture.ts';
+import { createHostKey, joinNew } from '../host.fixture.ts';
+import { rejectPin } from '../hosts/decide-pin.ts';
+import { showPin } from '../hosts/show-pins.ts';
 import { createTestTls } from '../http/fleet-tls.fixture.ts';
-import { codeOf, createTestHub, operator, type TestHub } from '../hub.fixture.ts';
+import { codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { createCode, createTestDashboard, type Headers, openSession, redeem, statusOf } from './dashboard.fixture.ts';
 import { createOperatorTcp } from './operator-listener.ts';
 
@@ -143,6 +145,18 @@ describe('a session', () => {
       'ada session false host.suspended',
       'ada session false session.signed_out',
     ]);
+  });
+
+  it('cannot approve a key that was rejected while its dialog was open', async () => {
+    const [web, key, headers] = [await joinNew(hub, 'web-1'), createHostKey(), await signIn()];
+    await web.heartbeat(hub, { key });
+    const payload = { fingerprint: (await showPin(hub, 'web-1')).pending[0]?.new };
+    const approve = () => app.inject({ method: 'POST', url: '/v1/pins/web-1/approve', headers, payload });
+    await rejectPin(hub, 'web-1', null, operator);
+    expect((await approve()).json()).toMatchObject({ code: 'pin_not_pending' });
+    await hub.wall.advance(MINUTE_MS);
+    await web.heartbeat(hub, { key });
+    expect((await approve()).json()).toMatchObject({ effect: 'pinned' });
   });
 
   it('of an admin gets no link or token, and makes no change that needs an admin', async () => {
