@@ -61,6 +61,7 @@ beforeEach(async () => {
 });
 
 async function createDashboard(of: TestHub, secret = CLIENT_SECRET, mode = 0o600): Promise<FastifyInstance> {
+  of.dashboardUrl = 'http://localhost:7446';
   const oidcClientSecretFile = join(mkdtempSync(join(dir, 'secret-')), 'secret');
   writeFileSync(oidcClientSecretFile, `${secret}\n`, { mode });
   const oidcRoles = [
@@ -136,6 +137,11 @@ it.each([
 ])('a response for another %s is refused', async (name, value) => {
   expect(await finish(await authorize('ada', { [name]: value }))).toBe(FAILED);
   expect(await finish(await authorize('ada'))).toMatch(SIGNED_IN);
+});
+
+it.each(['localhost:9999', '[::1]:7446'])('a local account cannot have the code sent to %s', async (host) => {
+  expect((await app.inject({ url: '/v1/oidc/start', headers: { host } })).headers.location).toBe(FAILED);
+  expect((await visit('/v1/oidc/start')).headers.location).toContain(issuer);
 });
 
 it('an attempt expires', async () => {

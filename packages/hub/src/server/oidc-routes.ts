@@ -59,12 +59,12 @@ export function registerOidcRoutes(app: FastifyInstance, hub: Hub, oidc: OidcSig
     const expiresAtMs = hub.clock.now() + limits.oidcAttemptMs;
     const attempt: StoredAttempt = { state: random(), nonce: random(), codeVerifier: random(), expiresAtMs };
     attemptCookie.set(reply, encodeBase64url(hub.vault.encrypt(PLACE, utf8(JSON.stringify(attempt)))));
-    return provider.authorizationUrl(callbackOf(request), attempt);
+    return provider.authorizationUrl(callbackOf(hub, request), attempt);
   });
 
   redirect(routes.finishOidc, async ({ provider, policy }, request, reply) => {
     attemptCookie.clear(reply);
-    const url = new URL(callbackOf(request));
+    const url = new URL(callbackOf(hub, request));
     url.search = new URL(request.url, url).search;
     const claims = await provider.redeem(url, readAttempt(hub, request));
     const { name, roles } = identifyByClaims(claims, policy);
@@ -79,7 +79,10 @@ export function registerOidcRoutes(app: FastifyInstance, hub: Hub, oidc: OidcSig
   });
 }
 
-function callbackOf({ dashboardOrigin }: FastifyRequest): string {
+/** The listener accepts every loopback address, and so do some providers. Another account may listen on one of them. */
+function callbackOf({ dashboardUrl = '' }: Hub, { dashboardOrigin }: FastifyRequest): string {
+  if (dashboardOrigin !== URL.parse(dashboardUrl)?.origin)
+    throw new RollcallError('oidc_failed', { reason: 'other_url' });
   return `${dashboardOrigin}${routes.finishOidc.path}`;
 }
 
