@@ -31,3 +31,15 @@ it.each([
 ])('with a declared origin, Host %s with Origin %s gives %s', (host, origin, expected) => {
   expect(decideOrigin(DECLARED, { host, origin })).toBe(expected);
 });
+
+it.each([
+  ['same-origin', 'empty', DECLARED],
+  ['none', 'document', DECLARED],
+  ['cross-site', 'document', DECLARED],
+  ['cross-site', 'image', undefined],
+  ['cross-site', 'iframe', undefined],
+  ['same-site', 'empty', undefined],
+])('Sec-Fetch-Site %s with Sec-Fetch-Dest %s gives %s', (site, dest, expected) => {
+  const headers = { host: 'rollcall.example.org', 'sec-fetch-site': site, 'sec-fetch-dest': dest };
+  expect(decideOrigin(DECLARED, headers)).toBe(expected);
+});
