@@ -257,3 +257,10 @@ it('a flood of wrong codes is throttled, writes nothing, and leaves other networ
   expect(await listAudit(hub.db, 0, 100)).toEqual(audit);
   expect((await redeem(app, code)).statusCode).toBe(200);
 });
+
+it('a flood from the same proxy does not stop a session that is in use', async () => {
+  const session = await signIn();
+  expect(await statusOf(app, session)).toBe(200);
+  const flood = await Promise.all(Array.from({ length: limits.dashboardBurst / 2 }, () => statusOf(app, {})));
+  expect([flood.includes(429), await statusOf(app, session)]).toEqual([true, 200]);
+});

@@ -71,6 +71,6 @@ it('anonymous requests cannot use up the budget of a connected operator', async 
   await ask(connected, token);
   while ((await ask({}, 'wrong')) === 'unauthenticated');
   expect(await ask(connected, token)).toBe('done');
-  expect(await ask(connected, 'wrong')).toBe('unauthenticated');
+  expect(await ask({}, token)).toBe('done');
   expect(await ask(connected, 'wrong')).toBe('too_many_requests');
 });

@@ -1,4 +1,5 @@
 /** Identifies operators: everyone who can open the Unix socket, or the owner of an operator token or a session. */
+import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { parseToken } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -6,7 +7,7 @@ import type { RouteAuth } from '@rollcall/protocol';
 import type { FastifyRequest } from 'fastify';
 import { assertRole, findOperatorByToken, type Operator, type OperatorSource } from '../auth/operators.ts';
 import { type AnonymousRates, createAnonymousLimit, publicRates, tooMany } from '../http/anonymous-limit.ts';
-import { createRateLimit } from '../http/rate-limit.ts';
+import { createRateLimit, forgetOldest } from '../http/rate-limit.ts';
 
 /** Throws `unauthenticated`, or `role_too_low` for a known operator. */
 export type Identify = (request: FastifyRequest, needed: RouteAuth) => Promise<Operator>;
@@ -25,42 +26,41 @@ export const identifyBySocket: Identify = async (request) => {
 
 /** Reads the operator from the database for every request, so that a removed token is rejected at once. */
 export function identifyByToken(hub: OperatorSource): Identify {
-  const authenticate = limitLookups(hub, publicRates, async (request) => {
-    const value = readBearer(request.raw.rawHeaders);
-    const operator = await findOperatorByToken(hub, hub.db, hub.vault.digest(value ?? NO_TOKEN));
-    return value === undefined ? undefined : operator;
-  });
+  const lookUp = limitLookups(hub, publicRates);
   return async (request, needed) => {
-    const { name, role, token_digest: tokenDigest } = await authenticate(request);
+    const value = readBearer(request.raw.rawHeaders);
+    const tokenDigest = hub.vault.digest(value ?? NO_TOKEN);
+    const { name, role } = await lookUp(request, encodeHex(tokenDigest), async () => {
+      const operator = await findOperatorByToken(hub, hub.db, tokenDigest);
+      return value === undefined ? undefined : operator;
+    });
     assertRole(role, needed);
     return { id: name, kind: 'operator', authMethod: 'operator-token', verified: true, role, tokenDigest };
   };
 }
 
 /**
- * Puts a rate limit before `find`, which costs a query, and throws `unauthenticated` without a result. A connection
- * that has presented a valid credential uses its operator's budget, so that anonymous requests cannot starve it.
+ * Puts a rate limit before `find`, which costs a query, and throws `unauthenticated` without a result. A credential
+ * that was valid at its last use has its operator's budget, so that anonymous requests cannot starve it.
  */
-export function limitLookups<Found extends { readonly name: string }>(
-  { clock }: Pick<OperatorSource, 'clock'>,
-  rates: AnonymousRates,
-  find: (request: FastifyRequest) => Promise<Found | undefined>,
-): (request: FastifyRequest) => Promise<Found> {
+export function limitLookups({ clock }: Pick<OperatorSource, 'clock'>, rates: AnonymousRates) {
   const limit = createAnonymousLimit(rates);
   const perOperator = createRateLimit(rates.total, limits.rateLimitedKeys);
-  const operatorOf = new WeakMap<object, string>();
-  return async (request) => {
-    const { socket } = request.raw;
-    const known = operatorOf.get(socket);
+  const operatorOf = new Map<string, string>();
+  return async <Found extends { readonly name: string }>(
+    request: FastifyRequest,
+    digest: string,
+    find: () => Promise<Found | undefined>,
+  ): Promise<Found> => {
+    const known = operatorOf.get(digest);
     if (known === undefined) limit(request.ip, '', clock.monotonic());
     const waitMs = known === undefined ? 0 : perOperator.take(known, clock.monotonic());
     if (waitMs > 0) throw tooMany(waitMs);
-    const found = await find(request);
-    if (found === undefined) {
-      operatorOf.delete(socket);
-      throw new RollcallError('unauthenticated');
-    }
-    operatorOf.set(socket, found.name);
+    const found = await find();
+    operatorOf.delete(digest);
+    if (found === undefined) throw new RollcallError('unauthenticated');
+    operatorOf.set(digest, found.name);
+    if (operatorOf.size > limits.rateLimitedKeys) forgetOldest(operatorOf);
     return found;
   };
 }

@@ -5,7 +5,13 @@ import { isOpenToSessions, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { signIn, signOut } from '../admin/sign-in.ts';
 import { assertRole } from '../auth/operators.ts';
-import { findSession, operatorOfSession, type SessionRecord } from '../auth/sessions.ts';
+import {
+  digestSecret,
+  findSession,
+  operatorOfSession,
+  type SessionRecord,
+  type SessionSecret,
+} from '../auth/sessions.ts';
 import { dashboardRates } from '../http/anonymous-limit.ts';
 import { defineCookie } from '../http/cookies.ts';
 import { register } from '../http/register.ts';
@@ -26,11 +32,11 @@ const sessionCookie = defineCookie('session', 'Strict', limits.sessionMs);
  * send the cookie, but cannot read the CSRF token.
  */
 export function createSessionAuth(hub: Hub): SessionAuth {
-  const authenticate = limitLookups(hub, dashboardRates, async (request) => {
-    const [cookie, csrfToken] = [sessionCookie.read(request), request.headers['x-csrf-token']];
-    if (cookie === undefined || typeof csrfToken !== 'string') return undefined;
-    return findSession(hub, hub.db, ['session', cookie, csrfToken]);
-  });
+  const lookUp = limitLookups(hub, dashboardRates);
+  const authenticate = (request: FastifyRequest) => {
+    const secret = secretOf(request);
+    return lookUp(request, digestSecret(hub.vault, secret), () => findSession(hub, hub.db, secret));
+  };
   const allowed = new Set(
     Object.values<Route>(routes)
       .filter((route) => route.listener === 'operator' && isOpenToSessions(route))
@@ -69,6 +75,10 @@ export function registerSessionRoutes(app: FastifyInstance, hub: Hub, { authenti
     },
     { bodyLimit: limits.signInBodyBytes },
   );
+}
+
+function secretOf(request: FastifyRequest): SessionSecret {
+  return ['session', sessionCookie.read(request) ?? '', String(request.headers['x-csrf-token'] ?? '')];
 }
 
 function describe({ name, role, expires_at }: SessionRecord) {
