@@ -464,6 +464,8 @@ export const limits = {
   dashboardPerSecond: 200,
   dashboardBurst: 2_000,
   dashboardConnections: 500,
+  /** The hub may close further connections of one name, so that nobody can hold them all. */
+  dashboardConnectionsPerName: 50,
 
   // Command line
   /** Longer than the 30 s that an eviction may wait for replicas. */

@@ -15,6 +15,8 @@ export interface ConnectionLimitOptions {
   readonly connections: number;
   /** The maximum number of connections per network. */
   readonly perNetwork: number;
+  /** The maximum number of connections that `keep` protects for one owner. */
+  readonly perOwner?: number;
   /** Addresses from which a client authenticated before the hub started. */
   readonly knownAddresses?: Iterable<string>;
   readonly clock: { monotonic(): number };
@@ -23,7 +25,7 @@ export interface ConnectionLimitOptions {
 
 export interface ConnectionLimit {
   /** Call when a client has authenticated over this connection. */
-  keep(socket: Socket): void;
+  keep(socket: Socket, owner?: string): void;
 }
 
 interface Connection {
@@ -31,10 +33,11 @@ interface Connection {
   readonly network: string;
   /** Whether a client from the same network had authenticated before. */
   readonly isExpected: boolean;
+  owner?: string | undefined;
 }
 
 export function limitConnections(server: Server, options: ConnectionLimitOptions): ConnectionLimit {
-  const { perNetwork } = options;
+  const { perNetwork, perOwner = Number.POSITIVE_INFINITY } = options;
   server.maxConnections = options.connections;
   // One connection stays free. Beyond `maxConnections`, Node closes new connections before this code sees them.
   const connections = options.connections - 1;
@@ -101,10 +104,13 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   });
 
   return {
-    keep: (socket) => {
+    keep: (socket, owner) => {
       const key = keyOf(socket);
       const connection = unauthenticated.get(key);
       if (connection === undefined) return;
+      if (owner !== undefined && [...authenticated.values()].filter((kept) => kept.owner === owner).length >= perOwner)
+        return;
+      connection.owner = owner;
       unauthenticated.delete(key);
       authenticated.set(key, connection);
       addKnown(connection.network);

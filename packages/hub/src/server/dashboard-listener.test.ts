@@ -1,4 +1,5 @@
 import { copyFileSync, rmSync } from 'node:fs';
+import { Agent, get } from 'node:http';
 import { gunzipSync } from 'node:zlib';
 import { limits } from '@rollcall/core/limits';
 import { isOpenToSessions, type Route, routes } from '@rollcall/protocol';
@@ -263,4 +264,20 @@ it('a flood from the same proxy does not stop a session that is in use', async (
   expect(await statusOf(app, session)).toBe(200);
   const flood = await Promise.all(Array.from({ length: limits.dashboardBurst / 2 }, () => statusOf(app, {})));
   expect([flood.includes(429), await statusOf(app, session)]).toEqual([true, 200]);
+});
+
+it('a viewer who holds every connection does not lock others out', async () => {
+  app = createTestDashboard({ ...hub, connections: { ...hub.connections, dashboard: 10 } });
+  const headers = { ...(await signIn('viewer')), host: 'localhost:80' };
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  const statuses: unknown[] = [];
+  for (let at = 0; at < 12; at += 1) {
+    const agent = new Agent({ keepAlive: true });
+    const status = new Promise((resolve) => {
+      get(`${url}/v1/hosts`, { agent, headers }, (answer) => resolve(answer.resume().statusCode)).on('error', resolve);
+    });
+    statuses.push(await status);
+  }
+  await app.close();
+  expect(new Set(statuses)).toEqual(new Set([200]));
 });

@@ -1,14 +1,16 @@
 /** The listener for browsers: the page of the dashboard, sign-in, and the operator API for sessions. */
 import { RollcallError } from '@rollcall/core/errors';
+import { limits } from '@rollcall/core/limits';
 import { decideOrigin } from '@rollcall/core/sign-in';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { PageFiles } from '../adapters/page-files.ts';
 import type { HubStatus } from '../admin/hub-status.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
 import { createAnonymousLimit, dashboardRates } from '../http/anonymous-limit.ts';
-import { keepAuthenticated, limitConnections } from '../http/connection-limit.ts';
+import { limitConnections } from '../http/connection-limit.ts';
 import { ajvOptions, fastifyOptions, httpOptions, type ServerTls, tlsOptions } from '../http/server-options.ts';
 import type { Hub } from '../hub.ts';
+import type { Identify } from './identify.ts';
 import { type OidcSignIn, registerOidcRoutes } from './oidc-routes.ts';
 import { registerOperatorApi } from './operator-listener.ts';
 import { registerPage } from './page-route.ts';
@@ -66,8 +68,8 @@ export function createDashboardListener(
     listener: 'dashboard',
     connections,
     perNetwork: connections,
+    perOwner: Math.ceil((connections * limits.dashboardConnectionsPerName) / limits.dashboardConnections),
   });
-  keepAuthenticated(app, limit);
 
   const limitAnonymous = createAnonymousLimit(dashboardRates);
   app.decorateRequest('dashboardOrigin', '');
@@ -84,7 +86,12 @@ export function createDashboardListener(
   });
 
   const auth = createSessionAuth(hub);
-  registerOperatorApi(app, auth.identify, hub, checks, status, limit);
+  const identify: Identify = async (request, needed) => {
+    const operator = await auth.identify(request, needed);
+    limit.keep(request.raw.socket, operator.id);
+    return operator;
+  };
+  registerOperatorApi(app, identify, hub, checks, status);
   registerSessionRoutes(app, hub, auth);
   registerOidcRoutes(app, hub, oidc);
   registerPage(app, files);
