@@ -273,6 +273,8 @@ export const limits = {
   inventoryEveryMs: 2_000,
   ceilingsPerHost: 64,
   eventStreamsPerOperator: 16,
+  /** Simultaneous reads with a query, which can bypass the shared responses. */
+  searchesPerOperator: 16,
   /** The shortest pause between two searches for changes. */
   eventPollMs: 250,
   /** All event streams together compare at most this many hosts per second. */

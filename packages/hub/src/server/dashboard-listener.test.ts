@@ -10,6 +10,7 @@ import type { HubStatus } from '../admin/hub-status.ts';
 import { addOperator, removeOperator, rotateOperatorToken } from '../admin/manage-operators.ts';
 import { endSessions } from '../admin/sign-in.ts';
 import { listAudit } from '../audit/audit.ts';
+import { createSharedReads } from '../database/shared-reads.ts';
 import { createHostKey, joinNew } from '../host.fixture.ts';
 import { rejectPin } from '../hosts/decide-pin.ts';
 import { showPin } from '../hosts/show-pins.ts';
@@ -280,4 +281,32 @@ it('a viewer who holds every connection does not lock others out', async () => {
   }
   await app.close();
   expect(new Set(statuses)).toEqual(new Set([200]));
+});
+
+describe('a viewer', () => {
+  it('cannot empty the cache of a large fleet by asking for links', async () => {
+    const { token } = await addOperator(hub, 'eve', 'viewer', operator);
+    hub = { ...hub, reads: createSharedReads({ clock: hub.clock, registry: { size: limits.sharedReadHosts } }) };
+    await hub.reads.read('key', async () => 'cached');
+    expect((await askForLink(createTcp(), token)).statusCode).toBe(200);
+    expect(await hub.reads.read('key', async () => 'computed again')).toBe('cached');
+  });
+
+  it('can run only a few searches at a time', async () => {
+    const { promise: slow, resolve: finish } = Promise.withResolvers<void>();
+    let started = 0;
+    const catchUp = () => {
+      started += 1;
+      if (started > limits.searchesPerOperator) finish();
+      return slow;
+    };
+    const session = await signIn('viewer');
+    app = createTestDashboard({ ...hub, registry: { ...hub.registry, catchUp } });
+    const search = () => statusOf(app, session, '/v1/fleet');
+    const running = Array.from({ length: limits.searchesPerOperator }, search);
+    await expect.poll(() => started).toBe(running.length);
+    expect(await search()).toBe(429);
+    finish();
+    expect(new Set([...(await Promise.all(running)), await search()])).toEqual(new Set([200]));
+  });
 });

@@ -1,8 +1,10 @@
 /** Registers the routes for operators. Each handler gets the operator who sent the request. */
 import { parseHostId } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
 import { type AnswerOf, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Operator } from '../auth/operators.ts';
+import { tooMany } from '../http/anonymous-limit.ts';
 import { type Call, register } from '../http/register.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
@@ -31,6 +33,7 @@ const uncached = new Set([routes.showHost.path, routes.fleet.path, routes.listAu
 export function createOperatorRegister(app: FastifyInstance, identify: Identify, hub: Hub): OperatorRegister {
   const { reads, trust, replicas } = hub;
   const actors = new WeakMap<FastifyRequest, Operator>();
+  const limitSearches = createSearchLimit();
   return (route, handler) => {
     const known = Object.keys((route.query as { readonly properties?: object }).properties ?? {});
     const answer = (call: Call<typeof route>) =>
@@ -46,15 +49,18 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
       try {
         return await answer(call);
       } finally {
-        reads.forget();
+        // A viewer can only create links, and must not be able to empty the cache.
+        if (route.auth !== 'viewer') reads.forget();
       }
     };
+    const compute = (call: Call<typeof route>) =>
+      known.length === 0 ? answer(call) : limitSearches(actors.get(call.request) as Operator, () => answer(call));
     const read = async (call: Call<typeof route>, reply: FastifyReply) => {
-      if (uncached.has(route.path)) return answer(call);
+      if (uncached.has(route.path)) return compute(call);
       // Unused query parameters must not bypass the cache.
       const query = known.map((name) => (call.query as Readonly<Record<string, unknown>>)[name]);
       const key = JSON.stringify([route.path, call.params, query]);
-      const text = await reads.read(key, async () => Buffer.from(JSON.stringify(await answer(call))));
+      const text = await reads.read(key, async () => Buffer.from(JSON.stringify(await compute(call))));
       reply.type('application/json; charset=utf-8');
       return text as never;
     };
@@ -66,5 +72,19 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
         if (route.method !== 'GET' && route.path !== routes.acceptRestore.path) trust.assertConfirmed();
       },
     });
+  };
+}
+
+/** Each running search takes a turn between two heartbeats. The returned function throws `too_many_requests`. */
+function createSearchLimit() {
+  const running = new Set<{ readonly name: string }>();
+  return async <T>({ id: name, authMethod }: Operator, search: () => Promise<T>): Promise<T> => {
+    // Whoever can open the socket can also stop the hub.
+    if (authMethod === 'unix-socket') return search();
+    const own = [...running].filter((other) => other.name === name);
+    if (own.length >= limits.searchesPerOperator) throw tooMany(limits.sharedReadMs);
+    const entry = { name };
+    running.add(entry);
+    return search().finally(() => running.delete(entry));
   };
 }
