@@ -256,6 +256,7 @@ export const rows = {
   dashboard_off: [409, 2, 'This hub does not serve the dashboard.', 'Set `dashboard: 127.0.0.1:7446` in its configuration file, or start it with --dashboard.'],
   origin_refused: [403, 1, 'The dashboard is not served under this name, or to this site.', 'Open it at dashboard_url, or at localhost if that is not set. A proxy must pass the Host header on unchanged.'],
   sign_in_refused: [401, 1, 'The link has expired or was already used.', 'Create a new one: `rollcall dashboard`.'],
+  already_signed_in: [409, 1, 'This browser is signed in under another name.', 'Reload the page to stay signed in. To change names, sign out and open the link again.'],
   session_not_allowed: [403, 1, 'A dashboard session can make only the changes that the dashboard offers.', 'Use the command line.'],
   oidc_failed: [502, 1, 'The sign-in at the identity provider failed.', 'Try again; the log of the hub has the reason. Or sign in with a link: `rollcall dashboard`.'],
   oidc_no_role: [403, 1, 'Your account has no role in Rollcall.', 'Ask an admin to add one of your groups to oidc_roles.'],

@@ -5,7 +5,14 @@ import { limits } from '@rollcall/core/limits';
 import type { OperatorRole } from '@rollcall/protocol';
 import { type Actor, type AuditEntry, appendAudit } from '../audit/audit.ts';
 import { assertRole, type Operator } from '../auth/operators.ts';
-import { digestSecret, findSession, operatorOfSession, readEpoch, type SessionRecord } from '../auth/sessions.ts';
+import {
+  digestSecret,
+  findSession,
+  operatorOfSession,
+  readEpoch,
+  type SessionRecord,
+  type SessionSecret,
+} from '../auth/sessions.ts';
 import type { Tx } from '../database/schema.ts';
 import type { SessionsTable } from '../database/session-table.ts';
 import { transact } from '../database/transaction.ts';
@@ -53,10 +60,14 @@ export async function createLink(
   return { code, expiresAt: toTime(expiresAtMs) };
 }
 
-/** Throws `sign_in_refused`, whether the link is unknown, used or expired. */
-export async function signIn(hub: Hub, code: string, from: string): Promise<SignedIn> {
+/** Throws `sign_in_refused`, whether the link is unknown, used or expired. `held`: what the browser has already. */
+export async function signIn(hub: Hub, code: string, from: string, held?: SessionSecret): Promise<SignedIn> {
   // Anyone can send a code, so a wrong one must not take the write lock.
-  if ((await findSession(hub, hub.db, ['link', code])) === undefined) throw new RollcallError('sign_in_refused');
+  const offered = await findSession(hub, hub.db, ['link', code]);
+  if (offered === undefined) throw new RollcallError('sign_in_refused');
+  // Any site can send the browser to a link, which must not swap one person's session for another's.
+  const current = held && (await findSession(hub, hub.db, held));
+  if (current !== undefined && current.name !== offered.name) throw new RollcallError('already_signed_in');
   const [cookie, csrfToken] = [createSecret(hub), createSecret(hub)];
   return revoke(hub, async (tx) => {
     const link = await findSession(hub, tx, ['link', code]);

@@ -82,6 +82,15 @@ describe('a link', () => {
     expect((await redeem(app, late)).json()).toMatchObject({ code: 'sign_in_refused' });
   });
 
+  it('does not replace the session of another person', async () => {
+    const [session, { token }] = [await signIn(), await addOperator(hub, 'eve', 'viewer', operator)];
+    const code = await codeFor(token);
+    expect((await redeem(app, code, session)).json()).toMatchObject({ code: 'already_signed_in' });
+    expect((await redeem(app, await createCode(hub), session)).statusCode).toBe(200);
+    await post('/v1/sign-out', session);
+    expect((await redeem(app, code, session)).statusCode).toBe(200);
+  });
+
   it('has at most the role of its creator', async () => {
     const { token } = await addOperator(hub, 'eve', 'operator', operator);
     const tcp = createTcp();

@@ -58,7 +58,7 @@ export function registerSessionRoutes(app: FastifyInstance, hub: Hub, { authenti
     app,
     routes.signIn,
     async ({ body, request }, reply) => {
-      const { session, cookie, csrfToken } = await signIn(hub, body.code, request.ip);
+      const { session, cookie, csrfToken } = await signIn(hub, body.code, request.ip, secretOf(request));
       sessionCookie.set(reply, cookie);
       return { ...describe(session), csrfToken };
     },
