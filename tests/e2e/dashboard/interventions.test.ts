@@ -1,5 +1,5 @@
 /** What an operator does when something goes wrong, with the keyboard alone. The tests build on each other. */
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import { describe, expect, it } from 'vitest';
 import { chromiumPath, confirm, enter, findBarriers, goTo, openDialog, press } from './browser.ts';
 import { advanceTo, changeKey, joinWithToken, readRotation, SECRET } from './dashboard-fleet.ts';
@@ -10,6 +10,14 @@ async function act(page: Page, label: string, text?: string): Promise<void> {
   const dialog = await openDialog(page, label);
   expect(await findBarriers(page)).toEqual([]);
   await (text === undefined ? confirm(dialog) : enter(dialog.getByRole('textbox'), text));
+  await dialog.waitFor({ state: 'detached' });
+}
+
+/** Confirms a dialog whose facts have changed since it was opened, and closes it. */
+async function expectOutdated(dialog: Locator, label: string): Promise<void> {
+  await press(dialog.getByRole('button', { name: label }));
+  await dialog.getByText('dialog_outdated').waitFor();
+  await press(dialog.getByRole('button', { name: 'Cancel' }));
   await dialog.waitFor({ state: 'detached' });
 }
 
@@ -45,10 +53,23 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
     expect((await readRotation(fleet)).rotation.excluded).toEqual(['web-2']);
   });
 
-  it('pauses, resumes and rolls back', async () => {
+  it('does not disable the old version if someone has excluded another host meanwhile', async () => {
+    const { fleet, page } = dashboard();
+    const dialog = await openDialog(page, 'Disable version 1');
+    await fleet.ask('POST', `/v1/rotations/${SECRET}/exclude`, { exclude: ['web-1'], reason: 'in repair too' });
+    await expectOutdated(dialog, 'Disable version 1');
+    expect((await readRotation(fleet)).rotation.phase).toBe('observe');
+  });
+
+  it('pauses, resumes only the pause that it saw, and rolls back', async () => {
     const { fleet, page } = dashboard();
     await act(page, 'Pause', 'deploy freeze');
     await page.getByText('Paused: deploy freeze').waitFor();
+    const dialog = await openDialog(page, 'Resume');
+    await fleet.ask('POST', `/v1/rotations/${SECRET}/resume`);
+    await fleet.ask('POST', `/v1/rotations/${SECRET}/pause`, { reason: 'outage' });
+    await expectOutdated(dialog, 'Resume');
+    await page.getByText('Paused: outage').waitFor();
     await act(page, 'Resume');
     await act(page, 'Roll back', 'breaks the deploy job');
     await page.getByText('Rolled back', { exact: true }).waitFor();

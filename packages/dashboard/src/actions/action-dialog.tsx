@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type HubError, toHubError } from '../api/hub-error.ts';
+import { HubError, toHubError } from '../api/hub-error.ts';
 import { useServices } from '../app/services.ts';
 import { ErrorNotice, Notice } from '../ui/notice.tsx';
 import { Prose } from '../ui/prose.tsx';
@@ -12,6 +12,12 @@ interface Props {
   readonly onDone: () => void;
   readonly onClose: () => void;
 }
+
+const outdated = new HubError({
+  code: 'dialog_outdated',
+  title: 'The facts have changed since you opened this dialog.',
+  hint: 'Nothing was sent. Close the dialog, and check the page again.',
+});
 
 export function ActionDialog({ action, onDone, onClose }: Props) {
   const { hub, session } = useServices();
@@ -30,6 +36,9 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
     setError(null);
     setIsSending(true);
     try {
+      if (await action.isOutdated?.(hub)) throw outdated;
+      // The operator may have canceled during that check.
+      if (dialog.current?.open !== true) return;
       await hub.call(action.route, action.input(value));
       onDone();
       dialog.current?.close();

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import type { HubClient } from '../api/hub-client.ts';
 import type { Input, Name } from '../api/routes.ts';
 
 /** A change that an operator can make. Its dialog shows the effects before anything is sent. */
@@ -11,6 +12,8 @@ export interface Action<N extends Name = Name> {
   /** It can lock out a host or caller, or let in an attacker. */
   readonly isDangerous?: boolean;
   readonly field?: Field;
+  /** Asked just before sending, for facts in the dialog that the hub does not check itself. */
+  readonly isOutdated?: (hub: HubClient) => Promise<boolean>;
   readonly route: N;
   /** Receives the value of the field. */
   readonly input: (value: string) => Input<N>;

@@ -1,11 +1,13 @@
 import { nameOf, type Problem } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { type Action, reasonField } from '../actions/action.ts';
+import type { HubClient } from '../api/hub-client.ts';
 import { counted, listed } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Untrusted } from '../ui/prose.tsx';
-import { CallerList } from './caller.tsx';
+import { CallerList, keyOfCaller } from './caller.tsx';
 import { oldOf, type Step, titleOf } from './describe-rotation.ts';
+import { fewBlockers } from './group-blockers.ts';
 
 export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
   const { rotation, progress, callersBehind } = status;
@@ -33,11 +35,24 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
       </>
     ),
     isDangerous: isDisable,
+    isOutdated: async (hub) => {
+      const shown = new Set(atRiskIn(status));
+      return isDisable && atRiskIn(await readAgain(hub, rotation)).some((who) => !shown.has(who));
+    },
     route: 'advanceRotation',
     // The hub refuses if someone else has advanced the rotation meanwhile.
     input: () => ({ params: { id: rotation.id }, body: { from: rotation.phase } }),
     result: `The ${phase} phase has begun.`,
   };
+}
+
+/** Everyone who may be locked out when the old version is disabled. */
+function atRiskIn({ rotation, callersBehind }: RotationStatus): string[] {
+  return [...rotation.excluded, ...callersBehind.map(keyOfCaller)];
+}
+
+function readAgain(hub: HubClient, { id }: RotationRow): Promise<RotationStatus> {
+  return hub.call('showRotation', { params: { id }, query: fewBlockers });
 }
 
 export function pause(rotation: RotationRow): Action<'pauseRotation'> {
@@ -57,6 +72,10 @@ export function resume(rotation: RotationRow): Action<'resumeRotation'> {
     label: 'Resume',
     question: `Resume ${titleOf(rotation)}?`,
     effects: <p>The rotation continues in the {rotation.phase} phase.</p>,
+    isOutdated: async (hub) => {
+      const { pausedBecause } = (await readAgain(hub, rotation)).rotation;
+      return JSON.stringify(pausedBecause) !== JSON.stringify(rotation.pausedBecause);
+    },
     route: 'resumeRotation',
     input: () => ({ params: { id: rotation.id } }),
     result: 'The rotation continues.',
