@@ -96,7 +96,7 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
 
   it('is asked to sign in when the session has ended', async () => {
     const { fleet, page } = dashboard();
-    await fleet.ask('POST', '/v1/sessions/end', {});
+    await fleet.ask('POST', '/v1/sessions/end', { name: '*' });
     await page.getByText('Your session has ended.').waitFor();
     await page.reload();
     await page.getByText('Your session has ended.').waitFor();
