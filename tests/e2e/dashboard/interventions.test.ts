@@ -76,6 +76,26 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
     expect((await readRotation(fleet)).rotation.phase).toBe('rolled_back');
   });
 
+  it('resumes a suspended host', async () => {
+    const { fleet, page } = dashboard();
+    await goTo(page, 'Fleet');
+    await press(page.getByRole('table', { name: 'Hosts' }).getByRole('link', { name: 'web-2' }));
+    await page.getByRole('heading', { level: 1, name: 'web-2' }).waitFor();
+    await act(page, 'Resume');
+    expect((await fleet.host('web-2')).status).toBe('active');
+  });
+
+  it('follows the disabling of an auth method', async () => {
+    const { fleet, page } = dashboard();
+    expect((await fleet.rollcall('disable', 'host-token')).code).toBe(0);
+    await goTo(page, 'Fleet');
+    await press(page.getByRole('link', { name: 'Disabling host-token' }));
+    await page.getByRole('heading', { level: 1, name: 'Disabling host-token' }).waitFor();
+    await act(page, 'Roll back', 'too early');
+    await page.getByText('Rolled back', { exact: true }).waitFor();
+    expect(await findBarriers(page)).toEqual([]);
+  });
+
   it('rejects a key, and evicts its host only after typing its name', async () => {
     const { fleet, page } = dashboard();
     await changeKey(fleet, 'db-1');

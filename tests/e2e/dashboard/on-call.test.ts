@@ -96,6 +96,11 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
     await confirm(dialog);
     await page.getByText('Version 1 is accepted again').waitFor();
     expect(await callWithOldToken(fleet, 'nightly-report/1')).toBe(200);
+
+    const undo = await openDialog(page, 'Disable now');
+    expect(await findBarriers(page)).toEqual([]);
+    await confirm(undo);
+    expect(await callWithOldToken(fleet, 'nightly-report/1')).toBe(401);
   });
 
   it('approves a key only with the right fingerprint', async () => {
