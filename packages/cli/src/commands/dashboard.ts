@@ -8,7 +8,7 @@ import { defineVerb, type Verb } from '../verb.ts';
 export const dashboardVerb: Verb = defineVerb<{ readonly role?: OperatorRole }>({
   usage: 'dashboard',
   summary: 'Print a one-time link to the dashboard',
-  details: 'Whoever opens the link acts under your name. The hub must run with --dashboard.',
+  details: 'Anyone who opens the link acts under your name. The hub must run with --dashboard.',
   examples: ['rollcall dashboard', 'rollcall dashboard --role viewer'],
   options: [{ flags: '--role <role>', description: 'use a lower role than your own', choices: operatorRoles }],
   run: async (context, _args, { role }) => {

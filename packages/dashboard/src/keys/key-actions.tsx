@@ -33,7 +33,7 @@ export function rejectKey({ host, new: fingerprint }: PendingPin): Action<'rejec
     question: `Reject the new key of ${host}?`,
     effects: (
       <p>
-        The hub forgets the key {fingerprintStart(fingerprint)} and keeps the pinned one. Whoever published it has a
+        The hub forgets the key {fingerprintStart(fingerprint)} and keeps the pinned one. The sender of that key has a
         valid credential of {host}. If that was an attacker, evict the host too.
       </p>
     ),

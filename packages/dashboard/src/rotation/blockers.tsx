@@ -77,18 +77,15 @@ function fillInHost(template: string, { names: [who = '', ...others] }: Problem,
 function Names({ problem: { names, count }, rotation }: Props) {
   return (
     <>
-      {names.slice(0, LISTED_NAMES).map((who, at) => {
+      {names.slice(0, LISTED_NAMES).map((who, at, shown) => {
         const host = hostOf(who, rotation.secret);
         return (
           <Fragment key={who}>
-            {at > 0 && ', '}
-            {host === undefined ? (
-              <Untrusted text={nameOf(who)} />
-            ) : (
-              <a class="host-name" href={links.host(host)}>
-                {nameOf(who)}
-              </a>
-            )}
+            {at > 0 && ' '}
+            <span class="host-name">
+              {host === undefined ? <Untrusted text={nameOf(who)} /> : <a href={links.host(host)}>{nameOf(who)}</a>}
+              {at < shown.length - 1 && ','}
+            </span>
           </Fragment>
         );
       })}

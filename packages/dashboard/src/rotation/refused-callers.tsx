@@ -70,7 +70,7 @@ function VersionNotice(props: Props) {
   const action = state === 'disabled' && <ActionButton action={enable(props)} isPrimary />;
   return (
     <Notice tone="bad" title={`Version ${version} is ${state}, so these callers were refused`} action={action}>
-      Give them the current version, if nobody has done that yet.
+      Make sure that they have the current version.
       {action && ' Until then, you can accept the old one again.'}
     </Notice>
   );

@@ -164,7 +164,7 @@ function checkSettings({ replicas, settings }: Hub): HubCheck {
 /** Each host keeps a connection open between its heartbeats. */
 function checkConnections({ registry, connections }: HubMemory & HubPorts): HubCheck {
   const isLimitedByFiles = connections.hosts < limits.connections;
-  const hint = `The hub can hold ${connections.hosts} connections, but ${registry.size} hosts are registered. Raise its open file limit (systemd: \`LimitNOFILE=65536\`), then restart the hub.`;
+  const hint = `The hub can hold ${connections.hosts} connections, but ${registry.size} hosts are registered. Raise its open file limit (systemd: \`LimitNOFILE=65536\`), then restart the hub. One replica holds at most ${limits.connections}.`;
   return {
     code: 'connection_limit',
     ok: !isLimitedByFiles || registry.size < connections.hosts,
