@@ -77,21 +77,38 @@ it.concurrent('with `recovery: operator` a host waits for approval, and a rejoin
   await hasProblem(at, 'copy', 'challenge_unopenable');
 });
 
-it.concurrent('a host is never refused through a key rotation and a restore that undoes it', async (test) => {
-  const at = await setUp(test);
-  const args = [join(at.dir, 'night.backup'), '--dir', dirname(at.files.database)];
-  at.startAgent('web');
-  await succeed(at, 'hub', 'backup', ...args);
-  await at.ask('POST', '/v1/pins/web/rotate', {});
-  await hasRotated(at);
-  await at.hub().kill('SIGKILL');
-  for (const suffix of ['', '-wal', '-shm']) rmSync(`${at.files.database}${suffix}`, { force: true });
-  await succeed(at, 'hub', 'restore', ...args, '--backup-only');
-  await at.startHub();
-  test.expect(await recorded(at, 'pin.rotated')).toBe(0);
-  await at.ask('POST', '/v1/restore', {});
-  await hasRotated(at);
-  await rotateMaster(at, ['awake', 'web']);
-  await expectAccepted(at, ['web']);
-  test.expect(await at.host('web')).toMatchObject({ pending: false, flags: [] });
-});
+it.concurrent.for([
+  { trustRecord: 'kept', rotationsAgain: 0 },
+  { trustRecord: 'lost', rotationsAgain: 1 },
+])(
+  'a host is never refused when a restore loses its key rotation, with the trust record $trustRecord',
+  async ({ trustRecord, rotationsAgain }, test) => {
+    const at = await setUp(test);
+    const dir = dirname(at.files.database);
+    const args = [join(at.dir, 'night.backup'), '--dir', dir];
+    const pinned = async () => (await at.host('web')).pin?.fingerprint;
+    const replaced = await pinned();
+    const usesNewKey = () =>
+      at.waitUntil('web uses a new, pinned key', async () => {
+        const { fingerprint } = await at.agentStatus('web');
+        return fingerprint !== replaced && fingerprint === (await pinned());
+      });
+    at.startAgent('web');
+    await succeed(at, 'hub', 'backup', ...args);
+    await at.ask('POST', '/v1/pins/web/rotate', {});
+    await usesNewKey();
+    await at.hub().kill('SIGKILL');
+    for (const suffix of ['', '-wal', '-shm']) rmSync(`${at.files.database}${suffix}`, { force: true });
+    if (trustRecord === 'lost') rmSync(join(dir, 'trust-record.json'));
+    await succeed(at, 'hub', 'restore', ...args, '--backup-only');
+    await at.startHub();
+    test.expect(await recorded(at, 'pin.rotated')).toBe(0);
+    test.expect((await pinned()) === replaced).toBe(trustRecord === 'lost');
+    await at.ask('POST', '/v1/restore', {});
+    await usesNewKey();
+    await rotateMaster(at, ['awake', 'web']);
+    await expectAccepted(at, ['web']);
+    test.expect(await recorded(at, 'pin.rotated')).toBe(rotationsAgain);
+    test.expect(await at.host('web')).toMatchObject({ pending: false, flags: [] });
+  },
+);
