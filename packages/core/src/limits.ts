@@ -249,6 +249,8 @@ export const limits = {
   requestsPerTransaction: 64,
   /** How long a pass over all hosts may block heartbeats before it pauses. */
   passSliceMs: 1,
+  /** Longer, because a person waits for the survey of the fleet, and each pause takes a millisecond. */
+  surveySliceMs: 8,
   /** Hosts in one page of a list. */
   hostsPerPage: 500,
   /** With at least this many hosts, whole-registry responses are cached for `sharedReadMs`. */

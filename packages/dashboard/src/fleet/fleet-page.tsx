@@ -26,7 +26,7 @@ export function FleetPage({ filters }: { readonly filters: Filters }) {
           )}
         </WithCharts>
       )}
-      {(totals ?? fleet.error) !== undefined && <Hosts filters={filters} />}
+      <Hosts filters={filters} />
     </Page>
   );
 }

@@ -23,6 +23,8 @@ export function Hosts({ filters }: { readonly filters: Filters }) {
     setTopRow(0);
   }, [JSON.stringify(filters)]);
 
+  // The charts above appear with the first response too, and would push a placeholder down.
+  if ((fleet.data ?? fleet.error) === undefined) return null;
   return (
     <Card title="Hosts" aside={fleet.data?.totals.hosts !== 0 && <HostFilters filters={filters} />}>
       <Loaded query={fleet}>

@@ -43,14 +43,15 @@ export async function surveyFleet(hub: Hub): Promise<Survey> {
   const hostsInState = new Map<number, number>();
   const certificates = startCertificates(hub.settings.certificateLifetimeMs);
   let [at, checksum] = [0, 0];
-  await inSlices(hub.clock, entries, (entry) => {
+  const visit = (entry: HostEntry) => {
     const state = stateOf(hub, entry, time);
     states[at++] = state;
     checksum = (Math.imul(checksum, 31) + state) | 0;
     hostsInState.set(state, (hostsInState.get(state) ?? 0) + 1);
     if (entry.status !== 'active' || entry.certificateExpiresAt === null) return;
     countCertificate(certificates, entry.certificateExpiresAt - time.nowMs);
-  });
+  };
+  await inSlices(hub.clock, entries, visit, limits.surveySliceMs);
   const totals = { hosts: entries.length, ...mapFilters((filter) => countValues(filter, hostsInState)), certificates };
   return { entries, states, totals, checksum };
 }
