@@ -43,6 +43,7 @@ const long = [
   'tests/e2e/previous-release.test.ts',
   'tests/e2e/upgrade-faults.test.ts',
   'tests/e2e/upgrade.test.ts',
+  'tests/sim/hidden-callers/scenario.test.ts',
   'tests/sim/many-seeds.test.ts',
 ];
 
