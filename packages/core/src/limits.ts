@@ -468,7 +468,7 @@ export const limits = {
   dashboardPerSecond: 200,
   dashboardBurst: 2_000,
   dashboardConnections: 500,
-  /** The hub may close further connections of one name, so that nobody can hold them all. */
+  /** Limits each signed-in person, so that one person cannot use all connections. */
   dashboardConnectionsPerName: 50,
 
   // Command line

@@ -5,7 +5,7 @@ import { formatAge, formatInstant } from './age.ts';
 import { explanations, serviceExplanations } from './explanations.ts';
 import { countOf } from './phrases.ts';
 
-/** A blocker as the hub sends it, with everyone whom it concerns. */
+/** A blocker as the hub sends it, with all affected hosts and programs. */
 export interface Problem extends Omit<Reason, 'code' | 'atMs' | 'untilMs'> {
   readonly code: string;
   readonly names: readonly string[];

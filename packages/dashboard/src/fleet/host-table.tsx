@@ -16,7 +16,7 @@ interface Props {
 
 const COLUMNS = ['Host', 'Status', 'Attention', 'Auth method', 'Last seen', 'Certificate expires', 'Agent'];
 
-/** Renders the visible rows between two margins that stand for all others. */
+/** Renders the visible rows between two spacers, which have the height of all other rows. */
 export function HostTable({ hosts, offset, total, topRow }: Props) {
   const { start, end } = renderedRows(topRow, total);
   const indexes = Array.from({ length: end - start }, (_, at) => start + at);

@@ -4,7 +4,7 @@ interface Attention {
   readonly tone: 'warn' | 'bad';
   readonly label: string;
   readonly meaning: string;
-  /** HOST stands for the host's id. */
+  /** HOST is a placeholder for the host's id. */
   readonly fix: string;
 }
 

@@ -37,13 +37,13 @@ export interface BlockerGroup extends Problem {
   readonly count: number;
 }
 
-/** Merges blockers that differ only in whom they concern. Those that need an operator come first. */
+/** Merges blockers that differ only in the affected host or program. Blockers that need an operator come first. */
 export function groupBlockers(blockers: readonly BlockerRow[]): BlockerGroup[] {
   const groups = new Map<string, Problem & { readonly names: string[]; count: number }>();
   for (const { who, since: _since, unlisted = 0, ...facts } of blockers) {
     const key = JSON.stringify(facts);
     const group = groups.get(key) ?? { ...facts, names: [], count: 0 };
-    // A blocker that is alone in its group has facts of its own, which the unlisted ones do not share.
+    // Unlisted blockers count only toward a group of several, because a single blocker's details may be unique.
     group.count += group.names.length === 0 ? 1 : 1 + unlisted;
     group.names.push(who);
     groups.set(key, group);

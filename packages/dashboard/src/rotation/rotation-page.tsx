@@ -24,7 +24,7 @@ import { Timeline } from './timeline.tsx';
 
 const LISTED_BLOCKERS = 25;
 
-/** `id` may be the name of a secret, which stands for its newest rotation. */
+/** `id` may be the name of a secret, which selects its newest rotation. */
 export function RotationPage({ id }: { readonly id: string }) {
   const query = useQuery('showRotation', 'rotations', { params: { id }, query: fewBlockers });
   const secrets = useQuery('listSecrets', 'rotations');

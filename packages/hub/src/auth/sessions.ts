@@ -41,7 +41,7 @@ export async function readEpoch(db: Db, vault: Vault): Promise<number> {
   return Number(await readMeta(db, vault, 'epoch'));
 }
 
-/** Whoever creates a link over the Unix socket only claims their name. */
+/** The hub cannot verify the name in a link that was created over the Unix socket. */
 export function operatorOfSession({ name, role, auth_method }: SessionRecord): Operator {
   return { id: name, kind: 'operator', authMethod: 'session', verified: auth_method !== 'unix-socket', role };
 }
