@@ -49,10 +49,14 @@ export const PER_ROUND = 10_000;
  * The fleets alternate, so that noise affects both equally. Returns the processor time of each fleet's hubs, including
  * their background jobs between rounds.
  */
-export async function runRounds([a, b]: readonly [Fleet, Fleet], rounds: number): Promise<[number, number]> {
+export async function runRounds(
+  [a, b]: readonly [Fleet, Fleet],
+  rounds: number,
+  roundMs = 1_000,
+): Promise<[number, number]> {
   const before = await Promise.all([a.usage(), b.usage()]);
   for (let round = 0; round < rounds; round += 1) {
-    await Promise.all([sleep(1_000), a.send(PER_ROUND).then(() => b.send(PER_ROUND))]);
+    await Promise.all([sleep(roundMs), a.send(PER_ROUND).then(() => b.send(PER_ROUND))]);
   }
   const after = await Promise.all([a.usage(), b.usage()]);
   return [after[0].cpuMs - before[0].cpuMs, after[1].cpuMs - before[1].cpuMs];

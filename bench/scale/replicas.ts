@@ -13,6 +13,8 @@ import { seedHub } from './seed.ts';
 
 /** Each host sends one heartbeat in a round. */
 const HOSTS = PER_ROUND;
+/** Long enough for both fleets. If a round took longer, the hubs would refresh more rows per heartbeat than in production. */
+const INTERVAL_MS = 2_000;
 const WARM_UP_ROUNDS = 10;
 const ROUNDS = 60;
 
@@ -21,7 +23,7 @@ export async function benchReplicas(): Promise<BenchResult[]> {
   const postgres = await startPostgres();
   const started: Replica[] = [];
   const start = async (location: HubLocation) => {
-    const replica = await startReplica({ ...location, heartbeatMs: 1_000 });
+    const replica = await startReplica({ ...location, heartbeatMs: INTERVAL_MS });
     started.push(replica);
     return replica;
   };
@@ -34,9 +36,9 @@ export async function benchReplicas(): Promise<BenchResult[]> {
 
     const [alone, ...replicas] = await Promise.all([start(sqlite), start(first), start(second)]);
     const fleets = [createFleet(HOSTS, [alone]), createFleet(HOSTS, replicas)] as const;
-    await runRounds(fleets, WARM_UP_ROUNDS);
+    await runRounds(fleets, WARM_UP_ROUNDS, INTERVAL_MS);
     const databaseBefore = postgres.cpuMs();
-    const [sqliteMs, replicasMs] = await runRounds(fleets, ROUNDS);
+    const [sqliteMs, replicasMs] = await runRounds(fleets, ROUNDS, INTERVAL_MS);
     const databaseMs = postgres.cpuMs() - databaseBefore;
     for (const fleet of fleets) fleet.disconnect();
     return [
