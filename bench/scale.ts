@@ -7,7 +7,7 @@ import { askOperator } from './heartbeat/registry.ts';
 import { atLeast, atMost, type BenchResult, figure, median } from './measure.ts';
 import { createFleet, PER_ROUND, runRounds } from './scale/fleet.ts';
 import { type HubLocation, type Replica, startReplica } from './scale/replica.ts';
-import { seedHub } from './scale/seed.ts';
+import { hostIds, seedHub } from './scale/seed.ts';
 import { measureStart } from './scale/start.ts';
 
 const LARGE = 100_000;
@@ -27,10 +27,12 @@ export async function benchScale(): Promise<BenchResult[]> {
     started.push(...hubs);
     const results = await compareSizes(...hubs);
     await Promise.all(hubs.map((hub) => hub.stop()));
+    const { ready, loaded } = await measureStart(large, hostIds(LARGE).at(-1) ?? '');
     return [
       ...results,
       figure('scale.database_per_host', statSync(join(large.dir, 'hub.db')).size / LARGE, 'bytes, without audit log'),
-      atMost('scale.start', await measureStart(large), 's until ready, with 100,000 hosts', 3),
+      atMost('scale.start', ready, 's until ready, with 100,000 hosts', 3),
+      figure('scale.loaded', loaded, 's until all hosts are in memory'),
     ];
   } finally {
     await Promise.all(started.map((replica) => replica.end()));

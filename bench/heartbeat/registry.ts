@@ -88,7 +88,7 @@ export function askOperator(hub: HubAddress, path: string, body: unknown): Promi
   return send(httpRequest({ socketPath: hub.operatorSocket, method: 'POST', path, headers }), body);
 }
 
-export function readOperator(hub: HubAddress, path: string): Promise<unknown> {
+export function readOperator(hub: Pick<HubAddress, 'operatorSocket'>, path: string): Promise<unknown> {
   return send(httpRequest({ socketPath: hub.operatorSocket, path }), undefined);
 }
 

@@ -2,6 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { parseHubRootFile } from '@rollcall/core/keys';
 import { noProofs } from '@rollcall/core/pins';
@@ -18,8 +19,8 @@ import {
 } from '@rollcall/hub/parts';
 import { askOperator } from '../heartbeat/registry.ts';
 import { type HubLocation, startReplica } from './replica.ts';
-import { command } from './start.ts';
 
+export const command = join(import.meta.dirname, '../../../packages/cli/bin/rollcall.js');
 export const master = systemRandom(32);
 /** All hosts have this key. The hub does not notice, so it does the same work as for different keys. */
 export const hostKey = generateHostKey(systemRandom);

@@ -233,7 +233,7 @@ export const limits = {
   storePollMs: 5_000,
   /** How often a replica loads what other replicas have written. */
   replicaSyncMs: 500,
-  replicaRenewMs: 2_000,
+  replicaRenewMs: 3_000,
   /** A replica that has not renewed its row for this long is silent, and loses the job lease. */
   replicaCurrentMs: 10_000,
   /** Above `cachedAcceptanceMs` plus `replicaRenewMs`, so a replica without a database has stopped accepting requests. */

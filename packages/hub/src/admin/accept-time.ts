@@ -92,7 +92,8 @@ async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer>
 export async function acceptTimeOfHosts(hub: Hub): Promise<boolean> {
   const time = hub.clock.read();
   // Right after startup, too few hosts have reported to represent the fleet.
-  if (time.aheadMs <= 0 || time.monotonicMs - hub.clock.startedMonotonic < hub.settings.heartbeatMs) return false;
+  const isStarting = !hub.registry.isLoaded || time.monotonicMs - hub.clock.startedMonotonic < hub.settings.heartbeatMs;
+  if (time.aheadMs <= 0 || isStarting) return false;
   if (!isConfirmedByHosts(time, clocksOfHosts(hub, time.monotonicMs))) return false;
   await acceptTime(hub, hubActor);
   return true;

@@ -9,6 +9,7 @@ import { collectValues, type MetricSources, type MetricValues, type Sample } fro
 /** The returned function renders the Prometheus text format. */
 export function createMetrics(hub: Hub, sources: MetricSources): () => Promise<string> {
   const collect = async () => {
+    await hub.registry.loadAll();
     const values = await collectValues(hub, sources);
     const registry = new Registry();
     for (const name of names) registry.registerMetric(toMetric(name, values));

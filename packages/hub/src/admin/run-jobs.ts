@@ -11,7 +11,7 @@ import type { Hub, HubPorts } from '../hub.ts';
 import { observeRotations, stepRotations } from '../rotation/rotation.ts';
 import { acceptTimeOfHosts } from './accept-time.ts';
 import { reloadInstructions } from './reload-instructions.ts';
-import { syncReplica } from './sync-replica.ts';
+import { ReplicaJob } from './sync-replica.ts';
 
 export interface Jobs {
   /** Runs the rotation and probe jobs without waiting for their next interval. */
@@ -49,9 +49,10 @@ export const jobNames = [
 export type JobName = (typeof jobNames)[number];
 
 export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertificate, 'renewIfDue'>): Jobs {
+  const sync = new ReplicaJob(hub);
   const liveness = loop(hub, clock, 'liveness', async () => {
     hub.evidence.tick();
-    await hub.history.sampleIfDue(hub);
+    if (hub.registry.isLoaded) await hub.history.sampleIfDue(hub);
     await hub.liveness.writeChanges();
     await hub.evidence.flush();
     await hub.refused.flush();
@@ -71,7 +72,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
   let hadReplicas = false;
   // This also recovers the hub after the database could not be read.
   const secrets = loop(hub, clock, 'secrets', async () => {
-    await hub.secrets.reload();
+    await (sync.isIdle ? hub.secrets.catchUp() : hub.secrets.reload());
     hadReplicas ||= hub.replicas.others().length > 0;
     if (hadReplicas) await reloadInstructions(hub);
     return limits.storePollMs;
@@ -79,8 +80,10 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
   const registry = loop(hub, clock, 'registry', async () => {
     await hub.registry.catchUp();
     // Saves changes that no operator waits for, such as joins.
-    await hub.trust.save();
-    return limits.storePollMs;
+    if (!sync.isIdle || hub.trust.writeFailure !== null) await hub.trust.save();
+    if (hub.registry.isLoaded) return limits.storePollMs;
+    await hub.registry.load([]);
+    return 0;
   });
   const renewal = loop(hub, clock, 'certificate', async () => {
     await hub.authorities.reload();
@@ -88,15 +91,18 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     return limits.certificateCheckMs;
   });
   const replica = loop(hub, clock, 'replica', async () => {
-    await syncReplica(hub);
+    const wasIdle = sync.isIdle;
+    await sync.run();
+    if (wasIdle && !sync.isIdle) nudge();
     return hub.replicas.others().length === 0 ? limits.replicaRenewMs : limits.replicaSyncMs;
   });
   /** Rotations stop while the database may be an older copy. */
-  const isTrustConfirmed = () => hub.trust.problem === null;
+  const mayAdvance = () => hub.registry.isLoaded && hub.trust.problem === null;
   const rotation = loop(hub, clock, 'rotation', async () => {
     const fence = hub.replicas.lead();
-    const changed = fence !== undefined && isTrustConfirmed() && (await stepRotations(hub, fence));
+    const changed = fence !== undefined && mayAdvance() && (await stepRotations(hub, fence));
     if (changed) return 0;
+    if (sync.isIdle) return limits.storePollMs;
     // A round visits every host. Its duration is no measure of that work, because it includes waiting for the database.
     const pauseMs = (1_000 * hub.registry.size) / limits.rotationHostsPerSecond;
     return Math.max(limits.rotationStepMs, Math.min(pauseMs, limits.jobSilentMs / 2));
@@ -104,16 +110,17 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
   // A separate job, because hosts may be slow to respond.
   const stopping = new AbortController();
   const probes = loop(hub, clock, 'probes', async () => {
-    await observeRotations(hub, stopping.signal);
-    return limits.rotationStepMs;
+    if (hub.registry.isLoaded) await observeRotations(hub, stopping.signal);
+    return sync.isIdle ? limits.storePollMs : limits.rotationStepMs;
   });
+  function nudge(): void {
+    rotation.wake();
+    probes.wake();
+  }
   const own = [liveness, updates, secrets, registry, renewal, replica, rotation];
   const loops = [...own, probes];
   return {
-    nudge: () => {
-      rotation.wake();
-      probes.wake();
-    },
+    nudge,
     areAlive: () => own.every((job) => clock.monotonic() - job.lastRoundAt() < limits.jobSilentMs),
     states: () => loops.map((job) => job.state()),
     stop: async () => {

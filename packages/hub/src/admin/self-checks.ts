@@ -11,6 +11,7 @@ import { findDatabaseFailure } from '../database/failures.ts';
 import { transact } from '../database/transaction.ts';
 import { listNames } from '../http/list-names.ts';
 import type { Hub, HubData, HubMemory, HubPorts } from '../hub.ts';
+import { inSlices } from '../registry/in-slices.ts';
 import { isUnreadable } from '../registry/registry.ts';
 import type { TrustProblem } from '../registry/trust-record.ts';
 import { checkAuthorityEnds, REQUEST_COMMAND } from './authority-ends.ts';
@@ -99,17 +100,16 @@ async function checkDatabase(hub: HubData): Promise<HubCheck> {
  * Anyone can request this check, so it reads only changes, and concurrent callers share one read (docs/decisions/009).
  */
 async function checkHosts({
-  db,
+  clock,
   registry,
 }: HubData & HubMemory): Promise<readonly [hosts: HubCheck, authMethods: HubCheck]> {
   const damaged: string[] = [];
   const undecided: string[] = [];
-  const isRead = await succeeds(
-    registry.visitAll(db, (entry) => {
-      if (isUnreadable(entry)) damaged.push(entry.id);
-      if (isAnyUnreadable(entry.authMethods)) undecided.push(entry.id);
-    }),
-  );
+  const isRead = await succeeds(registry.catchUp());
+  await inSlices(clock, registry.cached(), (entry) => {
+    if (isUnreadable(entry)) damaged.push(entry.id);
+    if (isAnyUnreadable(entry.authMethods)) undecided.push(entry.id);
+  });
   if (isAnyUnreadable(registry.fleetAuthMethods)) undecided.unshift('the fleet');
   const hint = isRead
     ? `The database rows for ${listNames(damaged)} are damaged. Rejoin each host: \`rollcall host rejoin HOST\`.`

@@ -3,11 +3,12 @@ import { limits } from '@rollcall/core/limits';
 import { quietSinceMs } from '@rollcall/core/rotation';
 import { FakeClock } from '@rollcall/core/testing';
 import { generateP256KeyPair } from '@rollcall/protocol/adapters/random';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { signOffline } from '../certificates/sign-offline.ts';
 import { createSignedTime } from '../certificates/signed-time.ts';
 import { transact } from '../database/transaction.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
+import { suspendHost } from '../hosts/suspend-host.ts';
 import { codeOf, createTestHub, DAY_MS, HOUR_MS, MINUTE_MS, operator, START_MS, type TestHub } from '../hub.fixture.ts';
 import { requestAuthority } from '../rotation/authority-request.ts';
 import { importToken, probeHub, rotateSecret } from '../rotation/rotation.fixture.ts';
@@ -16,7 +17,7 @@ import { acceptTime } from './accept-time.ts';
 import { signPending } from './rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from './rotate-hub-keys.ts';
 import { runReplicas } from './sync-replica.fixture.ts';
-import { listReplicas } from './sync-replica.ts';
+import { listReplicas, ReplicaJob } from './sync-replica.ts';
 
 let a: TestHub;
 let b: TestHub;
@@ -34,6 +35,35 @@ beforeEach(async () => {
 
 const blockersOfB = async (secret: string) =>
   (await showRotation(a, secret)).blockers.filter(({ who }) => who === 'replica:b').map(({ code }) => code);
+
+describe('the job of an idle replica', () => {
+  let job: ReplicaJob;
+  beforeEach(async () => {
+    job = new ReplicaJob(b);
+    for (let round = 0; round < 3; round += 1) {
+      await b.wall.advance(limits.replicaRenewMs);
+      await job.run();
+    }
+  });
+
+  it('loads nothing until trust changes, and then loads the change in its next round', async () => {
+    const transaction = vi.spyOn(b.db, 'transaction');
+    await job.run();
+    expect(transaction).not.toHaveBeenCalled();
+    await suspendHost(a, 'web-1', operator);
+    await job.run();
+    expect(b.registry.get('web-1')?.status).toBe('suspended');
+  });
+
+  it('keeps reporting a rotation that does not change', async () => {
+    await rotateSecret(a);
+    for (let round = 0; round < 4; round += 1) {
+      await job.run();
+      expect(await blockersOfB('master')).toEqual([]);
+      await b.wall.advance(2 * limits.replicaRenewMs);
+    }
+  });
+});
 
 describe('a rotation waits for the other replica', () => {
   it.each(['master', 'fleet', 'authority', disablingOf['shared-token']])('of %s', async (secret) => {
@@ -114,11 +144,12 @@ describe('evidence', () => {
 
   it('of a host continues when the host changes replicas', async () => {
     const fromMs = a.clock.now();
+    const stepMs = 4 * limits.replicaRenewMs;
     for (const hub of [a, b, b, b, b]) {
       hub.evidence.report('web-1', { secret: 'fleet', version: 1, recorder: 'r', count: 0, sources: [] }, hub.settings);
-      await runReplicas([a, b], 10_000);
+      await runReplicas([a, b], stepMs);
     }
-    expect(a.evidence.of('web-1', 'fleet', 1)).toMatchObject({ fromMs, untilMs: b.clock.now() - 10_000 });
+    expect(a.evidence.of('web-1', 'fleet', 1)).toMatchObject({ fromMs, untilMs: b.clock.now() - stepMs });
   });
 
   it('survives a rolling restart, but not a crash', async () => {

@@ -17,6 +17,7 @@ import type { LiveSecrets, PresentedToken } from '../secrets/live-secrets.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { type Claim, readClaim } from './claim.ts';
 import { type CertificateHub, isCertificateValid, type Presented, presentedCertificate } from './client-certificate.ts';
+import { areHostsLoaded, loadHosts } from './load-hosts.ts';
 
 export type Sender = AuthenticatedHost | SharedTokenCaller;
 
@@ -66,9 +67,11 @@ export async function authenticate(
   const found = socket === undefined ? null : presentedCertificate(hub, socket, claim.host);
   const presented = found instanceof Promise ? await found : found;
   const certificate = presented === 'unreadable' ? null : presented;
-  let sender = isFresh(hub) ? verify(hub, claim, certificate, purpose) : undefined;
+  const mayUseCache = isFresh(hub) && areHostsLoaded(hub.registry, claim, certificate);
+  let sender = mayUseCache ? verify(hub, claim, certificate, purpose) : undefined;
   if (sender === undefined) {
     await askDatabase(hub);
+    await loadHosts(hub.registry, claim, certificate).catch(throwUnavailable);
     // The certificate may be from an authority that another replica has added.
     if (certificate !== null) await hub.authorities.catchUp().catch(throwUnavailable);
     assertReadable(hub, claim, purpose);

@@ -6,7 +6,7 @@ import type { Clock, Log } from '@rollcall/core/ports';
 import { exists } from '../adapters/files.ts';
 import type { HubPaths } from '../adapters/hub-paths.ts';
 import { readRange } from '../adapters/large-files.ts';
-import { readLastChange } from '../database/changes.ts';
+import { readChangeMark } from '../database/changes.ts';
 import { assertKek, readMeta } from '../database/meta.ts';
 import { type Migration, migrate, migrations, readSchemaVersion } from '../database/migrate.ts';
 import type { DatabaseOptions } from '../database/open-database.ts';
@@ -66,11 +66,11 @@ export async function backUpAndMigrate(
 }
 
 export async function readPosition(db: Db, vault: Vault): Promise<Position> {
-  const newest = await db.selectFrom('audit').select('seq').orderBy('seq', 'desc').limit(1).executeTakeFirst();
+  const { audit, changes } = await readChangeMark(db);
   return {
     schema: await readSchemaVersion(db),
     epoch: Number(await readMeta(db, vault, 'epoch')),
-    audit: newest?.seq ?? 0,
-    changes: await readLastChange(db),
+    audit,
+    changes,
   };
 }

@@ -7,6 +7,7 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
 import { exists } from '../adapters/files.ts';
+import { readChangeMark } from '../database/changes.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
 import { isUnreadable } from '../registry/registry.ts';
@@ -68,9 +69,12 @@ export function keepCheckpoint(hub: Hub, storage: HubStorage): Checkpoints {
 export async function updateCheckpoint(hub: Hub, storage: HubStorage, known?: Position): Promise<Position | undefined> {
   if (hub.trust.problem !== null) return known;
   const file = storage.paths.checkpoint;
+  const { audit, changes } = await readChangeMark(hub.db);
+  if (known?.audit === audit && known.changes === changes && exists(file)) return known;
   const position = await readPosition(hub.db, hub.vault);
   const written = known ?? (await readBackupFile(file, storage).catch(() => undefined))?.position;
   if (isDeepStrictEqual(written, position) && exists(file)) return position;
+  await hub.registry.loadAll();
   await catchUp(hub);
   if (hub.secrets.unreadable().length > 0 || hub.registry.entries().some(isUnreadable)) {
     throw new RollcallError('store_unreadable');

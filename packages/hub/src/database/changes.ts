@@ -2,6 +2,7 @@
  * Which hosts have changed since a given version. The hub reads this before every refusal, so it costs only one index
  * lookup.
  */
+import { sql } from 'kysely';
 import type { Db } from './schema.ts';
 
 /** Used instead of a host id for changes that concern every host, such as a new master key version. */
@@ -23,4 +24,15 @@ export async function readLastChange(db: Db, host?: string): Promise<number> {
   const query = db.selectFrom('changes').select('version').orderBy('version', 'desc').limit(1);
   const row = await (host === undefined ? query : query.where('host', '=', host)).executeTakeFirst();
   return row?.version ?? 0;
+}
+
+const newestRows = sql<{ audit: number | null; changes: number | null; report: Uint8Array | null }>`select
+  (select max(seq) from audit) as audit,
+  (select max(version) from changes) as changes,
+  (select mac from meta where key = 'shared_trust_record') as report`;
+
+/** Differs after every change of trust, and after a replica has reported lost changes. */
+export async function readChangeMark(db: Db): Promise<{ audit: number; changes: number; report: string }> {
+  const [row] = (await newestRows.execute(db)).rows;
+  return { audit: row?.audit ?? 0, changes: row?.changes ?? 0, report: Buffer.from(row?.report ?? []).toString('hex') };
 }

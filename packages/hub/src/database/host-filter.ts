@@ -11,7 +11,11 @@ export function onlyHosts(ids: readonly string[]): HostFilter {
   return (column) => expressionBuilder()(sql.ref(column), 'in', ids);
 }
 
-/** Includes both ends, in the order of the database. Faster than a list of the same hosts. */
-export function hostsBetween(first: string, last: string): HostFilter {
-  return (column) => sql`${sql.ref(column)} between ${first} and ${last}`;
+/** The hosts after `after` up to `last`, in the order of the database. A missing end is open. */
+export function hostsAfter(after: string | undefined, last: string | undefined): HostFilter {
+  return (column) => {
+    const id = sql.ref(column);
+    const lower = after === undefined ? sql`true` : sql`${id} > ${after}`;
+    return last === undefined ? sql`${lower}` : sql`${lower} and ${id} <= ${last}`;
+  };
 }

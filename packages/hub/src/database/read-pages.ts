@@ -17,22 +17,13 @@ export async function readPages<Table extends keyof Schema, Row, T>(
   open: (row: Row) => T,
 ): Promise<T[]> {
   const opened: T[] = [];
-  for await (const rows of pagesOf(query, key)) for (const row of rows) opened.push(open(row));
-  return opened;
-}
-
-/** Like `readPages`, for callers that handle a page at a time. */
-export async function* pagesOf<Table extends keyof Schema, Row>(
-  query: SelectQueryBuilder<Schema, Table, Row>,
-  key: readonly (keyof Row & string)[],
-): AsyncGenerator<readonly Row[]> {
   const columns = key.map((column) => sql.ref(column));
   const page = columns.reduce((ordered, column) => ordered.orderBy(column), query).limit(limits.storeBatchRows);
   let rows = await page.execute();
   while (true) {
-    yield rows;
+    for (const row of rows) opened.push(open(row));
     const last = rows.at(-1);
-    if (last === undefined || rows.length < limits.storeBatchRows) return;
+    if (last === undefined || rows.length < limits.storeBatchRows) return opened;
     const values = key.map((column) => sql.val(last[column]));
     rows = await page.where(sql<boolean>`(${sql.join(columns)}) > (${sql.join(values)})`).execute();
   }

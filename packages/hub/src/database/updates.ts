@@ -5,6 +5,7 @@
 import { limits } from '@rollcall/core/limits';
 import { sql } from 'kysely';
 import { inBatches } from './batches.ts';
+import { everyHost, type HostFilter, onlyHosts } from './host-filter.ts';
 import type { HubClock } from './hub-clock.ts';
 import { readPages } from './read-pages.ts';
 import type { Replicas } from './replicas.ts';
@@ -17,15 +18,14 @@ type Subject = 'liveness' | 'inventories' | 'host_reports' | 'host_scans' | 'lea
 /** Records with other keys than a host. A key contains no space. */
 type KeyedSubject = 'evidence' | 'evidence_ended' | 'callers' | 'refused_callers';
 
+/** Reads a cached table. Returns the host of each row, and the function that puts the row into memory. */
+export type HostTable = (from: Db, filter: HostFilter) => Promise<(readonly [host: string, apply: () => void])[]>;
+
 export interface Updates {
   /** Call in the transaction that writes the rows. The writer updates its own memory itself. */
   announce(tx: Tx, subject: Subject | KeyedSubject, hosts: readonly string[]): Promise<void>;
-  /** Calls `apply` for every row now, and later for each row that another replica writes. Rows are not verified. */
-  follow<S extends Subject>(
-    subject: S,
-    apply: (row: Schema[S], isRecent: boolean) => void,
-    options?: { readonly skipsExisting: boolean },
-  ): Promise<void>;
+  /** Calls `apply` for a row when its host is loaded, and when another replica writes it. Rows are not verified. */
+  follow<S extends Subject>(subject: S, apply: (row: Schema[S], isRecent: boolean) => void): Promise<void>;
   /** Calls `read` with the keys that other replicas announce, or without keys if any may have been missed. */
   listen(subject: KeyedSubject, read: (from: Db, keys?: readonly string[]) => Promise<void>): void;
   /** Every writing transaction also catches up, before its first statement. */
@@ -38,7 +38,7 @@ export async function createUpdates(deps: {
   readonly db: Db;
   readonly clock: Pick<HubClock, 'monotonic'>;
   readonly replicas: Pick<Replicas, 'id' | 'read'>;
-  readonly registry: { catchUpIn(tx: Tx): Promise<void> };
+  readonly registry: { catchUpIn(tx: Tx): Promise<void>; attach(table: HostTable): Promise<void> };
 }): Promise<Updates> {
   const { db, clock, replicas, registry } = deps;
   const readers = new Map<string, (from: Db, hosts?: readonly string[]) => Promise<unknown>>();
@@ -89,15 +89,18 @@ export async function createUpdates(deps: {
           .execute();
       }
     },
-    async follow(subject, apply, options) {
-      const readRows = (from: Db, hosts?: readonly string[]) => {
+    async follow(subject, apply) {
+      const readRows = <T>(from: Db, filter: HostFilter, open: (row: never) => T) => {
         // Kysely cannot infer the columns of a generic table.
         const all = from.selectFrom(subject as 'leases').selectAll();
-        const query = hosts === undefined ? all : all.where('host', 'in', hosts);
-        return readPages(query, ['host'], (row) => apply(row as never, hosts !== undefined));
+        return readPages(all.where(filter('host')), ['host'], (row) => open(row as never));
       };
-      readers.set(subject, readRows);
-      if (!options?.skipsExisting) await readRows(db);
+      readers.set(subject, (from, hosts) =>
+        readRows(from, hosts === undefined ? everyHost : onlyHosts(hosts), (row) => apply(row, hosts !== undefined)),
+      );
+      await registry.attach((from, filter) =>
+        readRows(from, filter, (row: Schema[typeof subject]) => [row.host, () => apply(row, false)] as const),
+      );
     },
     listen: (subject, readKeys) => void readers.set(subject, readKeys),
     catchUp: () => readSnapshot(db, read),

@@ -21,6 +21,7 @@ import { type AnsweredChallenge, assertNotExpired, bytesOf, readActingHosts } fr
 /** Another replica may have just pinned a new key. All waiting requests share one query, whichever host they name. */
 export async function receiveChallengeRequest(hub: Hub, body: ChallengeBody): Promise<ChallengeAnswer> {
   if (hub.replicas.others().length > 0) await hub.registry.catchUp();
+  await hub.registry.load([body.host]);
   return challengeHost(hub, body);
 }
 

@@ -28,6 +28,7 @@ export function createChallengeLimit(
 async function hasOwnCertificate(hub: CertificateHub, socket: Socket, host: string): Promise<boolean> {
   const certificate = await presentedCertificate(hub, socket, host);
   if (certificate === 'unreadable' || certificate?.host !== host) return false;
+  await hub.registry.load([host]);
   const entry = hub.registry.get(host);
   return entry?.status === 'active' && entry.incarnation === certificate.incarnation;
 }

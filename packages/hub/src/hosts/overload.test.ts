@@ -7,9 +7,9 @@ import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { importHosts } from './import-hosts.ts';
 import { showHost } from './show-host.ts';
 
-async function hubWithFleetOf(size: number): Promise<TestHub> {
+async function hubWithFleetOf(size: number, isLoaded = true): Promise<TestHub> {
   const hub = await createTestHub();
-  return Object.assign(hub, { pacing: new Pacing({ ...hub, registry: { size } }) });
+  return Object.assign(hub, { pacing: new Pacing({ ...hub, registry: { size, isLoaded } }) });
 }
 
 async function run(hub: TestHub, seconds: number, utilization: number): Promise<void> {
@@ -20,6 +20,15 @@ async function run(hub: TestHub, seconds: number, utilization: number): Promise<
 }
 
 const liveness = async (hub: TestHub, id: string) => (await showHost(hub, id)).host.liveness;
+
+it.each([
+  [true, true],
+  [false, false],
+])('a busy hub whose hosts are loaded (%s) stretches the interval: %s', async (isLoaded, isStretched) => {
+  const hub = await hubWithFleetOf(limits.stretchMinHosts, isLoaded);
+  await run(hub, 10, 1);
+  expect(hub.pacing.intervalMs() > hub.settings.heartbeatMs).toBe(isStretched);
+});
 
 it('a host stays fresh for its stretched interval, which a master key rotation ends', async () => {
   const hub = await hubWithFleetOf(limits.stretchMinHosts);

@@ -35,10 +35,10 @@ beforeEach(async () => {
     listener: 'hosts',
     connections: HELD + 1,
     perNetwork: 4,
-    knownAddresses: [KNOWN],
     clock,
     log: { debug: nothing, info: nothing, error: nothing, warn: (_, fields) => void warnings.push(fields) },
   });
+  limit.expect(KNOWN);
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
 });

@@ -17,8 +17,6 @@ export interface ConnectionLimitOptions {
   readonly perNetwork: number;
   /** The maximum number of connections that `keep` protects for one owner. */
   readonly perOwner?: number;
-  /** Addresses from which a client authenticated before the hub started. */
-  readonly knownAddresses?: Iterable<string>;
   readonly clock: { monotonic(): number };
   readonly log: Log;
 }
@@ -26,6 +24,8 @@ export interface ConnectionLimitOptions {
 export interface ConnectionLimit {
   /** Call when a client has authenticated over this connection. */
   keep(socket: Socket, owner?: string): void;
+  /** Call for an address from which a client authenticated before the hub started. */
+  expect(address: string): void;
 }
 
 interface Connection {
@@ -54,7 +54,6 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
     const [oldest] = known;
     if (known.size > limits.knownNetworks && oldest !== undefined) known.delete(oldest);
   };
-  for (const address of options.knownAddresses ?? []) addKnown(networkOf(address));
 
   const release = (key: string, connection: Connection) => {
     const pool = [unauthenticated, authenticated].find((candidate) => candidate.get(key) === connection);
@@ -104,6 +103,7 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   });
 
   return {
+    expect: (address) => addKnown(networkOf(address)),
     keep: (socket, owner) => {
       const key = keyOf(socket);
       const connection = unauthenticated.get(key);

@@ -101,7 +101,7 @@ export class Leases {
     // An earlier hub process that has lost the database may still renew leases from its cache. A failover may
     // have lost all their rows.
     const { replicas, registry } = this.#deps;
-    if (this.#entries.size > 0 || (!replicas.isExclusive && registry.size > 0))
+    if (!registry.isLoaded || this.#entries.size > 0 || (!replicas.isExclusive && registry.size > 0))
       this.#servingSinceMs += limits.cachedAcceptanceMs;
   }
 

@@ -76,28 +76,10 @@ function toDetails(entry: HostEntry, nowMs: number): Partial<Details> {
   return details;
 }
 
-/** What survives a restart of all replicas. */
-export const lastingColumns = [
-  'host',
-  'last_seen_at',
-  'interval_ms',
-  'instance',
-  'seq',
-  'address',
-  'bundle',
-  'reissuing',
-  'reloading',
-  'agent_version',
-  'auth_method',
-  'version',
-  'skew_ms',
-  'certificate_expires_at',
-] as const;
-
-/** None of these columns makes a host fresh. */
+/** Applies what survives a restart of all replicas. None of these columns makes a host fresh. */
 export function applyColumns(
   entry: HostEntry,
-  row: Pick<LivenessTable, (typeof lastingColumns)[number]>,
+  row: LivenessTable,
   superseded: Details['superseded'] = noInstances.superseded,
 ): void {
   if (row.last_seen_at === 0) return;

@@ -7,7 +7,6 @@ import { isAuthFailing, mustWitness, type Witness } from '@rollcall/core/livenes
 import { inBatches, upsertRows } from '../database/batches.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { LivenessTable } from '../database/observation-tables.ts';
-import { readPages } from '../database/read-pages.ts';
 import type { Replicas } from '../database/replicas.ts';
 import type { Db } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
@@ -16,16 +15,7 @@ import type { Updates } from '../database/updates.ts';
 import type { Vault } from '../database/vault.ts';
 import { createEntry, type HostEntry } from './host-entry.ts';
 import { flushInventories, followInventories } from './inventories.ts';
-import {
-  applyColumns,
-  type Details,
-  isSameSummary,
-  lastingColumns,
-  later,
-  mergeRow,
-  summarize,
-  toRow,
-} from './liveness-row.ts';
+import { applyColumns, type Details, isSameSummary, later, mergeRow, summarize, toRow } from './liveness-row.ts';
 import type { Registry } from './registry.ts';
 
 interface Deps {
@@ -50,22 +40,15 @@ export class SharedLiveness {
 
   static async create(deps: Deps): Promise<SharedLiveness> {
     const liveness = new SharedLiveness(deps);
-    const { db, registry, replicas, updates } = deps;
-    // The details describe what running replicas observe, so the first replica skips them and starts faster.
-    const isAlone = replicas.others().length === 0;
-    const apply = (row: LivenessTable, isRecent: boolean) => {
+    const { registry, replicas, updates } = deps;
+    await updates.follow('liveness', (row, isRecent) => {
       const entry = registry.get(row.host);
       if (entry === undefined) return;
-      if (row.details !== null) liveness.#merge(entry, row, isRecent);
+      // The details describe what running replicas observe, so a replica that starts alone skips them.
+      const isFromEarlierRun = !isRecent && entry.lastSeenAt === null && replicas.others().length === 0;
+      if (row.details !== null && !isFromEarlierRun) liveness.#merge(entry, row, isRecent);
       else if (entry.lastSeenAt === null) applyColumns(entry, row);
-    };
-    if (isAlone) {
-      await readPages(db.selectFrom('liveness').select(lastingColumns), ['host'], (row) => {
-        const entry = registry.get(row.host);
-        if (entry !== undefined) applyColumns(entry, row);
-      });
-    }
-    await updates.follow('liveness', apply, { skipsExisting: isAlone });
+    });
     await followInventories(deps, deps.registry);
     return liveness;
   }
@@ -115,7 +98,7 @@ export class SharedLiveness {
   async #write(isDue: (entry: HostEntry) => boolean): Promise<void> {
     const { db, clock, registry, updates } = this.#deps;
     const due: HostEntry[] = [];
-    for (const entry of registry.entries()) {
+    for (const entry of registry.cached()) {
       if (isDue(entry)) due.push(entry);
       else if (entry.dirty) entry.dirty = false;
     }

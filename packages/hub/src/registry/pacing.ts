@@ -18,7 +18,7 @@ import type { HostEntry } from './host-entry.ts';
 interface Deps {
   readonly clock: HubClock;
   readonly log: Log;
-  readonly registry: { readonly size: number };
+  readonly registry: { readonly size: number; readonly isLoaded: boolean };
   readonly secrets: Pick<LiveSecrets, 'accepts'>;
   readonly settings: { readonly heartbeatMs: number; readonly leaseTimeoutMs: number };
 }
@@ -48,6 +48,8 @@ export class Pacing {
   /** Call every `limits.loadSampleMs` with the utilization of the event loop, from 0 to 1. */
   observe(utilization: number): void {
     const { clock, log, registry } = this.#deps;
+    // Loading the hosts uses all idle time, which is no overload.
+    if (!registry.isLoaded) return;
     const beforeMs = this.intervalMs();
     this.#stretch = registry.size < limits.stretchMinHosts ? noStretch : nextStretch(this.#stretch, utilization);
     if (this.#stretch.factor > 1 && utilization > limits.busyUtilization)

@@ -89,8 +89,8 @@ interface Repair {
 /** Lists the changes that only the record has, each with the write that repeats it. */
 export async function findRepairs(tx: Db, vault: Vault, record: TrustRecord): Promise<Repair[]> {
   const repairs = ruleRepairs(vault, record, FLEET, await findAuthMethodPolicy(tx, vault, FLEET));
-  for await (const page of readStoredTrust(tx, vault)) {
-    for (const [host, stored] of page) {
+  for await (const { hosts } of readStoredTrust(tx, vault)) {
+    for (const [host, stored] of hosts) {
       repairs.push(
         ...credentialRepairs(vault, record, host, stored),
         ...ruleRepairs(vault, record, host, stored.authMethods),

@@ -1,9 +1,11 @@
 /**
  * Caches all hosts, so that heartbeats need no database query. Trust state is reloaded after every change. Liveness is
- * updated in memory and written to the database in batches.
+ * updated in memory and written to the database in batches. A hub with a large fleet serves hosts while it still
+ * loads them (docs/decisions/062).
  */
 
 import { type AuthMethodPolicy, noPolicy } from '@rollcall/core/auth-methods';
+import { RollcallError } from '@rollcall/core/errors';
 import { EVERY_HOST, listChanges, readLastChange } from '../database/changes.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
@@ -12,6 +14,7 @@ import { beforeWrites, readSnapshot } from '../database/transaction.ts';
 import type { Vault } from '../database/vault.ts';
 import { FLEET, findAuthMethodPolicy } from './auth-policies.ts';
 import { applyTrust, createEntry, type HostEntry } from './host-entry.ts';
+import { createHostLoader, type HostLoader } from './host-loader.ts';
 import { createHostTokenIndex } from './host-token-entries.ts';
 import { inSlices } from './in-slices.ts';
 import { newestPolicy, withRecord } from './recorded-credentials.ts';
@@ -20,10 +23,12 @@ import type { TrustKeeper } from './trust-record.ts';
 
 export { createEntry, type HostEntry, isUnreadable, masterOf, statusOf } from './host-entry.ts';
 
-export interface Registry {
+export interface Registry extends Omit<HostLoader, 'admit'> {
   get(id: string): HostEntry | undefined;
-  /** Sorted by id. */
+  /** All hosts, sorted by id. Throws `unavailable` until `isLoaded`, so that no decision overlooks a host. */
   entries(): readonly HostEntry[];
+  /** Like `entries`, but only the hosts that are loaded so far. */
+  cached(): readonly HostEntry[];
   /**
    * Syncs with the database, then calls `visit` for every host in id order, yielding to heartbeats along the way. When
    * making a decision, pass its transaction as `db` so that no change is missed. Call this before the transaction
@@ -91,15 +96,15 @@ export async function createRegistry(deps: {
     hostTokens.drop(id);
   };
 
+  const loader = await createHostLoader({ db, vault, trust, cache: held, project });
+
   /** Reads these hosts, or all. Forgets those that are no longer registered. */
   const readHosts = async (tx: Db, ids?: readonly string[]): Promise<void> => {
     if (ids?.length !== 0) await trust.readLiftedBans(tx);
     const missing = new Set(ids ?? held.keys());
     for await (const page of readStoredTrust(tx, vault, ids)) {
-      for (const [id, stored] of page) {
-        project(id, stored);
-        missing.delete(id);
-      }
+      await loader.admit(tx, page);
+      for (const [id] of page.hosts) missing.delete(id);
     }
     for (const id of missing) forget(id);
   };
@@ -110,7 +115,7 @@ export async function createRegistry(deps: {
 
   const readAll = async (tx: Db): Promise<void> => {
     const version = await readLastChange(tx);
-    await readHosts(tx);
+    await readHosts(tx, loader.isLoaded ? undefined : [...held.keys()]);
     await readFleetPolicy(tx);
     readUpTo = Math.max(readUpTo, version);
     readSince.clear();
@@ -137,7 +142,18 @@ export async function createRegistry(deps: {
 
   const registry: Registry = {
     get: (id) => held.get(id),
+    get isLoaded() {
+      return loader.isLoaded;
+    },
+    load: loader.load,
+    loadAll: loader.loadAll,
+    whenLoaded: loader.whenLoaded,
+    attach: loader.attach,
     entries: () => {
+      if (!loader.isLoaded) throw new RollcallError('unavailable', { because: 'loading_hosts' });
+      return registry.cached();
+    },
+    cached: () => {
       sorted ??= [...held.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
       return sorted;
     },

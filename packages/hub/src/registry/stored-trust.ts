@@ -1,8 +1,8 @@
 /** Reads everything that the registry caches about many hosts, with one query for each table and page of hosts. */
 import { type AuthMethodPolicy, noPolicy } from '@rollcall/core/auth-methods';
+import { limits } from '@rollcall/core/limits';
 import { inBatches } from '../database/batches.ts';
-import { type HostFilter, hostsBetween, onlyHosts } from '../database/host-filter.ts';
-import { pagesOf } from '../database/read-pages.ts';
+import { type HostFilter, hostsAfter, onlyHosts } from '../database/host-filter.ts';
 import type { Db, HostsTable } from '../database/schema.ts';
 import { type Readable, readOrUnreadable, verifyRow } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
@@ -25,33 +25,55 @@ export interface StoredTrust {
   readonly ceilings: HostInventory['ceilings'];
 }
 
-type Page = readonly (readonly [id: string, stored: StoredTrust])[];
+export interface TrustPage {
+  readonly hosts: readonly (readonly [id: string, stored: StoredTrust])[];
+  /** Selects the page's rows in other tables. */
+  readonly filter: HostFilter;
+}
 
 /**
  * Yields the registered hosts among `ids`, or all registered hosts. A host with a corrupt row counts as registered.
  * Pass a transaction, so that all tables show the same state.
  */
-export async function* readStoredTrust(tx: Db, vault: Vault, ids?: readonly string[]): AsyncGenerator<Page> {
-  const hosts = tx.selectFrom('hosts').selectAll();
+export async function* readStoredTrust(tx: Db, vault: Vault, ids?: readonly string[]): AsyncGenerator<TrustPage> {
   if (ids !== undefined) {
     for (const filter of inBatches(ids).map(onlyHosts)) {
-      yield await completePage(tx, vault, await hosts.where(filter('id')).execute(), filter);
+      yield await completePage(
+        tx,
+        vault,
+        await tx.selectFrom('hosts').selectAll().where(filter('id')).execute(),
+        filter,
+      );
     }
     return;
   }
-  for await (const rows of pagesOf(hosts, ['id'])) {
-    // SQLite allows a corrupt row to have no id, and sorts it first.
-    yield await completePage(tx, vault, rows, hostsBetween(rows[0]?.id ?? '', rows.at(-1)?.id ?? ''));
-  }
+  let after: string | undefined;
+  do {
+    const page = await readTrustPage(tx, vault, after);
+    yield page;
+    after = page.last;
+  } while (after !== undefined);
 }
 
-async function completePage(tx: Db, vault: Vault, rows: readonly HostsTable[], filter: HostFilter): Promise<Page> {
+/** Reads the first page, or the one that follows the host `after`. The final page has no `last`. */
+export async function readTrustPage(
+  tx: Db,
+  vault: Vault,
+  after: string | undefined,
+): Promise<TrustPage & { readonly last: string | undefined }> {
+  const following = tx.selectFrom('hosts').selectAll().where(hostsAfter(after, undefined)('id'));
+  const rows = await following.orderBy('id').limit(limits.storeBatchRows).execute();
+  const last = rows[limits.storeBatchRows - 1]?.id;
+  return { ...(await completePage(tx, vault, rows, hostsAfter(after, last))), last };
+}
+
+async function completePage(tx: Db, vault: Vault, rows: readonly HostsTable[], filter: HostFilter): Promise<TrustPage> {
   const keysOf = await findKeysWhere(tx, vault, filter);
   const assignments = await listAllAssignments(tx, vault, filter);
   const hostTokens = await listHostTokens(tx, vault, filter);
   const policies = await listAuthMethodPolicies(tx, vault, filter);
   const ceilings = await listCeilings(tx, vault, filter);
-  const page: [string, StoredTrust][] = [];
+  const hosts: [string, StoredTrust][] = [];
   for (const row of rows) {
     const host = readOrUnreadable(() => verifyRow<HostsTable>(vault, 'hosts', row));
     if (host !== 'unreadable' && host.status === 'removed') continue;
@@ -66,7 +88,7 @@ async function completePage(tx: Db, vault: Vault, rows: readonly HostsTable[], f
       authMethods: policies.get(id) ?? noPolicy,
       ceilings: ceilings.get(id) ?? null,
     };
-    page.push([id, stored]);
+    hosts.push([id, stored]);
   }
-  return page;
+  return { hosts, filter };
 }

@@ -18,7 +18,7 @@ import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp, refresh } from '../registry/refresh.ts';
-import { findRotation, findRunning } from '../secrets/rotations.ts';
+import { findRotation, findRunning, listRunning } from '../secrets/rotations.ts';
 import { listSecretNames } from '../secrets/secrets.ts';
 import { changeDueVersions } from './disabled-versions.ts';
 import type { ObservedRotation, RotationKind, StartInput } from './kind.ts';
@@ -47,8 +47,9 @@ export async function startRotation(hub: Hub, input: StartInput, actor: Actor): 
 
 /** Takes the next step of every running rotation that needs no operator. Returns whether anything changed. */
 export async function stepRotations(hub: Hub, fence?: Fence): Promise<boolean> {
+  const running = await listRunning(hub.db, hub.vault);
   return forEachSecret([...(await listSecretNames(hub.db)), ...NAMED_ROTATIONS], async (secret) => {
-    return (await changeDueVersions(hub, secret, fence)) || stepRotation(hub, secret, fence);
+    return (await changeDueVersions(hub, secret, fence)) || (running.has(secret) && stepRotation(hub, secret, fence));
   });
 }
 
@@ -57,7 +58,7 @@ export async function stepRotations(hub: Hub, fence?: Fence): Promise<boolean> {
  * `stepRotations`.
  */
 export async function observeRotations(hub: Hub, signal: AbortSignal): Promise<void> {
-  await forEachSecret([...(await listSecretNames(hub.db)), ...NAMED_ROTATIONS], async (secret) => {
+  await forEachSecret([...(await listRunning(hub.db, hub.vault)).keys()], async (secret) => {
     const rotation = await findRunning(hub.db, hub.vault, secret);
     if (rotation === undefined) return false;
     // Another replica may have begun this phase, and a probe of the old state would fail.
@@ -89,8 +90,6 @@ async function forEachSecret(secrets: readonly string[], act: (secret: string) =
  * Takes at most one action: enforces the deadline, switches the next batch, reissues assignments, or ends the phase.
  */
 export async function stepRotation(hub: Hub, secret: string, fence?: Fence): Promise<boolean> {
-  // Without a rotation, the job must not take the write lock twice a second for each secret.
-  if ((await findRunning(hub.db, hub.vault, secret)) === undefined) return false;
   const kind = kindOf(secret);
   const changed = await transact(hub.db, async (tx) => {
     const rotation = await findRunning(tx, hub.vault, secret);

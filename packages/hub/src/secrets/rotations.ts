@@ -2,8 +2,9 @@
  * Rotations in the database. An update succeeds only if the rotation is still in the phase that the caller has seen.
  */
 import { isRunning, type PauseReason, type Rotation } from '@rollcall/core/rotation';
+import { sql } from 'kysely';
 import type { Db, RotationsTable, Tx } from '../database/schema.ts';
-import { openRow, sealRow } from '../database/trust-row.ts';
+import { openRow, type Readable, readOrUnreadable, sealRow } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
 
 /**
@@ -13,6 +14,17 @@ import type { Vault } from '../database/vault.ts';
 export async function findRunning(db: Db, vault: Vault, secret: string): Promise<Rotation | undefined> {
   const newest = await findRotation(db, vault, secret);
   return newest !== undefined && isRunning(newest) ? newest : undefined;
+}
+
+/** Like `findRunning`, for all secrets with one statement. Includes a secret whose newest rotation is damaged. */
+export async function listRunning(db: Db, vault: Vault): Promise<Map<string, Readable<Rotation>>> {
+  const isNewest = sql<boolean>`(secret, to_version) in (select secret, max(to_version) from rotations group by secret)`;
+  const running = new Map<string, Readable<Rotation>>();
+  for (const row of await db.selectFrom('rotations').selectAll().where(isNewest).orderBy('secret').execute()) {
+    const rotation = readOrUnreadable(() => decode(vault, row));
+    if (rotation === 'unreadable' || isRunning(rotation)) running.set(row.secret, rotation);
+  }
+  return running;
 }
 
 /** Finds a rotation by id, or the latest rotation of the named secret. Throws `store_unreadable` for a damaged row. */

@@ -56,7 +56,9 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
     listener: 'hosts',
     connections,
     perNetwork: Math.ceil((connections * limits.connectionsPerNetwork) / limits.connections),
-    knownAddresses: hub.registry.entries().flatMap(({ address }) => address ?? []),
+  });
+  hub.registry.whenLoaded(() => {
+    for (const { address } of hub.registry.entries()) if (address !== null) connectionLimit.expect(address);
   });
   keepAuthenticated(app, connectionLimit);
   watchLoad(app.server, (utilization) => hub.pacing.observe(utilization));

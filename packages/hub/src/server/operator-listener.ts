@@ -59,6 +59,8 @@ export function registerOperatorApi(
   limit?: ConnectionLimit,
 ): FastifyInstance {
   prepare(app, hub.log);
+  // Operators ask about the whole fleet, so after a start they wait for all hosts.
+  app.addHook('preHandler', () => hub.registry.loadAll());
   const on = createOperatorRegister(app, identify, hub);
   registerHubRoutes(on, hub, checks, status);
   registerLinkRoutes(on, hub);
