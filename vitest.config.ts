@@ -28,6 +28,7 @@ const long = [
   'tests/e2e/replica-faults.test.ts',
   'tests/e2e/replica-restore.test.ts',
   'tests/e2e/replica-rotations.test.ts',
+  'tests/e2e/reverted-host.test.ts',
   'tests/e2e/package/debian.test.ts',
   'tests/e2e/package/install-page.test.ts',
   'tests/e2e/package/reproducible.test.ts',

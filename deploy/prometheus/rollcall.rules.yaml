@@ -289,6 +289,16 @@ groups:
           description: "`rollcall secret show {{ $labels.secret }}` names them."
           runbook: docs/runbooks/RollcallRefusedCallers.md
 
+      - alert: RollcallHostReverted
+        # The delay skips an agent that updates itself after its disk was restored.
+        expr: max by (job, secret) (rollcall_hosts_reverted) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Hosts came back with an older version of {{ $labels.secret }}: {{ $value }}."
+          description: "`rollcall secret show {{ $labels.secret }}` names them, and the place that has the old value."
+          runbook: docs/runbooks/RollcallHostReverted.md
+
       - alert: RollcallRotationHeldUp
         # Compares the lowest counts, so that a long rollout stays silent and a flapping host does not hide a stuck one.
         expr: |-

@@ -158,6 +158,16 @@ export const withHiddenCallers: MustOccur = {
   ],
 };
 
+export const withRevertedHosts: MustOccur = {
+  minSeeds: 10,
+  events: [
+    'a host reverted during a rotation',
+    'a host reverted after a rotation',
+    'a host followed a rollback',
+    'the hub restarted',
+  ],
+};
+
 export const withCertificates: MustOccur = {
   minSeeds: 100,
   events: [

@@ -10,8 +10,10 @@ import {
   withHiddenCallers,
   withLeases,
   withReplicas,
+  withRevertedHosts,
 } from './must-occur.ts';
 import { runReplicas } from './replicas/scenario.ts';
+import { runRevertedHosts } from './reverted-hosts/scenario.ts';
 import { type RunResult, run } from './run.ts';
 
 interface Scenario {
@@ -26,6 +28,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   leases: { run: (seed, hub) => runLeases(seed, hub, true), mustOccur: withLeases },
   // A control that must fail: a host that returns continues work that has moved.
   'leases-without-fencing': { run: (seed, hub) => runLeases(seed, hub, false) },
+  'reverted-hosts': { run: runRevertedHosts, mustOccur: withRevertedHosts },
   'hidden-callers': {
     run: (seed, hub) => runHiddenCallers(seed, hub, { maxInterval: 0.5 }),
     mustOccur: withHiddenCallers,

@@ -15,6 +15,7 @@ const pinChange = {
   pin: { fingerprint: given.PINNED, trustSource: 'operator' as const },
 };
 
+const owners = { owners: [{ kind: 'image' as const, place: 'packer/web.pkr.hcl', hosts: ['web-*'] }] };
 const verifiers = { verifiers: [{ name: 'billing', url: 'https://billing.example/nodes', header: 'X-Node-Token' }] };
 const answers: Answers = {
   hubStatus: given.hubStatus,
@@ -58,6 +59,8 @@ const answers: Answers = {
   listSecrets: { secrets: [given.secret] },
   showSecret: given.secret,
   changeParticipants: given.secret,
+  listOwners: owners,
+  changeOwners: owners,
   listVerifiers: verifiers,
   changeVerifiers: verifiers,
   rollBackRotation: given.switching,
@@ -113,6 +116,9 @@ const runs: readonly [string, RouteName, number][] = [
   ['secret versions master', 'showSecret', 0],
   ['secret assign shared-token agent-7 caller:cron', 'changeParticipants', 0],
   ['secret unassign shared-token agent-7', 'changeParticipants', 0],
+  ['secret owner shared-token', 'listOwners', 0],
+  ['secret owner shared-token packer/web.pkr.hcl --kind image --hosts web-*', 'changeOwners', 0],
+  ['secret owner shared-token packer/web.pkr.hcl --remove', 'changeOwners', 0],
   ['secret verifier list shared-token', 'listVerifiers', 0],
   ['secret verifier add shared-token billing --url https://billing.example/nodes', 'changeVerifiers', 0],
   ['secret verifier remove shared-token billing', 'changeVerifiers', 0],

@@ -178,6 +178,9 @@ export const rows = {
 
   // --- Rotation
   no_such_participant: [404, 1, 'This host or caller does not have the token.', 'See who has it: `rollcall secret show NAME`.'],
+  owner_unknown: [404, 1, 'The secret has no owner with this place.', 'List its owners: `rollcall secret owner SECRET`.'],
+  owner_contains_secret: [400, 2, 'The text of the owner contains a secret, so the hub did not store it.', 'Name only where the value is kept, such as a path. Remove the command from your shell history.'],
+  too_many_owners: [409, 1, 'The secret has the maximum number of owners.', 'Remove one first: `rollcall secret owner SECRET PLACE --remove`.'],
   no_verifiers_of_master: [400, 2, 'The master key has no verifiers.', 'Name a shared token: see `rollcall secret list`.'],
   no_participant: [409, 3, 'No host or caller has this token.', 'Assign it first: `rollcall secret assign NAME HOST…`, or caller:NAME for a caller that is not a host.'],
   deadline_missing: [400, 2, 'After a leak, the old version needs a deadline.', 'Set one with --deadline TIME.'],

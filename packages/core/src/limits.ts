@@ -37,6 +37,13 @@ export const limits = {
   refusedCallers: 100,
   /** How long a refused caller counts for the alert. */
   refusedCallerAlertMs: 3_600_000, // 1 h
+  /** While a reverted host repeats its old version, the hub stores that fact only this often. */
+  reversionRefreshMs: 300_000, // 5 min
+  /** After this time without the old version, any use of the right version ends the report of a reverted host. */
+  reversionQuietMs: 900_000, // 15 min
+  ownersPerSecret: 20,
+  ownerPlaceCharacters: 200,
+  ownerHostPatterns: 100,
   deadlineMaxMs: 7_776_000_000, // 90 d
   tokenFilesPerHost: 16,
   /** Services that a host reports, and those that it reported earlier in the running rotation. */

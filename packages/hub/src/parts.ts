@@ -48,6 +48,7 @@ export { approveRecovery, requestKeyRotation } from './hosts/decide-recovery.ts'
 export { evictHost, removeHost } from './hosts/end-host.ts';
 export { joinHost } from './hosts/join-host.ts';
 export { proveKey } from './hosts/prove-key.ts';
+export { showHost } from './hosts/show-host.ts';
 export { resumeHost, suspendHost, unbanHost } from './hosts/suspend-host.ts';
 export { toErrorAnswer } from './http/errors.ts';
 export type { ServerTls } from './http/server-options.ts';

@@ -8,6 +8,7 @@ import { count, position } from './heartbeat.ts';
 import { ceilings, inventoryRow } from './inventory.ts';
 import { hostLease } from './leases.ts';
 import { nullable } from './nullable.ts';
+import { revertedRow } from './owners.ts';
 import {
   fingerprint,
   hostId,
@@ -174,6 +175,8 @@ export const showHostAnswer = Type.Object({
   /** The effective auth method rules for this host. */
   authMethods: Type.Array(authMethodRow),
   refused: Type.Array(Type.Object({ secret: name(), reason: word() })),
+  /** Absent if the host has not reverted. */
+  reverted: Type.Optional(Type.Array(revertedRow)),
   /** What the responding replica has refused since it started, newest first. Older hubs omit this field. */
   refusedRequests: Type.Optional(Type.Array(refusedRequest)),
   unreadable: unreadableRows,

@@ -31,6 +31,7 @@ export * from './network.ts';
 export * from './openapi.ts';
 export * from './operators.ts';
 export * from './overview.ts';
+export * from './owners.ts';
 export * from './pins.ts';
 export * from './problem.ts';
 export * from './recovery.ts';

@@ -122,6 +122,11 @@ export const metricTable = {
     help: 'Absolute difference between the hub’s clock and the time that a host reports in each heartbeat.',
     labels: {},
   },
+  rollcall_hosts_reverted: {
+    type: 'gauge',
+    help: 'Hosts that use an older version of a secret than they had; `rollcall secret show` names them. If verified is false, a caller only claimed the name of the host.',
+    labels: { secret, verified: ['true', 'false'] },
+  },
   rollcall_hosts_auth_failing: {
     type: 'gauge',
     help: 'Active hosts without a recent heartbeat, in whose name the hub refuses heartbeats.',

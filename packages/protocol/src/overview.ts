@@ -14,6 +14,7 @@ export const attentionReasons = [
   'unreadable',
   'cloned',
   'copied_disk',
+  'reverted',
   'auth_failing',
   'pending_key',
   'recovery_needs_approval',

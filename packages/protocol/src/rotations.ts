@@ -3,6 +3,7 @@ import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { count } from './heartbeat.ts';
 import { nullable } from './nullable.ts';
+import { revertedRow } from './owners.ts';
 import { refusedCaller } from './secrets.ts';
 import { digits, hostId, name, networkAddress, participant, rotated, sentence, time, word } from './text-kinds.ts';
 
@@ -110,6 +111,8 @@ export const rotationStatus = Type.Object({
   verifyUntil: nullable(time()),
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
+  /** Absent if no host has reverted. */
+  reverted: Type.Optional(Type.Array(revertedRow)),
   /** Authority only: long-silent hosts that the rotation does not wait for. */
   asleep: Type.Optional(Type.Array(hostId())),
   /** Hosts that the deadline has locked out. */

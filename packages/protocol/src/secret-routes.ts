@@ -1,4 +1,5 @@
 /** Operator routes for secrets and their versions, merged into `routes`. */
+import { listOwnersAnswer, ownersBody } from './owners.ts';
 import { get, nothing, post } from './route.ts';
 import {
   createSecretBody,
@@ -109,6 +110,21 @@ export const secretRoutes = {
     'Add or remove a verifier that has no agent',
     verifiersBody,
     listVerifiersAnswer,
+  ),
+  listOwners: get(
+    'operator',
+    '/v1/secrets/:name/owners',
+    'viewer',
+    'List the places from which new machines get a secret',
+    listOwnersAnswer,
+  ),
+  changeOwners: post(
+    'operator',
+    '/v1/secrets/:name/owners',
+    'operator',
+    'Add or remove an owner of a secret',
+    ownersBody,
+    listOwnersAnswer,
   ),
   createSecret: post('operator', '/v1/secrets', 'admin', 'Create or import a secret', createSecretBody, secretRow),
 } as const;

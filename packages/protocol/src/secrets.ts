@@ -4,6 +4,7 @@ import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { count, skippedPlace, tokenCopy } from './heartbeat.ts';
 import { nullable } from './nullable.ts';
+import { revertedRow } from './owners.ts';
 import {
   digest,
   hostId,
@@ -59,6 +60,8 @@ export const secretRow = Type.Object({
   usedBy: Type.Optional(Type.Array(participant())),
   /** The value is short enough to guess. */
   weak: Type.Optional(Type.Boolean()),
+  /** Absent if no host has reverted. */
+  reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
 });

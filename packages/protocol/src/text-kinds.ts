@@ -42,6 +42,9 @@ export const hostId = (): TString =>
     maxLength: limits.hostIdCharacters,
     pattern: '^[A-Za-z0-9](?:[A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$',
   });
+/** A host id, or a prefix that ends with `*`. */
+export const hostPattern = (): TString =>
+  text('host-id', { maxLength: limits.hostIdCharacters, pattern: '^(?:[A-Za-z0-9][A-Za-z0-9._-]*\\*?|\\*)$' });
 /** Name of a secret or purpose. */
 export const name = (): TString =>
   text('name', { maxLength: limits.secretNameCharacters, pattern: '^[a-z0-9-]{1,64}$' });

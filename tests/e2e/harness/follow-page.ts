@@ -6,6 +6,7 @@ import { comparePrinted, shorten } from './printed.ts';
 
 /** `slow-guides.test.ts` runs these pages, and `docs.test.ts` all others. */
 export const slowGuides: readonly string[] = [
+  'docs/guides/find-reverted-hosts.md',
   'docs/guides/import-a-master-key.md',
   'docs/guides/move-to-host-tokens.md',
   'docs/guides/move-to-mtls.md',

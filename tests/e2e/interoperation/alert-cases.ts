@@ -46,6 +46,7 @@ export const healthy: SeriesByName = {
   'rollcall_delivery_refusals_total{reason="disk_full"}': '0x1500',
   'rollcall_rotation_blockers{secret="master"}': '0x1500',
   'rollcall_refused_callers{secret="fleet"}': '0x1500',
+  'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x1500',
   'rollcall_rotation_would_cut_off{secret="master"}': '0x1500',
   'rollcall_rotation_phase{secret="master",phase="observe"}': '0x1500',
   'rollcall_secret_uses_total{secret="master",kind="retiring"}': '0x1500',
@@ -431,6 +432,19 @@ export const alertCases: readonly AlertCase[] = [
     silent: {
       when: 'the version is still accepted',
       series: { 'rollcall_secret_uses_total{secret="fleet",kind="retiring"}': '0x29 1x60' },
+    },
+  },
+  {
+    alert: 'RollcallHostReverted',
+    labels: { severity: 'ticket', secret: 'fleet' },
+    at: '40m',
+    fires: {
+      when: 'a rebuilt host has the old token',
+      series: { 'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x29 1x60' },
+    },
+    silent: {
+      when: 'the host has just come back',
+      series: { 'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x37 1x2 0x20' },
     },
   },
   {

@@ -6,6 +6,7 @@ import { hubKeyBugs } from './hub-key-bugs.ts';
 import { leaseBugs } from './lease-bugs.ts';
 import { recoveryBugs } from './recovery-bugs.ts';
 import { replicaBugs } from './replica-bugs.ts';
+import { reversionBugs } from './reversion-bugs.ts';
 import { serviceBugs } from './service-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
 import { tokenBugs } from './token-bugs.ts';
@@ -16,6 +17,7 @@ export const bugs: readonly Bug[] = [
   ...stateBugs,
   ...tokenBugs,
   ...serviceBugs,
+  ...reversionBugs,
   ...recoveryBugs,
   ...hubKeyBugs,
   ...certificateBugs,

@@ -53,7 +53,7 @@ export function runHiddenCallers(seed: string, initialHub: InitialHub, options: 
   });
 }
 
-function createWorld(seed: string, initialHub: InitialHub): World {
+export function createWorld(seed: string, initialHub: InitialHub): World {
   const dice = createDice(`${seed} hidden callers`);
   const network = { lost: dice.pick([0, 0.02]), late: dice.pick([0, 0.02]), doubled: 0 };
   const timing = { heartbeatMs: 10_000, hubTimerLateMs: 25_000, gracePeriodMs: 600_000, slow: 0 };
@@ -65,7 +65,7 @@ function createWorld(seed: string, initialHub: InitialHub): World {
   return new World(dice, knobs, initialHub, tokens);
 }
 
-async function setUp(world: World): Promise<void> {
+export async function setUp(world: World, usedBy = ['all']): Promise<void> {
   const { dice, scheduler } = world;
   const machines = HOSTS.map((host) => world.addMachine(host, host));
   for (const machine of machines) machine.service = new Service(dice.pick(integrations), scheduler, machine.clock);
@@ -74,7 +74,7 @@ async function setUp(world: World): Promise<void> {
   world.hub.act('setup', async (hub) => {
     await createSecret(hub, { name: 'master' }, operator);
     for (const host of HOSTS) await addNew(world, hub, host);
-    await createSecret(hub, { name: SECRET, usedBy: ['all'] }, operator);
+    await createSecret(hub, { name: SECRET, usedBy }, operator);
   });
   await runUntil(world, 'all hosts have the token', () => machines.every((one) => one.tokensToSend.has(SECRET)));
 }
@@ -182,7 +182,7 @@ function phaseOf({ snapshot }: World, from: number): string | undefined {
   return rotation?.from_version === from ? rotation.phase : undefined;
 }
 
-async function runUntil(world: World, what: string, isReached: () => boolean): Promise<void> {
+export async function runUntil(world: World, what: string, isReached: () => boolean): Promise<void> {
   const untilMs = world.scheduler.nowMs + LONGEST_ROTATION_MS;
   while (!isReached()) {
     if (world.scheduler.nowMs >= untilMs) throw new Violation('liveness', `timed out waiting until ${what}`);

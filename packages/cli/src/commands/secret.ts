@@ -8,6 +8,7 @@ import { formatSecret, formatSecrets } from '../output/secrets.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Result } from '../verb.ts';
 import { withRotationHints } from './rotation-results.ts';
+import { owner } from './secret-owner.ts';
 import { dismiss, scan } from './secret-scan.ts';
 import { verifier } from './secret-verifier.ts';
 import { deleteSecret, destroy, disable, enable } from './secret-versions.ts';
@@ -142,6 +143,7 @@ export const secretNoun: Noun = {
     destroy,
     deleteSecret,
     verifier,
+    owner,
   ],
 };
 

@@ -4,6 +4,7 @@ import type { HostRow, ShowHostAnswer } from '@rollcall/protocol';
 import { authMethodFields } from './auth-methods.ts';
 import { leaseFields } from './lease.ts';
 import { formatFields, indented, type View, wrap } from './page.ts';
+import { formatReverted } from './reverted.ts';
 import { type Cell, formatTable } from './table.ts';
 
 export function formatHosts(hosts: readonly HostRow[], view: View): string[] {
@@ -85,6 +86,7 @@ export function formatHost(answer: ShowHostAnswer, view: View): string[] {
     ...answer.refused.flatMap(({ secret, reason }) =>
       indented(`The host rejected ${secret}: ${reason}`, view, 2).map(style.bad),
     ),
+    ...formatReverted(answer.reverted, view),
     ...formatUnreadable(host.id, answer.unreadable, view),
   ];
 }

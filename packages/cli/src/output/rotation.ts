@@ -7,6 +7,7 @@ import { networkOf, type RotationRow, type RotationStatus } from '@rollcall/prot
 import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatProblems } from './problems.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
+import { formatReverted } from './reverted.ts';
 import { type Cell, formatTable } from './table.ts';
 
 /** The phases of a rotation in order, without those of a rollback. */
@@ -44,6 +45,7 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
     style.bold(`${titleOf(rotation)}: ${resultOf(status)}`),
     ...formatFields(fields, view),
     ...formatBlocked(status, view),
+    ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
   ];
 }

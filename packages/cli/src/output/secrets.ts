@@ -3,6 +3,7 @@ import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wor
 import type { SecretRow } from '@rollcall/protocol';
 import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
+import { formatReverted } from './reverted.ts';
 import { type Cell, formatTable } from './table.ts';
 
 type VersionRow = SecretRow['versions'][number];
@@ -32,6 +33,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
   return [
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
+    ...formatReverted(secret.reverted, view),
     ...formatRefusedCallers(secret.name, secret.refusedCallers, view),
   ];
 }

@@ -82,6 +82,7 @@ export type {
   Observations,
   ReplicaObservation,
 } from './observations.ts';
+export { containsSecret, ownerKinds, ownersOf } from './owners.ts';
 export {
   type HostScan,
   isExcluded,
@@ -125,6 +126,7 @@ export {
   type RetireDecision,
   type RetireRequest,
 } from './retire.ts';
+export { isReverted, noteVersionUse, type SecretState, type UsedVersion, type VersionUse } from './reversion.ts';
 export { secretKind } from './secret-kind.ts';
 export { canaryMs, isHalfOver, shortestDeadlineMs } from './shortest-deadline.ts';
 export { decideStart, type StartDecision, type StartRequest } from './start.ts';

@@ -4,3 +4,4 @@ export { explanations } from './explanations.ts';
 export { countOf, fingerprintStart } from './phrases.ts';
 export { printable } from './printable.ts';
 export { fillIn, nameOf, type Problem, templatesOf } from './problems.ts';
+export { describeReverted } from './reverted.ts';

@@ -30,6 +30,12 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     meaning: 'The host’s disk was copied or restored, so the hub froze its key.',
     fix: 'If only one machine has the disk, run `rollcall pin rotate HOST --unfreeze`. Otherwise, evict the host.',
   },
+  reverted: {
+    tone: 'bad',
+    label: 'Reverted',
+    meaning: 'The host uses an older version of a secret than it had.',
+    fix: 'Update the image or configuration that has the old value.',
+  },
   auth_failing: {
     tone: 'bad',
     label: 'Authentication fails',

@@ -1,7 +1,8 @@
+import { describeReverted } from '@rollcall/core/wording';
 import type { ShowHostAnswer, ShowPinAnswer } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
 import { Notice } from '../ui/notice.tsx';
-import { Prose } from '../ui/prose.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
 import { attentionReasons, attentions } from './attention.ts';
 import { approveRecovery } from './host-actions.tsx';
 
@@ -11,8 +12,16 @@ export function HostProblems({ answer, keys }: { readonly answer: ShowHostAnswer
   const recover = keys.recovery && <ActionButton action={approveRecovery(id, keys.recovery.from)} />;
   return (
     <>
+      {answer.reverted?.map((row) => {
+        const { fact, fix } = describeReverted(row);
+        return (
+          <Notice key={row.secret} tone={attentions.reverted.tone} title={attentions.reverted.meaning}>
+            <Untrusted text={fact} /> {row.owners.length === 0 ? <Prose text={fix} /> : <Untrusted text={fix} />}
+          </Notice>
+        );
+      })}
       {attentionReasons
-        .filter((reason) => flags.includes(reason))
+        .filter((reason) => reason !== 'reverted' && flags.includes(reason))
         .map((reason) => {
           const { tone, meaning, fix } = attentions[reason];
           return (

@@ -13,6 +13,7 @@ import { issueHostToken, revokeHostToken } from '../hosts/issue-host-token.ts';
 import { prove } from '../hosts/key-proof.fixture.ts';
 import { resumeHost, suspendHost, unbanHost } from '../hosts/suspend-host.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, operator, type TestHub } from '../hub.fixture.ts';
+import { changeOwners } from '../rotation/change-owners.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from '../rotation/change-rotation.ts';
 import { changeVerifiers } from '../rotation/change-verifiers.ts';
 import { createSecret } from '../rotation/create-secret.ts';
@@ -167,6 +168,11 @@ const acts: readonly (readonly [string, before: Act, act: Act])[] = [
     'secret verifier add',
     (of) => createSecret(of, { name: 'fleet', usedBy: ['all'] }, operator),
     (of) => changeVerifiers(of, 'fleet', { add: { name: 'api', url: 'https://a.example/', header: 'X' } }, operator),
+  ],
+  [
+    'secret owner',
+    nothing,
+    (of) => changeOwners(of, 'master', { add: { kind: 'image', place: 'base', hosts: [] } }, operator),
   ],
   ['rotation start', nothing, start],
   ['rotation advance', start, (of) => advanceRotation(of, 'master', 'accept', operator)],

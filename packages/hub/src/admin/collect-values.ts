@@ -14,6 +14,7 @@ import type { HostEntry } from '../registry/host-entry.ts';
 import { statusOf } from '../registry/registry.ts';
 import { hostsDeadlineWouldCutOff } from '../rotation/cut-off.ts';
 import type { ObservedRotation } from '../rotation/kind.ts';
+import { reversionsOf } from '../rotation/show-reverted.ts';
 import { viewRegistry, viewRotation } from '../rotation/view.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
@@ -108,7 +109,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
   const ofRunning = rotation === null ? undefined : await viewRotation(hub, hub.db, rotation);
   const { sweep } = ofRunning ?? (await viewRegistry(hub, hub.db, null));
   const hosts = await countHosts(hub);
-  const { waiting, frozen, overdue } = await findHostProblems(hub);
+  const { waiting, frozen, overdue, reverted } = await findHostProblems(hub);
   const { rollcall_hosts: byStatus, rollcall_hosts_by_auth_method: byAuthMethod } = metricTable;
   const ofMaster = (value: number): Sample => ({ labels: { secret: MASTER }, value });
   const tokens = await viewTokens(hub);
@@ -122,6 +123,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     rollcall_hosts: byLabel('status', byStatus.labels.status, hosts.byStatus),
     rollcall_hosts_clock_unsynchronized: [{ value: hub.clock.read().aheadMs === 0 ? hosts.unsynchronized : 0 }],
     rollcall_hosts_auth_failing: [{ value: hosts.authFailing }],
+    rollcall_hosts_reverted: revertedValues(hub, reverted),
     rollcall_hosts_over_ceiling: [{ value: hosts.overCeiling }],
     rollcall_hosts_fresh: [{ value: hosts.fresh }],
     rollcall_hosts_renewal_overdue: [{ value: overdue.length }],
@@ -159,6 +161,16 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     rollcall_rotation_would_cut_off: ofRotations((view) => hostsDeadlineWouldCutOff(view, hub.clock.now())),
     rollcall_master_version_verify_until_seconds: [{ value: (sweep.previousVerifiesUntilMs ?? 0) / 1_000 }],
   };
+}
+
+function revertedValues(hub: Hub, hosts: readonly HostEntry[]): readonly Sample[] {
+  const all = hosts.flatMap((entry) => reversionsOf(hub, entry));
+  return [MASTER, ...hub.secrets.tokens()].flatMap((secret) =>
+    [true, false].map((verified) => ({
+      labels: { secret, verified: String(verified) },
+      value: all.filter((used) => used.secret === secret && used.reversion?.verified === verified).length,
+    })),
+  );
 }
 
 interface HostCounts {
@@ -233,6 +245,7 @@ type RegistryMetric = keyof typeof unreadableRegistry;
 const unreadableRegistry = {
   rollcall_hosts: [],
   rollcall_hosts_auth_failing: [],
+  rollcall_hosts_reverted: [],
   rollcall_hosts_over_ceiling: [],
   rollcall_hosts_fresh: [],
   rollcall_hosts_clock_unsynchronized: [],

@@ -1,26 +1,30 @@
 /** Hosts that need an operator. These are not self-checks, because a host must not affect the hub's health. */
+import { describeReverted } from '@rollcall/core/wording';
 import { hasOverdueRenewal } from '../hosts/overdue-renewal.ts';
 import { listNames } from '../http/list-names.ts';
 import type { HubData, HubMemory } from '../hub.ts';
-import { waitingRecovery } from '../registry/host-entry.ts';
+import { type HostEntry, waitingRecovery } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
+import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 
 /** Reads only the cache, because overdue renewals matter most while the database is down. */
-export async function findHostProblems({ clock, registry }: HubData & HubMemory) {
+export async function findHostProblems({ clock, registry, secrets }: HubData & HubMemory) {
   const time = clock.read();
   const found: Record<'waiting' | 'frozen' | 'overdue', string[]> = { waiting: [], frozen: [], overdue: [] };
+  const reverted: HostEntry[] = [];
   await inSlices(clock, registry.entries(), (entry) => {
+    if (reversionsOf({ secrets }, entry).length > 0) reverted.push(entry);
     if (entry.status !== 'active') return;
     if (waitingRecovery(entry) !== null) found.waiting.push(entry.id);
     if (entry.proofs.isFrozen) found.frozen.push(entry.id);
     if (hasOverdueRenewal(entry, time)) found.overdue.push(entry.id);
   });
-  return found;
+  return { ...found, reverted };
 }
 
 /** Failed checks for `status` and `doctor`. */
 export async function checkHosts(hub: HubData & HubMemory) {
-  const { waiting, frozen, overdue } = await findHostProblems(hub);
+  const { waiting, frozen, overdue, reverted } = await findHostProblems(hub);
   const check = (name: string, hosts: readonly string[], fact: string, next = 'See `rollcall pin show HOST`.') =>
     hosts.length === 0 ? [] : [{ name, ok: false, detail: `${fact} ${listNames(hosts)}. ${next}` }];
   const askAgent = 'Run `rollcall agent status` there to see the cause.';
@@ -28,5 +32,17 @@ export async function checkHosts(hub: HubData & HubMemory) {
     ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),
     ...check('copied_disks', frozen, 'The disks of these hosts were copied or restored:'),
     ...check('host_certificates', overdue, 'Certificate renewal is overdue on', askAgent),
+    ...(await checkReverted(hub, reverted)),
   ];
+}
+
+/** Describes only the first host, because one outdated image can revert hundreds. */
+async function checkReverted(hub: HubData & HubMemory, hosts: readonly HostEntry[]) {
+  // Without the database, the hub's own checks fail, and the status must still show them.
+  const [first] = await listReverted(hub, hub.db, hosts.slice(0, 1)).catch(() => []);
+  if (first === undefined) return [];
+  const { fact, fix } = describeReverted({ ...first, owners: first.owners.slice(0, 1) });
+  const others = hosts.slice(1).map(({ id }) => id);
+  const more = others.length === 0 ? '' : ` Also reverted: ${listNames(others)}.`;
+  return [{ name: 'reverted_hosts', ok: false, detail: `${fact} ${fix}${more}` }];
 }

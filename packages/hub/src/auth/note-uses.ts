@@ -12,6 +12,7 @@ import type { Counts } from '../http/counts.ts';
 import { sentFrom } from '../http/sent-from.ts';
 import { userAgentOf } from '../http/user-agent.ts';
 import type { Registry } from '../registry/registry.ts';
+import { noteClaimedVersion } from '../registry/used-versions.ts';
 import type { Callers } from '../secrets/callers.ts';
 import { type EvidenceRecorder, REPLICA } from '../secrets/evidence.ts';
 import type { LiveSecrets, PresentedToken } from '../secrets/live-secrets.ts';
@@ -36,6 +37,10 @@ export async function authenticateAndNote(
   try {
     const sender = await authenticate(hub, request);
     noteUses(hub, sender, request, route);
+    if (sender.authMethod === 'shared-token') {
+      const address = request.socket.remoteAddress ?? '';
+      noteClaimedVersion(hub, sender.declaredHost, sender.token, { address, isTokenOnly: true });
+    }
     return sender;
   } catch (error) {
     if (isRollcallError(error, 'unauthenticated')) noteRefusedUses(hub, request, route);
@@ -51,10 +56,12 @@ function noteRefusedUses(hub: AuthHub & RefusalRecorders, request: IncomingMessa
   if (named !== undefined && route === routes.heartbeat.path) named.refusedMonotonic = nowMs;
   let hasDisabledToken = false;
   for (const presented of claim.kind === 'shared' ? [claim.token] : claim.tokens) {
-    const found = hub.secrets.findDisabled(presented);
+    const found = hub.secrets.findToken(presented);
     if (found === undefined) continue;
-    hasDisabledToken = true;
     const address = request.socket.remoteAddress ?? '';
+    noteClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
+    if (!hub.secrets.disabled(found.secret).includes(found.version)) continue;
+    hasDisabledToken = true;
     const caller = { verifier: REPLICA, address, userAgent: userAgentOf(request), host: claim.host };
     hub.refused.note(found.secret, found.version, { ...caller, count: 1, atMs: hub.clock.now() });
   }

@@ -22,6 +22,7 @@ import { recordClone } from './record-clone.ts';
 import { noteOldVersions, recordDeclaredLiveness, recordLiveness } from './record-liveness.ts';
 import { recordProofs } from './record-proofs.ts';
 import { recordReport, recordScan } from './record-report.ts';
+import { recordVersions } from './record-versions.ts';
 import { seeHostToken } from './see-host-token.ts';
 
 /** Returns the response as JSON. */
@@ -124,6 +125,7 @@ async function recordHeartbeat(hub: Hub, heartbeat: ReceivedHeartbeat): Promise<
   if (isFormer()) return { pin };
   await seeHostToken(hub, sender);
   noteOldVersions(heartbeat);
+  recordVersions(hub, heartbeat);
   if (instance.moves) await recordReport(hub, heartbeat);
   if (instance.moves) recordScan(hub, heartbeat);
   await recordProofs(hub, heartbeat);

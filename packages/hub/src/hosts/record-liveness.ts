@@ -3,7 +3,7 @@ import { errorTable } from '@rollcall/core/errors';
 import type { SharedTokenCaller } from '../auth/authenticate.ts';
 import { intern } from '../database/intern.ts';
 import type { HubMemory, HubPorts } from '../hub.ts';
-import type { HostEntry } from '../registry/registry.ts';
+import { type HostEntry, isUnproven } from '../registry/host-entry.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { isBehind, isStrongest } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
@@ -53,11 +53,6 @@ export function recordDeclaredLiveness(
   }
 }
 
-/** Whether the host has never used a credential that proves its identity. */
-function isUnproven({ pinState, provenVersion, wasSeenByToken }: HostEntry): boolean {
-  return pinState === 'none' && provenVersion === null && !wasSeenByToken;
-}
-
 function setSeen(
   { pacing }: HubMemory,
   entry: HostEntry,
@@ -73,7 +68,7 @@ function setSeen(
   entry.dirty = true;
 }
 
-/** Records that a host reverted to an old version, which blocks the rotation. */
+/** Records that a host switched back to an old version, which blocks the rotation. */
 export function noteOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat): void {
   const { entry, version, tokens } = sender;
   if (version !== null && isBehind(entry, version)) entry.presentedOld = { version, monotonicMs };

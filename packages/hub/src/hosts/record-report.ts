@@ -6,17 +6,17 @@ import { type HubTime, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { HeartbeatBody, ProbeReport, TokenReport } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../auth/authenticate.ts';
-import type { HubMemory, HubPorts } from '../hub.ts';
+import type { Hub, HubMemory, HubPorts } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
+import { noteClaimedVersion } from '../registry/used-versions.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
 import { isStrongest } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 
+type ReportHub = HubMemory & HubPorts & Pick<Hub, 'clock'>;
+
 /** Each report is a full snapshot that replaces the previous one. */
-export async function recordReport(
-  hub: HubMemory & HubPorts,
-  { sender, body, time }: ReceivedHeartbeat,
-): Promise<void> {
+export async function recordReport(hub: ReportHub, { sender, body, time }: ReceivedHeartbeat): Promise<void> {
   // Ignored with a random token, because an attacker who found it could contradict the agent.
   if (!isStrongest(sender)) return;
   const { entry } = sender;
@@ -101,7 +101,7 @@ function withoutListener(before: HostReport, lastSeenAt: number | null): HostRep
  * Records the callers that sent the retiring or a disabled version to this verifier. Timestamps come from the hub's
  * clock.
  */
-function recordUses(hub: HubMemory & HubPorts, verifier: string, usage: TokenReport, { nowMs }: HubTime): void {
+function recordUses(hub: ReportHub, verifier: string, usage: TokenReport, { nowMs }: HubTime): void {
   noteRefusedCallers(hub, verifier, usage, nowMs);
   const { secret, counter, session, uses, samples } = usage;
   const version = hub.secrets.retiring(secret);
@@ -115,11 +115,12 @@ function recordUses(hub: HubMemory & HubPorts, verifier: string, usage: TokenRep
 }
 
 /** Records the callers that the verifier refused for sending a disabled version. */
-function noteRefusedCallers(hub: HubMemory, verifier: string, { secret, samples }: TokenReport, atMs: number): void {
+function noteRefusedCallers(hub: ReportHub, verifier: string, { secret, samples }: TokenReport, atMs: number): void {
   const disabled = hub.secrets.disabled(secret);
   for (const { version, address, userAgent, host, count = 1 } of samples) {
-    if (disabled.includes(version))
-      hub.refused.note(secret, version, { verifier, address, userAgent, host, count, atMs });
+    if (!disabled.includes(version)) continue;
+    hub.refused.note(secret, version, { verifier, address, userAgent, host, count, atMs });
+    noteClaimedVersion(hub, host, { secret, version }, { address, isTokenOnly: true });
   }
 }
 
@@ -150,12 +151,18 @@ function toFileReport(
     name,
     problem: problem ?? (isInForce ? null : state),
     reloadedRevision: isInForce ? revision : null,
-    holds: isInForce ? versionIn(hub, sender, secret, digest) : null,
+    holds: isInForce ? versionIn(hub, sender, secret, digest, hub.secrets.accepts(secret)) : null,
   };
 }
 
 /** The digest is keyed per host, so a digest captured from another host cannot be replayed. */
-function versionIn(hub: HubMemory, sender: AuthenticatedHost, secret: string, digest: string | null): number | null {
+export function versionIn(
+  hub: HubMemory,
+  sender: AuthenticatedHost,
+  secret: string,
+  digest: string | null,
+  candidates: readonly number[],
+): number | null {
   const reported = digest === null ? undefined : decodeHex(digest);
   if (reported === undefined || sender.version === null) return null;
   const { heartbeat: key } = deriveHostKeys(
@@ -167,7 +174,7 @@ function versionIn(hub: HubMemory, sender: AuthenticatedHost, secret: string, di
   if (key === undefined) return null;
   const isSame = (version: number) =>
     Buffer.from(tokenFileDigest(key, secret, hub.secrets.read(secret, version).value.reveal())).equals(reported);
-  return hub.secrets.accepts(secret).find(isSame) ?? null;
+  return candidates.find(isSame) ?? null;
 }
 
 function dueRevision({ assignments }: HostTrust, secret: string): number | null {

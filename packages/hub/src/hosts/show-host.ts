@@ -15,6 +15,7 @@ import { keysInState } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
 import { type HostEntry, isUnreadable, statusOf } from '../registry/registry.ts';
 import { toAuthMethodRow } from '../rotation/show-auth-methods.ts';
+import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
 import { isOverCeiling, showInventory } from './inventory.ts';
 import { toHostTokenRow } from './issue-host-token.ts';
@@ -44,6 +45,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
   const entry = registry.get(id);
   if (entry === undefined) throw new RollcallError('host_unknown', { host: id });
   const assignments = entry.assignments.flatMap(({ wanted }) => wanted ?? []);
+  const reverted = await listReverted(hub, db, [entry]);
   return {
     host: toRow(hub, entry),
     seenFrom: entry.address,
@@ -58,6 +60,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
     ),
     refused: refusedBy(hub, entry).map(({ secret, reason }) => ({ secret, reason })),
     refusedRequests: entry.refusals.map(({ atMs, ...refusal }) => ({ ...refusal, at: toTime(atMs) })),
+    ...(reverted.length === 0 ? {} : { reverted }),
     unreadable: await listUnreadableRows(hub, db, id),
   };
 }
@@ -137,6 +140,7 @@ export const hostFlags = {
   copied_disk: (_, entry) => entry.proofs.isFrozen,
   recovery_needs_approval: (_, entry) => waitingRecovery(entry) !== null,
   cloned: (_, entry) => entry.cloneAlertedAt !== null,
+  reverted: (hub, entry) => reversionsOf(hub, entry).length > 0,
   refuses_delivery: (hub, entry) => refusedBy(hub, entry).length > 0,
 } satisfies Record<string, Check>;
 

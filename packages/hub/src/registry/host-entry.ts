@@ -15,7 +15,7 @@ import { type HostKeyRecord, historyOf, keysInState, type PinnedKey } from './ho
 import { applyHostTokens, type HostTokenEntry } from './host-token-entries.ts';
 import { identitiesOf } from './hosts.ts';
 import type { HostInventory } from './inventories.ts';
-import type { StoredLiveness } from './stored-liveness.ts';
+import type { StoredLiveness, UsedVersions } from './stored-liveness.ts';
 import type { StoredTrust } from './stored-trust.ts';
 
 export interface HostEntry extends HostTrust, HostLiveness, StoredLiveness, HostInventory, PublishedKeys, HostAlerts {}
@@ -95,6 +95,7 @@ export interface HostLiveness {
   skewMs: number | null;
   /** The hub's next TLS key, as the host last reported it. */
   nextSpki: string | undefined;
+  usedVersions: UsedVersions | undefined;
 }
 
 export interface PeerCertificate extends ClientCertificate {
@@ -192,6 +193,7 @@ export function createEntry(id: string): HostEntry {
     version: null,
     skewMs: null,
     nextSpki: undefined,
+    usedVersions: undefined,
     stored: null,
     storedMonotonic: Number.NEGATIVE_INFINITY,
     inventory: null,
@@ -227,6 +229,11 @@ export function statusOf({ status, isOutdated }: Pick<HostTrust, 'status' | 'isO
 /** A host that has sent an accepted heartbeat since it asked no longer waits. */
 export function waitingRecovery({ proofs: { waiting }, lastSeenAt }: Pick<HostEntry, 'proofs' | 'lastSeenAt'>) {
   return waiting !== null && waiting.atMs >= (lastSeenAt ?? 0) ? waiting : null;
+}
+
+/** Whether the host has never used a credential that proves its identity. */
+export function isUnproven({ pinState, provenVersion, wasSeenByToken }: HostTrust): boolean {
+  return pinState === 'none' && provenVersion === null && !wasSeenByToken;
 }
 
 /** Whether a row of this host is corrupt. */

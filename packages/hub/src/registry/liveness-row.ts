@@ -7,6 +7,7 @@ import type { LivenessTable } from '../database/observation-tables.ts';
 import type { AssignmentEntry } from './assignment-entries.ts';
 import type { HostEntry } from './host-entry.ts';
 import type { Summary } from './stored-liveness.ts';
+import { mergeUsedVersions } from './used-versions.ts';
 
 /** Fields that describe the last heartbeat and have no column. The later heartbeat wins. */
 const latestFields = [
@@ -29,7 +30,7 @@ type Copied = (typeof latestFields | typeof timeFields)[number] | 'incarnation' 
 type Aged = (typeof monotonicFields)[number] | 'seenMonotonic' | 'presentedOld';
 
 /** The JSON in `details`. Each monotonic time is replaced by its age, because replicas share no such clock. */
-export interface Details extends Pick<HostEntry, Copied | Aged> {
+export interface Details extends Pick<HostEntry, Copied | Aged | 'usedVersions'> {
   readonly superseded: InstanceState['superseded'];
   readonly pending: readonly [string, NonNullable<ReturnType<HostEntry['pendingHeartbeats']['get']>>][];
   readonly sentOther: readonly (NonNullable<AssignmentEntry['sentOther']> & { secret: string; revision: number })[];
@@ -63,6 +64,7 @@ function toDetails(entry: HostEntry, nowMs: number): Partial<Details> {
     incarnation,
     behind,
     pinSeenFrom,
+    usedVersions: entry.usedVersions,
     seenMonotonic: seenMonotonic === null ? null : Math.ceil(nowMs - seenMonotonic),
     presentedOld: presentedOld && { ...presentedOld, monotonicMs: age(presentedOld.monotonicMs) },
     superseded: entry.instances.superseded,
@@ -116,6 +118,7 @@ export function mergeRow(entry: HostEntry, row: LivenessTable, details: Details,
     copy<Pick<HostEntry, Copied>>(entry, details, latestFields);
   }
   entry.behind = details.behind;
+  mergeUsedVersions(entry, details.usedVersions);
   if ((details.pinSeenAt ?? 0) > (entry.pinSeenAt ?? 0)) entry.pinSeenFrom = details.pinSeenFrom;
   for (const field of timeFields) entry[field] = later(entry[field], details[field]);
   for (const field of monotonicFields) {
@@ -166,6 +169,7 @@ export function summarize(entry: HostEntry): Summary {
     entry.behind?.instance,
     entry.presentedOld?.monotonicMs,
     sentOther,
+    entry.usedVersions?.revision,
   ];
 }
 

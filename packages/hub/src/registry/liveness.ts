@@ -17,6 +17,7 @@ import { createEntry, type HostEntry } from './host-entry.ts';
 import { flushInventories, followInventories } from './inventories.ts';
 import { applyColumns, type Details, isSameSummary, later, mergeRow, summarize, toRow } from './liveness-row.ts';
 import type { Registry } from './registry.ts';
+import { mergeUsedVersions } from './used-versions.ts';
 
 interface Deps {
   readonly db: Db;
@@ -47,7 +48,7 @@ export class SharedLiveness {
       // The details describe what running replicas observe, so a replica that starts alone skips them.
       const isFromEarlierRun = !isRecent && entry.lastSeenAt === null && replicas.others().length === 0;
       if (row.details !== null && !isFromEarlierRun) liveness.#merge(entry, row, isRecent);
-      else if (entry.lastSeenAt === null) applyColumns(entry, row);
+      else if (entry.lastSeenAt === null) liveness.#restore(entry, row);
     });
     await followInventories(deps, deps.registry);
     return liveness;
@@ -141,6 +142,15 @@ export class SharedLiveness {
     return sealRow<SealedRow>(vault, 'liveness', toRow(entry, witness, nowMs));
   }
 
+  /** Of the details, only the used versions survive a restart of all replicas. */
+  #restore(entry: HostEntry, row: LivenessTable): void {
+    applyColumns(entry, row);
+    // Skips the MAC and the parser for hosts without shared tokens, so that a large fleet loads sooner.
+    if (row.details?.includes('"usedVersions"') !== true) return;
+    if (readOrUnreadable(() => openRow(this.#deps.vault, 'liveness', row as SealedRow)) === 'unreadable') return;
+    mergeUsedVersions(entry, (JSON.parse(row.details) as Details).usedVersions);
+  }
+
   #merge(entry: HostEntry, row: LivenessTable, isRecent: boolean): void {
     const { clock, replicas, updates, vault } = this.#deps;
     if (readOrUnreadable(() => openRow(vault, 'liveness', row as SealedRow)) === 'unreadable') {
@@ -157,6 +167,7 @@ export class SharedLiveness {
       entry.seenMonotonic = later(entry.seenMonotonic, updates.asNewAtMs - details.seenMonotonic);
     if (!isRecent) details.refusedMonotonic = null;
     if (details.incarnation !== entry.incarnation) {
+      mergeUsedVersions(entry, details.usedVersions);
       entry.lastSeenAt ??= row.last_seen_at || null;
       entry.stored = null;
       return;

@@ -1,4 +1,5 @@
 import type { Witness } from '@rollcall/core/liveness';
+import type { UsedVersion } from '@rollcall/core/rotation';
 
 /** What a replica remembers about a host's row in `liveness`, to decide when to write it. */
 export interface StoredLiveness {
@@ -17,3 +18,9 @@ export interface StoredLiveness {
 
 /** The values whose change other replicas must learn. An ordinary heartbeat changes none of them. */
 export type Summary = readonly [skewMs: number | null, intervalMs: number, ...exact: unknown[]];
+
+export interface UsedVersions {
+  /** Counts the changes, so that replicas can tell which copy is newer. */
+  readonly revision: number;
+  readonly secrets: readonly UsedVersion[];
+}

@@ -9,6 +9,7 @@ import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { hostsDeadlineWouldCutOff } from './cut-off.ts';
 import { kindOf } from './kind-of.ts';
+import { showReverted } from './show-reverted.ts';
 import { readRotation, viewRegistry } from './view.ts';
 import { readCutOff } from './write.ts';
 
@@ -20,6 +21,7 @@ export async function showRotation(hub: Hub, id: string, perKind = Number.POSITI
     rotation: toRotationRow(view.rotation),
     blockers: await listBlockers(hub, view.blockers, perKind),
     ...kind.describeProgress(view, hub),
+    ...(await showReverted(hub, hub.db, rotation.secret)),
     verifyUntil: toTimeOrNull(kind.deadline(view)),
     cutOff: await readCutOff(hub, hub.db, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],

@@ -9,12 +9,13 @@ import type { Hub } from '../hub.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
+import { type RevertedHub, showReverted } from './show-reverted.ts';
 
-type SecretHub = Pick<Hub, 'vault' | 'clock' | 'refused'>;
+type SecretHub = RevertedHub & Pick<Hub, 'clock' | 'refused'>;
 
-/** Includes the callers that were refused for sending a disabled version. */
+/** Includes reverted hosts, and the callers that were refused for sending a disabled version. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
-  const row = await showVersions(hub, db, name);
+  const row = { ...(await showVersions(hub, db, name)), ...(await showReverted(hub, db, name)) };
   if (!secretKind(name).keepsDisabledVersions) return row;
   return { ...row, refusedCallers: row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version)) };
 }

@@ -10,6 +10,8 @@ import {
   type Rotation,
   replicaAccepts,
   retiringVersion,
+  type SecretState,
+  stayingVersion,
 } from '@rollcall/core/rotation';
 import {
   type BearerVerifier,
@@ -84,6 +86,13 @@ export function prepareAccepted(secrets: Iterable<SecretRows>, nowMs: number, tr
   }
   const live = masterVersions.filter(({ version }) => versions.get(MASTER)?.includes(version));
   return { versions, masterVersions, verifyBearer: createBearerVerifier(live.map(toMasterKey)), tokens, untilMs };
+}
+
+/** An unknown secret has the version 0. */
+export function stateOf(rows: SecretRows | undefined, accepted: readonly number[]): SecretState {
+  const current = rows?.versions.find(({ state }) => state === 'current')?.version ?? 0;
+  const staying = rows?.rotation !== undefined && isRunning(rows.rotation) ? stayingVersion(rows.rotation) : current;
+  return { current, staying, accepted };
 }
 
 /** When versions of this secret stop being accepted. */

@@ -6,7 +6,7 @@ import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { MasterVersion as MasterKey } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { isInGap, isRunning, retiringVersion } from '@rollcall/core/rotation';
+import { isInGap, isRunning, retiringVersion, type SecretState } from '@rollcall/core/rotation';
 import { EVERY_HOST, readLastChange } from '../database/changes.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
@@ -22,6 +22,7 @@ import {
   readSecret,
   refusedOf,
   type SecretRows,
+  stateOf,
   tryVerifyToken,
 } from './accepted-versions.ts';
 import { type MasterVersionRecord, toMasterKey } from './master-versions.ts';
@@ -50,8 +51,9 @@ export interface LiveSecrets {
   isAccepted(secret: string, version: number): boolean;
   /** Whether a token of the hub has, or had, this value. */
   isKnownToken(presented: string): boolean;
-  /** Returns the disabled version with this value, if any. */
-  findDisabled(presented: string): VersionOf | undefined;
+  /** Returns the version of a shared token with this value, even if it is disabled or destroyed. */
+  findToken(presented: string): VersionOf | undefined;
+  stateOf(secret: string): SecretState;
   /** The accepted versions, newest first. Empty if the secret is unreadable. */
   accepts(secret: string): readonly number[];
   /** Throws `store_unreadable` if there is no such value. */
@@ -76,10 +78,7 @@ export interface LiveSecrets {
   weak(): readonly string[];
 }
 
-export interface VersionOf {
-  readonly secret: string;
-  readonly version: number;
-}
+export type VersionOf = Pick<VersionRecord, 'secret' | 'version'>;
 
 interface HeldSecret {
   /** The last rows read successfully, if any. */
@@ -238,12 +237,12 @@ export function createLiveSecrets(deps: {
 
     isKnownToken: (presented) => findVersion(presented) !== undefined,
 
-    findDisabled(presented) {
+    findToken(presented) {
       const found = findVersion(presented.trim());
-      if (found === undefined || found.secret === MASTER) return undefined;
-      const { secret, version } = found;
-      return disabled(secret).includes(version) ? { secret, version } : undefined;
+      return found?.secret === MASTER ? undefined : found;
     },
+
+    stateOf: (secret) => stateOf(held.get(secret)?.rows, prepareNow().versions.get(secret) ?? NONE),
 
     accepts(secret) {
       if (isUnknown(secret)) return NONE;

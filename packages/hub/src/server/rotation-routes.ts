@@ -2,6 +2,7 @@
 import { parseInstant } from '@rollcall/core/time';
 import { routes } from '@rollcall/protocol';
 import type { Hub } from '../hub.ts';
+import { changeOwners, showOwners } from '../rotation/change-owners.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from '../rotation/change-rotation.ts';
 import { changeVerifiers, showVerifiers } from '../rotation/change-verifiers.ts';
 import { changeParticipants, createSecret } from '../rotation/create-secret.ts';
@@ -20,6 +21,8 @@ export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.showSecret, async ({ name }) => showSecret(hub, hub.db, name));
   on(routes.createSecret, async ({ body, actor }) => createSecret(hub, body, actor));
   on(routes.changeParticipants, async ({ name, body, actor }) => changeParticipants(hub, name, body, actor));
+  on(routes.listOwners, async ({ name }) => showOwners(hub, name));
+  on(routes.changeOwners, async ({ name, body, actor }) => changeOwners(hub, name, body, actor));
   on(routes.listVerifiers, async ({ name }) => showVerifiers(hub, name));
   on(routes.changeVerifiers, async ({ name, body, actor }) => changeVerifiers(hub, name, body, actor));
 
