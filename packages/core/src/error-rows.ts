@@ -265,6 +265,16 @@ export const rows = {
   oidc_no_role: [403, 1, 'Your account has no role in Rollcall.', 'Ask an admin to add one of your groups to oidc_roles.'],
   file_loose_mode: [500, 2, 'Other users can read a file that contains a secret.', 'Run `chmod 600` on the file.'],
 
+  // --- The audit log
+  audit_checkpoint_invalid: [400, 1, 'The audit checkpoint is damaged, or no accepted hub key signed it.', 'Use the hub-root file of this hub, from before any later rotation of its keys.'],
+  audit_checkpoint_unavailable: [503, 1, 'The hub has no audit checkpoint right now.', 'Try again. After a restore, run `rollcall hub accept-restore` first.', 'retry'],
+  audit_export_invalid: [400, 1, 'The export does not match its audit checkpoint.', 'Export the log again. If that fails too, the records in the database were changed or lost.'],
+  audit_log_differs: [409, 1, 'The audit log is not the one that a host saw.', 'Unless a restore explains it, treat the hub as compromised. Keep the export and the status of the host.'],
+  audit_log_rewritten: [409, 1, 'The hub signed an audit log that contradicts an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
+  audit_log_truncated: [409, 1, 'The hub signed an audit log that is shorter than an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
+  audit_log_withheld: [409, 1, 'The hub does not prove that its audit log is unchanged.', 'Run `rollcall hub status` on the hub, and upgrade a hub of version 0.1.0. If the hub is healthy and current, treat it as compromised.'],
+  audit_reset_invalid: [400, 2, 'The audit reset is damaged, is for another log, or was not signed by the hub root.', 'Start again with `rollcall audit checkpoint`.'],
+
   // --- Backups
   backup_corrupt: [400, 1, 'The file is not a backup, or it is corrupt or incomplete.', 'Nothing was restored. Use another backup. If the file is the checkpoint, add --backup-only.'],
   database_migrating: [409, 2, 'The move from SQLite to PostgreSQL was interrupted.', 'Repeat `rollcall hub migrate-database`.'],

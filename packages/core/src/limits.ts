@@ -512,6 +512,27 @@ export const limits = {
   /** Allows for the whole seconds of the Date header, and for the time that the response takes. */
   clockSkewMs: 60_000,
 
+  // Audit checkpoints
+  /** An agent asks for an audit checkpoint in one of this many heartbeats. */
+  auditCheckHeartbeats: 6,
+  /** The shortest time between two writes of an agent that only store a newer audit checkpoint. */
+  auditWriteMs: 300_000,
+  /** An agent raises the alarm after this time and this many responses without a proof. */
+  auditProofOverdueMs: 900_000,
+  auditProofOverdueResponses: 10,
+  /** A replica shows no audit checkpoint if it has not read the database for this long. */
+  auditFreshMs: 60_000,
+  /** How long a replica reuses a proof. Longer than the longest interval between heartbeats. */
+  auditProofKeptMs: 300_000,
+  auditProofsKept: 2_000,
+  /** How many proofs a replica builds in `storePollMs`. */
+  auditProofsPerRound: 500,
+  auditProofHashes: 64,
+  auditNoteCharacters: 4_096,
+  auditLineBytes: 67_108_864, // 64 MiB
+  /** A record counts as hidden if the hub showed a host a log without it this much later. */
+  auditHiddenMs: 3_600_000, // 1 h
+
   // Backups
   /** The shortest time between two checkpoints. */
   checkpointMs: 1_000,

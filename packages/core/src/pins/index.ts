@@ -54,6 +54,7 @@ export type { PinAlert, PinAnswer, PublicationCount, PublicationDecision } from 
 export { type CredentialsSeen, findNewerPin, type RecordedCredentials, restorePolicy } from './recorded-credentials.ts';
 export { adoptRecord, reportRecord, type SharedRecord } from './shared-record.ts';
 export {
+  type AuditTreeMark,
   decideRestoredHost,
   emptyTrustRecord,
   lowestIncarnation,

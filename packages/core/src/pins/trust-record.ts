@@ -10,6 +10,12 @@ import {
   recordCredentials,
 } from './recorded-credentials.ts';
 
+export interface AuditTreeMark {
+  readonly size: number;
+  /** The hashes of its perfect subtrees, in base64url. */
+  readonly subtrees: readonly string[];
+}
+
 export interface TrustRecord extends RecordedCredentials {
   /** The number of the latest trust change of the database that this record includes. */
   readonly changes: number;
@@ -31,6 +37,8 @@ export interface TrustRecord extends RecordedCredentials {
   readonly lacksCredentials?: boolean;
   /** The newest audit record at that change. It reveals lost commits even if other replicas have reused their numbers. */
   readonly lastAudit?: { readonly seq: number; readonly digest: string } | undefined;
+  /** The newest tree of the audit log. The hub signs no tree that does not extend it. */
+  readonly auditTree?: AuditTreeMark | undefined;
   /** While `isBehind`: the id of the report that an operator must accept. See `shared-record.ts`. */
   readonly openReport?: string | undefined;
   /** The ids of the accepted reports that this record includes. */

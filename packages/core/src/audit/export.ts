@@ -1,0 +1,130 @@
+/** An export of the audit log: a header line with an audit checkpoint, then one line for each leaf of the tree. */
+import { encodeBase64url, equalBytes, utf8 } from '../bytes.ts';
+import { RollcallError } from '../errors.ts';
+import { parseJson, readArray, readBytes, readInteger, readMember, readObject } from '../json.ts';
+import { SHA256_BYTES } from '../keys/sha256.ts';
+import { limits } from '../limits.ts';
+import { withErrorCode } from '../with-error-code.ts';
+import {
+  type AuditCheckpoint,
+  type AuditTrust,
+  type SignedAuditCheckpoint,
+  verifyAuditCheckpoint,
+} from './checkpoint.ts';
+import { GrowingTree, type TreeHead } from './tree.ts';
+
+/** An audit checkpoint that was taken from a host. */
+export interface HostCheckpoint extends TreeHead {
+  readonly host: string;
+  /** When the hub last told the host that this is the whole log. */
+  readonly checkedAtMs?: number | undefined;
+}
+
+export interface ExpectedExport {
+  readonly trust: AuditTrust;
+  /** The number of records that the export may omit at its start. */
+  readonly after: number;
+  readonly hosts: readonly HostCheckpoint[];
+}
+
+const NEWLINE = 0x0a;
+
+/** `subtrees` are the hashes over the first `after` records, which the export omits. */
+export function encodeExportHeader(
+  { note, hubKey: { kid, public: key, serial, rootSig } }: SignedAuditCheckpoint,
+  after: number,
+  subtrees: readonly string[],
+): string {
+  return JSON.stringify({ v: 1, checkpoint: { note, hubKey: { kid, public: key, serial, rootSig } }, after, subtrees });
+}
+
+/** Reads the export once, in constant memory. Returns its audit checkpoint. */
+export async function verifyAuditExport(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  expected: ExpectedExport,
+): Promise<AuditCheckpoint> {
+  let reader: RecordReader | undefined;
+  let rest = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    const bytes = Buffer.concat([rest, chunk]);
+    let start = 0;
+    for (let end = bytes.indexOf(NEWLINE); end !== -1; end = bytes.indexOf(NEWLINE, start)) {
+      if (reader === undefined) reader = new RecordReader(bytes.subarray(start, end), expected);
+      else reader.read(bytes.subarray(start, end));
+      start = end + 1;
+    }
+    rest = bytes.subarray(start);
+    if (rest.length > limits.auditLineBytes) throw invalid('a line is too long');
+  }
+  if (reader === undefined || rest.length > 0) throw invalid('the file is incomplete');
+  return reader.end();
+}
+
+class RecordReader {
+  readonly #checkpoint: AuditCheckpoint;
+  readonly #tree: GrowingTree;
+  /** The hosts that are not compared yet, smallest log last. */
+  readonly #hosts: HostCheckpoint[];
+
+  constructor(header: Uint8Array, { trust, after, hosts }: ExpectedExport) {
+    const { signed, tree } = withErrorCode('audit_export_invalid', () => parseHeader(header));
+    this.#checkpoint = verifyAuditCheckpoint(signed, trust);
+    const canonical = encodeExportHeader(this.#checkpoint.signed, tree.size, tree.subtrees.map(encodeBase64url));
+    if (!equalBytes(header, utf8(canonical))) throw invalid('the first line was changed');
+    if (tree.size !== after) throw invalid(`the export starts after record ${tree.size}, but --after is ${after}`);
+    const early = hosts.find(({ size }) => size < after);
+    if (early !== undefined) throw invalid(`the export starts after the audit checkpoint of ${early.host}`);
+    this.#tree = tree;
+    this.#hosts = hosts.toSorted((a, b) => b.size - a.size);
+  }
+
+  read(line: Buffer): void {
+    const seq = this.#tree.size + 1;
+    const start = `{"seq":${seq},`;
+    if (line.toString('latin1', 0, start.length) !== start) throw invalid(`record ${seq} is missing or out of order`);
+    this.#compareHosts(line);
+    this.#tree.append(line);
+  }
+
+  end(): AuditCheckpoint {
+    const { size, root } = this.#checkpoint;
+    if (this.#tree.size !== size) throw invalid(`it ends with record ${this.#tree.size}, but the hub signed ${size}`);
+    if (!equalBytes(this.#tree.root, root)) throw invalid('a record was changed');
+    this.#compareHosts();
+    const [ahead] = this.#hosts;
+    if (ahead !== undefined) throw differs(ahead, `the export has only ${size} records`);
+    return this.#checkpoint;
+  }
+
+  #compareHosts(nextRecord?: Buffer): void {
+    while (this.#hosts.at(-1)?.size === this.#tree.size) {
+      const host = this.#hosts.pop() as HostCheckpoint;
+      if (!equalBytes(host.root, this.#tree.root)) throw differs(host, 'the host saw other records');
+      // A hub could show hosts the same old log forever, and stay free to rewrite everything after it.
+      const nextAtMs = Date.parse(/"at":"([^"]+)"/.exec(String(nextRecord))?.[1] ?? '');
+      if (nextAtMs + limits.auditHiddenMs < (host.checkedAtMs ?? 0)) {
+        throw differs(host, 'the hub hid later records from the host');
+      }
+    }
+  }
+}
+
+function parseHeader(line: Uint8Array) {
+  const header = readObject(parseJson(line), 'header');
+  const subtrees = readArray(readMember(header, 'subtrees'), 'subtrees', limits.auditProofHashes);
+  return {
+    signed: readMember(header, 'checkpoint'),
+    tree: new GrowingTree(
+      readInteger(readMember(header, 'after'), 'after', 0),
+      subtrees.map((item) => readBytes(item, 'subtrees', SHA256_BYTES)),
+    ),
+  };
+}
+
+function invalid(reason: string): RollcallError {
+  return new RollcallError('audit_export_invalid', { reason });
+}
+
+function differs({ host, size }: HostCheckpoint, reason: string): RollcallError {
+  return new RollcallError('audit_log_differs', { host, records: size, reason });
+}
