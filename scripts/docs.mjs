@@ -11,9 +11,9 @@ const { errorTable } = await load('packages/core/src/errors.ts');
 const { renderErrors } = await load('scripts/render-errors.ts');
 writeFileSync(join(root, 'docs/reference/errors.md'), renderErrors(errorTable));
 
-const { metricTable } = await load('packages/protocol/src/metrics.ts');
+const { agentMetricTable, metricTable } = await load('packages/protocol/src/metrics.ts');
 const { renderMetrics } = await load('scripts/render-metrics.ts');
-writeFileSync(join(root, 'docs/reference/metrics.md'), renderMetrics(metricTable));
+writeFileSync(join(root, 'docs/reference/metrics.md'), renderMetrics({ ...metricTable, ...agentMetricTable }));
 
 const { createAgentOpenApi, createOpenApi } = await load('packages/protocol/src/openapi.ts');
 writeFileSync(join(root, 'docs/reference/openapi.json'), JSON.stringify(createOpenApi()));

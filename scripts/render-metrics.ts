@@ -30,7 +30,7 @@ export function renderMetrics(table: Readonly<Record<string, MetricRow>>): strin
     '',
     'Names, types and labels stay the same in later versions. Labels only have the values below, and never a host, fingerprint, address or',
     'token. If the hub cannot read its database, metrics about the registry are missing, and `rollcall_check_ok` is 0. Counters start at zero',
-    'when the hub starts.',
+    'when the hub starts. The metrics `rollcall_agent_…` come from `rollcall agent metrics` on each host.',
     '',
     '| metric | type | labels | what |',
     '|---|---|---|---|',

@@ -329,3 +329,12 @@ groups:
           summary: "The old version of {{ $labels.secret }} is still in use."
           description: "`rollcall rotation status {{ $labels.secret }}` shows who sends it: a forgotten job, or an attacker."
           runbook: docs/runbooks/RollcallOldMasterVersionInUse.md
+
+      - alert: RollcallAuditLogChanged
+        # From the hosts, through `rollcall agent metrics`. A compromised hub would not report this.
+        expr: sum by (job) (rollcall_agent_audit_alarm) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $value }} hosts cannot verify that the audit log of the hub is unchanged."
+          description: "Run `rollcall agent status` on one of them. Unless a restore explains it, treat the hub as compromised."
+          runbook: docs/runbooks/RollcallAuditLogChanged.md

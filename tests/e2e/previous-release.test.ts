@@ -54,6 +54,12 @@ describe.skipIf(ref === undefined)(`with the previous release (${ref})`, { timeo
     await expectAccepted(at, hosts);
     await openSession((await at.ask<{ url: string }>('POST', '/v1/sign-in-links', {})).url);
     await rotateMaster(at, hosts);
+    const exported = start(at, mainFile, 'audit', 'export');
+    await exported.ended;
+    expect(exported.stdout()).toContain('"audit.adopted"');
+    const rootFile = join(dirname(at.files.database), 'hub-root.json');
+    const verify = ['audit', 'verify', at.write('audit.jsonl', exported.stdout()), '--hub-root-file', rootFile];
+    expect((await start(at, mainFile, ...verify).ended).code).toBe(0);
   });
 
   it('this version restores a previous backup', async () => {

@@ -1,14 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type MetricRow, metricTable } from '@rollcall/protocol';
+import { agentMetricTable, type MetricRow, metricTable } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
 import { renderMetrics } from '../../scripts/render-metrics.ts';
 import { root } from './source-tree.ts';
 
-const rows: readonly (readonly [string, MetricRow])[] = Object.entries(metricTable);
+const table = { ...metricTable, ...agentMetricTable };
+const rows: readonly (readonly [string, MetricRow])[] = Object.entries(table);
 
 it('docs/reference/metrics.md is up to date (fix: npm run docs)', () => {
-  expect(readFileSync(join(root, 'docs/reference/metrics.md'), 'utf8')).toBe(renderMetrics(metricTable));
+  expect(readFileSync(join(root, 'docs/reference/metrics.md'), 'utf8')).toBe(renderMetrics(table));
 });
 
 it('detects an added, removed or changed row', () => {

@@ -1,5 +1,6 @@
 /** The state, events and actions that `tick` works with. */
 
+import type { Witness } from '@rollcall/core/audit';
 import type { ErrorCode } from '@rollcall/core/errors';
 import type { CsrUse, SecretBytes } from '@rollcall/core/keys';
 import type { HostClock } from '@rollcall/core/liveness';
@@ -58,6 +59,7 @@ export interface AgentState {
   readonly refused: ReadonlyMap<string, Refusal>;
   /** Time of the latest statement of each kind. May be newer than the times on disk. */
   readonly statements: ReadonlyMap<string, StatementTime>;
+  readonly audit: AuditMemory;
   /** The hub's latest confirmation, since startup, of the master key versions it accepts. */
   readonly confirmation?: Confirmation;
   /** The last lease that the hub granted, and its end on the monotonic clock. */
@@ -95,6 +97,17 @@ export interface AgentState {
   readonly sentEarly: boolean;
   /** Heartbeat counts since startup, by result. */
   readonly heartbeats: ReadonlyMap<string, number>;
+}
+
+export interface AuditMemory {
+  /** May be newer than the one on disk. */
+  readonly witness: Witness;
+  /** Set while the hub owes a proof: since when on the monotonic clock, and for how many responses. */
+  readonly waiting?: { readonly sinceMs: number; readonly responses: number } | undefined;
+  /** When the hub last proved its log, on the wall clock. */
+  readonly checkedAtMs?: number | undefined;
+  /** On the monotonic clock. */
+  readonly writtenAtMs?: number | undefined;
 }
 
 /** In-memory state of a recovery, or of a host key rotation (`continuity`). */

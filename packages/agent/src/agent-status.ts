@@ -4,6 +4,7 @@ import { isDrop } from '@rollcall/core/seal';
 import type { AgentStatusAnswer, HeldToken, ListenerStatus, PinState } from '@rollcall/protocol';
 import type { AgentState, Moment } from './agent-state.ts';
 import { incarnationOf, wantedCertificates } from './certificates.ts';
+import { alarmCode, describeAudit } from './witness-audit.ts';
 
 /** What the parts of an agent outside `tick` add to its problems. */
 interface Surroundings extends Pick<Moment, 'tokenFiles'> {
@@ -34,6 +35,7 @@ export function describeAgent(
     lastAnswerAt: lastAnswer === undefined ? null : new Date(lastAnswer.wallMs).toISOString(),
     heartbeats: Object.fromEntries(state.heartbeats),
     tokens: heldTokens(state),
+    audit: describeAudit(state.audit),
     ...(client === undefined ? {} : { certificateExpiresAt: new Date(client.notAfterMs).toISOString() }),
     ...(listener === undefined ? {} : { listener }),
   };
@@ -59,7 +61,9 @@ function versionToSend({ durable, bearer }: AgentState): number | null {
 
 /** Most severe first, without duplicates. */
 function problemCodes(state: AgentState, around: Surroundings, listener?: ListenerStatus): readonly ErrorCode[] {
+  const { alarm } = state.audit.witness;
   const codes: (ErrorCode | undefined)[] = [
+    alarm && alarmCode(alarm.reason),
     state.diskProblem,
     state.problem,
     state.clock.state === 'clock_unsynchronized' ? state.clock.state : undefined,

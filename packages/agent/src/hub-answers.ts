@@ -33,6 +33,7 @@ export interface ParsedHeartbeatAnswer {
   readonly certify: boolean;
   readonly deliveries: readonly JsonValue[];
   readonly statements: readonly JsonValue[];
+  readonly audit?: JsonValue | undefined;
   readonly lease?: LeaseGrant;
   readonly scan?: number;
   readonly upgrade?: UpgradeOffer;
@@ -61,6 +62,7 @@ export function parseHeartbeatAnswer(body: Uint8Array): ParsedHeartbeatAnswer {
       deliveries: readDeliveries(answer),
       certify: readMember(answer, 'certify') === true,
       statements: readArray(readMember(answer, 'statements'), 'statements', limits.statementsPerAnswer),
+      audit: readMember(answer, 'audit'),
       ...(scan === undefined ? {} : { scan: readInteger(scan, 'scan') }),
       ...readLease(readMember(answer, 'lease')),
       ...readOffer(readMember(answer, 'upgrade')),

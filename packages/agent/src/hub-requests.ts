@@ -8,6 +8,7 @@ import { limits } from '@rollcall/core/limits';
 import type { PeerTrust, TransportRequest } from '@rollcall/core/ports';
 import type { HostKeyPair } from '@rollcall/core/seal';
 import {
+  AUDIT_HEADER,
   type CertificateBody,
   type ChallengeBody,
   type HeartbeatBody,
@@ -28,6 +29,7 @@ import { fitReport } from './scan/search.ts';
 import type { DurableState, PendingJoin } from './state/durable-state.ts';
 import { hasBlockedRenewal, hasStaleFiles, reportTokenFiles } from './token-files/report-token-files.ts';
 import { bundleToReport } from './trust-bundle.ts';
+import { auditSizeToSend } from './witness-audit.ts';
 
 export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>, now: Moment): TransportRequest {
   const { durable } = state;
@@ -57,6 +59,7 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
   };
   const complete = withScan(body, state, now);
   const { seq, sentAt, ...report } = complete;
+  const auditSize = auditSizeToSend(state);
   return {
     ...post(hubAddress(state), routes.heartbeat.path, complete),
     report: { digest: hash('sha256', JSON.stringify(report), 'base64url'), seq, sentAt },
@@ -64,6 +67,8 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
       ...jsonHeaders,
       authorization: `Bearer ${encodeToken('rcb', key.reveal())}`,
       'x-rollcall-host': durable.host,
+      // Not in the body, where it would change the digest of the report.
+      ...(auditSize === undefined ? {} : { [AUDIT_HEADER]: String(auditSize) }),
     },
     ...(tokens.length === 0 ? {} : { tokens }),
     certificate: clientCertificate(durable),

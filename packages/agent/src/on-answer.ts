@@ -24,6 +24,7 @@ import { onTime, onTimeFailure } from './on-time.ts';
 import type { CertificateSlot, Certificates } from './state/certificates.ts';
 import type { DurableState, PendingJoin } from './state/durable-state.ts';
 import { assertActivity, nothingDelivered, wait, write } from './step.ts';
+import { witnessAudit } from './witness-audit.ts';
 
 export function onAnswer(state: AgentState, now: Moment, answer: TransportAnswer): TickResult {
   const asking = assertActivity(state, 'asking');
@@ -114,6 +115,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     before.confirmation !== undefined,
   );
   const { inForce } = statements;
+  const witnessed = witnessAudit(before, statements.next, parsed.audit, now);
   const measured = measureClock(before, now, parsed.time);
   const master = durable.assignments.get('master');
   const { isRefused: _isRefused, ...accepted } = succeeded(before);
@@ -125,6 +127,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     renewals: rememberAccepted(withClock(before, measured.clock), parsed.certify),
     refused: deliveries.refused,
     statements: statements.seen,
+    audit: witnessed.audit,
     restart: parsed.restart,
     ...(parsed.identities === undefined ? {} : { identities: parsed.identities }),
     ...(inForce === undefined ? {} : { confirmation: { ...inForce, monotonicMs: now.monotonicMs } }),
@@ -141,9 +144,9 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     bearer: noteAccepted(master, before.bearer, asking.bearerVersion, now.monotonicMs),
     heartbeats: counted(before, 'ok'),
   });
-  const logs = [...recoveryLine(before), ...measured.logs, ...deliveries.logs, ...statements.logs];
+  const logs = [...recoveryLine(before), ...measured.logs, ...deliveries.logs, ...statements.logs, ...witnessed.logs];
   const wakeAtMs = now.monotonicMs + parsed.nextHeartbeatMs;
-  const next = withoutUnassigned(statements.next, parsed.identities);
+  const next = withoutUnassigned(witnessed.next, parsed.identities);
   const isAskedForKey = parsed.pin === 'unknown';
   if (next === durable && state.checksDisk !== true) {
     // Send early only once. A hub that keeps asking gets the key at the normal interval.

@@ -83,6 +83,7 @@ export function decideStart(onDisk: DurableState | undefined, given: Given, rand
     renewals: new Map(),
     refused: new Map(),
     statements: durable.statements,
+    audit: { witness: durable.audit ?? {} },
     hubReachable: false,
     sentEarly: false,
     heartbeats: new Map(),

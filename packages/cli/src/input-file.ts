@@ -35,6 +35,15 @@ export function readPlainFile({ io }: Pick<Context, 'io'>, path: string, maxByte
   return attempt(path, maxBytes, () => (path === '-' ? io.stdin.read(maxBytes) : io.files.read(path, maxBytes)));
 }
 
+/** For a file of any size. */
+export async function* streamFile({ io }: Pick<Context, 'io'>, path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* io.files.stream(path === '-' ? '/dev/stdin' : path);
+  } catch (error) {
+    throw unreadable(path, 0, error);
+  }
+}
+
 /** Keeps a search of a missing directory from reporting that it found no copies. */
 export async function assertReadable({ io }: Pick<Context, 'io'>, path: string): Promise<void> {
   await attempt(path, 0, () => io.files.stat(path));
@@ -44,12 +53,16 @@ async function attempt<T>(path: string, maxBytes: number, read: () => Promise<T>
   try {
     return await read();
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? '';
-    const reason =
-      code === 'EFBIG'
-        ? `it has more than ${maxBytes} bytes`
-        : (reasons[code] ?? `system error ${code || 'without a code'}`);
-    const file = path === '-' ? 'standard input' : path;
-    throw new RollcallError('file_unreadable', { file, reason }, { cause: error });
+    throw unreadable(path, maxBytes, error);
   }
+}
+
+function unreadable(path: string, maxBytes: number, error: unknown): RollcallError {
+  const code = (error as NodeJS.ErrnoException).code ?? '';
+  const reason =
+    code === 'EFBIG'
+      ? `it has more than ${maxBytes} bytes`
+      : (reasons[code] ?? `system error ${code || 'without a code'}`);
+  const file = path === '-' ? 'standard input' : path;
+  return new RollcallError('file_unreadable', { file, reason }, { cause: error });
 }

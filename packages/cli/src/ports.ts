@@ -28,6 +28,7 @@ export interface LocalFiles {
   /** Fails with `EEXIST` if the path exists. */
   create(path: string): Promise<NewFile>;
   read(path: string, maxBytes: number): Promise<Uint8Array>;
+  stream(path: string): AsyncIterable<Uint8Array>;
   stat(path: string): Promise<FileStat>;
   /** Calls `visit` with the content of each file below a directory, in overlapping pieces. */
   search(directory: string, overlap: number, visit: (path: string, piece: Buffer) => void): readonly SkippedPath[];

@@ -97,6 +97,7 @@ function createIo(given: Given, socketPath: string, written: { stdout: string; s
     files: {
       create: (path) => nodeFiles.create(path),
       read: async (path, maxBytes) => bounded(fileOf(given, path).text ?? '', maxBytes),
+      stream: (path) => nodeFiles.stream(path),
       stat: async (path) => {
         const { mode = 0o600, text = '' } = fileOf(given, path);
         return { kind: 'file', mode, uid: 0, size: text.length };

@@ -32,6 +32,7 @@ import { createUpdates } from './database/updates.ts';
 import { createVault, type Vault } from './database/vault.ts';
 import { createCounts } from './http/counts.ts';
 import type { Hub, Settings } from './hub.ts';
+import { AuditCheckpoints } from './registry/audit-checkpoints.ts';
 import { History } from './registry/history.ts';
 import { createLeases } from './registry/leases.ts';
 import { SharedLiveness } from './registry/liveness.ts';
@@ -199,6 +200,12 @@ async function assemble(parts: Parts): Promise<TestHub> {
       epoch: () => hub.epoch,
       secrets,
       settings: allSettings,
+    }),
+    auditCheckpoints: new AuditCheckpoints({
+      ...shared,
+      trust,
+      trustDomain: 'fleet.example',
+      hubKey: () => hub.hubKey,
     }),
     counts: createCounts(),
     history: new History(),

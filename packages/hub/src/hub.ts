@@ -17,6 +17,7 @@ import type { SharedReads } from './database/shared-reads.ts';
 import type { Updates } from './database/updates.ts';
 import type { Vault } from './database/vault.ts';
 import type { Counts } from './http/counts.ts';
+import type { AuditCheckpoints } from './registry/audit-checkpoints.ts';
 import type { History } from './registry/history.ts';
 import type { Leases } from './registry/leases.ts';
 import type { SharedLiveness } from './registry/liveness.ts';
@@ -105,6 +106,7 @@ export interface HubSigning {
   readonly withBundle: WithBundle;
   readonly challenges: Challenges;
   readonly statements: Statements;
+  readonly auditCheckpoints: AuditCheckpoints;
   readonly identity: HubIdentity;
 }
 

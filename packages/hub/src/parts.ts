@@ -22,7 +22,7 @@ export { acceptTime } from './admin/accept-time.ts';
 export { createInitialData, type InitialData, storeInitialData } from './admin/initial-data.ts';
 export { activateHubKeys, createHubKeys } from './admin/rotate-hub-keys.ts';
 export { type Jobs, runJobs } from './admin/run-jobs.ts';
-export type { Actor } from './audit/audit.ts';
+export { type Actor, appendAudit } from './audit/audit.ts';
 export { authenticate, type Sender } from './auth/authenticate.ts';
 export { backUpAndMigrate } from './backup/back-up.ts';
 export { readBackupFile } from './backup/backup-file.ts';
@@ -32,6 +32,7 @@ export { issueHostCertificates } from './certificates/issue-host-certificate.ts'
 export { signOffline } from './certificates/sign-offline.ts';
 export { createSignedTime } from './certificates/signed-time.ts';
 export { inBatches } from './database/batches.ts';
+export { writeMeta } from './database/meta.ts';
 export { migrate, migrations } from './database/migrate.ts';
 export { openDatabase } from './database/open-database.ts';
 export type { Db, Schema } from './database/schema.ts';

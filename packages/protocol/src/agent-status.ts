@@ -1,8 +1,9 @@
 /** `GET /v1/status` on the agent's own socket. */
+import { auditAlarms } from '@rollcall/core/audit';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { heldToken, listenerStatus } from './agent-listener.ts';
-import { count, pinState, position, tokenFileReport } from './heartbeat.ts';
+import { count, pinState, position, signedAuditCheckpoint, tokenFileReport } from './heartbeat.ts';
 import { agentLease } from './leases.ts';
 import { nullable } from './nullable.ts';
 import { fingerprint, hostId, name, sentence, time, word } from './text-kinds.ts';
@@ -32,6 +33,18 @@ const serviceStatus = Type.Object({
 });
 export type ServiceStatus = Static<typeof serviceStatus>;
 
+/** The newest audit checkpoint that this host has verified. With an alarm, the two audit checkpoints are the evidence. */
+const auditStatus = Type.Object({
+  size: count(),
+  checkpoint: nullable(signedAuditCheckpoint),
+  /** When the hub last proved its log; `null`: not since the agent started. */
+  checkedAt: nullable(time()),
+  alarm: nullable(
+    Type.Object({ reason: Type.Enum(auditAlarms), at: time(), checkpoint: nullable(signedAuditCheckpoint) }),
+  ),
+});
+export type AuditStatus = Static<typeof auditStatus>;
+
 export const agentStatusAnswer = Type.Object({
   host: hostId(),
   incarnation: nullable(count(1)),
@@ -47,6 +60,7 @@ export const agentStatusAnswer = Type.Object({
   /** Heartbeats since the agent started, by result before any retry: `ok`, `unreachable` or an error code. */
   heartbeats: Type.Record(word(), count()),
   lease: Type.Optional(agentLease),
+  audit: Type.Optional(auditStatus),
   tokens: Type.Optional(Type.Array(heldToken)),
   /** When the certificate for mTLS with the hub expires; absent if the host has none. */
   certificateExpiresAt: Type.Optional(time()),

@@ -1,6 +1,7 @@
 /** Audit records and hub status. */
+import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
-import { count } from './heartbeat.ts';
+import { auditReset, count, signedAuditCheckpoint } from './heartbeat.ts';
 import {
   digest,
   digits,
@@ -44,6 +45,26 @@ export const auditQuery = Type.Object({
 export type AuditQuery = Static<typeof auditQuery>;
 
 export const listAuditAnswer = Type.Object({ records: Type.Array(auditRecord) });
+
+export const auditCheckpointQuery = Type.Object({ after: Type.Optional(digits()) });
+
+export const auditCheckpointAnswer = Type.Object({
+  size: count(),
+  root: digest(),
+  checkpoint: signedAuditCheckpoint,
+  /** The hashes of the perfect subtrees over the first `after` records. */
+  subtrees: Type.Array(digest()),
+});
+export type AuditCheckpointAnswer = Static<typeof auditCheckpointAnswer>;
+
+/** A page covers the 500 sequence numbers after `after`, and none above `upTo`. */
+export const auditLeavesQuery = Type.Object({ after: Type.Optional(digits()), upTo: Type.Optional(digits()) });
+
+/** Each leaf is a record as one line of JSON. */
+export const auditLeavesAnswer = Type.Object({ leaves: Type.Array(sentence(limits.auditLineBytes)) });
+
+export const resetAuditBody = Type.Object({ reset: auditReset });
+export const resetAuditAnswer = Type.Object({ size: count(1) });
 
 /** Lets hosts of an imported fleet verify the hub without a join token. */
 export const hubRootFile = Type.Object({

@@ -183,6 +183,15 @@ export const hubKeyRecord = Type.Object({
   rootSig: signature(),
 });
 
+/** On a heartbeat that asks for an audit checkpoint: the number of records in the one that the host has, or 0. */
+export const AUDIT_HEADER = 'x-rollcall-audit';
+
+/** `note`: a C2SP checkpoint in a signed note. */
+export const signedAuditCheckpoint = Type.Object({ note: sentence(limits.auditNoteCharacters), hubKey: hubKeyRecord });
+
+/** `SIZE.ROOT.TIME.SIGNATURE`, signed by the hub root. */
+export const auditReset = sentence(200);
+
 /** A delivery: an assignment that is encrypted to a host key and signed by the hub key. */
 export const envelope = Type.Object({
   v: Type.Literal(1),
@@ -242,5 +251,13 @@ export const heartbeatAnswer = Type.Object({
   restart: Type.Optional(Type.Array(name())),
   /** The version that the operator wants this host to run, if it runs another one. */
   upgrade: Type.Optional(upgradeOffer),
+  /** Only if the heartbeat asked for it. `proof` shows that the log extends the one that the host has. */
+  audit: Type.Optional(
+    Type.Object({
+      checkpoint: signedAuditCheckpoint,
+      proof: Type.Optional(Type.Array(digest(), { maxItems: limits.auditProofHashes })),
+      reset: Type.Optional(auditReset),
+    }),
+  ),
 });
 export type HeartbeatAnswer = Static<typeof heartbeatAnswer>;

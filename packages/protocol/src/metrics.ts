@@ -252,21 +252,46 @@ export const metricTable = {
     help: '1 if this replica holds the job lease, and so advances rotations.',
     labels: {},
   },
+  rollcall_audit_checkpoint_records: {
+    type: 'gauge',
+    help: 'Records in the audit checkpoint that this replica shows to hosts; 0 while it shows none.',
+    labels: {},
+  },
   rollcall_job_failures_total: {
     type: 'counter',
     help: 'Failed background job runs.',
-    labels: { job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica'] },
+    labels: {
+      job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'],
+    },
   },
   rollcall_job_failures_in_a_row: {
     type: 'gauge',
     help: 'Failed runs of a background job since its last successful one.',
-    labels: { job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica'] },
+    labels: {
+      job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'],
+    },
   },
   rollcall_job_duration_seconds: {
     type: 'histogram',
     help: 'Duration of background job runs.',
-    labels: { job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica'] },
+    labels: {
+      job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'],
+    },
   },
 } as const satisfies Readonly<Record<`rollcall_${string}`, MetricRow>>;
 
 export type MetricName = keyof typeof metricTable;
+
+/** What `rollcall agent metrics` prints. They do not pass through the hub, which could hide an alarm. */
+export const agentMetricTable = {
+  rollcall_agent_audit_alarm: {
+    type: 'gauge',
+    help: '1 if the audit log of the hub was rewritten or truncated, or the hub withholds the proof.',
+    labels: {},
+  },
+  rollcall_agent_audit_records: {
+    type: 'gauge',
+    help: 'Records in the newest audit checkpoint that this host has verified.',
+    labels: {},
+  },
+} as const satisfies Readonly<Record<`rollcall_agent_${string}`, MetricRow>>;

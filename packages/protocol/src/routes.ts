@@ -4,7 +4,19 @@
 
 import { Type } from 'typebox';
 import { agentReloadAnswer, agentStatusAnswer } from './agent-status.ts';
-import { acceptTimeAnswer, auditQuery, hubStatusAnswer, listAuditAnswer, restoreAnswer } from './audit.ts';
+import {
+  acceptTimeAnswer,
+  auditCheckpointAnswer,
+  auditCheckpointQuery,
+  auditLeavesAnswer,
+  auditLeavesQuery,
+  auditQuery,
+  hubStatusAnswer,
+  listAuditAnswer,
+  resetAuditAnswer,
+  resetAuditBody,
+  restoreAnswer,
+} from './audit.ts';
 import {
   authMethod,
   authMethodRow,
@@ -269,6 +281,15 @@ export const routes = {
     ...get('operator', '/v1/audit', 'viewer', 'List audit records', listAuditAnswer),
     query: auditQuery,
   },
+  auditCheckpoint: {
+    ...get('operator', '/v1/audit/checkpoint', 'viewer', 'Get the audit checkpoint', auditCheckpointAnswer),
+    query: auditCheckpointQuery,
+  },
+  auditLeaves: {
+    ...get('operator', '/v1/audit/leaves', 'viewer', 'List the leaves of the audit log', auditLeavesAnswer),
+    query: auditLeavesQuery,
+  },
+  resetAudit: post('operator', '/v1/audit/reset', 'admin', 'Publish an audit reset', resetAuditBody, resetAuditAnswer),
 
   agentStatus: get('agent', '/v1/status', 'local', 'Show the agent’s status', agentStatusAnswer),
   agentReload: post('agent', '/v1/reload', 'local', 'Reload the configuration', nothing, agentReloadAnswer),

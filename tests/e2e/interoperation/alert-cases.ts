@@ -63,6 +63,13 @@ export const healthy: SeriesByName = {
 
 export const alertCases: readonly AlertCase[] = [
   {
+    alert: 'RollcallAuditLogChanged',
+    labels: { severity: 'page' },
+    at: '5m',
+    fires: { when: 'a host raises the alarm', series: { rollcall_agent_audit_alarm: '0x2 1x5' } },
+    silent: { when: 'no host does', series: { rollcall_agent_audit_alarm: '0x8' } },
+  },
+  {
     alert: 'RollcallHubGone',
     labels: { severity: 'page' },
     at: '20m',

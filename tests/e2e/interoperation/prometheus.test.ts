@@ -1,6 +1,7 @@
 /** Uses promtool to check a running hub's metrics and the alerts in deploy/prometheus. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { agentMetricTable } from '@rollcall/protocol';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { root } from '../harness/child.ts';
 import { findPromtool } from '../harness/debian-tools.ts';
@@ -58,8 +59,9 @@ describe.skipIf(program === '')('the alerts', () => {
     expect([tested.code, tested.code === 0 ? '' : `${tested.stdout}${tested.stderr}`]).toEqual([0, '']);
   });
 
-  it('use only metrics and labels that the hub exports', async () => {
-    const text = await fleet().metrics();
+  it('use only metrics and labels that the hub or an agent exports', async () => {
+    const ofAgent = Object.keys(agentMetricTable).map((name) => `${name} 0`);
+    const text = [await fleet().metrics(), ...ofAgent].join('\n');
     const asked = new Set(
       [...readFileSync(rulesFile, 'utf8').matchAll(/\b(rollcall_[a-z_]+)(?:\{([^}]*)\})?/g)].map(([whole]) => whole),
     );

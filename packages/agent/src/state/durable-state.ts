@@ -2,6 +2,7 @@
  * The state that survives a restart: the host's identity, trust roots, host keys and assignments. It is a single value
  * so that it is written atomically.
  */
+import type { Witness } from '@rollcall/core/audit';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import {
@@ -24,6 +25,7 @@ import {
   restoreHostKey,
 } from '@rollcall/core/seal';
 import { type Certificates, encodeCertificates, parseCertificates } from './certificates.ts';
+import { encodeWitness, parseWitness } from './witness.ts';
 
 export interface DurableState {
   readonly host: string;
@@ -56,6 +58,7 @@ export interface DurableState {
   readonly redeemed: readonly string[];
   readonly joining?: PendingJoin;
   readonly certificates: Certificates;
+  readonly audit?: Witness;
 }
 
 export interface BundleMark {
@@ -115,6 +118,7 @@ export function encodeDurableState(state: DurableState): JsonObject {
     redeemed: state.redeemed,
     ...(state.joining === undefined ? {} : { joining: encodeJoining(state.joining) }),
     certificates: encodeCertificates(state.certificates),
+    ...(state.audit === undefined ? {} : { audit: encodeWitness(state.audit) }),
   };
   parseDurableState(encoded);
   return encoded;
@@ -124,6 +128,7 @@ export function encodeDurableState(state: DurableState): JsonObject {
 export function parseDurableState(value: JsonValue): DurableState {
   const state = readObject(value, 'state');
   const advertised = readMember(state, 'advertised');
+  const audit = readMember(state, 'audit');
   const bundle = readMember(state, 'bundle');
   const counter = readMember(state, 'counter');
   const proving = readMember(state, 'proving');
@@ -152,6 +157,7 @@ export function parseDurableState(value: JsonValue): DurableState {
     ),
     ...(joining === undefined ? {} : { joining: parseJoining(joining) }),
     certificates: parseCertificates(readMember(state, 'certificates')),
+    ...(audit === undefined ? {} : { audit: parseWitness(audit) }),
   };
 }
 

@@ -1,4 +1,5 @@
 /** The file operations of commands. */
+import { createReadStream } from 'node:fs';
 import { open, rm, stat } from 'node:fs/promises';
 import { limits } from '@rollcall/core/limits';
 import { listFiles, readPieces } from '@rollcall/protocol/adapters/search-files';
@@ -29,6 +30,7 @@ export const nodeFiles: LocalFiles = {
       await file.close();
     }
   },
+  stream: (path) => createReadStream(path, { highWaterMark: 262_144 }),
   async stat(path) {
     const found = await stat(path);
     const kind = found.isFile() ? 'file' : found.isDirectory() ? 'directory' : found.isSocket() ? 'socket' : 'other';

@@ -2,8 +2,14 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { formatAge, formatInstant, printable } from '@rollcall/core/wording';
-import { type AgentProbeAnswer, type AgentStatusAnswer, agentConfigTable, readAgentConfig } from '@rollcall/protocol';
+import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
+import {
+  type AgentProbeAnswer,
+  type AgentStatusAnswer,
+  agentConfigTable,
+  agentMetricTable,
+  readAgentConfig,
+} from '@rollcall/protocol';
 import { readSettings, type SettingOptions, settingOptions } from '../config-source.ts';
 import { loadAgent } from '../optional-package.ts';
 import { leaseFields } from '../output/lease.ts';
@@ -54,6 +60,27 @@ const status = defineVerb<{ readonly state: string }>({
     const agent = await loadAgent(context.io);
     const answer = await agent.readAgentStatus(state);
     return { json: answer, text: formatStatus(answer, context.view) };
+  },
+});
+
+const metrics = defineVerb<{ readonly state: string }>({
+  usage: 'metrics',
+  summary: 'Print the agent’s metrics for Prometheus',
+  details: 'Write the output into the directory of the node exporter’s textfile collector.',
+  examples: ['rollcall agent metrics --state /var/lib/rollcall-agent'],
+  options: [stateOption],
+  run: async (context, _args, { state }) => {
+    const { audit } = await (await loadAgent(context.io)).readAgentStatus(state);
+    const values = {
+      rollcall_agent_audit_alarm: audit?.alarm ? 1 : 0,
+      rollcall_agent_audit_records: audit?.size ?? 0,
+    } satisfies Record<keyof typeof agentMetricTable, number>;
+    const text = Object.entries(agentMetricTable).flatMap(([name, { help, type }]) => [
+      `# HELP ${name} ${help}`,
+      `# TYPE ${name} ${type}`,
+      `${name} ${values[name as keyof typeof values]}`,
+    ]);
+    return { json: values, text };
   },
 });
 
@@ -117,7 +144,7 @@ const resetHostKey = defineVerb<{ readonly state: string; readonly yes?: boolean
 export const agentNoun: Noun = {
   name: 'agent',
   summary: 'Run and inspect the agent on this host',
-  verbs: [start, status, reload, probe, resetHostKey],
+  verbs: [start, status, metrics, reload, probe, resetHostKey],
 };
 
 function formatStatus(answer: AgentStatusAnswer, view: View): string[] {
@@ -146,6 +173,7 @@ function formatStatus(answer: AgentStatusAnswer, view: View): string[] {
       `${secret}: accepts ${accepts.join(' and ')}, sends ${version}`,
     ]),
     ...formatCertificate(answer, view),
+    ...formatAudit(answer.audit, view),
     ...leaseFields(answer.lease, view),
     ...formatSkew(answer.skewMs ?? 0, view),
     ...formatListener(answer.listener, view),
@@ -166,6 +194,17 @@ function formatStatus(answer: AgentStatusAnswer, view: View): string[] {
 function formatCertificate({ certificateExpiresAt: at, skewMs = 0 }: AgentStatusAnswer, view: View): [string, Cell][] {
   // The hub judges this certificate by its own clock.
   return at === undefined ? [] : [['certificate', `valid until ${formatInstant(at, view.nowMs - skewMs)}`]];
+}
+
+function formatAudit(audit: AgentStatusAnswer['audit'], { style, nowMs }: View): [string, Cell][] {
+  if (audit === undefined) return [];
+  const { size, checkedAt, alarm } = audit;
+  if (alarm !== null) {
+    const text = `ALARM: ${alarm.reason}, noticed ${formatAge(alarm.at, nowMs)}`;
+    return [['audit log', { text, paint: style.bad }]];
+  }
+  const checked = checkedAt === null ? 'not checked yet' : `checked ${formatAge(checkedAt, nowMs)}`;
+  return [['audit log', size === 0 ? checked : `${countOf(size, 'record')}, ${checked}`]];
 }
 
 function formatSkew(skewMs: number, { style }: View): [string, Cell][] {

@@ -10,6 +10,7 @@ import { pastOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Noun } from '../verb.ts';
 import { wholeNumber } from '../whole-number.ts';
+import { auditTreeVerbs } from './audit-tree.ts';
 
 interface ListOptions {
   readonly after?: string;
@@ -62,8 +63,8 @@ const list = defineVerb<ListOptions>({
 
 export const auditNoun: Noun = {
   name: 'audit',
-  summary: 'Read the audit log',
-  verbs: [list],
+  summary: 'Read, export and verify the audit log',
+  verbs: [list, ...auditTreeVerbs],
 };
 
 async function readFilter(context: Context, options: ListOptions): Promise<Filter> {

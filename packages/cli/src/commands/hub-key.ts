@@ -8,10 +8,16 @@ import { type HubKeysAnswer, routes } from '@rollcall/protocol';
 import { readSecretFile } from '../input-file.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { usageError } from '../usage-error.ts';
-import { defineVerb, type Noun } from '../verb.ts';
+import { type Context, defineVerb, type Noun } from '../verb.ts';
 
 const KEY_BYTES = 32;
 const LISTED_HOSTS = 20;
+
+export const rootKeyOption = {
+  flags: '--root-key-file <file>',
+  description: 'the hub root key; - for standard input',
+  required: true,
+};
 
 const show = defineVerb({
   usage: 'show',
@@ -40,7 +46,7 @@ const sign = defineVerb<{ readonly rootKeyFile: string; readonly serial?: string
   details: 'Needs no hub and no network. Run it on the machine that has the root key.',
   examples: ['rollcall hub-key sign PUBLIC_KEY --root-key-file /mnt/offline/root-key'],
   options: [
-    { flags: '--root-key-file <file>', description: 'the hub root key; - for standard input', required: true },
+    rootKeyOption,
     { flags: '--serial <n>', description: 'must exceed all earlier serials (default: the Unix time)' },
   ],
   run: async (context, [hex = ''], options) => {
@@ -50,17 +56,8 @@ const sign = defineVerb<{ readonly rootKeyFile: string; readonly serial?: string
     const publicKey = decodeHex(hex);
     if (publicKey?.length !== KEY_BYTES)
       throw usageError('invalid public key', 'Copy the command that `rollcall hub-key show` prints.');
-    const seed = decodeBase64url(
-      Buffer.from(await readSecretFile(context, file))
-        .toString()
-        .trim(),
-    );
-    if (seed?.length !== KEY_BYTES)
-      throw new RollcallError('malformed_file', {
-        file,
-        hint: 'Use the hub root key that `rollcall hub init` wrote, not the CA root.',
-      });
-    const signature = `${serial}.${certifyHubKey(new HubRoot(seed), publicKey, Number(serial)).rootSig}`;
+    const root = await readHubRootKey(context, file);
+    const signature = `${serial}.${certifyHubKey(root, publicKey, Number(serial)).rootSig}`;
     return {
       json: { signature },
       notes: ['Pass this signature to `rollcall hub-key rotate`. It is not secret.'],
@@ -90,6 +87,20 @@ export const hubKeyNoun: Noun = {
   summary: 'Rotate the hub’s signing key and TLS key',
   verbs: [show, request, sign, rotate],
 };
+
+export async function readHubRootKey(context: Context, file: string): Promise<HubRoot> {
+  const seed = decodeBase64url(
+    Buffer.from(await readSecretFile(context, file))
+      .toString()
+      .trim(),
+  );
+  if (seed?.length !== KEY_BYTES)
+    throw new RollcallError('malformed_file', {
+      file,
+      hint: 'Use the hub root key that `rollcall hub init` wrote, not the CA root.',
+    });
+  return new HubRoot(seed);
+}
 
 function formatKeys({ current, pending, blockers }: HubKeysAnswer, view: View): string[] {
   const fields = (keys: NonNullable<typeof pending>) =>

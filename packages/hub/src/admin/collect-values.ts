@@ -57,6 +57,7 @@ export async function collectValues(hub: Hub, sources: MetricSources): Promise<M
     rollcall_heartbeat_interval_seconds: [{ value: hub.pacing.intervalMs() / 1_000 }],
     ...(await registryValues(hub).catch(() => unreadableRegistry)),
     rollcall_certificates_expiring: expiring([...sources.certificates, ...authorityEnds(hub)], hub.clock.now()),
+    rollcall_audit_checkpoint_records: [{ value: hub.auditCheckpoints.signed?.tree.size ?? 0 }],
     rollcall_replicas: metricTable.rollcall_replicas.labels.state.map((state) => ({
       labels: { state },
       value: replicas.filter((replica) => replica.state === state).length,

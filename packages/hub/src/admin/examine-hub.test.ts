@@ -81,7 +81,13 @@ describe('a healthy hub', () => {
       await running.stop();
     }
     expect(await examine()).toMatchObject({ isRunning: false, findings: [] });
-    expect(readdirSync(dir).sort()).toEqual(['hub-root.json', 'hub.db', 'hub.db.lock', 'trust-record.json.checkpoint']);
+    expect(readdirSync(dir).sort()).toEqual([
+      'hub-root.json',
+      'hub.db',
+      'hub.db.lock',
+      'trust-record.json',
+      'trust-record.json.checkpoint',
+    ]);
   });
 
   it('is read together with its WAL after it was killed', async () => {

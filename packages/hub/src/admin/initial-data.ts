@@ -5,7 +5,7 @@ import type { HubRootFile, SecretBytes } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
 import { createHubKey, createHubRoot, type HubKey, type HubRoot } from '@rollcall/core/seal';
 import type { KeyPairPort } from '@rollcall/x509';
-import { appendAudit, hubActor } from '../audit/audit.ts';
+import { appendAudit, hubActor, keepAuditTree } from '../audit/audit.ts';
 import { createFirstAuthority, type FirstAuthority, storeFirstAuthority } from '../certificates/first-authority.ts';
 import { putHubKeys } from '../certificates/hub-keys.ts';
 import { createServerKey, hashSpki } from '../certificates/server-key.ts';
@@ -55,6 +55,7 @@ export async function storeInitialData(db: Db, vault: Vault, data: InitialData):
     await writeMeta(tx, vault, 'clock', encodeHubTime(NO_FLOOR));
     await putHubKeys(tx, vault, { seed: hubKey.private, serverKey }, hubKey.record);
     await storeFirstAuthority(tx, vault, authority, nowMs);
+    keepAuditTree(tx, vault);
     await appendAudit(tx, {
       at: nowMs,
       actor: hubActor,

@@ -45,6 +45,7 @@ export const jobNames = [
   'rotation',
   'probes',
   'replica',
+  'audit',
 ] as const;
 export type JobName = (typeof jobNames)[number];
 
@@ -85,6 +86,9 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     await hub.registry.load([]);
     return 0;
   });
+  const audit = loop(hub, clock, 'audit', async () =>
+    (await hub.auditCheckpoints.refresh()) ? 0 : limits.storePollMs,
+  );
   const renewal = loop(hub, clock, 'certificate', async () => {
     await hub.authorities.reload();
     await certificate.renewIfDue();
@@ -117,7 +121,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     rotation.wake();
     probes.wake();
   }
-  const own = [liveness, updates, secrets, registry, renewal, replica, rotation];
+  const own = [liveness, updates, secrets, registry, renewal, replica, rotation, audit];
   const loops = [...own, probes];
   return {
     nudge,

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { limits } from '@rollcall/core/limits';
 import { findLacks, type Holdings, holdingOf, type Rotation } from '@rollcall/core/rotation';
 import { type ReplicaRow, version } from '@rollcall/protocol';
+import { keepAuditTree } from '../audit/audit.ts';
 import { idOfKeys, reloadHubKeys } from '../certificates/hub-keys.ts';
 import { recordHubKeys } from '../certificates/recorded-hub-keys.ts';
 import { readChangeMark } from '../database/changes.ts';
@@ -15,7 +16,7 @@ import { listRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { followTime } from './accept-time.ts';
 
-/** Call once at startup. Writing transactions then use the stored time, epoch, keys and authorities. */
+/** Call once at startup. Writing transactions then use the stored time, epoch, keys, authorities and audit tree. */
 export function followReplicas(hub: Hub): void {
   hub.clock.onFollow((epoch, hasJumped) => {
     hub.epoch = Math.max(hub.epoch, epoch);
@@ -23,6 +24,7 @@ export function followReplicas(hub: Hub): void {
     if (hasJumped) for (const entry of hub.registry.cached()) entry.skewMs = null;
   });
   beforeWrites(hub.db, async (tx) => {
+    keepAuditTree(tx, hub.vault);
     if (hub.replicas.others().length === 0) return;
     const follow = await hub.clock.prepareToFollow(tx);
     follow();

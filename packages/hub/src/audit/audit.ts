@@ -3,7 +3,9 @@ import { RollcallError } from '@rollcall/core/errors';
 import { parseJson, readObject } from '@rollcall/core/json';
 import type { AuditRecord } from '@rollcall/protocol';
 import { inBatches } from '../database/batches.ts';
-import type { AuditTable, Db, Tx } from '../database/schema.ts';
+import type { Db, Tx } from '../database/schema.ts';
+import type { Vault } from '../database/vault.ts';
+import { type AuditRow, growTree, readTree } from './tree.ts';
 
 export interface Actor {
   readonly id: string;
@@ -26,14 +28,27 @@ export interface AuditEntry {
   readonly details?: Readonly<Record<string, string | number | boolean | null | readonly string[]>>;
 }
 
+const vaults = new WeakMap<Tx, Vault>();
+
+/** Makes the records of this transaction part of the tree. The hub calls it at the start of every transaction. */
+export function keepAuditTree(tx: Tx, vault: Vault): void {
+  vaults.set(tx, vault);
+}
+
 export function appendAudit(tx: Tx, entry: AuditEntry): Promise<void> {
   return appendAudits(tx, [entry]);
 }
 
 /** Appends the records in this order. */
 export async function appendAudits(tx: Tx, entries: readonly AuditEntry[]): Promise<void> {
-  const first = (await lastAuditSeq(tx)) + 1;
-  for (const batch of inBatches(entries.map((entry, at) => toRow(entry, first + at)))) {
+  if (entries.length === 0) return;
+  const vault = vaults.get(tx);
+  const tree = vault && (await readTree(tx, vault));
+  // The tree remembers the numbers of deleted records.
+  const last = Math.max(await lastAuditSeq(tx), tree?.size ?? 0);
+  const rows = entries.map((entry, at) => toRow(entry, last + 1 + at));
+  // If earlier records are not in the tree yet, these wait for `adoptRecords` too.
+  for (const batch of inBatches(vault && tree?.size === last ? await growTree(tx, vault, tree, rows) : rows)) {
     await tx.insertInto('audit').values(batch).execute();
   }
 }
@@ -43,16 +58,17 @@ export async function lastAuditSeq(db: Db): Promise<number> {
   return last?.seq ?? 0;
 }
 
-function toRow(entry: AuditEntry, seq: number): AuditTable {
+/** The database would replace half of a surrogate pair, and the record would then differ from its leaf. */
+export function toRow(entry: AuditEntry, seq: number): AuditRow {
   return {
     seq,
     at: entry.at,
-    actor_id: entry.actor.id,
+    actor_id: entry.actor.id.toWellFormed(),
     actor_kind: entry.actor.kind,
     actor_auth_method: entry.actor.authMethod,
     actor_verified: entry.actor.verified ? 1 : 0,
     action: entry.action,
-    target: entry.target,
+    target: entry.target.toWellFormed(),
     outcome: entry.outcome,
     details: JSON.stringify(entry.details ?? {}),
   };
@@ -119,7 +135,7 @@ export async function listAudit(
   }));
 }
 
-/** This table has no MAC, so the text is untrusted. */
+/** Records have no MAC, so the text is untrusted. */
 function readDetails({ seq, details }: { readonly seq: number; readonly details: string }): Record<string, unknown> {
   try {
     return { ...readObject(parseJson(details), 'details') };

@@ -5,7 +5,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { emptyTrustRecord } from '@rollcall/core/pins';
 import { createPrivateDirectory, createTrustStorage, exists } from '../adapters/files.ts';
-import { appendAudit, hubActor } from '../audit/audit.ts';
+import { appendAudit, hubActor, keepAuditTree } from '../audit/audit.ts';
 import { assertKek } from '../database/meta.ts';
 import { openDatabase } from '../database/open-database.ts';
 import type { Tx } from '../database/schema.ts';
@@ -23,6 +23,7 @@ export async function addReplica(storage: HubStorage): Promise<void> {
       await assertKek(tx, vault);
       if (await isRestoreOpen(tx)) throw new RollcallError('trust_unconfirmed', { because: 'behind' });
       const action = 'hub.replica_added';
+      keepAuditTree(tx, vault);
       await appendAudit(tx, { at: clock.now(), actor: hubActor, action, target: 'hub', outcome: 'done' });
     });
   } finally {

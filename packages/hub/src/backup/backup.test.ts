@@ -7,7 +7,7 @@ import { hubPaths } from '../adapters/hub-paths.ts';
 import { appendAudits } from '../audit/audit.ts';
 import { writeMeta } from '../database/meta.ts';
 import { type Migration, migrations, schemaVersion } from '../database/migrate.ts';
-import { readTables, withSnapshot } from '../database/table-rows.ts';
+import { type Row, readTables, withSnapshot } from '../database/table-rows.ts';
 import { transact } from '../database/transaction.ts';
 import { addHost } from '../hosts/add-host.ts';
 import { setCeilings } from '../hosts/inventory.ts';
@@ -39,7 +39,8 @@ function rowsOf({ paths }: HubStorage) {
 
 /** Without the two rows that a restore writes. */
 async function contentOf(storage: HubStorage) {
-  return (await rowsOf(storage)).filter(({ row }) => row['key'] !== 'epoch' && row['action'] !== 'hub.restored');
+  const isOfRestore = ({ key, action }: Row) => key === 'epoch' || key === 'audit_tree' || action === 'hub.restored';
+  return (await rowsOf(storage)).filter(({ row }) => !isOfRestore(row));
 }
 
 const positionOf = ({ paths, vault }: HubStorage) => withSnapshot(paths.database, {}, (tx) => readPosition(tx, vault));
@@ -125,10 +126,14 @@ describe('a restore', () => {
 });
 
 describe('the checkpoint', () => {
-  it.each([0, 7])('supplies later changes, and the backup the older audit records (%i lost)', async (lost) => {
+  // Two of the seven records between the backup and the checkpoint stay, for their hashes.
+  it.each([
+    [0, 0],
+    [7, 5],
+  ])('supplies later changes, and the backup the older audit records (%i between)', async (between, lost) => {
     const { hub, source, target, file, add } = await setUp();
     const entry = { at: 1, actor: operator, action: 'pin.rejected', target: 'web-1', outcome: 'refused' } as const;
-    const entries = Array.from({ length: limits.checkpointAuditRecords - 1 + lost }, () => entry);
+    const entries = Array.from({ length: limits.checkpointAuditRecords - 1 + between }, () => entry);
     await transact(hub.db, (tx) => appendAudits(tx, entries));
     await add('web-2');
     await updateCheckpoint(hub, source);

@@ -7,7 +7,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { exists, moveFile } from '../adapters/files.ts';
 import type { HubPaths } from '../adapters/hub-paths.ts';
-import { appendAudit, hubActor } from '../audit/audit.ts';
+import { appendAudit, hubActor, keepAuditTree } from '../audit/audit.ts';
 import { assertKek, findKekFingerprint } from '../database/meta.ts';
 import { schemaVersion } from '../database/migrate.ts';
 import { openPostgresAt } from '../database/open-database.ts';
@@ -74,6 +74,7 @@ async function copy({ vault, clock }: Storage, source: Tx, target: Tx): Promise<
   const [expected, found] = [await digestTables(source), await digestTables(target)];
   const table = (await listTables(target)).find((name) => expected.get(name) !== found.get(name));
   if (table !== undefined) throw new RollcallError('database_copy_differs', { table });
+  keepAuditTree(target, vault);
   await appendAudit(target, { at: clock.now(), actor: hubActor, action: ACTION, target: 'hub', outcome: 'done' });
 }
 

@@ -6,12 +6,12 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { TrustRecord } from '@rollcall/core/pins';
 import { createPrivateDirectory, createTrustStorage, exists, syncDirectory } from '../adapters/files.ts';
 import { asWriteError, replaceFile } from '../adapters/large-files.ts';
-import { appendAudit, hubActor } from '../audit/audit.ts';
+import { appendAudit, hubActor, keepAuditTree } from '../audit/audit.ts';
 import { writeMeta } from '../database/meta.ts';
 import { migrate, migrations, schemaVersion } from '../database/migrate.ts';
 import { openDatabase } from '../database/open-database.ts';
 import type { Tx } from '../database/schema.ts';
-import { insertPage, listTables } from '../database/table-rows.ts';
+import { insertPage, listTables, type Row } from '../database/table-rows.ts';
 import { transact } from '../database/transaction.ts';
 import { numberAbove } from '../database/trust-row.ts';
 import { toTime } from '../http/to-time.ts';
@@ -52,11 +52,12 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
       const details = {
         backupAt: toTime(backup.createdAtMs),
         checkpointAt: checkpoint === undefined ? null : toTime(checkpoint.createdAtMs),
-        lostAuditRecords: backup.auditAfter + Math.max(0, newest.auditAfter - backup.position.audit),
+        lostAuditRecords: newest.position.audit - (await countAudit(tx)),
       };
       const at = clock.now();
       // Agents may have seen epochs that the backup does not know, for example from an earlier restore.
       await writeMeta(tx, vault, 'epoch', String(Math.max(newest.position.epoch + 1, numberAbove(at))));
+      keepAuditTree(tx, vault);
       await appendAudit(tx, { at, actor: hubActor, action: 'hub.restored', target: 'hub', outcome: 'done', details });
       // The files come before the commit, so that no crash leaves a restored database that needs no confirmation.
       const record = await requireConfirmation(storage);
@@ -103,9 +104,16 @@ export async function insertAll(tx: Tx, backup: Pick<Backup, 'position' | 'pages
 }
 
 async function insertAudit(tx: Tx, backup: Backup, upTo: number): Promise<void> {
+  const present = await tx.selectFrom('audit').select('seq').where('seq', '<=', upTo).execute();
+  const isNeeded = ({ seq }: Row) => Number(seq) <= upTo && !present.some((row) => row.seq === Number(seq));
   for await (const { table, rows } of backup.pages()) {
-    if (table === 'audit') await insertPage(tx, { table, rows: rows.filter(({ seq }) => Number(seq) <= upTo) });
+    if (table === 'audit') await insertPage(tx, { table, rows: rows.filter(isNeeded) });
   }
+}
+
+async function countAudit(tx: Tx): Promise<number> {
+  const { count } = await tx.selectFrom('audit').select(tx.fn.countAll().as('count')).executeTakeFirstOrThrow();
+  return Number(count);
 }
 
 function listActions(tx: Tx, after: number): Promise<RestoreResult['recovered']> {

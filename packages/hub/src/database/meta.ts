@@ -21,6 +21,10 @@ export type MetaKey =
   /** A resumed host or an enabled version, keyed by change number. */
   | `lifted ${string}`
   | 'rollout'
+  /** The size and the newest hashes of the audit log's tree. */
+  | 'audit_tree'
+  /** The last audit reset, as the hub root signed it. */
+  | 'audit_reset'
   /** The encrypted key of the next intermediate. */
   | 'authority_request'
   /** The hosts locked out by a rotation's deadline, keyed by rotation id. */

@@ -10,6 +10,7 @@ import { up as liveness } from './migrations/004-liveness.ts';
 import { up as replicas } from './migrations/004-replicas.ts';
 import { up as rollouts } from './migrations/004-rollouts.ts';
 import { up as sessions } from './migrations/005-sessions.ts';
+import { up as auditTree } from './migrations/006-audit-tree.ts';
 import type { Db } from './schema.ts';
 import { transact } from './transaction.ts';
 
@@ -33,9 +34,17 @@ const severalHubs: Migration = async (db) => {
 };
 
 const dashboardSessions: Migration = Object.assign(sessions, { compatibleWith: 4 });
+const auditHashes: Migration = Object.assign(auditTree, { compatibleWith: 4 });
 
 /** Append only: the version of a schema is the number of migrations that it has run. */
-export const migrations: readonly Migration[] = [firstSchema, inventory, leases, severalHubs, dashboardSessions];
+export const migrations: readonly Migration[] = [
+  firstSchema,
+  inventory,
+  leases,
+  severalHubs,
+  dashboardSessions,
+  auditHashes,
+];
 
 /** The schema version of this program. */
 export const schemaVersion: number = migrations.length;

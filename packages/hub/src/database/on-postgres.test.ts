@@ -16,4 +16,5 @@ describe.skipIf(!hasPostgres)('on PostgreSQL', () => {
   describe('releases', async () => void (await import('../admin/manage-releases.test.ts')));
   describe('updates', async () => void (await import('../hosts/replica-updates.test.ts')));
   describe('audit', async () => void (await import('../audit/audit.test.ts')));
+  describe('audit tree', async () => void (await import('../admin/audit-log.test.ts')));
 });

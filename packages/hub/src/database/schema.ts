@@ -190,6 +190,8 @@ export interface AuditTable {
   outcome: string;
   /** JSON. */
   details: string;
+  /** The hashes of the subtrees that end with this record, by level. Empty until the record is in the tree. */
+  hashes: Uint8Array | null;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Reads and writes whole tables without knowing their columns, so that it works with every schema version. */
+import { subtreesOf } from '@rollcall/core/audit';
 import { limits } from '@rollcall/core/limits';
 import { Kysely, PostgresAdapter, sql } from 'kysely';
 import { type DatabaseOptions, openPostgresAt } from './open-database.ts';
@@ -48,13 +49,18 @@ export async function listTables(db: Db): Promise<readonly string[]> {
 /** A piece of a release is a thousand times larger than other rows. */
 const PIECES_PER_PAGE = 8;
 
-/** All rows, except audit records up to the number `auditAfter`, the `omitted` tables, and the running processes. */
+/**
+ * All rows, except the `omitted` tables, the running processes, and audit records up to the number `auditAfter`. A few of
+ * those records stay, because proofs for later records need their hashes.
+ */
 export async function* readTables(tx: Tx, auditAfter = 0, omitted: readonly string[] = []): AsyncGenerator<Page> {
+  const hashed = subtreesOf(0, auditAfter).map(({ end }) => sql.lit(end));
+  const isKept = sql<boolean>`seq > ${sql.lit(auditAfter)} or seq in (${sql.join([sql.lit(0), ...hashed])})`;
   for (const table of await listTables(tx)) {
     if (table === 'replicas' || omitted.includes(table)) continue;
     const size = table === 'release_pieces' ? PIECES_PER_PAGE : limits.storeBatchRows;
     const all = tx.selectFrom(table as 'audit').selectAll();
-    const query = table === 'audit' ? all.where('seq', '>', sql.lit(auditAfter)).orderBy('seq') : all;
+    const query = table === 'audit' ? all.where(isKept).orderBy('seq') : all;
     const pages = isPostgres(tx) ? fetchPages(tx, query.compile().sql, size) : inPages(query.stream(), size);
     for await (const rows of pages) yield { table, rows };
   }

@@ -8,7 +8,7 @@ import { nextHeartbeatMs } from '@rollcall/core/liveness';
 import type { PinAnswer } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
 import type { Envelope } from '@rollcall/core/seal';
-import { type HeartbeatBody, type LeaseGrant, routes, type UpgradeOffer } from '@rollcall/protocol';
+import { AUDIT_HEADER, type HeartbeatBody, type LeaseGrant, routes, type UpgradeOffer } from '@rollcall/protocol';
 import { assertStillAccepted, type Sender } from '../auth/authenticate.ts';
 import { mayUseMtls } from '../auth/client-certificate.ts';
 import { authenticateAndNote } from '../auth/note-uses.ts';
@@ -73,7 +73,13 @@ export async function receiveHeartbeat(
     upgrade,
     lease,
     bundle: body.bundle,
+    audit: answerAudit(hub, request.headers[AUDIT_HEADER]),
   });
+}
+
+/** Ignores an invalid header, so that it cannot cost the host its heartbeat. */
+function answerAudit({ auditCheckpoints }: Hub, size: unknown): string | undefined {
+  return typeof size === 'string' && /^\d{1,15}$/.test(size) ? auditCheckpoints.answer(Number(size)) : undefined;
 }
 
 /** Without the database, the restart waits, but the host still gets its response. */
@@ -88,6 +94,8 @@ function takeRestartTurns(
 }
 
 interface Instructions {
+  /** JSON. */
+  readonly audit?: string | undefined;
   readonly certify?: boolean;
   readonly sendInventory?: boolean;
   /** The trust bundle that the host has. */
@@ -142,7 +150,7 @@ function respond(
   time: HubTime,
   pin: PinAnswer,
   due: readonly Envelope[],
-  { certify, sendInventory, scan, identities = [], restart = [], upgrade, lease, bundle }: Instructions = {},
+  { certify, sendInventory, scan, identities = [], restart = [], upgrade, lease, bundle, audit }: Instructions = {},
 ): string {
   const now = new Date(time.nowMs).toISOString();
   const unconfirmed = time.aheadMs === 0 ? '' : ',"timeUnconfirmed":true';
@@ -158,5 +166,6 @@ function respond(
   const granted =
     lease === undefined ? '' : `,"lease":{"fencingNumber":${lease.fencingNumber},"timeoutMs":${lease.timeoutMs}}`;
   const offer = upgrade === undefined ? '' : `,"upgrade":${JSON.stringify(upgrade)}`;
-  return `{"time":"${now}"${unconfirmed},"nextHeartbeatMs":${heartbeatMs},"pin":${JSON.stringify(pin)},"deliveries":${deliveries},"statements":${statements}${certificate}${inventory}${asked}${assigned}${restarts}${offer}${granted}}`;
+  const proof = audit === undefined ? '' : `,"audit":${audit}`;
+  return `{"time":"${now}"${unconfirmed},"nextHeartbeatMs":${heartbeatMs},"pin":${JSON.stringify(pin)},"deliveries":${deliveries},"statements":${statements}${certificate}${inventory}${asked}${assigned}${restarts}${offer}${granted}${proof}}`;
 }

@@ -18,6 +18,7 @@ import {
 } from '@rollcall/core/pins';
 import type { Log, Random } from '@rollcall/core/ports';
 import type { TrustStorage } from '../adapters/files.ts';
+import { extendsTree, readTree, toTree } from '../audit/tree.ts';
 import { readLastChange } from '../database/changes.ts';
 import { findMeta, writeMeta } from '../database/meta.ts';
 import type { Db, Tx } from '../database/schema.ts';
@@ -96,17 +97,21 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
 
   const withChanges = async (tx: Tx, before: TrustRecord, after: number): Promise<TrustRecord> => {
     const lifted = (await listLiftedBans(tx, vault, before.changes)).reduce(liftBan, before);
-    return { ...recordTrust(lifted, await readSeen({ db: tx, vault }, after)), lastAudit: await readAuditMark(tx) };
+    const recorded = recordTrust(lifted, await readSeen({ db: tx, vault }, after));
+    return { ...recorded, lastAudit: await readAuditMark(tx), auditTree: await readTree(tx, vault) };
   };
 
   const readChanges = async (tx: Tx): Promise<void> => {
     const newest = await readLastChange(tx);
-    if (newest < record.changes || (await hasLostAudit(tx, record))) {
+    const auditTree = await readTree(tx, vault);
+    const isRewritten = record.auditTree && !(await extendsTree(tx, toTree(record.auditTree), toTree(auditTree)));
+    if (newest < record.changes || isRewritten || (await hasLostAudit(tx, record))) {
       log.error('the database is older than the trust record', { recorded: record.changes, found: newest });
       // New changes will eventually close the gap, so persist `isBehind` to keep the restore detectable.
       record = { ...record, isBehind: true };
     } else if (record.lacksCredentials) record = { ...(await withChanges(tx, record, 0)), lacksCredentials: false };
     else if (newest > record.changes) record = await withChanges(tx, record, record.changes);
+    else if (auditTree.size > (record.auditTree?.size ?? 0)) record = { ...record, auditTree };
   };
 
   const readReports = async (tx: Tx): Promise<void> => {

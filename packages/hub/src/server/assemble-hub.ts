@@ -25,6 +25,7 @@ import { createUpdates } from '../database/updates.ts';
 import type { Vault } from '../database/vault.ts';
 import { createCounts } from '../http/counts.ts';
 import type { Hub } from '../hub.ts';
+import { AuditCheckpoints } from '../registry/audit-checkpoints.ts';
 import { History } from '../registry/history.ts';
 import { createLeases } from '../registry/leases.ts';
 import { SharedLiveness } from '../registry/liveness.ts';
@@ -127,6 +128,7 @@ export async function assembleHub(
     withBundle: createWithBundle(() => hub),
     challenges: createChallenges({ vault, random }),
     statements: createStatements({ clock, keys, epoch: () => hub.epoch, secrets, settings }),
+    auditCheckpoints: new AuditCheckpoints({ ...shared, trust, trustDomain, hubKey: () => hub.hubKey }),
     counts: createCounts(),
     history: new History(),
     callers: await createCallers({ ...shared, secrets }),

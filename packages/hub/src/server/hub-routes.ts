@@ -3,6 +3,7 @@
 import { createOpenApi, routes } from '@rollcall/protocol';
 import { acceptRestore, showRestore } from '../admin/accept-restore.ts';
 import { acceptTime } from '../admin/accept-time.ts';
+import { listAuditLeaves, resetAudit, showAuditCheckpoint } from '../admin/audit-log.ts';
 import type { HubStatus } from '../admin/hub-status.ts';
 import { addOperator, removeOperator, rotateOperatorToken, toOperatorRow } from '../admin/manage-operators.ts';
 import { activateHubKeys, createHubKeys, showHubKeys } from '../admin/rotate-hub-keys.ts';
@@ -25,6 +26,11 @@ export function registerHubRoutes(on: OperatorRegister, hub: Hub, checks: SelfCh
   on(routes.acceptRestore, async ({ actor }) => acceptRestore(hub, actor));
   on(routes.readiness, async () => showReadiness(hub, await checks()));
   on(routes.listAudit, async ({ query }) => ({ records: await searchAudit(hub, query) }));
+  on(routes.auditCheckpoint, async ({ query }) => showAuditCheckpoint(hub, Number(query.after ?? 0)));
+  on(routes.auditLeaves, async ({ query }) => ({
+    leaves: await listAuditLeaves(hub, Number(query.after ?? 0), Number(query.upTo ?? Number.POSITIVE_INFINITY)),
+  }));
+  on(routes.resetAudit, async ({ body, actor }) => resetAudit(hub, body.reset, actor));
   on(routes.listOperators, async () => ({ operators: (await listOperators(hub.db, hub.vault)).map(toOperatorRow) }));
   on(routes.addOperator, async ({ body, actor }) => addOperator(hub, body.name, body.role, actor));
   on(routes.removeOperator, async ({ name, actor }) => removeOperator(hub, name, actor));

@@ -24,7 +24,13 @@ export type OperatorRegister = <R extends Route>(
 ) => void;
 
 /** A control plane checks its cache against one host, and the dashboard reads the others once after each change. */
-const uncached = new Set([routes.showHost.path, routes.fleet.path, routes.listAudit.path]);
+const uncached = new Set([
+  routes.showHost.path,
+  routes.fleet.path,
+  routes.listAudit.path,
+  routes.auditLeaves.path,
+  routes.auditCheckpoint.path,
+]);
 
 /**
  * In a large fleet, concurrent readers share one serialized response, because serializing it for each would delay
