@@ -2,6 +2,7 @@
 import { availableParallelism, cpus } from 'node:os';
 import { parseArgs } from 'node:util';
 import { benchAgentMemory } from './agent-memory.ts';
+import { benchAudit } from './audit.ts';
 import { benchBearer } from './bearer.ts';
 import { benchBlockers } from './blockers.ts';
 import { benchCertificates } from './certificates.ts';
@@ -45,6 +46,7 @@ const benches: Readonly<Record<string, () => Promise<BenchResult[]>>> = {
   writes: benchWrites,
   rotation: benchRotation,
   reads: benchReads,
+  audit: benchAudit,
   dashboard: benchDashboard,
   'slow-senders': benchSlowSenders,
   proxies: benchProxies,

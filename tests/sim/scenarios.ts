@@ -1,4 +1,5 @@
 /** The kinds of run that `--scenario` selects. */
+import { runAuditLog } from './audit-log/scenario.ts';
 import { runCertificates } from './certificates/scenario.ts';
 import { runHiddenCallers } from './hidden-callers/scenario.ts';
 import type { InitialHub } from './init-hub.ts';
@@ -25,6 +26,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   fleet: { run, mustOccur: inFleet },
   certificates: { run: runCertificates, mustOccur: withCertificates },
   replicas: { run: runReplicas, mustOccur: withReplicas },
+  'audit-log': { run: runAuditLog },
   leases: { run: (seed, hub) => runLeases(seed, hub, true), mustOccur: withLeases },
   // A control that must fail: a host that returns continues work that has moved.
   'leases-without-fencing': { run: (seed, hub) => runLeases(seed, hub, false) },

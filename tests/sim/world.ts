@@ -66,6 +66,8 @@ export class World {
   snapshot: StoreSnapshot = emptySnapshot;
   checks: readonly Check[] = checks;
   faultsStopped = false;
+  /** Set by a restore or a failover. */
+  hasLostRecords = false;
   /** An earlier image of the hub's database. */
   backup: Uint8Array | undefined;
   /** By machine: its disk as it was some time ago. */
@@ -161,6 +163,7 @@ export class World {
 
   /** Kills the hub and restores its database from a backup. */
   restore(image: Uint8Array): void {
+    this.hasLostRecords = true;
     for (const replica of this.replicas) replica.crash();
     this.database.sqlite = openMemory(image);
     this.#readSnapshot = createSnapshotReader(this.hub.sqlite, this.#vault, this.forgeries.originalRow);

@@ -1,5 +1,6 @@
 /** All deliberate bugs. Each is a mistake that a developer could plausibly make. */
 
+import { auditBugs } from './audit-bugs.ts';
 import type { Bug } from './bug.ts';
 import { certificateBugs } from './certificate-bugs.ts';
 import { hubKeyBugs } from './hub-key-bugs.ts';
@@ -22,5 +23,6 @@ export const bugs: readonly Bug[] = [
   ...hubKeyBugs,
   ...certificateBugs,
   ...leaseBugs,
+  ...auditBugs,
   ...replicaBugs,
 ];

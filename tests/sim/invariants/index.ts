@@ -25,6 +25,7 @@ import { twoVersionsForTokens } from './two-versions-tokens.ts';
 import { uniformRefusal } from './uniform-refusal.ts';
 import { unreadableIsNotAbsent } from './unreadable-is-not-absent.ts';
 import { wholeRegistry } from './whole-registry.ts';
+import { witnessedLog } from './witnessed-log.ts';
 
 export const checks: readonly Check[] = [
   // These come first, because they record facts that later checks need.
@@ -52,4 +53,5 @@ export const checks: readonly Check[] = [
   ...replacedHubKeys,
   ...resends,
   ...tokenNotes,
+  ...witnessedLog,
 ];

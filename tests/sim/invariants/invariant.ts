@@ -57,6 +57,7 @@ export type Guarantee =
   | 'durable first'
   | 'no secret in output'
   | 'uniform refusal'
+  | 'witnessed log'
   | 'two versions';
 
 export function assertThat(holds: boolean, guarantee: Guarantee, otherwise: () => string): asserts holds {
