@@ -30,6 +30,7 @@ describe('docs/INVARIANTS.md', () => {
       'Two versions',
       'Reversible until the end',
       'One owner',
+      'Witnessed log',
     ]);
   });
 

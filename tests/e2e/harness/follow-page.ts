@@ -13,6 +13,7 @@ export const slowGuides: readonly string[] = [
   'docs/guides/recover-a-host.md',
   'docs/guides/respond-to-a-leak.md',
   'docs/guides/unblock-a-rotation.md',
+  'docs/guides/verify-the-audit-log.md',
 ];
 
 export const isWriting: boolean = process.env['ROLLCALL_WRITE_DOCS'] === '1';
