@@ -187,7 +187,11 @@ export const hubKeyRecord = Type.Object({
 export const AUDIT_HEADER = 'x-rollcall-audit';
 
 /** `note`: a C2SP checkpoint in a signed note. */
-export const signedAuditCheckpoint = Type.Object({ note: sentence(limits.auditNoteCharacters), hubKey: hubKeyRecord });
+export const signedAuditCheckpoint = Type.Object({
+  note: sentence(limits.auditNoteCharacters),
+  // A copy, because the OpenAPI document of the agent cannot refer to a schema of the hub.
+  hubKey: Type.Object(hubKeyRecord.properties),
+});
 
 /** `SIZE.ROOT.TIME.SIGNATURE`, signed by the hub root. */
 export const auditReset = sentence(200);
