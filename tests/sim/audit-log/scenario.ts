@@ -55,7 +55,7 @@ export function runAuditLog(seed: string, initialHub: InitialHub): Promise<RunRe
   const publishReset = (root: HubRoot) =>
     act('audit reset', async ({ db, vault, auditCheckpoints }) => {
       const { size = 1, root: hash = new Uint8Array(32) } = auditCheckpoints.signed?.tree ?? {};
-      const signedAtMs = Math.floor(Math.max(...machines().map(({ state }) => state?.askedAt?.wallMs ?? 0)));
+      const signedAtMs = Math.floor(Math.max(...machines().map(({ clock }) => clock.now())));
       await writeMeta(db, vault, 'audit_reset', signAuditReset(root, { size, root: hash, signedAtMs }));
       append();
     });
