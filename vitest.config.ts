@@ -25,6 +25,7 @@ const long = [
   'tests/e2e/lossless-failover.test.ts',
   'tests/e2e/migrate-database-faults.test.ts',
   'tests/e2e/operations-pages.test.ts',
+  'tests/e2e/rehearsal.test.ts',
   'tests/e2e/replica-faults.test.ts',
   'tests/e2e/replica-restore.test.ts',
   'tests/e2e/replica-rotations.test.ts',

@@ -319,6 +319,16 @@ groups:
           description: "`rollcall rotation status {{ $labels.secret }}` shows the command that continues it."
           runbook: docs/runbooks/RollcallRotationWaiting.md
 
+      - alert: RollcallRehearsalOverdue
+        # The metric already allows an hour.
+        expr: max by (job, secret) (rollcall_rehearsal_overdue) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A rehearsal of {{ $labels.secret }} has not started or ended in time."
+          description: "`rollcall rotation calendar` shows the reason."
+          runbook: docs/runbooks/RollcallRehearsalOverdue.md
+
       - alert: RollcallOldMasterVersionInUse
         # All hosts have switched when observe begins, so a later use comes from another program.
         expr: |-

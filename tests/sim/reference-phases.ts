@@ -40,7 +40,9 @@ export function referenceSets(snapshot: StoreSnapshot, secret: string, hasEnded:
   if (hasEnded) return { accepts: [to_version], sends: [to_version] };
   const { accepts, sends } = phases[phase] as Row;
   const numbers = (sides: readonly Side[]) => sides.map((side) => (side === 'old' ? from_version : to_version));
-  return { accepts: numbers(accepts), sends: numbers(sends) };
+  // Callers may still send the version of a superseded rehearsal.
+  const handedOver = phase === 'planned' ? (enabledOf(snapshot, secret)?.version ?? []) : [];
+  return { accepts: numbers(accepts).concat(handedOver), sends: numbers(sends) };
 }
 
 export function runningOf(snapshot: StoreSnapshot, secret: string): RotationRow | undefined {

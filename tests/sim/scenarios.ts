@@ -13,6 +13,7 @@ import {
   withReplicas,
   withRevertedHosts,
 } from './must-occur.ts';
+import { runRehearsals } from './rehearsals/scenario.ts';
 import { runReplicas } from './replicas/scenario.ts';
 import { runRevertedHosts } from './reverted-hosts/scenario.ts';
 import { type RunResult, run } from './run.ts';
@@ -36,6 +37,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     mustOccur: withHiddenCallers,
   },
   'worst-case-callers': { run: (seed, hub) => runHiddenCallers(seed, hub, { maxInterval: 0.5, isWorstCase: true }) },
+  rehearsals: { run: runRehearsals },
   // A control that must fail: a quiet window cannot find callers that pause for longer than the window.
   'rare-callers': { run: (seed, hub) => runHiddenCallers(seed, hub, { maxInterval: 4 }) },
 };

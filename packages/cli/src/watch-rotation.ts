@@ -14,8 +14,7 @@ import type { Context, Result } from './verb.ts';
 
 export interface Watch {
   readonly read: () => Promise<RotationStatus>;
-  /** One of `phaseOrder`. */
-  readonly until: Phase;
+  readonly isReached: (status: RotationStatus) => boolean;
   readonly timeoutMs: number | undefined;
 }
 
@@ -27,7 +26,7 @@ export async function watchRotation(context: Context, watch: Watch): Promise<Res
   let answeredMs = clock.monotonic();
   show.status(last);
   for (;;) {
-    if (isReached(last, watch.until)) return show.end({ json: last, text: formatRotation(last, viewNow(context)) });
+    if (watch.isReached(last)) return show.end({ json: last, text: formatRotation(last, viewNow(context)) });
     if (isEnded(last.rotation.phase)) return show.end(stopped(context, last, `it is ${last.rotation.phase}`));
     const elapsedMs = clock.monotonic() - startedMs;
     if (watch.timeoutMs !== undefined && elapsedMs >= watch.timeoutMs)
@@ -49,7 +48,8 @@ function isTransient(error: unknown): error is RollcallError {
   return ['hub_unreachable', 'hub_no_answer', 'unavailable'].some((code) => isRollcallError(error, code as ErrorCode));
 }
 
-function isReached({ rotation }: RotationStatus, until: Phase): boolean {
+/** `until` is one of `phaseOrder`. */
+export function hasReached({ rotation }: RotationStatus, until: Phase): boolean {
   return phaseOrder.includes(rotation.phase) && phaseOrder.indexOf(rotation.phase) >= phaseOrder.indexOf(until);
 }
 

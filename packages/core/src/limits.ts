@@ -45,6 +45,16 @@ export const limits = {
   ownerPlaceCharacters: 200,
   ownerHostPatterns: 100,
   deadlineMaxMs: 7_776_000_000, // 90 d
+  /** How long a phase of a rehearsal may stay blocked, by default. A search for copies can take 10 minutes. */
+  rehearsalPhaseTimeoutMs: 900_000, // 15 min
+  rehearsalPhaseMaxMs: 2_592_000_000, // 30 d
+  /** How late a rehearsal may start, or end a phase, before it counts as overdue. */
+  rehearsalOverdueMs: 3_600_000, // 1 h
+  /** How many findings a report lists, and how many reports the history lists. */
+  rehearsalFindings: 200,
+  listedRehearsals: 50,
+  /** How often the hub looks for rehearsals that are due. */
+  scheduleCheckMs: 30_000,
   tokenFilesPerHost: 16,
   /** Services that a host reports, and those that it reported earlier in the running rotation. */
   servicesPerHost: 32,
@@ -494,6 +504,8 @@ export const limits = {
   auditSearchRecords: 10_000,
   auditListRecords: 10_000,
   watchIntervalMs: 1_000,
+  /** `rotation rehearse` does not wait for a rollback that takes longer. */
+  rollbackWatchMs: 300_000, // 5 min
   /** How long a watch continues without a response, because the hub may be restarting. */
   watchUnreachableMs: 60_000,
 

@@ -62,8 +62,10 @@ export { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './r
 export { changeParticipants, createSecret } from './rotation/create-secret.ts';
 export { decideAuthMethodRule } from './rotation/decide-auth-method.ts';
 export { destroyDisabledVersion, enableVersion, endEnabledVersion } from './rotation/disabled-versions.ts';
+export { scheduleRehearsals, startRehearsal } from './rotation/rehearse.ts';
 export { retireRotation } from './rotation/retire.ts';
 export { advanceRotation, rollBackRotation, startRotation } from './rotation/rotation.ts';
+export { showRehearsal } from './rotation/show-rehearsals.ts';
 export { showReadiness, showRotation } from './rotation/show-rotation.ts';
 export { writeAssignments } from './secrets/assignments.ts';
 export type { AskVerifier } from './secrets/probes.ts';

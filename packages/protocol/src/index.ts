@@ -35,6 +35,7 @@ export * from './owners.ts';
 export * from './pins.ts';
 export * from './problem.ts';
 export * from './recovery.ts';
+export * from './rehearsals.ts';
 export * from './releases.ts';
 export * from './rotations.ts';
 export * from './route.ts';

@@ -4,6 +4,7 @@
  */
 import { authMethods, disablings } from '@rollcall/core/auth-methods';
 import { leaseStates } from '@rollcall/core/liveness';
+import { rehearsalMetrics } from './rehearsal-metrics.ts';
 
 export interface MetricRow {
   readonly type: 'counter' | 'gauge' | 'histogram';
@@ -232,6 +233,7 @@ export const metricTable = {
     help: 'Hosts that the running rotation will lock out at its deadline; `rollcall rotation status` names them. 0 until halfway to the deadline.',
     labels: { secret: rotated },
   },
+  ...rehearsalMetrics(secret),
   rollcall_master_version_verify_until_seconds: {
     type: 'gauge',
     help: 'When the hub stops accepting the previous version of the master key, in Unix time; 0 if there is none.',

@@ -36,7 +36,7 @@ export const rotationRow = Type.Object({
   from: count(1),
   to: count(1),
   phase,
-  reason,
+  reason: Type.Union([...reason.anyOf, Type.Literal('rehearsal')]),
   startedAt: time(),
   excluded: Type.Array(participant()),
   pausedBecause: nullable(pauseReason),
@@ -124,7 +124,7 @@ export type RotationStatus = Static<typeof rotationStatus>;
 
 export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
-  /** The id of the running master key rotation that this one replaced. */
+  /** The id of the running master key rotation, or of the rehearsal, that this one replaced. */
   superseded: Type.Optional(word()),
 });
 export type StartRotationAnswer = Static<typeof startRotationAnswer>;

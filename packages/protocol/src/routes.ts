@@ -46,6 +46,7 @@ import {
   showPinAnswer,
 } from './pins.ts';
 import { recoveryRoutes } from './recovery.ts';
+import { rehearsalRoutes } from './rehearsals.ts';
 import { releaseRoutes } from './releases.ts';
 import {
   advanceBody,
@@ -200,6 +201,7 @@ export const routes = {
     acceptFirstUseAnswer,
   ),
   ...secretRoutes,
+  ...rehearsalRoutes,
   ...releaseRoutes,
   listRotations: get('operator', '/v1/rotations', 'viewer', 'List rotations, newest first', listRotationsAnswer),
   startRotation: post(

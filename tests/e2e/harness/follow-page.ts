@@ -11,6 +11,7 @@ export const slowGuides: readonly string[] = [
   'docs/guides/move-to-host-tokens.md',
   'docs/guides/move-to-mtls.md',
   'docs/guides/recover-a-host.md',
+  'docs/guides/rehearse-a-rotation.md',
   'docs/guides/respond-to-a-leak.md',
   'docs/guides/unblock-a-rotation.md',
   'docs/guides/verify-the-audit-log.md',

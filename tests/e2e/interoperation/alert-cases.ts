@@ -486,6 +486,13 @@ export const alertCases: readonly AlertCase[] = [
     },
   },
   {
+    alert: 'RollcallRehearsalOverdue',
+    labels: { severity: 'ticket', secret: 'api' },
+    at: '20m',
+    fires: { when: 'a rehearsal is late', series: { 'rollcall_rehearsal_overdue{secret="api"}': '1x30' } },
+    silent: { when: 'it starts after all', series: { 'rollcall_rehearsal_overdue{secret="api"}': '1x5 0x25' } },
+  },
+  {
     alert: 'RollcallOldMasterVersionInUse',
     labels: { severity: 'ticket', secret: 'master' },
     at: '3h',

@@ -6,6 +6,7 @@ import { certificateBugs } from './certificate-bugs.ts';
 import { hubKeyBugs } from './hub-key-bugs.ts';
 import { leaseBugs } from './lease-bugs.ts';
 import { recoveryBugs } from './recovery-bugs.ts';
+import { rehearsalBugs } from './rehearsal-bugs.ts';
 import { replicaBugs } from './replica-bugs.ts';
 import { reversionBugs } from './reversion-bugs.ts';
 import { serviceBugs } from './service-bugs.ts';
@@ -25,4 +26,5 @@ export const bugs: readonly Bug[] = [
   ...leaseBugs,
   ...auditBugs,
   ...replicaBugs,
+  ...rehearsalBugs,
 ];

@@ -21,7 +21,7 @@ import { breakLink, scheduleFaults, scheduleMaintenance } from './restarts.ts';
 /** The second rotation starts with the counters and the disabled version of the first. */
 const ROTATIONS_PER_SEED = 2;
 const HOSTS = ['agent-1', 'agent-2'];
-const WINDOW_MS = 120_000;
+export const WINDOW_MS = 120_000;
 const POLL_MS = 10_000;
 const RETRY_MS = 3_000;
 /** Time for maintenance, outages, the operator's fix and the final quiet window. */
@@ -145,7 +145,7 @@ function startCaller(world: World, from: number, index: number, { maxInterval, i
 }
 
 /** Regular traffic between hosts, which no service may ever refuse. */
-function callWithTokenFile(world: World): void {
+export function callWithTokenFile(world: World): void {
   const machines = [...world.agents.values()];
   const [source, target] = [world.dice.pick(machines), world.dice.pick(machines)];
   if (target.service?.call(tokenToSend(source, SECRET) ?? '', '10.0.0.1', source.name) === 401)

@@ -6,11 +6,14 @@ import { isOver, type StoreSnapshot, type TokenVersionRow } from '../machines/st
 import { assertThat, type Check } from './invariant.ts';
 
 const twoAcceptedAtMost: Check = {
-  onCommit: (world, _before, { currentTokens, tokenVersions }) => {
+  onCommit: (world, _before, { currentTokens, tokenVersions, tokenRotations }) => {
     const hubNowMs = world.tokens?.ledger.hubNow() ?? 0;
     for (const secret of currentTokens.keys()) {
+      const rotation = tokenRotations.get(secret);
+      const undelivered = rotation?.phase === 'planned' ? rotation.to_version : undefined;
       const accepted = [...tokenVersions.values()].filter(
-        (row) => row.secret === secret && row.text !== undefined && !isRefused(row, hubNowMs),
+        (row) =>
+          row.secret === secret && row.version !== undelivered && row.text !== undefined && !isRefused(row, hubNowMs),
       );
       assertThat(accepted.length <= 2, 'two versions', () => `${accepted.length} versions of ${secret} are accepted`);
     }
@@ -41,7 +44,14 @@ const versionsEndAfterTheirRotation: Check = {
         assertThat(state === 'destroyed', 'two versions', () => `${key} was disabled, and is ${state}`);
       } else if (state === 'disabled' || state === 'destroyed') {
         const rotation = after.tokenRotations.get(former.secret);
-        assertThat(isRetired(after, former), 'two versions', () => `${key} was ${state} in ${rotation?.phase}`);
+        const ended = before.tokenRotations.get(former.secret);
+        const isSuperseded =
+          ended?.reason === 'rehearsal' && ended.to_version === former.version && ended.id !== rotation?.id;
+        assertThat(
+          isSuperseded || isRetired(after, former),
+          'two versions',
+          () => `${key} was ${state} in ${rotation?.phase}`,
+        );
         const isLeak = rotation?.reason === 'leak' && rotation.phase === 'done';
         assertThat(
           (state === 'destroyed') === isLeak,

@@ -3,6 +3,7 @@
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import { isRehearsal } from '@rollcall/core/rotation';
 import { type RotationStatus, routes } from '@rollcall/protocol';
 import { describeFailure, formatAffectedHosts } from '../failure.ts';
 import { attackerFacts, formatAttacker } from '../output/attacker.ts';
@@ -20,14 +21,16 @@ export function readRotation(context: Context, id: string | undefined): Promise<
 }
 
 /**
- * Picks the rotation for a read-only command: `id` if given, else the running rotation, else the newest. Returns the
- * secret's name, so that `watch` follows a rotation that supersedes this one. Throws `rotation_ambiguous` if several
+ * Picks the rotation for a read-only command: `id` if given, else the running rotation or rehearsal, else the newest.
+ * Returns the secret's name, so that `watch` follows a rotation that supersedes this one. Throws `rotation_ambiguous` if several
  * are running.
  */
 export async function chooseRotation(context: Context, verb: string, id: string | undefined): Promise<string> {
   if (id !== undefined) return id;
   const { rotations } = await context.hub().call(routes.listRotations);
-  const running = rotations.filter(({ phase }) => !isEnded(phase));
+  const unfinished = rotations.filter(({ phase }) => !isEnded(phase));
+  const real = unfinished.filter((rotation) => !isRehearsal(rotation));
+  const running = real.length > 0 ? real : unfinished;
   const [chosen = rotations[0]] = running;
   if (running.length < 2) return chosen?.secret ?? 'master';
   const secrets = running.map(({ secret }) => secret);

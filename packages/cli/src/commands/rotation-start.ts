@@ -99,6 +99,7 @@ function formatStarted({ rotation }: StartRotationAnswer, view: View): string[] 
 /** Warns that the new rotation has ended another one, which may have been a mistake. */
 function formatSuperseded({ rotation, superseded }: StartRotationAnswer, view: View): string[] {
   if (superseded === undefined) return [];
-  const warning = `This rotation supersedes the unfinished rotation ${superseded} of ${rotation.secret}.`;
+  const what = rotation.secret === 'master' ? 'rotation' : 'rehearsal';
+  const warning = `This rotation supersedes the unfinished ${what} ${superseded} of ${rotation.secret}.`;
   return [...wrap(warning, view.width).map(view.style.warn), ''];
 }

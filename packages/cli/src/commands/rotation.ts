@@ -1,13 +1,14 @@
 /** `rollcall rotation`: moves a secret to its next version, in phases that end only on evidence. */
 
 import { parseExcluded } from '@rollcall/core/keys';
-import type { Phase } from '@rollcall/core/rotation';
+import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { routes } from '@rollcall/protocol';
 import { formatRotation, formatRotations, formatSources, phaseOrder } from '../output/rotation.ts';
 import { durationOption } from '../time-option.ts';
 import { type Context, defineVerb, type Noun, yesOption } from '../verb.ts';
-import { watchRotation } from '../watch-rotation.ts';
+import { hasReached, watchRotation } from '../watch-rotation.ts';
 import { exclude, pause, resume, rollback, setDeadline } from './rotation-control.ts';
+import { calendar, rehearsals, rehearse, unschedule } from './rotation-rehearse.ts';
 import { chooseRotation, excludeOption, readRotation, withBlockers, withRotationHints } from './rotation-results.ts';
 import { start } from './rotation-start.ts';
 
@@ -55,7 +56,8 @@ const watch = defineVerb<WatchOptions>({
   run: async (context, [id], { until, timeout }) => {
     const timeoutMs = timeout === undefined ? undefined : durationOption('--timeout', timeout);
     const chosen = await chooseRotation(context, 'watch', id);
-    return watchRotation(context, { read: () => readRotation(context, chosen), until: until ?? 'done', timeoutMs });
+    const read = () => readRotation(context, chosen);
+    return watchRotation(context, { read, isReached: (shown) => hasReached(shown, until ?? 'done'), timeoutMs });
   },
 });
 
@@ -93,7 +95,8 @@ const advance = defineVerb<AdvanceOptions>({
 /** Asks before the old version is disabled if some callers were never seen with the new one. */
 async function confirmDisable(context: Context, id: string, options: AdvanceOptions): Promise<void> {
   const { rotation, blockers, callersBehind } = await withRotationHints(id, () => readRotation(context, id));
-  if (rotation.phase !== 'observe' || blockers.length > 0 || callersBehind.length === 0) return;
+  if (isRehearsal(rotation) || rotation.phase !== 'observe' || blockers.length > 0 || callersBehind.length === 0)
+    return;
   const { secret, from } = rotation;
   context.progress(`These callers last sent version ${from} of ${secret} and will be rejected:`);
   for (const line of formatSources(callersBehind, context.view)) context.progress(`  ${line}`);
@@ -132,5 +135,21 @@ const retire = defineVerb<RetireOptions>({
 export const rotationNoun: Noun = {
   name: 'rotation',
   summary: 'Rotate a secret without rejecting a valid request',
-  verbs: [start, list, status, watch, advance, pause, resume, exclude, rollback, setDeadline, retire],
+  verbs: [
+    start,
+    list,
+    status,
+    watch,
+    advance,
+    pause,
+    resume,
+    exclude,
+    rollback,
+    setDeadline,
+    retire,
+    rehearse,
+    rehearsals,
+    calendar,
+    unschedule,
+  ],
 };

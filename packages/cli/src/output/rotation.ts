@@ -1,7 +1,7 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
-import { AUTHORITY, keepFairly, type Phase, phases } from '@rollcall/core/rotation';
+import { AUTHORITY, isRehearsal, keepFairly, type Phase, phases } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatClock, formatInstant, formatSpan, nameOf, printable } from '@rollcall/core/wording';
 import { networkOf, type RotationRow, type RotationStatus } from '@rollcall/protocol';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
@@ -22,7 +22,7 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
   const { rotation, asleep = [] } = status;
   const { style } = view;
   const fields: (readonly [string, Cell])[] = [
-    ['phase', formatPhase(rotation.phase)],
+    ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],
     ...(isEnded(rotation.phase) ? [] : [['progress', formatProgress(status)] as const]),
     [isDisabling(rotation) ? 'auth method' : 'old version', formatWindow(status, view)],
@@ -72,7 +72,8 @@ function formatCutOff({ rotation, cutOff, wouldCutOff }: RotationStatus, { style
 /** Disabling an auth method involves no versions. */
 export function titleOf(rotation: RotationRow): string {
   const { secret, from, to } = rotation;
-  return isDisabling(rotation) ? `disabling ${printable(secret)}` : `${printable(secret)} ${from} → ${to}`;
+  if (isDisabling(rotation)) return `disabling ${printable(secret)}`;
+  return `${isRehearsal(rotation) ? 'rehearsal of ' : ''}${printable(secret)} ${from} → ${to}`;
 }
 
 function isDisabling({ secret }: RotationRow): boolean {
@@ -160,6 +161,7 @@ function formatUnblocked({ rotation, callersBehind }: RotationStatus, { style, w
   const { secret, phase, pausedBecause } = rotation;
   const unblocked = `The ${printable(phase)} phase has no blockers`;
   if (pausedBecause !== null) return [style.warn(`${unblocked}, but the rotation is paused.`)];
+  if (isRehearsal(rotation)) return [style.good(`${unblocked}. The hub continues by itself.`)];
   const command = `  rollcall rotation advance ${printable(secret)} --from ${printable(phase)}`;
   if (phase !== 'observe' || callersBehind.length === 0) return [style.good(`${unblocked}. Continue:`), command];
   const behind = `${countOf(callersBehind.length, 'caller')} ${callersBehind.length === 1 ? 'has' : 'have'} not switched`;
@@ -208,14 +210,17 @@ function phasesFrom(phase: Phase): Phase[] {
   return next === null ? [phase] : [phase, ...phasesFrom(next)];
 }
 
-function formatPhase(phase: Phase): string {
-  return phaseOrder.includes(phase)
-    ? phaseOrder.map((each) => (each === phase ? `[${each}]` : each)).join(' → ')
-    : `[${phase}]`;
+const rehearsalOrder: readonly Phase[] = ['accept', 'switch', 'observe', ...phasesFrom('reverting')];
+
+function formatPhase(rotation: RotationRow): string {
+  const { phase } = rotation;
+  const order = isRehearsal(rotation) ? rehearsalOrder : phaseOrder;
+  return order.includes(phase) ? order.map((each) => (each === phase ? `[${each}]` : each)).join(' → ') : `[${phase}]`;
 }
 
 function formatWindow({ rotation, verifyUntil }: RotationStatus, view: View): string {
   if (isDisabling(rotation)) return formatAcceptance(rotation, verifyUntil, view);
+  if (isRehearsal(rotation)) return `${rotation.from} stays accepted`;
   // A token's old version can be disabled before its deadline.
   if (rotation.terms !== undefined && !isOldAccepted(rotation)) return `${rotation.from} is no longer accepted`;
   if (verifyUntil === null && rotation.terms !== undefined) {

@@ -4,6 +4,7 @@ import { RollcallError } from '../errors.ts';
 import type { Blocker } from './blocker.ts';
 import { coverExclude } from './exclude.ts';
 import { isRunning, type Phase, phases, type Rotation } from './phases.ts';
+import { assertReal } from './rehearsal.ts';
 import { secretKind } from './secret-kind.ts';
 
 /**
@@ -16,6 +17,7 @@ export function decideAdvance(
   expectedPhase: Phase,
   nowMs: number,
 ): Rotation {
+  assertReal(rotation);
   const next = phases[rotation.phase].next;
   if (next === null || rotation.phase !== expectedPhase) {
     const code = leadsTo(rotation.phase, expectedPhase) ? 'phase_not_reached' : 'rotation_moved_on';
@@ -45,6 +47,8 @@ export function decideRollback(rotation: Rotation, nowMs: number): Rotation {
  */
 export function decideExclude(rotation: Rotation, names: readonly string[], participants: readonly string[]): Rotation {
   if (!isRunning(rotation)) throw new RollcallError('rotation_moved_on', { phase: rotation.phase });
+  // Only the rollback of a rehearsal may leave someone behind. Earlier, callers would switch without that verifier.
+  if (phases[rotation.phase].rollback !== null) assertReal(rotation);
   return {
     ...rotation,
     excluded: coverExclude({ exclude: names, excluded: rotation.excluded }, [], participants, 'would_strand'),

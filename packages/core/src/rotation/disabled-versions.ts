@@ -9,6 +9,7 @@ import { isWindowOpen } from './master-versions.ts';
 import { retiringVersion } from './participant.ts';
 import { isRunning, type Rotation } from './phases.ts';
 import { secretKind } from './secret-kind.ts';
+import { oldTokenVerifies } from './token-start.ts';
 
 export interface TokenVersion {
   readonly version: number;
@@ -22,6 +23,14 @@ export interface TokenVersion {
 /** Uses the hub's clock. A missing or unreadable expiry counts as passed. */
 export function isEnabled({ state, enabledUntilMs }: TokenVersion, nowMs: number): boolean {
   return state === 'disabled' && isWindowOpen(enabledUntilMs, nowMs);
+}
+
+/**
+ * Whether verifiers accept an enabled version. A rotation needs both places, except while callers return from the
+ * version of a superseded rehearsal.
+ */
+export function hasRoomForEnabled(running: Rotation | null, nowMs: number): boolean {
+  return running === null || (running.phase === 'planned' && oldTokenVerifies(running, nowMs));
 }
 
 /**
@@ -86,8 +95,8 @@ export function decideEnable(
 ): number {
   const version = findVersion(versions, wanted);
   if (rotations.some(isRunning)) throw new RollcallError('rotation_running', { hosts: [] });
-  // An attacker who has one version often has the earlier ones too.
-  if (rotations.some(({ reason, from }) => reason === 'leak' && from >= wanted)) {
+  // An attacker who has one version often has the earlier ones too, and that of a superseded rehearsal.
+  if (rotations.some(({ reason, to }) => reason === 'leak' && wanted < to)) {
     throw new RollcallError('version_leaked', { version: wanted });
   }
   assertDisabled(version);

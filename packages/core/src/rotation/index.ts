@@ -31,6 +31,7 @@ export {
   dueChange,
   type EnableRequest,
   endOfVersion,
+  hasRoomForEnabled,
   isEnabled,
   type TokenVersion,
   withDisabledVersions,
@@ -117,6 +118,14 @@ export {
   type RegisteredHost,
   type UnreadablePart,
 } from './registry.ts';
+export {
+  assertReal,
+  decideHandover,
+  decideRehearsalStep,
+  isRehearsal,
+  isRehearsalStuck,
+  type RehearsalTerms,
+} from './rehearsal.ts';
 export { findLacks, findReplicaBlockers, type Holdings, holdingOf } from './replicas.ts';
 export {
   type DeadlineDecision,

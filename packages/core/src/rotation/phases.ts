@@ -33,6 +33,7 @@ const mixed = { before: 'old', after: 'new' } as const;
 const moved = { before: 'new', after: 'new' } as const;
 
 export const phases: Readonly<Record<Phase, PhaseRow>> = {
+  // Only after a rehearsal was superseded: callers return from its version.
   planned: { next: 'accept', rollback: null, verifierAccepts: ['old'], callerSends: stay, switches: false },
   accept: { next: 'switch', rollback: 'withdrawing', verifierAccepts: both, callerSends: stay, switches: false },
   switch: { next: 'observe', rollback: 'reverting', verifierAccepts: both, callerSends: mixed, switches: true },
@@ -45,7 +46,8 @@ export const phases: Readonly<Record<Phase, PhaseRow>> = {
   rolled_back: { next: null, rollback: null, verifierAccepts: ['old'], callerSends: stay, switches: false },
 };
 
-export type RotationReason = 'planned' | 'leak';
+/** A `rehearsal` never reaches `disable`: see `rehearsal.ts`. */
+export type RotationReason = 'planned' | 'leak' | 'rehearsal';
 
 /** The operator's reason, or the host that refused its delivery and the error code that it reported. */
 export type PauseReason = { readonly reason: string } | { readonly host: string; readonly problem: string };

@@ -39,7 +39,7 @@ export function findReplicaBlockers(rotation: Rotation, others: readonly OtherRe
  */
 function mustSwitchNow(rotation: Rotation, isSilent: boolean, nowMs: number): boolean {
   const { deadlineMs } = rotation.terms;
-  if (rotation.phase !== 'accept' || deadlineMs === null) return false;
+  if (!['planned', 'accept'].includes(rotation.phase) || deadlineMs === null) return false;
   const isNear = deadlineMs - nowMs < limits.nearDeadlineMs;
   return (isSilent && isNear) || isHalfOver(rotation, deadlineMs, nowMs) || nowMs >= deadlineMs;
 }

@@ -9,7 +9,9 @@ import type { EvidencePolicy, Observations } from './observations.ts';
 import type { Participant } from './participant.ts';
 import type { Phase, Rotation } from './phases.ts';
 import { hasProven, type RegisteredHost } from './registry.ts';
+import { isRehearsal } from './rehearsal.ts';
 import {
+  everyCallerReturned,
   everyCallerSwitched,
   everyHostSearched,
   everyTokenFileCurrent,
@@ -32,7 +34,7 @@ const ofMaster: Table<RegisteredHost> = {
 
 /** Verifiers are the replicas of the hub and the listeners of hosts. Callers are hosts and declared callers. */
 const ofToken: Table<Participant> = {
-  planned: [],
+  planned: [everyCallerReturned, everyTokenFileReloaded],
   accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded],
   switch: [everyCallerSwitched],
   observe: [everyCallerSwitched, everyVerifierQuiet, everyTokenFileCurrent, everyHostSearched],
@@ -41,6 +43,9 @@ const ofToken: Table<Participant> = {
   reverting: [everyCallerSwitched, everyVerifierQuiet, everyTokenFileCurrent, everyHostSearched],
   withdrawing: [everyVerifierRefusesRetiring, everyTokenFileReloaded],
 };
+
+/** A rehearsal reports every caller of the old version in observe, so programs must have reloaded before that phase. */
+const ofRehearsal: Table<Participant> = { ...ofToken, switch: [everyCallerSwitched, everyTokenFileReloaded] };
 
 /** Everything that is missing before the phase can end, not sorted. */
 export function findMissing(
@@ -55,7 +60,8 @@ export function findMissing(
     const requirements = factories.map((create) => create(rotation, observations, policy, nowMs));
     return checkRequirements(rotation, participants, requirements);
   };
-  if (rotation.secret !== 'master') return find(ofToken, observations.participants);
+  if (rotation.secret !== 'master')
+    return find(isRehearsal(rotation) ? ofRehearsal : ofToken, observations.participants);
   return [...find(ofMaster, observations.hosts), ...findMissingInHub(rotation, observations, nowMs)];
 }
 

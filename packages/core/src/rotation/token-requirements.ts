@@ -38,6 +38,11 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
   };
 }
 
+/** Every known caller has returned from the version of a superseded rehearsal to the old version. */
+export function everyCallerReturned(rotation: Rotation, observations: Observations): Requirement<Participant> {
+  return { ...everyCallerSwitched({ ...rotation, phase: 'reverting' }, observations), ifNoneApplies: null };
+}
+
 /** No verifier has seen the retiring version for the whole quiet window, and all have reported recently. */
 export function everyVerifierQuiet(
   rotation: Rotation,

@@ -8,6 +8,7 @@ import { isWindowOpen } from './master-versions.ts';
 import { isExcluded, type Participant } from './participant.ts';
 import { type Auto, isRunning, type Phase, phases, type Rotation, type RotationReason } from './phases.ts';
 import { isEvicted } from './registry.ts';
+import { assertReal } from './rehearsal.ts';
 import { assertTimeToSwitch, shortestDeadlineMs } from './shortest-deadline.ts';
 
 export interface TokenStartRequest {
@@ -42,10 +43,10 @@ export function decideTokenStart(
   const deadlineMs = readDeadline(request, time);
   const hosts = participants.filter(({ kind }) => kind === 'host');
   if (participants.every(({ kind }) => kind === 'replica')) throw new RollcallError('no_participant');
-  // Hosts without a pinned key cannot get the new version. After a leak they are only reported as blockers.
+  // Hosts without a pinned key cannot get the new version. After a leak or in a rehearsal, they are only blockers.
   const concerned = hosts.filter((host) => host.pin !== 'usable' && !isEvicted(host)).map(({ id }) => id);
   const ids = participants.map(({ id }) => id);
-  const waitedFor = request.reason === 'leak' ? [] : concerned;
+  const waitedFor = request.reason === 'planned' ? concerned : [];
   return {
     id: request.id,
     secret: request.secret,
@@ -68,7 +69,7 @@ export function decideTokenStart(
  * counts as expired.
  */
 export function oldTokenVerifies({ reason, terms }: Rotation, nowMs: number): boolean {
-  if (reason === 'planned' && terms.deadlineMs === null) return true;
+  if (reason !== 'leak' && terms.deadlineMs === null) return true;
   return isWindowOpen(terms.deadlineMs, nowMs);
 }
 
@@ -90,6 +91,7 @@ export function decideTokenDeadline(
   participants: readonly Participant[],
   nowMs: number,
 ): Rotation {
+  assertReal(rotation);
   const stranded = participants.filter((participant) => isStranded(participant, rotation)).map(({ id }) => id);
   const ids = participants.map(({ id }) => id);
   return shortenDeadline(rotation, request, { stranded, participants: ids }, nowMs);
@@ -157,7 +159,7 @@ function isStranded(participant: Participant, { to }: Rotation): boolean {
 }
 
 function isBeforeDisable(phase: Phase): boolean {
-  return phases[phase].rollback !== null;
+  return phase === 'planned' || phases[phase].rollback !== null;
 }
 
 /** Throws `deadline_missing` after a leak without a deadline, `window_out_of_bounds` or `hub_time_jumped`. */

@@ -25,6 +25,7 @@ export function isRunning({ phase }: RotationRow): boolean {
 
 export function titleOf(rotation: RotationRow): string {
   const { secret, from, to } = rotation;
+  if (rotation.reason === 'rehearsal') return `Rehearsal of ${secret} ${from} → ${to}`;
   return kindOf(rotation) === 'auth-method' ? `Disabling ${oldOf(rotation)}` : `${secret} ${from} → ${to}`;
 }
 
@@ -51,13 +52,15 @@ export function stepsOf(rotation: RotationRow): readonly Step[] {
     { phase: 'accept', name: 'Accept', meaning: `Verifiers also accept ${next}.` },
     { phase: 'switch', name: 'Switch', meaning: `Callers change to ${next}.` },
     { phase: 'observe', name: 'Observe', meaning: `Use of ${old} falls to zero.` },
-    { phase: 'disable', name: 'Disable', meaning: `Verifiers reject ${old}.` },
+    rotation.reason === 'rehearsal'
+      ? { phase: 'reverting', name: 'Revert', meaning: `Callers return to ${old}.` }
+      : { phase: 'disable', name: 'Disable', meaning: `Verifiers reject ${old}.` },
   ];
 }
 
-/** The phase that an operator can begin next. The hub advances the master key and ends the last phase by itself. */
+/** The phase that an operator can begin next. The hub advances the master key, rehearsals and the last phase by itself. */
 export function nextStepOf(rotation: RotationRow): Step | undefined {
-  if (!isRunning(rotation) || kindOf(rotation) === 'master') return undefined;
+  if (!isRunning(rotation) || kindOf(rotation) === 'master' || rotation.reason === 'rehearsal') return undefined;
   const steps = stepsOf(rotation);
   return steps[steps.findIndex(({ phase }) => phase === rotation.phase) + 1];
 }

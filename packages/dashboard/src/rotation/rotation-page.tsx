@@ -55,6 +55,8 @@ export function RotationPage({ id }: { readonly id: string }) {
   );
 }
 
+const reasons = { planned: 'Planned rotation', leak: 'Rotation after a leak', rehearsal: 'Rehearsal' } as const;
+
 function headingOf(status: RotationStatus) {
   const { rotation, verifyUntil } = status;
   const [tone, state] = stateOf(status);
@@ -63,8 +65,7 @@ function headingOf(status: RotationStatus) {
     badge: <Badge tone={tone}>{state}</Badge>,
     subtitle: (
       <>
-        {rotation.reason === 'leak' ? 'Rotation after a leak' : 'Planned rotation'}, started{' '}
-        <Age time={rotation.startedAt} />
+        {reasons[rotation.reason]}, started <Age time={rotation.startedAt} />
         {isRunning(rotation) && verifyUntil !== null && (
           <>
             {' '}
@@ -76,11 +77,15 @@ function headingOf(status: RotationStatus) {
     ),
     actions: (
       <>
-        {isRunning(rotation) && rotation.pausedBecause === null && <ActionButton action={pause(rotation)} />}
+        {canPause(rotation) && <ActionButton action={pause(rotation)} />}
         {canRollBack(rotation) && <ActionButton action={rollBack(status)} />}
       </>
     ),
   };
+}
+
+function canPause(rotation: RotationRow): boolean {
+  return isRunning(rotation) && rotation.pausedBecause === null && rotation.reason !== 'rehearsal';
 }
 
 function canRollBack({ terms, phase }: RotationRow): boolean {

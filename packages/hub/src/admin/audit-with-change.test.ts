@@ -18,8 +18,9 @@ import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from '../
 import { changeVerifiers } from '../rotation/change-verifiers.ts';
 import { createSecret } from '../rotation/create-secret.ts';
 import { clearAuthMethodRule, decideAuthMethodRule } from '../rotation/decide-auth-method.ts';
+import { removeSchedule, scheduleRehearsals, startRehearsal } from '../rotation/rehearse.ts';
 import { retireRotation } from '../rotation/retire.ts';
-import { rotateSecret } from '../rotation/rotation.fixture.ts';
+import { importToken, rotateSecret } from '../rotation/rotation.fixture.ts';
 import { advanceRotation, stepRotations } from '../rotation/rotation.ts';
 import { signPending } from './rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from './rotate-hub-keys.ts';
@@ -175,6 +176,13 @@ const acts: readonly (readonly [string, before: Act, act: Act])[] = [
     (of) => changeOwners(of, 'master', { add: { kind: 'image', place: 'base', hosts: [] } }, operator),
   ],
   ['rotation start', nothing, start],
+  ['rotation rehearse', importToken, (of) => startRehearsal(of, { secret: 'fleet' }, operator)],
+  ['rotation rehearse --schedule', importToken, schedule],
+  [
+    'rotation unschedule',
+    (of) => importToken(of).then(() => schedule(of)),
+    (of) => removeSchedule(of, 'fleet', operator),
+  ],
   ['rotation advance', start, (of) => advanceRotation(of, 'master', 'accept', operator)],
   ['an automatic phase change', start, (of) => stepRotations(of)],
   ['rotation pause', start, (of) => pauseRotation(of, 'master', 'lunch', operator)],
@@ -257,3 +265,7 @@ it('no audit record contains a secret or a token', async () => {
   }
   expect(text).toContain(host.key.public.fingerprint);
 });
+
+function schedule(of: TestHub): Promise<void> {
+  return scheduleRehearsals(of, { secret: 'fleet', cron: '0 9 * * 1' }, operator);
+}

@@ -20,6 +20,7 @@ import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { findHostProblems } from './host-checks.ts';
 import { type ReadRotation, readNamedRotations, viewTokens } from './read-rotations.ts';
+import { rehearsalValues } from './rehearsal-values.ts';
 import type { Jobs } from './run-jobs.ts';
 import type { SelfChecks } from './self-checks.ts';
 import { listReplicas } from './sync-replica.ts';
@@ -153,6 +154,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
         value: hosts.deliveriesDue.get(secret) ?? 0,
       })),
     ],
+    ...(await rehearsalValues(hub)),
     rollcall_rotation_phase: [
       ...phaseValues(MASTER, rotation),
       ...rotations.flatMap(({ secret, view }) => phaseValues(secret, view?.rotation ?? null)),
@@ -261,6 +263,9 @@ const unreadableRegistry = {
   rollcall_leases: [],
   rollcall_frozen_host_keys: [],
   rollcall_deliveries_due: [],
+  rollcall_rehearsal_running: [],
+  rollcall_rehearsal_findings: [],
+  rollcall_rehearsal_overdue: [],
   rollcall_rotation_phase: [],
   rollcall_rotation_blockers: [],
   rollcall_rotation_actionable_blockers: [],

@@ -13,6 +13,7 @@ import { prove } from '../hosts/key-proof.fixture.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
 import { codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { decideAuthMethodRule } from '../rotation/decide-auth-method.ts';
+import { startRehearsal } from '../rotation/rehearse.ts';
 import { retireRotation } from '../rotation/retire.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
@@ -74,6 +75,7 @@ async function refuseAuthMethod(authMethod: AuthMethod, only?: string): Promise<
 async function disableSharedToken(): Promise<void> {
   await rotateSecret(hub, { secret: 'auth-method:shared-token' });
 }
+const rehearse = () => startRehearsal(hub, { secret: 'fleet' }, operator);
 async function step(): Promise<void> {
   while (await stepRotations(hub));
 }
@@ -171,6 +173,11 @@ describe('an event updates its metric:', () => {
     ['rollcall_hosts_not_proven{secret="fleet"}', -1, async () => { await host.heartbeat(hub); await host.heartbeat(hub); }],
     ['rollcall_rotation_phase{secret="fleet",phase="accept"}', 1, rotateToken],
     ['rollcall_rotation_blockers{secret="fleet"}', 1, rotateToken],
+    ['rollcall_rehearsal_running{secret="fleet"}', 1, rehearse],
+    ['rollcall_rotation_phase{secret="fleet",phase="accept"}', 0, rehearse],
+    ['rollcall_rotation_blockers{secret="fleet"}', 0, rehearse],
+    ['rollcall_rehearsal_findings{secret="fleet"}', 1, async () => { await rehearse(); await hub.wall.advance(HOUR_MS); await step(); }],
+    ['rollcall_rehearsal_overdue{secret="fleet"}', 1, async () => { await rehearse(); await hub.wall.advance(2 * HOUR_MS); }],
     ['rollcall_check_ok{check="secret_store"}', -1, () => { hub.tamper(`update secrets set created_at = created_at + 1 where name = 'fleet'`); return hub.secrets.reload(); }],
   ])('of a shared token: %s, by %d', async (series, by, act) => {
     await importToken(hub);

@@ -1,4 +1,4 @@
-import { isEvicted, type Participant } from '@rollcall/core/rotation';
+import { isEvicted, isRehearsal, type Participant } from '@rollcall/core/rotation';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
 import type { Hub } from '../hub.ts';
 import type { ObservedRotation } from '../rotation/kind.ts';
@@ -10,7 +10,7 @@ import { listTokenNames } from '../secrets/secrets.ts';
 
 export interface ReadRotation {
   readonly secret: string;
-  /** Only while a rotation runs. */
+  /** Only while a rotation runs, and not for a rehearsal. */
   readonly view?: ObservedRotation;
 }
 
@@ -33,7 +33,8 @@ async function readToken(hub: Hub, secret: string): Promise<TokenReading> {
   const running = await findRunning(hub.db, hub.vault, secret);
   if (running !== undefined) {
     const view = await viewToken(hub, hub.db, running);
-    return { secret, unproven: view.participants.filter(isUnproven).length, view };
+    const unproven = view.participants.filter(isUnproven).length;
+    return isRehearsal(running) ? { secret, unproven } : { secret, unproven, view };
   }
   let unproven = 0;
   await observeParticipants(hub, hub.db, secret, null, (participant) => {

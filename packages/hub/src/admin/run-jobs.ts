@@ -8,6 +8,7 @@ import type { Clock } from '@rollcall/core/ports';
 import type { ServerCertificate } from '../certificates/server-certificate.ts';
 import { createHistogram, durationBounds, type Histogram } from '../http/histogram.ts';
 import type { Hub, HubPorts } from '../hub.ts';
+import { startDueRehearsals } from '../rotation/rehearse.ts';
 import { observeRotations, stepRotations } from '../rotation/rotation.ts';
 import { acceptTimeOfHosts } from './accept-time.ts';
 import { reloadInstructions } from './reload-instructions.ts';
@@ -102,10 +103,15 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
   });
   /** Rotations stop while the database may be an older copy. */
   const mayAdvance = () => hub.registry.isLoaded && hub.trust.problem === null;
+  let schedulesCheckedAt = clock.monotonic();
   const rotation = loop(hub, clock, 'rotation', async () => {
     const fence = hub.replicas.lead();
     const changed = fence !== undefined && mayAdvance() && (await stepRotations(hub, fence));
     if (changed) return 0;
+    if (fence !== undefined && mayAdvance() && clock.monotonic() - schedulesCheckedAt >= limits.scheduleCheckMs) {
+      schedulesCheckedAt = clock.monotonic();
+      await startDueRehearsals(hub, fence);
+    }
     if (sync.isIdle) return limits.storePollMs;
     // A round visits every host. Its duration is no measure of that work, because it includes waiting for the database.
     const pauseMs = (1_000 * hub.registry.size) / limits.rotationHostsPerSecond;

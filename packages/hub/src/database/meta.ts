@@ -29,6 +29,10 @@ export type MetaKey =
   | 'authority_request'
   /** The hosts locked out by a rotation's deadline, keyed by rotation id. */
   | `cut_off ${string}`
+  /** The terms and the report of a rehearsal, keyed by rotation id. */
+  | `rehearsal ${string}`
+  /** When a shared token is rehearsed, keyed by secret name. */
+  | `schedule ${string}`
   /** Copies that an operator has dismissed, keyed by secret name. */
   | `dismissed ${string}`
   /** When an operator last requested a scan, by the name of the token. */

@@ -1,7 +1,7 @@
 /** Operator commands for a running rotation of any kind: pause, resume, exclude and set-deadline. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { decideExclude, isRunning, type Rotation } from '@rollcall/core/rotation';
+import { assertReal, decideExclude, isRunning, type Rotation } from '@rollcall/core/rotation';
 import type { Actor } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
@@ -15,6 +15,7 @@ import { recordRotation, storeRotation } from './write.ts';
 /** Stops further hosts from switching. Deadlines still apply while the rotation is paused. */
 export function pauseRotation(hub: HubData & HubPorts, id: string, reason: string, actor: Actor): Promise<void> {
   return changeRunning(hub, id, actor, 'rotation.paused', async (_tx, rotation) => {
+    assertReal(rotation);
     if (rotation.pausedBecause !== null) throw new RollcallError('rotation_paused');
     return { rotation: { ...rotation, pausedBecause: { reason } }, details: { because: reason } };
   });

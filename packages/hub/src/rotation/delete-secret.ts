@@ -4,13 +4,14 @@ import { RollcallError } from '@rollcall/core/errors';
 import { isRunning } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import { type Actor, appendAudit } from '../audit/audit.ts';
+import { deleteMeta } from '../database/meta.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { listRegistry } from '../registry/hosts.ts';
 import { refresh } from '../registry/refresh.ts';
 import { listAssignments } from '../secrets/assignments.ts';
-import { deleteRotationsOf, findRotation } from '../secrets/rotations.ts';
+import { deleteRotationsOf, findRotation, listRotationsOf } from '../secrets/rotations.ts';
 import { deleteSecretRows } from '../secrets/secrets.ts';
 import { readSecret } from './create-secret.ts';
 
@@ -24,6 +25,7 @@ export async function deleteSecret(hub: Hub, name: string, actor: Actor): Promis
     await hub.evidence.forget(tx, name);
     await hub.refused.forget(tx, name);
     await hub.scans.forget(tx, name);
+    for (const { id } of await listRotationsOf(tx, hub.vault, name)) await deleteMeta(tx, `rehearsal ${id}`);
     await deleteRotationsOf(tx, name);
     await deleteSecretRows(tx, name);
     const details = { at: hub.clock.now(), actor, action: 'secret.deleted', target: name, outcome: 'done' } as const;

@@ -5,6 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import {
   type AssignmentSets,
   assignmentSets,
+  hasRoomForEnabled,
   isRunning,
   oldTokenVerifies,
   type Rotation,
@@ -56,7 +57,7 @@ export async function issueAssignments(
     const hadSwitched = rotation !== null && typeof before === 'object' && before.send === rotation.to;
     const switched = hadSwitched || switching.has(host);
     const ofPhase = assignmentSets(rotation, current.version, { switched }, oldVerifies);
-    const sets = withDisabledVersions(ofPhase, versions, rotation !== null, now);
+    const sets = withDisabledVersions(ofPhase, versions, !hasRoomForEnabled(rotation, now), now);
     if (!always && typeof before === 'object' && isSame(before, sets)) return [];
     return [{ host, secret, epoch: hub.epoch, issuedAt: now, ...sets, before }];
   });

@@ -8,6 +8,7 @@ import {
   type Batch,
   decideAdvance,
   decideRollback,
+  isRehearsal,
   isRunning,
   type Phase,
   type Rotation,
@@ -23,7 +24,9 @@ import { listSecretNames } from '../secrets/secrets.ts';
 import { changeDueVersions } from './disabled-versions.ts';
 import type { ObservedRotation, RotationKind, StartInput } from './kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
+import { stepRehearsal } from './step-rehearsal.ts';
 import { readRotation } from './view.ts';
+import type { TokenView } from './view-token.ts';
 import { disableAtOnce, enterPhase, recordRotation, storeRotation } from './write.ts';
 
 export interface Started extends Rotation {
@@ -32,17 +35,19 @@ export interface Started extends Rotation {
 }
 
 export async function startRotation(hub: Hub, input: StartInput, actor: Actor): Promise<Started> {
-  const started = await transact(hub.db, async (tx) => {
-    const latest = (await findRotation(tx, hub.vault, input.secret)) ?? null;
-    const { rotation, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
-    await hub.clock.save(tx);
-    const audited = { reason: rotation.reason, excluded: rotation.excluded, ...details };
-    await recordRotation(hub, tx, rotation, actor, 'rotation.started', audited);
-    return { ...rotation, supersedes };
-  });
+  const started = await transact(hub.db, (tx) => storeStart(hub, tx, input, actor));
   await refresh(hub);
   hub.nudgeRotation();
   return started;
+}
+
+export async function storeStart(hub: Hub, tx: Tx, input: StartInput, actor: Actor): Promise<Started> {
+  const latest = (await findRotation(tx, hub.vault, input.secret)) ?? null;
+  const { rotation, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
+  await hub.clock.save(tx);
+  const audited = { reason: rotation.reason, excluded: rotation.excluded, ...details };
+  await recordRotation(hub, tx, rotation, actor, 'rotation.started', audited);
+  return { ...rotation, supersedes };
 }
 
 /** Takes the next step of every running rotation that needs no operator. Returns whether anything changed. */
@@ -105,6 +110,8 @@ export async function stepRotation(hub: Hub, secret: string, fence?: Fence): Pro
     }
     if (await applyBatch(hub, tx, kind, view, kind.planBatch(view, now, hub.settings.heartbeatMs))) return true;
     if (await kind.reissue(hub, tx, view)) return true;
+    // Safe cast: only shared tokens are rehearsed.
+    if (isRehearsal(rotation)) return stepRehearsal(hub, tx, kind, view as TokenView);
     if (!kind.continuesAutomatically(view)) return false;
     await advance(hub, tx, kind, view, rotation.phase, hubActor);
     return true;

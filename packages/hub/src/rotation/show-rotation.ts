@@ -46,7 +46,7 @@ async function listBlockers({ clock }: Hub, blockers: readonly Blocker[], perKin
   return rows;
 }
 
-function toBlockerRow({ sinceMs, atMs, untilMs, ...blocker }: Blocker): BlockerRow {
+export function toBlockerRow({ sinceMs, atMs, untilMs, ...blocker }: Blocker): BlockerRow {
   return {
     ...blocker,
     since: toTime(sinceMs),

@@ -5,6 +5,7 @@ import { limits } from '@rollcall/core/limits';
 import {
   canaryMs,
   continuesAutomatically,
+  decideHandover,
   decideTokenDeadline,
   decideTokenStart,
   endOfVersion,
@@ -13,6 +14,7 @@ import {
   isDisableDue,
   isEnabled,
   isEvicted,
+  isRehearsal,
   isRunning,
   keepFairly,
   type Participant,
@@ -43,6 +45,7 @@ import { observeParticipants } from './observe-participants.ts';
 import { hasPassedOwnProbe, probeVerifiers } from './probe-verifiers.ts';
 import { askForScans } from './scan-hosts.ts';
 import { toRefusedCallers } from './show-secret.ts';
+import { notePhaseEnd, supersedeRehearsal } from './step-rehearsal.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
 export const tokenKind: RotationKind<TokenView> = {
@@ -65,12 +68,20 @@ export const tokenKind: RotationKind<TokenView> = {
       deadlineMaxMs: limits.deadlineMaxMs,
     };
     await endEnabled(hub, tx, versions, input.reason);
-    const rotation = decideTokenStart(latest, current.version, highest, request, participants, hub.clock.read());
+    const rehearsal =
+      latest !== null && isRunning(latest) && isRehearsal(latest) && !isRehearsal(input) ? latest : null;
+    const before = rehearsal === null ? latest : null;
+    const decided = decideTokenStart(before, current.version, highest, request, participants, hub.clock.read());
+    const rotation = rehearsal === null ? decided : await takeOver(hub, tx, rehearsal, decided);
     const fields = { secret, version: rotation.to, state: 'next', scheme: null, createdAtMs: hub.clock.now() } as const;
     await writeVersion(tx, hub.vault, createVersion(hub.vault, newTokenValue(hub), fields));
     await insertRotation(tx, hub.vault, rotation);
     await issueAssignments(hub, tx, secret, assignableHostsOf(participants));
-    return { rotation, details: { deadline: toTimeOrNull(deadlineMs), auto, batch } };
+    return {
+      rotation,
+      supersedes: rehearsal?.id ?? null,
+      details: { deadline: toTimeOrNull(deadlineMs), auto, batch },
+    };
   },
 
   observe(hub, rotation, signal) {
@@ -88,6 +99,14 @@ export const tokenKind: RotationKind<TokenView> = {
 
   planBatch({ rotation, participants }, nowMs, heartbeatMs) {
     const callers = participants.filter(({ sends, isReleased }) => sends && !isReleased);
+    if (isRehearsal(rotation)) {
+      // The rollback waits for every host that was switched, so offline hosts stay as they are.
+      return planBatch(
+        rotation,
+        callers.filter(({ fresh }) => fresh),
+        { batch: 'everyone' },
+      );
+    }
     const { batch, deadlineMs } = rotation.terms;
     // A deadline locks out hosts that have not switched. Switch all hosts together after the canary, even if one
     // refuses.
@@ -102,7 +121,10 @@ export const tokenKind: RotationKind<TokenView> = {
     await issueAssignments(hub, tx, rotation.secret, participants, { switches: participants });
   },
 
-  async enter(hub, tx, { participants }, after) {
+  async enter(hub, tx, view, after) {
+    const { rotation, participants } = view;
+    if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, view, after);
+    if (rotation.phase === 'planned') await endHandover(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);
     await issueAssignments(hub, tx, after.secret, assignableHostsOf(participants));
   },
@@ -146,8 +168,25 @@ async function endEnabled(
 ): Promise<void> {
   const nowMs = hub.clock.now();
   for (const version of versions.filter((candidate) => isEnabled(candidate, nowMs))) {
-    if (reason === 'planned') throw new RollcallError('version_enabled', { version: version.version });
+    if (reason !== 'leak') throw new RollcallError('version_enabled', { version: version.version });
     await disableVersion(tx, hub.vault, version, nowMs);
+  }
+}
+
+/** Ends the rehearsal. If callers may still send its version, `real` starts in the phase in which they return. */
+async function takeOver(hub: Hub, tx: Tx, rehearsal: Rotation, real: Rotation): Promise<Rotation> {
+  await endVersions(hub, tx, await supersedeRehearsal(hub, tx, rehearsal));
+  const enabledUntilMs = decideHandover(rehearsal, real, hub.settings.heartbeatMs);
+  if (enabledUntilMs === null) return real;
+  for (const version of await listVersions(tx, hub.vault, real.secret)) {
+    if (version.version === rehearsal.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });
+  }
+  return { ...real, phase: 'planned' };
+}
+
+async function endHandover({ vault, clock }: Hub, tx: Tx, { secret }: Rotation): Promise<void> {
+  for (const version of await listVersions(tx, vault, secret)) {
+    if (version.enabledUntilMs !== null) await disableVersion(tx, vault, version, clock.now());
   }
 }
 

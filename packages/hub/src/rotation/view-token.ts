@@ -3,6 +3,7 @@ import {
   type Blocker,
   type Caller,
   findBlockers,
+  isEnabled,
   isRunning,
   type Participant,
   type Rotation,
@@ -11,6 +12,7 @@ import {
 import type { Db } from '../database/schema.ts';
 import type { Hub, HubData, HubPorts } from '../hub.ts';
 import { reportedWithinMs } from '../secrets/evidence.ts';
+import { listVersions } from '../secrets/secrets.ts';
 import { observeParticipants } from './observe-participants.ts';
 
 export interface TokenView {
@@ -25,7 +27,14 @@ export async function viewToken(hub: Hub, db: Db, rotation: Rotation): Promise<T
   const participants: Participant[] = [];
   await observeParticipants(hub, db, rotation.secret, rotation, (participant) => participants.push(participant));
   const callersBehind = isRunning(rotation) ? hub.callers.behind(rotation.secret, retiringVersion(rotation)) : [];
-  return { rotation, participants, callersBehind, blockers: blockersOf(hub, rotation, participants) };
+  const blockers = (await isHandoverOver(hub, db, rotation)) ? [] : blockersOf(hub, rotation, participants);
+  return { rotation, participants, callersBehind, blockers };
+}
+
+/** Once the version of a superseded rehearsal is refused, waiting for its callers no longer helps them. */
+async function isHandoverOver({ vault, clock }: Hub, db: Db, { phase, secret }: Rotation): Promise<boolean> {
+  if (phase !== 'planned') return false;
+  return !(await listVersions(db, vault, secret)).some((version) => isEnabled(version, clock.now()));
 }
 
 function blockersOf(

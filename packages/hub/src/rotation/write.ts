@@ -1,6 +1,6 @@
 /** Writes that all kinds of rotation share. Call them in the transaction of the change. */
 import { RollcallError } from '@rollcall/core/errors';
-import type { Rotation } from '@rollcall/core/rotation';
+import { assertReal, isRehearsal, type Rotation } from '@rollcall/core/rotation';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { findMeta, writeMeta } from '../database/meta.ts';
 import type { Db, Tx } from '../database/schema.ts';
@@ -42,6 +42,7 @@ export async function enterPhase<View extends ObservedRotation>(
 ): Promise<void> {
   const { kind, view, after, actor, because, action = 'rotation.advanced' } = change;
   const { phase } = view.rotation;
+  if (after.phase === 'disable') assertReal(after);
   await storeRotation(hub, tx, after, phase);
   const cutOff = after.phase === 'disable' ? await recordCutOff(hub, tx, change) : [];
   await kind.enter(hub, tx, view, after);
@@ -87,7 +88,7 @@ export async function recordRotation(
   await appendAudit(tx, {
     at: hub.clock.now(),
     actor,
-    action,
+    action: isRehearsal(rotation) ? action.replace('rotation.', 'rehearsal.') : action,
     target: rotation.id,
     outcome: 'done',
     details: { secret, from, to, phase, ...details },

@@ -2,6 +2,7 @@
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import {
+  hasRoomForEnabled,
   isEnabled,
   isRunning,
   isWindowOpen,
@@ -116,8 +117,9 @@ interface TokenSlot {
 
 /** Outside a rotation, returns the current version followed by any re-enabled version. */
 function acceptedTokens({ versions, rotation }: SecretRows, nowMs: number): readonly number[] {
-  if (rotation !== undefined && isRunning(rotation)) {
-    return replicaAccepts(rotation, oldTokenVerifies(rotation, nowMs));
+  const running = rotation !== undefined && isRunning(rotation) ? rotation : null;
+  if (running !== null && !hasRoomForEnabled(running, nowMs)) {
+    return replicaAccepts(running, oldTokenVerifies(running, nowMs));
   }
   const current = versions.filter(({ state }) => state === 'current');
   const enabled = versions.filter((version) => isEnabled(version, nowMs));

@@ -50,6 +50,16 @@ export async function listRotations(db: Db, vault: Vault): Promise<Rotation[]> {
   return rows.map((row) => decode(vault, row));
 }
 
+/** Newest first: all rehearsals, those of one secret, or the one with this id. */
+export async function listRehearsals(db: Db, vault: Vault, most: number, idOrSecret?: string): Promise<Rotation[]> {
+  const all = db.selectFrom('rotations').selectAll().where('reason', '=', 'rehearsal');
+  const chosen =
+    idOrSecret === undefined
+      ? all.orderBy('started_at', 'desc')
+      : all.where((e) => e.or([e('id', '=', idOrSecret), e('secret', '=', idOrSecret)]));
+  return (await chosen.orderBy('to_version', 'desc').limit(most).execute()).map((row) => decode(vault, row));
+}
+
 /** All rotations of one secret. Throws `store_unreadable` for a damaged row. */
 export async function listRotationsOf(db: Db, vault: Vault, secret: string): Promise<Rotation[]> {
   const rows = await db.selectFrom('rotations').selectAll().where('secret', '=', secret).execute();

@@ -144,6 +144,7 @@ export function destroyVersion(tx: Tx, vault: Vault, record: VersionRecord): Pro
 export async function deleteSecretRows(tx: Tx, name: string): Promise<void> {
   await deleteMeta(tx, `dismissed ${name}`);
   await deleteMeta(tx, `owners ${name}`);
+  await deleteMeta(tx, `schedule ${name}`);
   await deleteMeta(tx, `verifiers ${name}`);
   await tx.deleteFrom('participants').where('secret', '=', name).execute();
   await tx.deleteFrom('secret_versions').where('secret', '=', name).execute();

@@ -1,4 +1,5 @@
 /** The routes for secrets and their rotations. */
+import { limits } from '@rollcall/core/limits';
 import { parseInstant } from '@rollcall/core/time';
 import { routes } from '@rollcall/protocol';
 import type { Hub } from '../hub.ts';
@@ -8,9 +9,11 @@ import { changeVerifiers, showVerifiers } from '../rotation/change-verifiers.ts'
 import { changeParticipants, createSecret } from '../rotation/create-secret.ts';
 import { deleteSecret } from '../rotation/delete-secret.ts';
 import { destroyDisabledVersion, enableVersion, endEnabledVersion } from '../rotation/disabled-versions.ts';
+import { removeSchedule, scheduleRehearsals, startRehearsal } from '../rotation/rehearse.ts';
 import { retireRotation } from '../rotation/retire.ts';
 import { advanceRotation, rollBackRotation, startRotation, stepRotation } from '../rotation/rotation.ts';
 import { digestToken, dismissCopy, scanHosts, showScan } from '../rotation/scan-hosts.ts';
+import { showCalendar, showRehearsal, showRehearsals } from '../rotation/show-rehearsals.ts';
 import { showRotation, toRotationRow } from '../rotation/show-rotation.ts';
 import { listSecretRows, showSecret } from '../rotation/show-secret.ts';
 import { listRotations } from '../secrets/rotations.ts';
@@ -34,6 +37,19 @@ export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.disableVersion, async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor));
   on(routes.destroyVersion, async ({ name, body, actor }) => destroyDisabledVersion(hub, name, body.version, actor));
   on(routes.deleteSecret, async ({ name, actor }) => deleteSecret(hub, name, actor));
+
+  on(routes.listRehearsals, async () => ({ rehearsals: await showRehearsals(hub, limits.listedRehearsals) }));
+  on(routes.showRehearsal, async ({ name }) => showRehearsal(hub, name));
+  on(routes.startRehearsal, async ({ body, actor }) => showRehearsal(hub, (await startRehearsal(hub, body, actor)).id));
+  on(routes.listSchedules, async () => showCalendar(hub));
+  on(routes.scheduleRehearsals, async ({ body, actor }) => {
+    await scheduleRehearsals(hub, body, actor);
+    return showCalendar(hub);
+  });
+  on(routes.removeSchedule, async ({ name, actor }) => {
+    await removeSchedule(hub, name, actor);
+    return showCalendar(hub);
+  });
 
   on(routes.listRotations, async () => ({ rotations: (await listRotations(hub.db, hub.vault)).map(toRotationRow) }));
   on(routes.showRotation, async ({ name, query }) =>

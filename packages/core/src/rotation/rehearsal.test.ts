@@ -1,0 +1,89 @@
+import { describe, expect, it } from 'vitest';
+import { limits } from '../limits.ts';
+import type { BlockerCode } from './blocker.ts';
+import { startEvidence } from './evidence.ts';
+import type { Phase, Rotation } from './phases.ts';
+import { decideHandover, decideRehearsalStep, type ObservedRehearsal } from './rehearsal.ts';
+import { shortestDeadlineMs } from './shortest-deadline.ts';
+
+const rehearsal = (phase: Phase): Rotation => ({
+  id: 'r-1',
+  secret: 'api',
+  from: 1,
+  to: 2,
+  phase,
+  reason: 'rehearsal',
+  startedAtMs: 0,
+  phaseStartedAtMs: 0,
+  excluded: [],
+  pausedBecause: null,
+  canary: null,
+  terms: { auto: 'off', batch: 1, deadlineMs: null },
+});
+const clock = { uptimeMs: 100, quietWindowMs: 1_000, heartbeatMs: 10 / limits.freshIntervals };
+
+function observed(phase: Phase, code: BlockerCode | null, more: Partial<ObservedRehearsal> = {}): ObservedRehearsal {
+  const blockers = code === null ? [] : [{ who: 'a', code, sinceMs: 0 }];
+  const nobody = { participants: [], callersBehind: [], unswitched: [] };
+  return { rotation: rehearsal(phase), blockers, observeMs: 500, phaseTimeoutMs: 100, ...nobody, ...more };
+}
+
+describe('a phase of a rehearsal', () => {
+  it.each<[Phase, BlockerCode | null, nowMs: number, next: Phase | undefined, found: number | undefined]>([
+    ['accept', null, 0, 'switch', 0],
+    ['accept', 'version_rejected', 99, undefined, undefined],
+    ['accept', 'version_rejected', 100, 'withdrawing', 1],
+    ['accept', 'version_rejected', -100, 'withdrawing', 1],
+    ['switch', null, 0, 'observe', 0],
+    ['switch', 'host_offline', 100, 'reverting', 1],
+    ['observe', null, 0, 'reverting', 0],
+    ['observe', 'quiet_window', 509, undefined, undefined],
+    ['observe', 'quiet_window', 510, 'reverting', 0],
+    ['observe', 'copy_found', 510, 'reverting', 1],
+    ['observe', 'scan_pending', 599, undefined, undefined],
+    ['observe', 'scan_pending', 600, 'reverting', 1],
+    ['reverting', null, 0, 'withdrawing', 0],
+    ['reverting', 'usage_unreported', 1_099, undefined, undefined],
+    ['reverting', 'usage_unreported', 1_100, 'withdrawing', 1],
+    ['reverting', 'host_offline', 1e9, undefined, undefined],
+    ['reverting', 'usage_unknown', 1e9, undefined, undefined],
+    ['reverting', 'old_version_used', 1e9, undefined, undefined],
+    ['withdrawing', 'host_offline', 99, undefined, undefined],
+    ['withdrawing', 'host_offline', 100, 'rolled_back', 1],
+    ['rolled_back', null, 0, undefined, undefined],
+  ])('%s with the blocker %s at %d leads to %s', (phase, code, nowMs, next, found) => {
+    const step = decideRehearsalStep(observed(phase, code), { ...clock, nowMs });
+    expect([step?.next, step?.findings.length]).toEqual([next, found]);
+  });
+
+  it('does not time out before hosts had time to report to a hub that was down', () => {
+    expect(decideRehearsalStep(observed('accept', 'host_offline'), { ...clock, nowMs: 1e9, uptimeMs: 99 })).toBeNull();
+  });
+
+  it('rolls back without a host that never had to send the new version', () => {
+    const asleep = observed('reverting', 'host_offline', { unswitched: ['a'] });
+    expect(decideRehearsalStep(asleep, { ...clock, nowMs: 0 })?.next).toBe('withdrawing');
+  });
+
+  it('finds the callers of a listener, except those from before the switch', () => {
+    const source = (atMs: number) => ({ address: '10.0.0.1', userAgent: `at ${atMs}`, route: '/', host: null, atMs });
+    const evidence = { ...startEvidence('x', 0), sources: [source(10), source(9)] };
+    const seen = observed('observe', 'old_version_used', { participants: [{ id: 'a', kind: 'host', evidence }] });
+    expect(decideRehearsalStep(seen, { ...clock, nowMs: 510 })?.findings).toMatchObject([{ userAgent: 'at 10' }]);
+  });
+});
+
+const switchMs = shortestDeadlineMs(1_000);
+
+it.each<[Phase, deadlineMs: number | null, untilMs: number | null]>([
+  ['accept', null, null],
+  ['withdrawing', null, null],
+  ['switch', null, limits.enabledVersionMaxMs],
+  ['reverting', null, limits.enabledVersionMaxMs],
+  ['observe', 10 * switchMs, switchMs],
+  ['observe', switchMs + 1, 1],
+  ['observe', switchMs, null],
+])('a rotation during %s with the deadline %s accepts the rehearsed version until %s', (phase, deadlineMs, untilMs) => {
+  const real = { ...rehearsal('accept'), terms: { auto: 'off', batch: 1, deadlineMs } } as const;
+  expect(decideHandover(rehearsal(phase), real, 1_000)).toBe(untilMs);
+});

@@ -1,0 +1,139 @@
+/**
+ * A rehearsal is a rotation of a shared token that rolls back where a real one would disable the old version. These
+ * functions decide when each phase ends, and what the rehearsal has found.
+ */
+import { RollcallError } from '../errors.ts';
+import { limits } from '../limits.ts';
+import { type Blocker, type BlockerCode, isActionable } from './blocker.ts';
+import { type Caller, callerKey } from './callers.ts';
+import type { Participant } from './participant.ts';
+import { isRunning, type Phase, phases, type Rotation } from './phases.ts';
+import { shortestDeadlineMs } from './shortest-deadline.ts';
+
+export interface RehearsalTerms {
+  /** How long verifiers watch for callers of the old version. */
+  readonly observeMs: number;
+  /** How long a phase may stay blocked. */
+  readonly phaseTimeoutMs: number;
+}
+
+export interface ObservedRehearsal extends RehearsalTerms {
+  readonly rotation: Rotation;
+  readonly blockers: readonly Blocker[];
+  readonly participants: readonly Pick<Participant, 'id' | 'kind' | 'evidence'>[];
+  readonly callersBehind: readonly Caller[];
+  /** Hosts that were never told to send the new version, and verify nothing. */
+  readonly unswitched: readonly string[];
+}
+
+export interface RehearsalClock {
+  readonly nowMs: number;
+  /** How long this hub has been running. Hosts cannot report while the hub is down. */
+  readonly uptimeMs: number;
+  readonly quietWindowMs: number;
+  readonly heartbeatMs: number;
+}
+
+export interface RehearsalStep {
+  readonly next: Phase;
+  /** What a real rotation would have waited for, or cut off. */
+  readonly findings: readonly Blocker[];
+}
+
+export function isRehearsal({ reason }: Pick<Rotation, 'reason'>): boolean {
+  return reason === 'rehearsal';
+}
+
+/** Operators cannot steer a rehearsal, because each of their commands could make it refuse a caller or never end. */
+export function assertReal(rotation: Rotation): void {
+  if (isRehearsal(rotation)) throw new RollcallError('only_a_rehearsal');
+}
+
+/** Returns `null` while the phase continues. */
+export function decideRehearsalStep(observed: ObservedRehearsal, clock: RehearsalClock): RehearsalStep | null {
+  const { rotation, blockers, observeMs, phaseTimeoutMs } = observed;
+  const { next, rollback } = phases[rotation.phase];
+  if (next === null) return null;
+  // A clock that was set back must not prolong the phase.
+  const elapsedMs = Math.abs(clock.nowMs - rotation.phaseStartedAtMs);
+  const isTimedOut = elapsedMs >= timeLimitMs(observed, clock) && clock.uptimeMs >= phaseTimeoutMs;
+
+  if (rotation.phase === 'observe') {
+    // Uses are dated when their report arrives, which can take this long.
+    const lagMs = limits.freshIntervals * clock.heartbeatMs;
+    const isComplete = elapsedMs >= observeMs + lagMs && blockers.every(({ code }) => results.has(code));
+    const isOver = blockers.length === 0 || isComplete || isTimedOut;
+    return isOver ? { next: 'reverting', findings: findCutOff(observed, rotation.phaseStartedAtMs + lagMs) } : null;
+  }
+  const unswitched = new Set(rotation.phase === 'reverting' ? observed.unswitched : []);
+  const awaited = blockers.filter(({ who }) => !unswitched.has(who));
+  if (awaited.length === 0) return { next, findings: [] };
+  if (!isTimedOut) return null;
+  // No timeout withdraws a version that someone may still send, such as a host that fell asleep after it switched.
+  if (rotation.phase === 'reverting' && !awaited.every(({ code }) => blindSpots.has(code))) return null;
+  return { next: rollback ?? next, findings: awaited };
+}
+
+/** Blockers of the observe phase that more waiting would not explain any better. */
+const results: ReadonlySet<BlockerCode> = new Set(['quiet_window', 'old_version_used', 'copy_found']);
+
+/** Blockers that never clear by themselves, and are no sign that anyone has the new version. */
+const blindSpots: ReadonlySet<BlockerCode> = new Set([
+  'usage_unreported',
+  'scan_timed_out',
+  'path_unreadable',
+  'many_paths_unreadable',
+  'host_not_joined',
+  'token_unassigned',
+]);
+
+function timeLimitMs(
+  { rotation, observeMs, phaseTimeoutMs }: RehearsalTerms & Pick<ObservedRehearsal, 'rotation'>,
+  { quietWindowMs }: Pick<RehearsalClock, 'quietWindowMs'>,
+): number {
+  if (rotation.phase === 'observe') return observeMs + phaseTimeoutMs;
+  return rotation.phase === 'reverting' ? quietWindowMs + phaseTimeoutMs : phaseTimeoutMs;
+}
+
+/** A blocker names only the latest caller of each verifier, so the callers come from the evidence itself. */
+function findCutOff({ rotation, blockers, callersBehind, participants }: ObservedRehearsal, fromMs: number): Blocker[] {
+  const { from: version, phaseStartedAtMs: sinceMs } = rotation;
+  // Listeners do not report who has switched, so only uses after the switch count there.
+  const atListeners = participants.flatMap(({ id, kind, evidence }) =>
+    (kind === 'host' ? (evidence?.sources ?? []) : [])
+      .filter(({ atMs }) => atMs >= fromMs)
+      .map((source) => ({ ...source, verifier: id })),
+  );
+  const callers = new Map([...atListeners, ...callersBehind].map((caller) => [callerKey(caller), caller]));
+  return [
+    ...[...callers.values()].map(({ verifier: who, address, userAgent, atMs }): Blocker => {
+      return { who, code: 'old_version_used', sinceMs, version, address, userAgent, atMs };
+    }),
+    ...blockers.filter((blocker) => isActionable(blocker) && blocker.code !== 'old_version_used'),
+  ];
+}
+
+/** Whether a phase has outlasted its time limit by far: the rollback waits for an operator, or no hub drives it. */
+export function isRehearsalStuck(
+  rehearsal: RehearsalTerms & Pick<ObservedRehearsal, 'rotation'>,
+  clock: Pick<RehearsalClock, 'nowMs' | 'quietWindowMs'>,
+): boolean {
+  const lateMs = clock.nowMs - rehearsal.rotation.phaseStartedAtMs - timeLimitMs(rehearsal, clock);
+  return isRunning(rehearsal.rotation) && lateMs >= limits.rehearsalOverdueMs;
+}
+
+/**
+ * A real rotation ends a rehearsal at once, and never reuses its version, which may have leaked too. Returns until when
+ * verifiers still accept that version, so that its callers can return; `null`: not at all.
+ */
+export function decideHandover(rehearsal: Rotation, real: Rotation, heartbeatMs: number): number | null {
+  const { verifierAccepts, callerSends } = phases[rehearsal.phase];
+  const mayBeSent = verifierAccepts.includes('new') && (callerSends.after === 'new' || rehearsal.phase === 'reverting');
+  if (!mayBeSent) return null;
+  const { startedAtMs, terms } = real;
+  if (terms.deadlineMs === null) return startedAtMs + limits.enabledVersionMaxMs;
+  // Callers need this long to switch: once back, and once to the version of the real rotation.
+  const switchMs = shortestDeadlineMs(heartbeatMs);
+  const untilMs = Math.min(startedAtMs + switchMs, terms.deadlineMs - switchMs);
+  return untilMs > startedAtMs ? untilMs : null;
+}

@@ -1,0 +1,81 @@
+/** The steps of the rotation job that are special to rehearsals, and the record that they keep. */
+import { limits } from '@rollcall/core/limits';
+import { type Blocker, decideRehearsalStep, isRunning, phases, type Rotation } from '@rollcall/core/rotation';
+import { hubActor } from '../audit/audit.ts';
+import type { Tx } from '../database/schema.ts';
+import type { Hub } from '../hub.ts';
+import {
+  findSchedule,
+  type RehearsalRecord,
+  readRehearsal,
+  writeRehearsal,
+  writeSchedule,
+} from '../secrets/rehearsals.ts';
+import { nextRunMs } from './cron.ts';
+import type { RotationKind } from './kind.ts';
+import type { TokenView } from './view-token.ts';
+import { enterPhase, recordRotation, storeRotation } from './write.ts';
+
+/** Ends the phase if it is complete or has timed out. Returns whether it did. */
+export async function stepRehearsal(hub: Hub, tx: Tx, kind: RotationKind, view: TokenView): Promise<boolean> {
+  const { rotation } = view;
+  const { nowMs, monotonicMs } = hub.clock.read();
+  const record = await readRehearsal(tx, hub.vault, rotation);
+  const uptimeMs = monotonicMs - hub.clock.startedMonotonic;
+  const { quietWindowMs, heartbeatMs } = hub.settings;
+  const step = decideRehearsalStep({ ...record, ...view }, { nowMs, uptimeMs, quietWindowMs, heartbeatMs });
+  if (step === null) return false;
+  const isRollback = step.next === phases[rotation.phase].rollback;
+  const result = rotation.phase === 'observe' ? 'completed' : 'blocked';
+  const outcome = record.outcome ?? (isRollback ? result : null);
+  await writeRehearsal(tx, hub.vault, rotation, { ...withFindings(record, rotation, step.findings), outcome });
+  const after = { ...rotation, phase: step.next, phaseStartedAtMs: nowMs };
+  const change = isRollback
+    ? { action: 'rotation.rolled_back', because: result }
+    : { because: step.findings.length === 0 ? 'no_blockers' : 'timed_out' };
+  await enterPhase(hub, tx, { kind, view, after, actor: hubActor, ...change });
+  return true;
+}
+
+/** A problem that lasts for several phases counts once. */
+function withFindings(record: RehearsalRecord, { phase }: Rotation, blockers: readonly Blocker[]): RehearsalRecord {
+  const known = new Set(record.findings.map(({ who, code }) => `${who} ${code}`));
+  const added = blockers.filter(({ who, code }) => !known.has(`${who} ${code}`));
+  const listed = added.slice(0, limits.rehearsalFindings - record.findings.length);
+  const findings = [...record.findings, ...listed.map((blocker) => ({ ...blocker, phase }))];
+  return { ...record, findings, found: record.found + added.length };
+}
+
+/** Call for every change of phase. `view` is from before the change. */
+export async function notePhaseEnd(
+  { vault }: Hub,
+  tx: Tx,
+  { rotation, participants }: Pick<TokenView, 'rotation' | 'participants'>,
+  after: Rotation,
+): Promise<void> {
+  const record = await readRehearsal(tx, vault, rotation);
+  const durationMs = Math.max(0, Math.round(after.phaseStartedAtMs - rotation.phaseStartedAtMs));
+  const unswitched = participants.filter((one) => one.kind === 'host' && !one.switched && one.verifies === false);
+  // The job stores its outcome before it rolls back, so any other rollback is an operator's.
+  const interrupted = isRunning(after) ? 'canceled' : 'superseded';
+  await writeRehearsal(tx, vault, rotation, {
+    ...record,
+    outcome: record.outcome ?? (phases[after.phase].rollback === null ? interrupted : null),
+    phases: [...record.phases, { phase: rotation.phase, durationMs }],
+    unswitched: after.phase === 'reverting' ? unswitched.map(({ id }) => id) : [],
+  });
+  const schedule = isRunning(after) ? undefined : await findSchedule(tx, vault, rotation.secret);
+  if (schedule === undefined || schedule === 'unreadable') return;
+  // Counting from now skips the runs that were missed, or were due during this rehearsal.
+  const dueMs = nextRunMs(schedule.cron, after.phaseStartedAtMs);
+  await writeSchedule(tx, vault, rotation.secret, { ...schedule, dueMs, problem: null });
+}
+
+/** Ends a rehearsal in any phase. The caller must disable its version and issue new assignments. */
+export async function supersedeRehearsal(hub: Hub, tx: Tx, rotation: Rotation): Promise<Rotation> {
+  const after: Rotation = { ...rotation, phase: 'rolled_back', phaseStartedAtMs: hub.clock.now() };
+  await storeRotation(hub, tx, after, rotation.phase);
+  await notePhaseEnd(hub, tx, { rotation, participants: [] }, after);
+  await recordRotation(hub, tx, after, hubActor, 'rotation.superseded', { out_of: rotation.phase });
+  return after;
+}

@@ -1,0 +1,80 @@
+/** Rehearsals of rotations, their reports and their schedules. The routes are merged into `routes`. */
+import { type Static, Type } from 'typebox';
+import { count } from './heartbeat.ts';
+import { nullable } from './nullable.ts';
+import { blocker, phase, rotationRow } from './rotations.ts';
+import { get, nothing, post } from './route.ts';
+import { name, rotated, sentence, time, word } from './text-kinds.ts';
+
+export const rehearsalReport = Type.Object({
+  rotation: rotationRow,
+  /** `null` until the rehearsal starts to roll back. `blocked`: a phase before observe timed out. */
+  outcome: nullable(
+    Type.Union([
+      Type.Literal('completed'),
+      Type.Literal('blocked'),
+      Type.Literal('canceled'),
+      Type.Literal('superseded'),
+      Type.Literal('unreadable'),
+    ]),
+  ),
+  /** The phases that have ended. */
+  phases: Type.Array(Type.Object({ phase, durationMs: count() })),
+  /** The number of findings. `findings` may list fewer. */
+  found: count(),
+  findings: Type.Array(Type.Object({ phase, ...blocker.properties })),
+  /** The current phase has outlasted its time limit by an hour. */
+  overdue: Type.Boolean(),
+});
+export type RehearsalReport = Static<typeof rehearsalReport>;
+
+const terms = {
+  /** How long verifiers watch for callers of the old version; by default, the quiet window. */
+  observeMs: Type.Optional(count(1)),
+  /** How long a phase may stay blocked. */
+  phaseTimeoutMs: Type.Optional(count(1)),
+};
+
+const startRehearsalBody = Type.Object({ secret: rotated(), ...terms });
+export type StartRehearsalBody = Static<typeof startRehearsalBody>;
+
+/** `cron`: five fields, in UTC. */
+const scheduleBody = Type.Object({ secret: rotated(), cron: sentence(200), ...terms });
+export type ScheduleBody = Static<typeof scheduleBody>;
+
+const scheduleRow = Type.Object({
+  secret: name(),
+  /** `null` if the schedule is damaged, or if an overdue rehearsal has none. */
+  cron: nullable(sentence(200)),
+  /** `null` while a rehearsal of this secret runs. */
+  due: nullable(time()),
+  overdue: Type.Boolean(),
+  /** The error code of the last attempt to start. */
+  problem: nullable(word()),
+});
+export type ScheduleRow = Static<typeof scheduleRow>;
+
+const calendar = Type.Object({ schedules: Type.Array(scheduleRow) });
+
+export const rehearsalRoutes = {
+  listRehearsals: get(
+    'operator',
+    '/v1/rehearsals',
+    'viewer',
+    'List the latest rehearsals with their reports, newest first',
+    Type.Object({ rehearsals: Type.Array(rehearsalReport) }),
+  ),
+  /** `:id` may be the name of a secret: its newest rehearsal. */
+  showRehearsal: get('operator', '/v1/rehearsals/:id', 'viewer', 'Show the report of a rehearsal', rehearsalReport),
+  startRehearsal: post(
+    'operator',
+    '/v1/rehearsals',
+    'operator',
+    'Rehearse the rotation of a shared token',
+    startRehearsalBody,
+    rehearsalReport,
+  ),
+  listSchedules: get('operator', '/v1/schedules', 'viewer', 'List scheduled rehearsals', calendar),
+  scheduleRehearsals: post('operator', '/v1/schedules', 'operator', 'Schedule rehearsals', scheduleBody, calendar),
+  removeSchedule: post('operator', '/v1/schedules/:name/delete', 'operator', 'Remove a schedule', nothing, calendar),
+} as const;

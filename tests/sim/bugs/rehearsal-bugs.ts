@@ -1,0 +1,31 @@
+/** Deliberate bugs in rehearsals. */
+import type { Bug } from './bug.ts';
+
+const inRehearsal = { scenario: 'rehearsals', file: 'core/dist/rotation/rehearsal.js' };
+
+export const rehearsalBugs: readonly Bug[] = [
+  {
+    name: 'rollback-times-out',
+    description: 'a rehearsal withdraws its version although a sleeping host still sends it',
+    from: '!awaited.every(({ code }) => blindSpots.has(code))',
+    to: '!awaited.every(({ code }) => blindSpots.has(code) || BUG())',
+    breaks: 'containment',
+    ...inRehearsal,
+  },
+  {
+    name: 'no-handover',
+    description: 'a real rotation refuses the version of a rehearsal before callers have returned',
+    from: 'if (!mayBeSent)',
+    to: 'if (!mayBeSent || BUG())',
+    breaks: 'containment',
+    ...inRehearsal,
+  },
+  {
+    name: 'rehearsal-forgets-callers',
+    description: 'the report leaves out the callers of services',
+    from: '[...atListeners, ...callersBehind]',
+    to: '(BUG(), atListeners)',
+    breaks: 'rehearsal',
+    ...inRehearsal,
+  },
+];
