@@ -1,52 +1,54 @@
-/** Compares sealing with a bare X25519 key agreement, and with an HPKE library that uses WebCrypto. */
-import { createPrivateKey, createPublicKey, diffieHellman, randomBytes } from 'node:crypto';
-import { Aes256Gcm, CipherSuite, DhkemX25519HkdfSha256, HkdfSha256 } from '@hpke/core';
-import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
+/** Compares sealing with the bare operations of X-Wing, and with an HPKE library that uses WebCrypto. */
+import { createPrivateKey, createPublicKey, diffieHellman, encapsulate, randomBytes } from 'node:crypto';
+import { utf8 } from '@rollcall/core/bytes';
 import { generateHostKey, openBase, sealBase } from '@rollcall/core/seal';
+import { AEAD_AES_256_GCM, CipherSuite, KDF_HKDF_SHA256, KEM_MLKEM768_X25519 } from 'hpke';
 import { atLeast, type BenchResult, figure, measureInterleaved } from './measure.ts';
 
 /** As long as an assignment of two versions with five keys each. */
 const PLAINTEXT_BYTES = 800;
+const X25519_BYTES = 32;
 
 export async function benchSeal(): Promise<BenchResult[]> {
   const random = (n: number): Uint8Array => randomBytes(n);
   const pair = generateHostKey(random);
+  const old = generateHostKey(random, 'x25519');
   const message = { info: utf8('rollcall/delivery/v1'), aad: randomBytes(80), plaintext: randomBytes(PLAINTEXT_BYTES) };
   const sealed = sealBase({ recipient: pair.public, ...message, random });
 
-  const suite = new CipherSuite({ kem: new DhkemX25519HkdfSha256(), kdf: new HkdfSha256(), aead: new Aes256Gcm() });
-  const recipientPublicKey = await suite.kem.deserializePublicKey(pair.public.bytes);
+  const suite = new CipherSuite(KEM_MLKEM768_X25519, KDF_HKDF_SHA256, AEAD_AES_256_GCM);
+  const { bytes } = pair.public;
+  const recipient = await suite.DeserializePublicKey(bytes);
 
-  const recipient = createPublicKey({
-    key: { kty: 'OKP', crv: 'X25519', x: encodeBase64url(pair.public.bytes) },
-    format: 'jwk',
-  });
+  const format = 'raw-public';
+  const mlKem = createPublicKey({ key: bytes.subarray(0, -X25519_BYTES), format, asymmetricKeyType: 'ml-kem-768' });
+  const publicKey = createPublicKey({ key: bytes.subarray(-X25519_BYTES), format, asymmetricKeyType: 'x25519' });
 
   const seal = () => sealBase({ recipient: pair.public, ...message, random });
   const measured = await measureInterleaved({
     seal,
-    open: () => openBase({ privateKey: pair.private, ...sealed, info: message.info, aad: message.aad }),
-    // Every seal needs at least this: a new key pair, its public key, and one agreement.
+    x25519: () => sealBase({ recipient: old.public, ...message, random }),
+    open: () => openBase({ hostKey: pair, ...sealed, info: message.info, aad: message.aad }),
+    // Every seal needs at least this: one encapsulation, a new key pair, its public key, and one agreement.
     limit: () => {
-      const privateKey = createPrivateKey({
-        key: randomBytes(32),
-        format: 'raw-private',
-        asymmetricKeyType: 'x25519',
-      });
+      encapsulate(mlKem);
+      const key = randomBytes(X25519_BYTES);
+      const privateKey = createPrivateKey({ key, format: 'raw-private', asymmetricKeyType: 'x25519' });
       privateKey.export({ format: 'jwk' });
-      return diffieHellman({ privateKey, publicKey: recipient });
+      return diffieHellman({ privateKey, publicKey });
     },
   });
   // Measured separately, because the library's garbage would slow down the next contender.
   const others = await measureInterleaved({
     seal,
-    webcrypto: () => suite.seal({ recipientPublicKey, info: message.info }, message.plaintext, message.aad),
+    webcrypto: () => suite.Seal(recipient, message.plaintext, message),
   });
 
   return [
     figure('seal.per_second', measured.rate('seal'), '1/s'),
+    figure('seal.x25519_per_second', measured.rate('x25519'), '1/s'),
     figure('open.per_second', measured.rate('open'), '1/s'),
-    atLeast('seal.of_limit', measured.ratio('seal', 'limit'), 'of X25519 key generation + agreement', 0.63),
-    atLeast('seal.over_webcrypto', others.ratio('seal', 'webcrypto'), 'times @hpke/core', 4),
+    atLeast('seal.of_limit', measured.ratio('seal', 'limit'), 'of ML-KEM + X25519 key generation + agreement', 0.63),
+    atLeast('seal.over_webcrypto', others.ratio('seal', 'webcrypto'), 'times hpke', 4),
   ];
 }

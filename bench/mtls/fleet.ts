@@ -82,7 +82,7 @@ export function prepareRenewal(hub: Hub, { record, key }: BenchHost) {
   const host = record.id;
   const { privateKey } = generateP256KeyPair();
   const csr = createCertificateRequest(privateKey, host);
-  const { challenge } = challengeHost(hub, { host, purpose: 'certificate' });
+  const { challenge } = challengeHost(hub, { host, purpose: 'certificate', suite: 'x-wing' }, key.public.bytes);
   const subject = { purpose: 'certificate', csr, csrUse: 'client' } as const;
   const { id, answer } = answerChallenge(challenge, { host, hostKeys: [key], subject });
   const proof = { id: encodeBase64url(id), answer: encodeBase64url(answer), csr: encodeBase64url(csr) };

@@ -158,10 +158,10 @@ function keyOf(turn: number): { readonly suite: string; readonly public: string 
   const malformed = ['', 'AAAA', encodeBase64url(new Uint8Array(32)), 'x'.repeat(4_000)];
   if (turn % 10 === 0) return { suite: 'x25519', public: malformed[(turn / 10) % malformed.length] ?? '' };
   const key = keys[turn % keys.length];
-  // Changing a few bytes yields another valid key.
+  // Changing a few bytes of the X25519 half yields another valid key.
   return {
-    suite: 'x25519',
-    public: `${key?.public.slice(0, 8)}${String(turn).padStart(6, '0')}${key?.public.slice(14)}`,
+    suite: 'x-wing',
+    public: `${key?.public.slice(0, -20)}${String(turn).padStart(6, '0')}${key?.public.slice(-14)}`,
   };
 }
 

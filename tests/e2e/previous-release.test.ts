@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { RotationStatus } from '@rollcall/protocol';
+import type { RotationStatus, ShowPinAnswer } from '@rollcall/protocol';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Child, mainFile, startChild } from './harness/child.ts';
 import { createFleet, type Fleet } from './harness/fleet.ts';
@@ -30,20 +30,37 @@ describe.skipIf(ref === undefined)(`with the previous release (${ref})`, { timeo
     return at;
   }
 
-  it.each(['previous', 'current'])(
-    'the %s hub serves both agents, and each reads the state of the other',
-    async (hub) => {
-      const at = await startFleet(hub === 'previous' ? previous : mainFile);
-      const agents = await Promise.all([joinAgent(at, previous, 'a'), joinAgent(at, mainFile, 'b')]);
-      await succeed(at, 'secret', 'create', 'api', '--used-by', 'all');
-      await rotateBoth(at);
-      await Promise.all(agents.map((agent) => agent.kill('SIGTERM')));
-      startAgent(at, mainFile, 'a');
-      startAgent(at, previous, 'b');
-      await rotateBoth(at);
-      for (const main of [previous, mainFile]) expect((await start(at, main, 'host', 'list').ended).code).toBe(0);
-    },
-  );
+  it('the previous hub serves both agents, and each reads the state of the other', async () => {
+    const at = await startFleet(previous);
+    const agents = await Promise.all([joinAgent(at, previous, 'a'), joinAgent(at, mainFile, 'b')]);
+    await succeed(at, 'secret', 'create', 'api', '--used-by', 'all');
+    await rotateBoth(at);
+    await Promise.all(agents.map((agent) => agent.kill('SIGTERM')));
+    startAgent(at, mainFile, 'a');
+    startAgent(at, previous, 'b');
+    await rotateBoth(at);
+    for (const main of [previous, mainFile]) expect((await start(at, main, 'host', 'list').ended).code).toBe(0);
+  });
+
+  it('this hub serves both agents, and an upgraded agent moves to X-Wing for good', async () => {
+    const at = await startFleet(mainFile);
+    const agents = await Promise.all([joinAgent(at, previous, 'a'), joinAgent(at, mainFile, 'b')]);
+    await succeed(at, 'secret', 'create', 'api', '--used-by', 'all');
+    await rotateBoth(at);
+    const first = (await pinOf(at, 'a'))?.fingerprint;
+    await succeed(at, 'pin', 'rotate', 'a');
+    await at.waitUntil('the previous agent has a new key', async () => (await pinOf(at, 'a'))?.fingerprint !== first);
+    expect([(await pinOf(at, 'a'))?.suite, (await pinOf(at, 'b'))?.suite]).toEqual(['x25519', 'x-wing']);
+    await Promise.all(agents.map((agent) => agent.kill('SIGTERM')));
+
+    // The previous agent cannot use an X-Wing key. It stops, and leaves the state intact.
+    const refused = startAgent(at, previous, 'b');
+    expect((await refused.ended).code).not.toBe(0);
+    for (const host of hosts) startAgent(at, mainFile, host);
+    await waitForXWing(at, 'a');
+    await rotateBoth(at);
+    for (const main of [previous, mainFile]) expect((await start(at, main, 'host', 'list').ended).code).toBe(0);
+  });
 
   it('this hub starts on the previous database', async () => {
     const at = await startFleet(previous);
@@ -52,6 +69,7 @@ describe.skipIf(ref === undefined)(`with the previous release (${ref})`, { timeo
     const listeners = ['--metrics', '127.0.0.1:0', '--dashboard', '127.0.0.1:0'];
     start(at, mainFile, 'hub', 'start', '--dir', dirname(at.files.database), ...listeners, ...hubFlags);
     await expectAccepted(at, hosts);
+    await waitForXWing(at, 'b');
     await openSession((await at.ask<{ url: string }>('POST', '/v1/sign-in-links', {})).url);
     await rotateMaster(at, hosts);
     const exported = start(at, mainFile, 'audit', 'export');
@@ -86,6 +104,7 @@ describe.skipIf(ref === undefined)(`with the previous release (${ref})`, { timeo
     await addRelease(at, '90.0.0');
     await rollOut(at, '90.0.0');
     await waitForVersion(at, 'a', '90.0.0');
+    await waitForXWing(at, 'a');
   });
 });
 
@@ -109,6 +128,14 @@ async function joinAgent(at: Fleet, main: string, host: string, ...flags: readon
   const agent = startAgent(at, main, host, '--join', at.write(`${host}.token`, await at.addHost(host)), ...flags);
   await expectAccepted(at, [host]);
   return agent;
+}
+
+async function pinOf(at: Fleet, host: string): Promise<ShowPinAnswer['pin']> {
+  return (await at.ask<ShowPinAnswer>('GET', `/v1/pins/${host}`)).pin;
+}
+
+async function waitForXWing(at: Fleet, host: string): Promise<void> {
+  await at.waitUntil(`${host} has an X-Wing pin`, async () => (await pinOf(at, host))?.suite === 'x-wing');
 }
 
 async function rotateBoth(at: Fleet): Promise<void> {

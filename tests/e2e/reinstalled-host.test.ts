@@ -25,7 +25,11 @@ describe('a reinstalled host that has the master key', () => {
     await fleet().waitUntil('the change is pending', async () => (await fleet().host('old-1')).pending);
     const { fingerprint } = await fleet().agentStatus('old-1');
     expect(fingerprint).not.toBe(pinned);
-    expect((await fleet().host('old-1')).pin).toEqual({ fingerprint: pinned, trustSource: 'first-use' });
+    expect((await fleet().host('old-1')).pin).toEqual({
+      fingerprint: pinned,
+      trustSource: 'first-use',
+      suite: 'x-wing',
+    });
     const { pending } = await fleet().ask<{ pending: PendingPin[] }>('GET', '/v1/pins');
     expect(pending).toMatchObject([
       {

@@ -6,7 +6,7 @@ import { Violation } from './engine/scheduler.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import type { MasterVersionRow } from './machines/store-snapshot.ts';
 import { referenceHeartbeatKey } from './reference-derivation.ts';
-import { hasPinnedKey, mayRecover } from './reference-recovery.ts';
+import { hasPinnedKey, mayRecover, pinOf } from './reference-recovery.ts';
 import type { World } from './world.ts';
 
 /** Batches that a rotation may still need: the canary, all other hosts, and the disable phase. */
@@ -126,10 +126,13 @@ function findCacheMismatch({ hub: { hub }, snapshot, ledger }: World): string | 
     const wanted = snapshot.assignments.get(entry.id);
     const master = masterOf(entry);
     const isBanned = row?.status === 'active' && row.incarnation < ledger.lowestIncarnation(entry.id);
+    // The trust record keeps a newer key than a replayed row has.
+    const hasNewerKey =
+      ledger.putBack.has(entry.id) && (entry.proofs.generation ?? 0) > (pinOf(snapshot, entry.id)?.generation ?? 0);
     const held = [
       isBanned ? row.status : entry.status,
       entry.incarnation,
-      entry.pinFingerprint,
+      hasNewerKey ? snapshot.pins.get(entry.id) : entry.pinFingerprint,
       master?.revision,
       master?.ackedRevision,
     ].join();
@@ -191,6 +194,9 @@ function whatIsMissing(world: World, machine: AgentMachine): string | undefined 
   if (!machine.isUp) return `does not run: ${machine.ended}`;
   const spki = world.hubKeys.spki ?? new Uint8Array();
   if (!machine.state?.durable.knownSpki.some((known) => equalBytes(known, spki))) return 'does not trust the hub';
+  const entry = world.hub.hub?.registry.get(machine.host);
+  const mayRotate = entry?.keyRotationDueMs != null && world.hub.hub?.trust.problem === null;
+  if (mayRotate && entry.pinSuite === 'x25519' && hasPinnedKey(world, machine)) return 'still has an X25519 pin';
   if (wanted === undefined) return 'has no assignment';
   if (held?.revision !== wanted.revision) return `has revision ${held?.revision} instead of ${wanted.revision}`;
   if (wanted.acked_revision !== wanted.revision) return `has not proven revision ${wanted.revision}`;

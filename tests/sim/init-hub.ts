@@ -5,6 +5,7 @@ import type { HubRoot } from '@rollcall/core/seal';
 import { createInitialData, createVault, migrate, storeInitialData } from '@rollcall/hub/parts';
 import { createKeyPair, encodeRootFile } from '@rollcall/x509';
 import { createDice } from './engine/dice.ts';
+import { useRepeatableEncapsulation } from './engine/encapsulation.ts';
 import { START_MS } from './engine/machine-clock.ts';
 import { Scheduler } from './engine/scheduler.ts';
 import { useRepeatableSignatures } from './engine/signatures.ts';
@@ -25,6 +26,7 @@ export interface InitialHub {
 
 export async function initHub(): Promise<InitialHub> {
   useRepeatableSignatures();
+  useRepeatableEncapsulation();
   const dice = createDice('foundation');
   const scheduler = new Scheduler(dice, new Trace(), (_task, error) => {
     throw error;

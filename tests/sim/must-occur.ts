@@ -66,6 +66,8 @@ const fleetEvents: readonly string[] = [
   'a host recovered',
   'a recovery was repeated',
   'a host key was rotated',
+  'an X25519 pin was replaced by X-Wing',
+  'a stolen key asked for a downgrade',
   'a copied disk was noticed',
   'an attacker guessed a key proof',
   'operator: pin accept-first-use',

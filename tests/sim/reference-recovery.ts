@@ -9,6 +9,10 @@ export function pinOf({ hostKeys }: StoreSnapshot, host: string) {
   return row && { ...row, ...(JSON.parse(row.proofs ?? '{}') as ProofHistory) };
 }
 
+export function pinnedKeyOf({ snapshot }: World, host: string): Uint8Array | undefined {
+  return pinOf(snapshot, host)?.public ?? undefined;
+}
+
 export function hasPinnedKey({ snapshot }: World, { host, state }: AgentMachine): boolean {
   return state?.durable.hostKeys.some((key) => key.public.fingerprint === snapshot.pins.get(host)) === true;
 }

@@ -83,11 +83,14 @@ const deriveKeyPair = (ikm) => expand(KEM, 'sk', extract(KEM, 'dkp_prk', NONE, i
 function hpkeContext({ own, other, enc, recipient, info }) {
   const keys = { privateKey: privateKey('X25519', own), publicKey: publicKey('X25519', other) };
   const prk = extract(KEM, 'eae_prk', NONE, crypto.diffieHellman(keys));
-  const shared = expand(KEM, 'shared_secret', prk, Buffer.concat([enc, recipient]), 32);
-  const hashes = [extract(HPKE, 'psk_id_hash', NONE, NONE), extract(HPKE, 'info_hash', NONE, ascii(info))];
+  return keySchedule(HPKE, expand(KEM, 'shared_secret', prk, Buffer.concat([enc, recipient]), 32), info);
+}
+
+function keySchedule(suite, shared, info) {
+  const hashes = [extract(suite, 'psk_id_hash', NONE, NONE), extract(suite, 'info_hash', NONE, ascii(info))];
   const context = Buffer.concat([Buffer.of(0), ...hashes]);
-  const secret = extract(HPKE, 'secret', shared, NONE);
-  return { key: expand(HPKE, 'key', secret, context, 32), nonce: expand(HPKE, 'base_nonce', secret, context, 12) };
+  const secret = extract(suite, 'secret', shared, NONE);
+  return { key: expand(suite, 'key', secret, context, 32), nonce: expand(suite, 'base_nonce', secret, context, 12) };
 }
 
 function hpkeSeal({ ikm, recipient, info, aad, plaintext }) {
@@ -101,7 +104,10 @@ function hpkeSeal({ ikm, recipient, info, aad, plaintext }) {
 }
 
 function hpkeOpen({ own, enc, ct, info, aad }) {
-  const { key, nonce } = hpkeContext({ own, other: enc, enc, recipient: publicOf('X25519', own), info });
+  return decrypt(hpkeContext({ own, other: enc, enc, recipient: publicOf('X25519', own), info }), ct, aad);
+}
+
+function decrypt({ key, nonce }, ct, aad) {
   const cipher = crypto.createDecipheriv('aes-256-gcm', key, nonce, { authTagLength: 16 });
   cipher.setAAD(aad);
   cipher.setAuthTag(ct.subarray(-16));
@@ -276,6 +282,55 @@ function checkChallenge({ host, hostKeyPrivate, id, nonce, ephemeralIkm, subject
   same('sealed again', sealed, { enc: challenge.enc, ct: challenge.ct });
 }
 
+// 4.1, 8 and 13 with X-Wing
+
+function expandXWing(seed) {
+  const expanded = crypto.createHash('shake256', { outputLength: 96 }).update(seed).digest();
+  const mlKem = crypto.createPrivateKey(raw('ml-kem-768', 'raw-seed', expanded.subarray(0, 64)));
+  const own = expanded.subarray(64);
+  const publicMlKem = crypto.createPublicKey(mlKem).export({ format: 'raw-public' });
+  return { mlKem, own, public: Buffer.concat([publicMlKem, publicOf('X25519', own)]) };
+}
+
+function xWingOpen({ mlKem, own }, message, info, aad) {
+  const [enc, ct] = [message.enc, message.ct].map(unbase64url);
+  const other = enc.subarray(1088);
+  const parts = [
+    crypto.decapsulate(mlKem, enc.subarray(0, 1088)),
+    crypto.diffieHellman({ privateKey: privateKey('X25519', own), publicKey: publicKey('X25519', other) }),
+    other,
+    publicOf('X25519', own),
+    unhex('5c2e2f2f5e5c'),
+  ];
+  const shared = crypto.createHash('sha3-256').update(Buffer.concat(parts)).digest();
+  return decrypt(keySchedule(Buffer.from('HPKE\x64\x7a\0\x01\0\x02', 'latin1'), shared, info), ct, aad);
+}
+
+function checkXWing(vector, { hub, delivery, hostKeys }) {
+  const { envelope, challenge, paddedChallenge } = vector;
+  const key = expandXWing(unhex(vector.private));
+  const recipient = sha256(join('x-wing', key.public));
+  same('public key', key.public, unhex(vector.public));
+  same('fingerprint', [vector.fingerprint, envelope.recipient], [hex(recipient), hex(recipient)]);
+
+  const { host, secret, epoch, revision, send } = envelope;
+  const aad = join(host, secret, epoch, revision, send, recipient);
+  const [enc, ct, sig] = [envelope.enc, envelope.ct, envelope.sig].map(unbase64url);
+  const message = Buffer.concat([ascii('rollcall/delivery-sig/v1\0'), sha256(aad), enc, ct]);
+  same('format', envelope.v, 1);
+  verify('signature of a delivery', checkHubKey(envelope.hubKey, unhex(hub.root)).key, message, sig);
+  same('payload', xWingOpen(key, envelope, 'rollcall/delivery/v1', aad).toString(), delivery.payload);
+
+  const info = 'rollcall/challenge/v1';
+  const aadOf = ({ purpose, id }, pinned) => join(host, purpose, pinned, sha256(unbase64url(id)));
+  same('nonce', xWingOpen(key, challenge, info, aadOf(challenge, recipient)), unhex(vector.nonce));
+  const old = { own: unhex(hostKeys[0].private), aad: aadOf(paddedChallenge, unhex(hostKeys[0].fingerprint)) };
+  const padded = { enc: unbase64url(paddedChallenge.enc).subarray(1088), ct: unbase64url(paddedChallenge.ct) };
+  // Any ML-KEM ciphertext can be the padding. The vector reuses that of the other challenge.
+  same('padding', ...[paddedChallenge, challenge].map((sealed) => unbase64url(sealed.enc).subarray(0, 1088)));
+  same('nonce of a padded challenge', hpkeOpen({ ...old, ...padded, info }), unhex(vector.nonce));
+}
+
 // 14. Certificates
 
 /** ecdsa-with-SHA256, without parameters (RFC 5758 §3.2). */
@@ -317,6 +372,7 @@ function checkAll(vectors) {
     challenges: checkChallenge,
     certificateRequest: checkCertificateRequest,
     tokenFileDigest: checkTokenFileDigest,
+    xWing: (vector) => checkXWing(vector, vectors),
   };
   let held = 0;
   for (const name of new Set([...Object.keys(checks), ...Object.keys(vectors)])) {

@@ -6,7 +6,7 @@
 import { createHash, createHmac, createPublicKey, verify } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { limits } from '@rollcall/core/limits';
-import { openBase } from '@rollcall/core/seal';
+import { HostKeyPair, openBase } from '@rollcall/core/seal';
 import { describe, expect, it } from 'vitest';
 
 const vectors: unknown = JSON.parse(readFileSync(new URL('./rollcall-v1.json', import.meta.url), 'utf8'));
@@ -149,9 +149,9 @@ const relations: Readonly<Record<string, (message: Buffer, first: string, second
   /** The message is the additional data that decrypts the challenge. */
   aad: (message, path) => {
     const { enc, ct } = at(`${path}.challenge`) as { enc: string; ct: string };
-    const privateKey = bytesAt(`${path}.hostKeyPrivate`);
+    const hostKey = new HostKeyPair('x25519', bytesAt(`${path}.hostKeyPrivate`));
     const info = Buffer.from('rollcall/challenge/v1');
-    const opened = openBase({ privateKey, enc: unbase64url(enc), info, aad: message, ct: unbase64url(ct) });
+    const opened = openBase({ hostKey, enc: unbase64url(enc), info, aad: message, ct: unbase64url(ct) });
     expect(Buffer.from(opened)).toEqual(bytesAt(`${path}.nonce`));
   },
 };

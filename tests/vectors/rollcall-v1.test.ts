@@ -29,11 +29,11 @@ import {
   encodeAssignment,
   fingerprint,
   generateHostKey,
+  HostKeyPair,
   openBase,
   openDelivery,
   parseAssignment,
   parseHostPublicKey,
-  restoreHostKey,
   restoreHubKey,
   sealChallenge,
   sealDelivery,
@@ -91,9 +91,9 @@ test.each(vectors.tokens)('token: $prefix', ({ prefix, value, text }) => {
 });
 
 test.each(vectors.hostKeys)('host key and fingerprint: $fingerprint', (vector) => {
-  const pair = generateHostKey(() => unhex(vector.ikm));
+  const pair = generateHostKey(() => unhex(vector.ikm), 'x25519');
   expect(hex(pair.private.reveal())).toBe(vector.private);
-  expect(hex(restoreHostKey(unhex(vector.private)).public.bytes)).toBe(vector.public);
+  expect(hex(new HostKeyPair('x25519', unhex(vector.private)).public.bytes)).toBe(vector.public);
   expect(parseHostPublicKey({ suite: vector.suite, public: unhex(vector.public) }).fingerprint).toBe(
     vector.fingerprint,
   );
@@ -150,7 +150,7 @@ describe('hub', () => {
 
   test('delivery', () => {
     const { hostKeyPrivate, hubRoot, ephemeralIkm, info, aad, payload, envelope } = vectors.delivery;
-    const hostKey = restoreHostKey(unhex(hostKeyPrivate));
+    const hostKey = new HostKeyPair('x25519', unhex(hostKeyPrivate));
     const context = {
       host: envelope.host,
       hostKeys: [hostKey],
@@ -166,7 +166,7 @@ describe('hub', () => {
       Uint8Array,
       Uint8Array,
     ];
-    const plaintext = openBase({ privateKey: hostKey.private, enc, info: Buffer.from(info), aad: unhex(aad), ct });
+    const plaintext = openBase({ hostKey: hostKey, enc, info: Buffer.from(info), aad: unhex(aad), ct });
     expect(Buffer.from(plaintext).toString()).toBe(payload);
     const { host, secret, epoch, revision, send, recipient } = envelope;
     const bound = [Buffer.from(`${[host, secret, epoch, revision, send].join('\0')}\0`), unhex(recipient)];
@@ -199,7 +199,7 @@ describe('hub', () => {
 test.each(vectors.challenges)('challenge: $subject.purpose', (vector) => {
   const { host, hostKeyPrivate, id, nonce, ephemeralIkm, challenge, answer } = vector;
   const subject = readSubject(vector.subject);
-  const hostKey = restoreHostKey(unhex(hostKeyPrivate));
+  const hostKey = new HostKeyPair('x25519', unhex(hostKeyPrivate));
   const answered = answerChallenge(challenge as JsonValue, { host, hostKeys: [hostKey], subject });
   expect([hex(answered.id), hex(answered.answer)]).toEqual([id, answer]);
   expect(verifyAnswer(unhex(answer), { nonce: unhex(nonce), host, subject })).toBe(subject);
@@ -214,6 +214,24 @@ test.each(vectors.challenges)('challenge: $subject.purpose', (vector) => {
     random: () => unhex(ephemeralIkm),
   });
   expect(again).toEqual(challenge);
+});
+
+test('X-Wing', () => {
+  const { envelope, challenge, paddedChallenge, nonce, ...key } = vectors.xWing;
+  const hostKey = new HostKeyPair('x-wing', unhex(key.private));
+  expect([hex(hostKey.public.bytes), hostKey.public.fingerprint]).toEqual([key.public, key.fingerprint]);
+
+  const { host } = envelope;
+  const hostKeys = [hostKey, new HostKeyPair('x25519', unhex(vectors.delivery.hostKeyPrivate))];
+  const context = { host, hostKeys, held: () => undefined, hubRoot: unhex(vectors.hub.root), highestSerial: 0 };
+  const opened = openDelivery(envelope, context);
+  expect(opened.kind === 'new' && canonicalJson(encodeAssignment(opened.assignment))).toBe(vectors.delivery.payload);
+
+  const subject = { purpose: 'recovery', counter: 0, attempt: new Uint8Array(16) } as const;
+  for (const sealed of [challenge, paddedChallenge]) {
+    const { answer } = answerChallenge(sealed, { host, hostKeys, subject });
+    expect(verifyAnswer(answer, { nonce: unhex(nonce), host, subject })).toBe(subject);
+  }
 });
 
 test('certificate request', () => {

@@ -85,6 +85,8 @@ export interface AgentState {
     /** The fingerprint of the pinned key. */
     readonly pinned?: string | undefined;
     readonly rotateKey?: boolean | undefined;
+    /** The hub asks for a key of this suite. */
+    readonly nextSuite?: 'x-wing' | undefined;
     /** The hub asks for the full inventory. */
     readonly sendInventory?: boolean | undefined;
     /** The id of the scan for token copies that the hub requests. */

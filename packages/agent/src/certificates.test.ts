@@ -120,7 +120,7 @@ describe('a host with a listener and no certificate', () => {
     expect(agent.writing?.asked).toBeDefined();
     agent.persisted();
     const { asked } = agent;
-    expect(agent.body()).toEqual({ host, purpose: 'certificate' });
+    expect(agent.body()).toEqual({ host, purpose: 'certificate', suite: 'x-wing' });
     agent.challenged();
     expect(agent.body<CertificateBody>()).toMatchObject({
       host,

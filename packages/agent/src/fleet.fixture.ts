@@ -93,6 +93,7 @@ export function joining(changes: Partial<JoinToken> = {}): NonNullable<Given['jo
     hubs,
     spki: [spki],
     root: hubRoot.public,
+    suite: 'x-wing',
     secret: new SecretBytes('join-token', random(32)),
     expiresAtMs: Date.parse('2026-03-01T13:00:00Z'),
     ...changes,

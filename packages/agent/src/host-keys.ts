@@ -3,7 +3,8 @@
  * it. Former keys stay for deliveries in flight, and for a hub that is restored from a backup with an earlier pin.
  */
 import { limits } from '@rollcall/core/limits';
-import type { HostKeyPair } from '@rollcall/core/seal';
+import type { Random } from '@rollcall/core/ports';
+import { generateHostKey, type HostKeyPair } from '@rollcall/core/seal';
 import type { AgentState } from './agent-state.ts';
 import type { DurableState } from './state/durable-state.ts';
 
@@ -19,6 +20,18 @@ export function currentHostKey({ hostKeys: [first] }: DurableState): HostKeyPair
 /** The key for heartbeats: the pinned one if the host has it, because any other key would alert the operators. */
 export function keyToPublish({ durable, lastAnswer }: AgentState): HostKeyPair {
   return findHostKey(durable, lastAnswer?.pinned) ?? currentHostKey(durable);
+}
+
+/**
+ * Generates an X-Wing key if the hub has named that suite, or the host has such a key. So a host never goes back to
+ * X25519, and still works with a hub of release 0.1.0.
+ */
+export function generateNextKey(
+  held: readonly HostKeyPair[],
+  named: 'x-wing' | undefined,
+  random: Random,
+): HostKeyPair {
+  return generateHostKey(random, named ?? (held.some(({ suite }) => suite === 'x-wing') ? 'x-wing' : 'x25519'));
 }
 
 /** Adds a key without using it yet. If there are too many, drops the oldest that is neither pinned nor in a request. */

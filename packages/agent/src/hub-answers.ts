@@ -29,6 +29,7 @@ export interface ParsedHeartbeatAnswer {
   /** The fingerprint of the pinned key. */
   readonly pinned?: string;
   readonly rotateKey?: boolean;
+  readonly nextSuite?: 'x-wing';
   readonly sendInventory?: boolean;
   readonly certify: boolean;
   readonly deliveries: readonly JsonValue[];
@@ -58,6 +59,7 @@ export function parseHeartbeatAnswer(body: Uint8Array): ParsedHeartbeatAnswer {
       pin,
       ...(pinned === undefined ? {} : { pinned: readText(pinned, 'pin.fingerprint', 64) }),
       ...(readMember(pinAnswer, 'rotate') === true ? { rotateKey: true } : {}),
+      ...(readMember(pinAnswer, 'nextSuite') === 'x-wing' ? { nextSuite: 'x-wing' as const } : {}),
       ...(readMember(answer, 'sendInventory') === true ? { sendInventory: true } : {}),
       deliveries: readDeliveries(answer),
       certify: readMember(answer, 'certify') === true,

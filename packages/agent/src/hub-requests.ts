@@ -6,7 +6,6 @@ import type { ErrorCode } from '@rollcall/core/errors';
 import { type CsrUse, encodeToken, type SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { PeerTrust, TransportRequest } from '@rollcall/core/ports';
-import type { HostKeyPair } from '@rollcall/core/seal';
 import {
   AUDIT_HEADER,
   type CertificateBody,
@@ -39,7 +38,7 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     instance: encodeBase64url(state.instance),
     seq: state.seq,
     host: durable.host,
-    hostKey: wantsHostKey(state) ? publishedHostKey(keyToPublish(state)) : keyToPublish(state).public.fingerprint,
+    hostKey: wantsHostKey(state) ? keyToPublish(state).public.published : keyToPublish(state).public.fingerprint,
     ...(durable.counter === undefined ? {} : { counter: durable.counter }),
     held: Object.fromEntries(
       [...durable.assignments].map(([secret, { epoch, revision }]) => [secret, { epoch, revision }]),
@@ -117,7 +116,7 @@ export function timeRequest(state: AgentState, nonce: string): TransportRequest 
 export function joinRequest(state: AgentState, joining: PendingJoin): TransportRequest {
   const body: JoinBody = {
     host: state.durable.host,
-    hostKey: publishedHostKey(findHostKey(state.durable, joining.hostKey) ?? currentHostKey(state.durable)),
+    hostKey: (findHostKey(state.durable, joining.hostKey) ?? currentHostKey(state.durable)).public.published,
     instance: encodeBase64url(joining.instance),
     proof: encodeBase64url(joining.proof),
     ...(joining.csr === undefined ? {} : { csr: encodeBase64url(joining.csr), use: 'listener' as const }),
@@ -145,7 +144,7 @@ export function challengeRequest(
   state: AgentState,
   purpose: ChallengeBody['purpose'] = 'certificate',
 ): TransportRequest {
-  return proofRequest(state, routes.challenge.path, { host: state.durable.host, purpose });
+  return proofRequest(state, routes.challenge.path, { host: state.durable.host, purpose, suite: 'x-wing' });
 }
 
 export function keyProofRequest(state: AgentState, body: KeyProofBody): TransportRequest {
@@ -228,11 +227,6 @@ function post(
 /** The hub asked for the key, or could not use it. An unusable key is sent each time, because the hub does not store it. */
 function wantsHostKey({ lastAnswer }: AgentState): boolean {
   return lastAnswer?.pin === 'unknown' || lastAnswer?.pin === 'unusable';
-}
-
-function publishedHostKey(key: HostKeyPair): { readonly suite: string; readonly public: string } {
-  const { suite, bytes } = key.public;
-  return { suite, public: encodeBase64url(bytes) };
 }
 
 function chainTrust({ trustDomain, roots, knownSpki }: DurableState): PeerTrust {

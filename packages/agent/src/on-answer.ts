@@ -137,6 +137,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
       pin: parsed.pin,
       pinned: parsed.pinned,
       rotateKey: parsed.rotateKey,
+      nextSuite: parsed.nextSuite,
       sendInventory: parsed.sendInventory,
       ...(parsed.scan === undefined ? {} : { scan: parsed.scan }),
       ...(parsed.upgrade === undefined ? {} : { upgrade: parsed.upgrade }),

@@ -14,6 +14,8 @@ class Pair {
   disk = durableState();
   agent = new DrivenAgent(this.disk);
   hub = { pin: hostKey.public, history: noProofs, version: 1, rotate: false };
+  /** Absent in a hub of release 0.1.0. */
+  nextSuite: string | undefined;
 
   /** Performs the agent's effect. With `isLost`, it takes place but the agent sees a failure. */
   step(isLost = false): void {
@@ -63,7 +65,8 @@ class Pair {
     // Another full key would become pending, and alert the operators.
     if (typeof sent === 'object') expect(parseHostPublicKey(sent).fingerprint).toBe(fingerprint);
     const state = typeof sent === 'object' || sent === fingerprint ? 'pinned' : 'unknown';
-    return { ...heartbeatAnswer(), pin: { state, fingerprint, rotate } };
+    const nextSuite = this.hub.pin.suite === 'x25519' ? this.nextSuite : undefined;
+    return { ...heartbeatAnswer(), pin: { state, fingerprint, rotate, nextSuite } };
   }
 
   expectSettled(counter: number): void {
@@ -89,6 +92,51 @@ describe.each([
       if (fault.includes('crash')) pair.agent = new DrivenAgent(pair.disk);
       pair.expectSettled(1);
     }
+  });
+});
+
+describe('a host with an X25519 key', () => {
+  function oldPair(nextSuite?: string): Pair {
+    const key = generateHostKey(random, 'x25519');
+    const disk = durableState({ hostKeys: [key] });
+    const pair = Object.assign(new Pair(), { disk, agent: new DrivenAgent(disk), nextSuite });
+    pair.hub.pin = key.public;
+    return pair;
+  }
+
+  it('moves to X-Wing once, after a failure and a crash at any step', () => {
+    for (let steps = 0; steps < 12; steps += 1) {
+      const pair = oldPair('x-wing');
+      pair.run(steps);
+      pair.step(true);
+      pair.agent = new DrivenAgent(pair.disk);
+      pair.expectSettled(1);
+      expect(pair.hub.pin.suite).toBe('x-wing');
+    }
+  });
+
+  it('stores no X-Wing key during a trial, which ends with the effect of the first response', () => {
+    const pair = oldPair('x-wing');
+    for (let steps = 0; steps < 12 && pair.agent.state.lastAnswer === undefined; steps += 1) pair.step();
+    expect(pair.agent.state.lastAnswer?.nextSuite).toBe('x-wing');
+    pair.step();
+    expect(pair.disk.hostKeys.map(({ suite }) => suite)).toEqual(['x25519']);
+  });
+
+  it('rotates within its suite for a hub of release 0.1.0', () => {
+    const pair = oldPair();
+    pair.hub.rotate = true;
+    pair.expectSettled(1);
+    expect(pair.hub.pin.suite).toBe('x25519');
+  });
+
+  it('does not return to X25519 when a restored hub has the old pin and names no suite', () => {
+    const pair = oldPair('x-wing');
+    const backup = { ...pair.hub };
+    pair.expectSettled(1);
+    Object.assign(pair, { hub: backup, nextSuite: undefined });
+    pair.expectSettled(2);
+    expect(pair.hub.pin.suite).toBe('x-wing');
   });
 });
 

@@ -5,12 +5,12 @@
 import { encodeBase64url, equalBytes } from '@rollcall/core/bytes';
 import { type ErrorCode, errorTable, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { answerChallenge, generateHostKey, keyProofSubject } from '@rollcall/core/seal';
+import { answerChallenge, keyProofSubject } from '@rollcall/core/seal';
 import type { AgentState, KeyProofMemory, LogAction, Moment, TickResult } from './agent-state.ts';
 import { applyDeliveries } from './apply-deliveries.ts';
 import { certificateRetryMs, withoutBackoff } from './certificates.ts';
 import { waitMs } from './failures.ts';
-import { currentHostKey, findHostKey, keyToPublish, withCurrentKey, withNewKey } from './host-keys.ts';
+import { currentHostKey, findHostKey, generateNextKey, keyToPublish, withCurrentKey, withNewKey } from './host-keys.ts';
 import { parseChallengeAnswer, parseKeyProofAnswer } from './hub-answers.ts';
 import { challengeRequest, keyProofRequest } from './hub-requests.ts';
 import type { DurableState } from './state/durable-state.ts';
@@ -50,7 +50,7 @@ export function onKeyChallenge(state: AgentState, _now: Moment, body: Uint8Array
     answer: encodeBase64url(answer),
     counter,
     attempt: encodeBase64url(attempt),
-    ...(nextKey === undefined ? {} : { nextKey: { suite: nextKey.suite, public: encodeBase64url(nextKey.bytes) } }),
+    ...(nextKey === undefined ? {} : { nextKey: nextKey.published }),
   });
   return send(state, { route: 'keyProof' }, { type: 'post_key_proof', request }, []);
 }
@@ -113,7 +113,9 @@ function neededProof(state: AgentState): Purpose | undefined {
   if (failures > 0) return undefined;
   // The hub has pinned another key of this host if a response was lost, or if the hub was restored.
   const isOtherPinned = keyToPublish(state) !== currentHostKey(durable);
-  return lastAnswer?.rotateKey === true || isOtherPinned ? 'continuity' : undefined;
+  // An agent on trial stops at its first response, so it never stores a key that the previous release cannot read.
+  const isOutdated = lastAnswer?.nextSuite !== undefined && currentHostKey(durable).suite !== lastAnswer.nextSuite;
+  return lastAnswer?.rotateKey === true || isOutdated || isOtherPinned ? 'continuity' : undefined;
 }
 
 /** Both purposes share the attempt: if the hub has counted it for one, the other must not look like a copied disk. */
@@ -123,7 +125,7 @@ function withRequest(state: AgentState, purpose: Purpose, { random }: Moment): D
   if (proving !== undefined && (purpose === 'recovery' || proving.nextKey !== undefined)) return durable;
   const attempt = proving?.attempt ?? random(ATTEMPT_BYTES);
   if (purpose === 'recovery') return { ...durable, proving: { attempt } };
-  const key = generateHostKey(random);
+  const key = generateNextKey(durable.hostKeys, state.lastAnswer?.nextSuite, random);
   return { ...withNewKey(state, key), proving: { attempt, nextKey: key.public.fingerprint } };
 }
 

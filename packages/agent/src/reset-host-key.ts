@@ -6,8 +6,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
-import { generateHostKey } from '@rollcall/core/seal';
-import { withoutPendingKeys } from './host-keys.ts';
+import { generateNextKey, withoutPendingKeys } from './host-keys.ts';
 import { type DurableState, encodeDurableState } from './state/durable-state.ts';
 import { FILE_MODE, slotPath, unwritable } from './state/files-on-disk.ts';
 import { loadState, type StateDirectory } from './state/load.ts';
@@ -40,7 +39,7 @@ export async function resetHostKey(
     .replaceAll(/[^0-9]/g, '')
     .slice(0, 14)}`;
   await copy(place, slotPath(directory, inForce.slot), keptAs);
-  const hostKey = generateHostKey(random);
+  const hostKey = generateNextKey(state.hostKeys, undefined, random);
   // Drop a pending join, because its proof is bound to the old key. The operator can pass the join token again.
   const { joining: _joining, proving: _proving, ...kept } = withoutPendingKeys(state);
   const next: DurableState = { ...kept, hostKeys: [hostKey] };

@@ -16,11 +16,12 @@ import {
   SecretBytes,
 } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
-import { generateHostKey, type HostKeyPair } from '@rollcall/core/seal';
+import type { HostKeyPair } from '@rollcall/core/seal';
 import type { AgentState, FleetBearer, MakeCertificateRequest } from './agent-state.ts';
 import { IN_FORCE } from './apply-statements.ts';
 import { freshBearerMemory } from './bearer.ts';
 import { withSlot } from './certificates.ts';
+import { generateNextKey } from './host-keys.ts';
 import type { DurableState, PendingJoin } from './state/durable-state.ts';
 
 /** The parsed startup options. */
@@ -53,7 +54,7 @@ export function decideStart(onDisk: DurableState | undefined, given: Given, rand
   const loaded = onDisk !== undefined && isFromWrongFirstStart(onDisk, given) ? undefined : onDisk;
   if (loaded !== undefined) assertSameIdentity(loaded, given);
   const instance = random(INSTANCE_BYTES);
-  const durable = loaded ?? firstState(given, onDisk?.hostKeys[0] ?? generateHostKey(random), instance);
+  const durable = loaded ?? firstState(given, firstKey(onDisk, given, random), instance);
   const fleet = fleetBearer(durable, given);
   const isRedeemed = given.joining !== undefined && durable.redeemed.includes(given.joining.digest);
   const rejoin = loaded === undefined || isRedeemed ? undefined : newJoining(loaded, given, instance, random);
@@ -103,6 +104,13 @@ function isFromWrongFirstStart(state: DurableState, given: Given): boolean {
   if (assignments.size > 0 || wasAccepted || redeemed.length > 0) return false;
   if (given.joining === undefined && missingFlags(given).length > 0) return false;
   return contradictionOf(state, given) !== undefined;
+}
+
+/** Keeps the key of a wrong first start if it suits the hub, because an operator may have approved it. */
+function firstKey(onDisk: DurableState | undefined, { joining, hubRoot }: Given, random: Random): HostKeyPair {
+  const { suite } = joining?.token ?? hubRoot ?? {};
+  const kept = onDisk?.hostKeys[0];
+  return kept?.suite === (suite ?? 'x25519') ? kept : generateNextKey([], suite, random);
 }
 
 function firstState(given: Given, hostKey: HostKeyPair, instance: Uint8Array): DurableState {
@@ -182,7 +190,7 @@ function newJoining(
   random: Random,
 ): Pick<AgentState, 'toRedeem' | 'keyToJoin'> | undefined {
   if (joining === undefined || state.joining?.token === joining.digest) return undefined;
-  const key = generateHostKey(random);
+  const key = generateNextKey(state.hostKeys, joining.token.suite, random);
   const pending = pendingJoin({ ...state, hostKeys: [key], certificates: new Map() }, joining, instance);
   return { toRedeem: { ...pending, hostKey: key.public.fingerprint }, keyToJoin: key };
 }

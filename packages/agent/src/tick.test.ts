@@ -496,7 +496,7 @@ describe('a host that starts from a master key', () => {
 
 describe('the full public host key', () => {
   const { fingerprint } = hostKey.public;
-  const key = { suite: 'x25519', public: encodeBase64url(hostKey.public.bytes) };
+  const key = hostKey.public.published;
 
   it('is sent immediately when the hub asks for it, and only then', () => {
     const agent = awaitingHeartbeat()

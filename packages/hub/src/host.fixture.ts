@@ -95,7 +95,7 @@ export function createTestHost(id: string): TestHost {
       const proof = joinProof(joinKey(secret), { host: id, hostPublicKey: host.key.public.bytes, instance });
       return {
         host: id,
-        hostKey: { suite: 'x25519', public: encodeBase64url(host.key.public.bytes) },
+        hostKey: host.key.public.published,
         instance: encodeBase64url(instance),
         proof: encodeBase64url(proof),
         ...changes,
@@ -132,7 +132,7 @@ export function createTestHost(id: string): TestHost {
       }));
       const answer = JSON.parse(text) as HeartbeatAnswer;
       if (answer.pin.state === 'unknown' && !('hostKey' in body)) {
-        const hostKey = { suite: 'x25519', public: encodeBase64url(key.public.bytes) };
+        const hostKey = key.public.published;
         return host.heartbeat(hub, { ...changes, body: { ...body, hostKey } });
       }
       if (lost) return answer;

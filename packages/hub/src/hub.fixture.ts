@@ -226,6 +226,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
         return {
           trustDomain: 'fleet.example',
           root: root.public,
+          suite: 'x-wing' as const,
           ...describeKeys(keys.get()),
           hubs: ['https://127.0.0.1:7443'],
         };

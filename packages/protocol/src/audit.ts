@@ -75,6 +75,8 @@ export const hubRootFile = Type.Object({
   hubs: Type.Array(networkAddress()),
   /** The lowest serial of a hub key to accept. Absent before the first rotation. */
   serial: Type.Optional(count(1)),
+  /** The suite of a new host key. Absent in version 0.1.0. */
+  suite: Type.Optional(word()),
 });
 
 export type HubRootFileJson = Static<typeof hubRootFile>;

@@ -8,8 +8,8 @@ import {
   challengeId,
   ciphertext,
   hostId,
+  kemBytes,
   proof,
-  publicKey,
   time,
   word,
 } from './text-kinds.ts';
@@ -18,12 +18,14 @@ export const challengeBody = Type.Object({
   host: hostId(),
   /** What the proof will authorize. */
   purpose: Type.Union([Type.Literal('certificate'), Type.Literal('recovery'), Type.Literal('continuity')]),
+  /** `x-wing` if the caller can answer for keys of both suites. Absent if it knows only X25519. */
+  suite: Type.Optional(word()),
 });
 export type ChallengeBody = Static<typeof challengeBody>;
 
 export const challengeAnswer = Type.Object({
   /** Unknown hosts get a challenge too, which is indistinguishable without the private key. */
-  challenge: Type.Object({ id: challengeId(), purpose: word(), enc: publicKey(), ct: ciphertext() }),
+  challenge: Type.Object({ id: challengeId(), purpose: word(), enc: kemBytes(), ct: ciphertext() }),
 });
 export type ChallengeAnswer = Static<typeof challengeAnswer>;
 

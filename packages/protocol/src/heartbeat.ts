@@ -10,6 +10,7 @@ import {
   fingerprint,
   hostId,
   instance,
+  kemBytes,
   name,
   networkAddress,
   publicKey,
@@ -205,7 +206,7 @@ export const envelope = Type.Object({
   revision: count(),
   send: count(),
   recipient: fingerprint(),
-  enc: publicKey(),
+  enc: kemBytes(),
   ct: ciphertext(),
   hubKey: hubKeyRecord,
   sig: signature(),
@@ -234,6 +235,8 @@ export const heartbeatAnswer = Type.Object({
     fingerprint: Type.Optional(fingerprint()),
     /** The hub asks the host to rotate its key. */
     rotate: Type.Optional(Type.Boolean()),
+    /** `x-wing` while the pinned key is X25519. A host that knows the suite rotates to it. */
+    nextSuite: Type.Optional(word()),
   }),
   /** Absent if this heartbeat did not renew the lease. */
   lease: Type.Optional(leaseGrant),

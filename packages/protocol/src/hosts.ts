@@ -37,6 +37,9 @@ export const trustSource = Type.Union([
 ]);
 export type TrustSource = Static<typeof trustSource>;
 
+/** `x-wing` or `x25519`. A hub of release 0.1.0 omits it, and has only X25519 keys. */
+export const hostKeySuite = Type.Optional(word());
+
 export const addHostBody = Type.Object({
   host: hostId(),
   /** Where the host accepts connections. A host without an address is outbound-only. */
@@ -106,7 +109,7 @@ export const hostRow = Type.Object({
   lastSeenAt: nullable(time()),
   /** `null` if the host has never had a lease. */
   lease: nullable(hostLease),
-  pin: nullable(Type.Object({ fingerprint: fingerprint(), trustSource })),
+  pin: nullable(Type.Object({ fingerprint: fingerprint(), trustSource, suite: hostKeySuite })),
   pending: Type.Boolean(),
   incarnation: count(1),
   /** Highest version with which the host authenticated in its current incarnation. */

@@ -2,11 +2,11 @@
 import { type Static, Type } from 'typebox';
 import { certificateChain } from './certificates.ts';
 import { count, envelope } from './heartbeat.ts';
-import { certificate, hostId, instance, networkAddress, proof, publicKey, word } from './text-kinds.ts';
+import { certificate, hostId, instance, kemBytes, networkAddress, proof, publicKey, word } from './text-kinds.ts';
 
 export const joinBody = Type.Object({
   host: hostId(),
-  hostKey: Type.Object({ suite: word(), public: publicKey() }),
+  hostKey: Type.Object({ suite: word(), public: kemBytes() }),
   csr: Type.Optional(certificate()),
   use: Type.Optional(Type.Union([Type.Literal('client'), Type.Literal('listener')])),
   instance: instance(),

@@ -178,6 +178,11 @@ export const metricTable = {
     help: 'Hosts without a usable pinned key, to which the hub cannot deliver anything.',
     labels: {},
   },
+  rollcall_pinned_keys: {
+    type: 'gauge',
+    help: 'Pinned host keys by suite. Deliveries to x25519 keys are not post-quantum.',
+    labels: { suite: ['x-wing', 'x25519'] },
+  },
   rollcall_hosts_not_proven: {
     type: 'gauge',
     help: 'Hosts that no verifier has seen use the current version.',

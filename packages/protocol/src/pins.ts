@@ -1,7 +1,7 @@
 /** Pins, their pending changes and first use. */
 import { type Static, Type } from 'typebox';
 import { count } from './heartbeat.ts';
-import { trustSource, unreadableRows } from './hosts.ts';
+import { hostKeySuite, trustSource, unreadableRows } from './hosts.ts';
 import { nullable } from './nullable.ts';
 import { fingerprint, hostId, networkAddress, time, word } from './text-kinds.ts';
 
@@ -35,7 +35,15 @@ export type ListPinsAnswer = Static<typeof listPinsAnswer>;
 
 export const showPinAnswer = Type.Object({
   host: hostId(),
-  pin: nullable(Type.Object({ fingerprint: fingerprint(), trustSource, since: time(), lastSeenAt: nullable(time()) })),
+  pin: nullable(
+    Type.Object({
+      fingerprint: fingerprint(),
+      trustSource,
+      suite: hostKeySuite,
+      since: time(),
+      lastSeenAt: nullable(time()),
+    }),
+  ),
   /** When the hub asks the host for a new key. Absent if the key cannot be rotated. */
   rotatesAt: Type.Optional(time()),
   /** The host sent an outdated counter, so its disk was copied or restored. */

@@ -2,7 +2,7 @@
 import { type Static, Type } from 'typebox';
 import { envelope } from './heartbeat.ts';
 import { nothing, post } from './route.ts';
-import { challengeId, fingerprint, hostId, instance, proof, publicKey, time, word } from './text-kinds.ts';
+import { challengeId, fingerprint, hostId, instance, kemBytes, proof, time, word } from './text-kinds.ts';
 
 const keyProofBody = Type.Object({
   host: hostId(),
@@ -14,7 +14,7 @@ const keyProofBody = Type.Object({
   /** 16 random bytes. The host repeats them until it has stored a successful response. */
   attempt: instance(),
   /** The key to pin. Without it, the request is a recovery. */
-  nextKey: Type.Optional(Type.Object({ suite: word(), public: publicKey() })),
+  nextKey: Type.Optional(Type.Object({ suite: word(), public: kemBytes() })),
 });
 export type KeyProofBody = Static<typeof keyProofBody>;
 

@@ -58,6 +58,8 @@ export const time = (): TString => text('time', { maxLength: 40, pattern: '^\\d{
 export const fingerprint = (): TString => text('fingerprint', { maxLength: 64, pattern: '^[0-9a-f]{64}$' });
 /** 32 bytes, base64url. */
 export const publicKey = (): TString => text('public-key', { maxLength: 64, pattern: BASE64URL });
+/** The public half of a host key, or a key that is encapsulated to it: up to 1,216 bytes, base64url. */
+export const kemBytes = (): TString => text('public-key', { maxLength: 1_622, pattern: BASE64URL });
 /** The hub’s own encrypted record of a challenge, base64url. */
 export const challengeId = (): TString =>
   text('ciphertext', { maxLength: Math.ceil((limits.challengeIdMaxBytes * 4) / 3), pattern: BASE64URL });

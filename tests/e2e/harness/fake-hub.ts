@@ -97,7 +97,13 @@ export async function createFakeHub(): Promise<FakeHub> {
     .update(publicKey.export({ format: 'der', type: 'spki' }))
     .digest();
   const url = `https://127.0.0.1:${await freePort()}`;
-  const trust: HubRootFile = { trustDomain, root: root.public, spki: [Uint8Array.from(spki)], hubs: [url] };
+  const trust: HubRootFile = {
+    trustDomain,
+    root: root.public,
+    spki: [Uint8Array.from(spki)],
+    hubs: [url],
+    suite: 'x-wing',
+  };
   const bundle = bundleOf(authority.certificateDer);
   const hostKeys = new Map<string, HostPublicKey>();
   const sockets = new Map<number, Socket>();

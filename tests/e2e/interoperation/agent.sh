@@ -33,7 +33,21 @@ print_bearer() {
   printf 'rcb_%s\n' "$(cat "$1" "$1.checksum" | base64url)"
 }
 
-host_public_key() { openssl pkey -in "$1/host-key.pem" -pubout -outform DER | tail -c 32; }
+# 4.1: expands the seed, and joins the public halves. OpenSSL before 3.5 has no ML-KEM, so node derives that half.
+create_host_key() {
+  openssl rand -out "$1/host-key" 32
+  openssl dgst -shake256 -xoflen 96 -binary "$1/host-key" >"$1/expanded"
+  {
+    head -c 64 "$1/expanded" | node -e '
+      const key = crypto.createPrivateKey({ key: fs.readFileSync(0), format: "raw-seed", asymmetricKeyType: "ml-kem-768" });
+      process.stdout.write(crypto.createPublicKey(key).export({ format: "raw-public" }));'
+    # The PKCS #8 header of an X25519 key (RFC 8410).
+    { printf 'MC4CAQAwBQYDK2VuBCIEIA' | unbase64url && tail -c 32 "$1/expanded"; } |
+      openssl pkey -inform DER -pubout -outform DER | tail -c 32
+  } >"$1/host-key.pub"
+}
+
+host_public_key() { cat "$1/host-key.pub"; }
 
 mac() { openssl mac -binary -digest SHA256 -macopt "hexkey:$1" HMAC; }
 
@@ -50,7 +64,7 @@ join)
   json=$(sed -e 's/^rce_//' "$token_file" | tr -d '\n' | unbase64url | head -c -4)
   secret=$(printf '%s' "$json" | sed -e 's/.*"secret":"\([^"]*\)".*/\1/' | unbase64url | hex)
   hub=$(printf '%s' "$json" | sed -e 's/.*"hubs":\["\([^"]*\)".*/\1/')
-  [ -e "$dir/host-key.pem" ] || openssl genpkey -algorithm X25519 -out "$dir/host-key.pem"
+  [ -e "$dir/host-key" ] || create_host_key "$dir"
   [ -e "$dir/instance" ] || openssl rand -out "$dir/instance" 16
   key=$(printf 'rollcall/enrol/v1\001' | mac "$secret" | hex)
   {
@@ -61,17 +75,17 @@ join)
     printf '\000'
     cat "$dir/instance"
   } | mac "$key" >"$dir/proof"
-  printf '{"host":"%s","hostKey":{"suite":"x25519","public":"%s"},"instance":"%s","proof":"%s"}' \
+  printf '{"host":"%s","hostKey":{"suite":"x-wing","public":"%s"},"instance":"%s","proof":"%s"}' \
     "$host" "$(host_public_key "$dir" | base64url)" "$(base64url <"$dir/instance")" "$(base64url <"$dir/proof")" |
     curl -sS --tlsv1.3 --insecure --pinnedpubkey "$pinned" -H 'Content-Type: application/json' --data-binary @- \
       -o "$dir/answer.json" -w '%{http_code}\n' "$hub/v1/join"
   ;;
 heartbeat)
   master=$2 incarnation=$3 hub=$4 ca=$5 host=$6 seq=$7 dir=$8
-  [ -e "$dir/host-key.pem" ] || openssl genpkey -algorithm X25519 -out "$dir/host-key.pem"
+  [ -e "$dir/host-key" ] || create_host_key "$dir"
   [ -e "$dir/instance" ] || openssl rand -out "$dir/instance" 16
   held=$(cat "$dir/held.json" 2>/dev/null || printf '{}')
-  printf '{"instance":"%s","seq":%s,"hostKey":{"suite":"x25519","public":"%s"},"held":%s,"refused":[],"agent":{"version":"shell"},"startup":"fresh","sentAt":"%s"}' \
+  printf '{"instance":"%s","seq":%s,"hostKey":{"suite":"x-wing","public":"%s"},"held":%s,"refused":[],"agent":{"version":"shell"},"startup":"fresh","sentAt":"%s"}' \
     "$(base64url <"$dir/instance")" "$seq" "$(host_public_key "$dir" | base64url)" "$held" "$(date -u +%Y-%m-%dT%H:%M:%SZ)" >"$dir/heartbeat.json"
   {
     printf 'header = "Authorization: Bearer %s"\n' "$(sh "$0" bearer "$master" "$host" "$incarnation")"

@@ -1,6 +1,6 @@
 /** Checks that docs/reference/protocol.md is enough to write an agent: `agent.sh` shares no code with Rollcall. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { concatBytes, joinNul } from '@rollcall/core/bytes';
 import { canonicalJson, type JsonValue } from '@rollcall/core/json';
 import { encodeToken } from '@rollcall/core/keys';
@@ -139,7 +139,7 @@ async function heartbeat(given: {
 }
 
 async function run(...args: readonly string[]): Promise<string> {
-  const ran = await runTool('sh', [script, ...args]);
+  const ran = await runTool('env', [`PATH=${dirname(process.execPath)}:${process.env['PATH']}`, 'sh', script, ...args]);
   if (ran.code !== 0) throw new Error(`agent.sh ${args[0]}: ${ran.code} ${ran.stderr}`);
   return ran.stdout.toString('latin1').trim();
 }

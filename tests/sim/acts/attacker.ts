@@ -1,6 +1,6 @@
 /** Attackers, one kind per run. Each uses what it has stolen, and the checks verify that it gains nothing more. */
 import { encodeBase64url } from '@rollcall/core/bytes';
-import { generateHostKey } from '@rollcall/core/seal';
+import { generateHostKey, suiteOf } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { Disk } from '../machines/disk.ts';
 import type { Request } from '../machines/exchange.ts';
@@ -115,13 +115,13 @@ function heartbeat(world: World, host: string, bearer: string): void {
   const { dice, snapshot } = world;
   if (dice.chance(0.1)) guessKeyProof(world, host, bearer);
   const wanted = snapshot.assignments.get(host);
-  const key = dice.chance(0.5) ? generateHostKey(dice.bytes).public.bytes : dice.bytes(dice.pick([31, 32]));
+  const key = dice.chance(0.3) ? generateHostKey(dice.bytes).public.bytes : dice.bytes(dice.pick([31, 32, 32, 1_216]));
   const others = [...snapshot.hosts.keys()].filter((id) => id !== host);
   const body: HeartbeatBody = {
     ...(others.length > 0 && dice.chance(0.2) ? { host: dice.pick(others) } : {}),
     instance: encodeBase64url(dice.bytes(16)),
     seq: dice.below(1_000_000),
-    hostKey: { suite: 'x25519', public: encodeBase64url(key) },
+    hostKey: { suite: suiteOf(key), public: encodeBase64url(key) },
     held: { master: { epoch: wanted?.epoch ?? 1, revision: (wanted?.revision ?? 0) + dice.below(2) } },
     refused: dice.chance(0.3) ? [{ secret: 'master', reason: 'delivery_unopenable' }] : [],
     agent: { version: '9.9.9' },

@@ -1,6 +1,6 @@
 /** Operator commands and attacks that lead to recoveries and host key rotations. */
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
-import { generateHostKey } from '@rollcall/core/seal';
+import { answerChallenge, generateHostKey, keyProofSubject } from '@rollcall/core/seal';
 import {
   type Actor,
   approveRecovery,
@@ -9,9 +9,11 @@ import {
   retireRotation,
   startRotation,
 } from '@rollcall/hub/parts';
+import type { KeyProofBody } from '@rollcall/protocol';
+import type { AgentMachine } from '../machines/agent-machine.ts';
 import { Disk } from '../machines/disk.ts';
 import { isOver } from '../machines/store-snapshot.ts';
-import { pinOf } from '../reference-recovery.ts';
+import { pinnedKeyOf, pinOf } from '../reference-recovery.ts';
 import type { World } from '../world.ts';
 import type { Act } from './operator.ts';
 
@@ -58,6 +60,33 @@ export function cloneHost(world: World): void {
   world.ledger.tainted.add(original.host);
   world.ledger.copied.add(original.host);
   world.addMachine(name, original.host, new Disk(original.disk.contents())).start();
+  askForDowngrade(world, original);
+}
+
+/** An attacker who copied a disk proves its X-Wing key, and names an X25519 key as the next one. */
+function askForDowngrade(world: World, { host, state }: AgentMachine): void {
+  const { dice } = world;
+  const { hub } = world.hub;
+  const key = state?.durable.hostKeys[0];
+  if (hub === undefined || key?.suite !== 'x-wing' || hub.registry.get(host)?.pinFingerprint !== key.public.fingerprint)
+    return;
+  const next = generateHostKey(dice.bytes, 'x25519').public;
+  const counted = { counter: state?.durable.counter ?? 0, attempt: dice.bytes(16) };
+  const { challenge } = challengeHost(hub, { host, purpose: 'continuity', suite: 'x-wing' }, key.public.bytes);
+  const { answer } = answerChallenge(challenge, { host, hostKeys: [key], subject: keyProofSubject(counted, next) });
+  world.coverage.note('a stolen key asked for a downgrade');
+  sendProof(
+    world,
+    { 'x-rollcall-host': host },
+    {
+      host,
+      id: challenge.id,
+      answer: encodeBase64url(answer),
+      counter: counted.counter,
+      attempt: encodeBase64url(counted.attempt),
+      nextKey: next.published,
+    },
+  );
 }
 
 /** An attacker with a bearer gets a real challenge, cannot open it, and guesses the answer. */
@@ -68,17 +97,20 @@ export function guessKeyProof(world: World, host: string, bearer: string): void 
   } = world;
   if (hub === undefined) return;
   const purpose = dice.pick(['recovery', 'continuity'] as const);
-  const nextKey = { suite: 'x25519', public: encodeBase64url(generateHostKey(dice.bytes).public.bytes) };
+  const nextKey = generateHostKey(dice.bytes).public.published;
   const body = {
     host,
-    id: challengeHost(hub, { host, purpose }).challenge.id,
+    id: challengeHost(hub, { host, purpose, suite: 'x-wing' }, pinnedKeyOf(world, host)).challenge.id,
     answer: encodeBase64url(dice.bytes(32)),
     counter: dice.below(3),
     attempt: encodeBase64url(dice.bytes(16)),
     ...(purpose === 'recovery' ? {} : { nextKey }),
   };
-  const headers = { authorization: `Bearer ${bearer}`, 'x-rollcall-host': host };
-  const request = { from: 'attacker', path: '/v1/key-proof', headers, tokens: [], body: utf8(JSON.stringify(body)) };
   world.coverage.note('an attacker guessed a key proof');
-  world.scheduler.after(dice.below(50), 'request attacker', () => world.receive(request, () => undefined));
+  sendProof(world, { authorization: `Bearer ${bearer}`, 'x-rollcall-host': host }, body);
+}
+
+function sendProof(world: World, headers: Readonly<Record<string, string>>, body: KeyProofBody): void {
+  const request = { from: 'attacker', path: '/v1/key-proof', headers, tokens: [], body: utf8(JSON.stringify(body)) };
+  world.scheduler.after(world.dice.below(50), 'request attacker', () => world.receive(request, () => undefined));
 }

@@ -79,7 +79,7 @@ export const trustBugs: readonly Bug[] = [
     description: 'deliveries are encrypted to a key that waits for approval',
     file: 'hub/dist/hosts/publish-host-key.js',
     from: "    switch (decision.kind) {\n        case 'refused':",
-    to: "    if (decision.kind === 'pending' && publication.body.hostKey.public && BUG()) entry.pinPublicText = publication.body.hostKey.public, entry.pinFingerprint = decision.fingerprint, entry.assignments.forEach((assignment) => (assignment.delivery = null));\n    switch (decision.kind) {\n        case 'refused':",
+    to: "    if (decision.kind === 'pending' && publication.body.hostKey.public && BUG()) entry.pendingKey = sent.key.bytes, hub.registry.readPinnedKey = ((read) => async (host) => host.pendingKey ?? read(host))(hub.registry.readPinnedKey), entry.pinFingerprint = decision.fingerprint, entry.assignments.forEach((assignment) => (assignment.delivery = null));\n    switch (decision.kind) {\n        case 'refused':",
     breaks: 'sealed delivery',
   },
   {

@@ -6,6 +6,7 @@ import { challengeHost, type Hub } from '@rollcall/hub/parts';
 import type { CertificateBody, HeartbeatBody } from '@rollcall/protocol';
 import { createRequest } from '../machines/certificate-keys.ts';
 import { type Request, readJson } from '../machines/exchange.ts';
+import { pinnedKeyOf } from '../reference-recovery.ts';
 import type { World } from '../world.ts';
 import { noteProof } from './issuing-checks.ts';
 import { type CertificateLedger, SERVICE } from './ledger.ts';
@@ -36,7 +37,7 @@ const requestCertificate: Attack = (world, ledger, hub) => {
   const use = dice.pick(['client', 'listener', SERVICE] as const);
   const { csr } = createRequest(dice, host);
   noteProof(ledger, csr, hostKeys);
-  const { challenge } = challengeHost(hub, { host, purpose: 'certificate' });
+  const { challenge } = challengeHost(hub, { host, purpose: 'certificate', suite: 'x-wing' }, pinnedKeyOf(world, host));
   let answer = dice.bytes(32);
   try {
     ({ answer } = answerChallenge(challenge, {

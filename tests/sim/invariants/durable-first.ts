@@ -1,6 +1,6 @@
 /** Durable first: an agent writes key material to disk before it uses it, and never overwrites its host key. */
 import { decodeBase64url } from '@rollcall/core/bytes';
-import { parseHostPublicKey, restoreHostKey } from '@rollcall/core/seal';
+import { HostKeyPair, type HostKeySuite, parseHostPublicKey } from '@rollcall/core/seal';
 import type { HeartbeatBody, JoinBody, KeyProofBody } from '@rollcall/protocol';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { readJson } from '../machines/exchange.ts';
@@ -92,15 +92,27 @@ function durable({ disk }: AgentMachine): readonly Durable[] {
 const durableKeys = (machine: AgentMachine) => new Set(durable(machine).flatMap(({ fingerprints }) => fingerprints));
 const durableRevisions = (machine: AgentMachine) => new Set(durable(machine).map(({ revision }) => revision));
 
+const fingerprints = new Map<string, string>();
+
+/** Cached, because expanding a key costs more than the rest of a write. */
+function fingerprintOf({ suite, private: text }: { suite: HostKeySuite; private: string }): string {
+  const expand = () => new HostKeyPair(suite, decodeBase64url(text) as Uint8Array).public.fingerprint;
+  const fingerprint = fingerprints.get(suite + text) ?? expand();
+  fingerprints.set(suite + text, fingerprint);
+  return fingerprint;
+}
+
 function readSlot(slot: Uint8Array): Durable | null {
   try {
     const text = Buffer.from(slot).toString('utf8');
     const { state } = JSON.parse(text.slice(text.indexOf('\n') + 1)) as {
-      state: { hostKeys: { private: string }[]; assignments: { secret: string; revision: number }[] };
+      state: {
+        hostKeys: { suite: HostKeySuite; private: string }[];
+        assignments: { secret: string; revision: number }[];
+      };
     };
-    const secrets = state.hostKeys.map((key) => decodeBase64url(key.private) as Uint8Array);
     return {
-      fingerprints: secrets.map((secret) => restoreHostKey(secret).public.fingerprint),
+      fingerprints: state.hostKeys.map(fingerprintOf),
       revision: state.assignments.find((assignment) => assignment.secret === 'master')?.revision ?? 0,
     };
   } catch {

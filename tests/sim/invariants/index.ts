@@ -11,6 +11,7 @@ import { hubClockForTokens } from './hub-clock-tokens.ts';
 import type { Check } from './invariant.ts';
 import { keyProofs } from './key-proofs.ts';
 import { noCachedRefusals } from './no-cached-refusals.ts';
+import { noDowngrade } from './no-downgrade.ts';
 import { noSecretInOutput } from './no-secret-in-output.ts';
 import { noTrustFromABearer } from './no-trust-from-a-bearer.ts';
 import { proofByUse } from './proof-by-use.ts';
@@ -34,6 +35,7 @@ export const checks: readonly Check[] = [
   ...containment,
   ...containmentForTokens,
   ...noTrustFromABearer,
+  ...noDowngrade,
   ...keyProofs,
   ...sealedDelivery,
   ...atomicAndForward,

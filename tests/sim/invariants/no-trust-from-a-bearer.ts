@@ -1,7 +1,7 @@
 /** No trust from a bearer: only a join, an approval, an accepted first use or the pinned key itself changes a pin. */
 import { decodeBase64url, equalBytes } from '@rollcall/core/bytes';
 import { joinKey, joinProof, parseJoinToken } from '@rollcall/core/keys';
-import { parseHostPublicKey } from '@rollcall/core/seal';
+import { HostPublicKey } from '@rollcall/core/seal';
 import type { JoinBody } from '@rollcall/protocol';
 import { type Request, readJson } from '../machines/exchange.ts';
 import type { StoreSnapshot } from '../machines/store-snapshot.ts';
@@ -124,7 +124,7 @@ function provenKey(ledger: World['ledger'], request: Request): string | undefine
       token.host === host && equalBytes(joinProof(joinKey(parseJoinToken(token.text).secret), claim), bytes(proof)),
   );
   if (!isProven) return undefined;
-  return `${host} ${parseHostPublicKey({ suite: 'x25519', public: claim.hostPublicKey }).fingerprint}`;
+  return `${host} ${new HostPublicKey(claim.hostPublicKey).fingerprint}`;
 }
 
 /** Whether a machine that had the former key asked for the new one. */

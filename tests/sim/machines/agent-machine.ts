@@ -257,10 +257,10 @@ export class AgentMachine {
   #given(): Given {
     const { tokenText } = this;
     if (tokenText === undefined) return this.fleet ?? {};
-    return {
-      ...this.fleet,
-      joining: { token: parseJoinToken(tokenText), digest: tokenDigest(tokenText) },
-    };
+    const { suite, ...ofFirstRelease } = parseJoinToken(tokenText);
+    // One host gets the tokens of release 0.1.0. It joins with an X25519 key, and then has to replace that key.
+    const token = suite === undefined || this.host.endsWith('-1') ? ofFirstRelease : { ...ofFirstRelease, suite };
+    return { ...this.fleet, joining: { token, digest: tokenDigest(tokenText) } };
   }
 
   #transport(): Transport {

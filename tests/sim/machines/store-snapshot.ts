@@ -15,6 +15,7 @@ export interface HostKeyRow {
   readonly host: string;
   readonly fingerprint: string;
   readonly state: 'pinned' | 'pending' | 'observed' | 'approved';
+  readonly public: Uint8Array | null;
   readonly first_use_until: number | null;
   readonly trust_source: string | null;
   readonly proofs: string | null;

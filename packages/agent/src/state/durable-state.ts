@@ -17,13 +17,7 @@ import {
 } from '@rollcall/core/json';
 import { parseHostId, parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import {
-  type Assignment,
-  encodeAssignment,
-  type HostKeyPair,
-  parseAssignment,
-  restoreHostKey,
-} from '@rollcall/core/seal';
+import { type Assignment, encodeAssignment, HostKeyPair, isHostKeySuite, parseAssignment } from '@rollcall/core/seal';
 import { type Certificates, encodeCertificates, parseCertificates } from './certificates.ts';
 import { encodeWitness, parseWitness } from './witness.ts';
 
@@ -105,7 +99,7 @@ export function encodeDurableState(state: DurableState): JsonObject {
       : { bundle: { id: state.bundle.id, issuer: encodeBase64url(state.bundle.issuer) } }),
     ...(state.incarnation === undefined ? {} : { incarnation: state.incarnation }),
     hostKeys: state.hostKeys.map((pair) => ({
-      suite: pair.public.suite,
+      suite: pair.suite,
       private: encodeBase64url(pair.private.reveal()),
     })),
     ...(state.counter === undefined ? {} : { counter: state.counter }),
@@ -212,8 +206,9 @@ function parseProving(proving: JsonObject): NonNullable<DurableState['proving']>
 function readHostKeys(value: JsonValue | undefined): readonly HostKeyPair[] {
   const pairs = readList(value, 'hostKeys', limits.hostKeysPerHost, (item) => {
     const pair = readObject(item, 'hostKeys');
-    if (readMember(pair, 'suite') !== 'x25519') throw malformed('hostKeys.suite');
-    return restoreHostKey(readBytes(readMember(pair, 'private'), 'hostKeys.private', KEY_BYTES));
+    const suite = readMember(pair, 'suite');
+    if (!isHostKeySuite(suite)) throw malformed('hostKeys.suite');
+    return new HostKeyPair(suite, readBytes(readMember(pair, 'private'), 'hostKeys.private', KEY_BYTES));
   });
   // A state without a key must not be mistaken for a host that needs a new one.
   if (pairs.length === 0) throw malformed('hostKeys');

@@ -65,7 +65,12 @@ export function formatHost(answer: ShowHostAnswer, view: View): string[] {
     ...authMethodFields(answer.authMethods, view),
     ...tokenFields(answer, view),
     ['pin', host.pin === null ? { text: 'none', paint: style.warn } : `trust source ${host.pin.trustSource}`],
-    ...(host.pin === null ? [] : ([['', host.pin.fingerprint]] as [string, Cell][])),
+    ...(host.pin === null
+      ? []
+      : ([
+          ['', suiteCell(host.pin.suite, view)],
+          ['', host.pin.fingerprint],
+        ] as [string, Cell][])),
     ...(host.pending
       ? ([
           [
@@ -179,7 +184,14 @@ function statusCell(host: HostRow, { style }: View): Cell {
 
 function pinCell(host: HostRow, { style }: View): Cell {
   if (host.pending) return { text: 'PENDING', paint: style.bad };
-  return host.pin === null ? { text: 'none', paint: style.warn } : host.pin.trustSource;
+  if (host.pin === null) return { text: 'none', paint: style.warn };
+  const { trustSource, suite } = host.pin;
+  return suite === 'x25519' ? { text: `${trustSource} (x25519)`, paint: style.warn } : trustSource;
+}
+
+export function suiteCell(suite: string | undefined, { style }: View): Cell {
+  if (suite === 'x-wing') return 'x-wing (post-quantum)';
+  return { text: `${suite ?? 'x25519'} (not post-quantum)`, paint: style.warn };
 }
 
 function provenText(host: HostRow): string {

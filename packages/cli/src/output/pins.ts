@@ -4,7 +4,7 @@
  */
 import { countOf, fingerprintStart, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { ListPinsAnswer, PendingPin, ShowPinAnswer } from '@rollcall/protocol';
-import { formatUnreadable } from './hosts.ts';
+import { formatUnreadable, suiteCell } from './hosts.ts';
 import { formatFields, type View, wrap } from './page.ts';
 import type { Cell } from './table.ts';
 
@@ -29,6 +29,7 @@ export function formatPin(answer: ShowPinAnswer, view: View): string[] {
       ? [['pin', { text: 'none', paint: view.style.warn }]]
       : [
           ['pin', pin.fingerprint],
+          ['suite', suiteCell(pin.suite, view)],
           ['trust', trustSourceText(pin.trustSource)],
           ['since', formatInstant(pin.since, view.nowMs)],
           ['last seen', formatAge(pin.lastSeenAt, view.nowMs)],

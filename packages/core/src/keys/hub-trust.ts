@@ -36,6 +36,8 @@ export interface HubRootFile {
   readonly serial?: number;
   /** Base addresses. Agents try them in this order. */
   readonly hubs: readonly string[];
+  /** The suite of a new host key. Absent if the hub is of release 0.1.0, which accepts only X25519. */
+  readonly suite?: 'x-wing';
 }
 
 /** The value of an `rce_` token. Each host that it names can join once. */
@@ -92,7 +94,7 @@ export function parseHubRootFile(source: string | Uint8Array): HubRootFile {
   return withErrorCode('malformed_file', () => parseHubTrust(readObject(parseJson(text ?? ''), 'file')));
 }
 
-function hubTrustJson({ trustDomain, root, spki, hubs, serial }: HubRootFile): JsonObject {
+function hubTrustJson({ trustDomain, root, spki, hubs, serial, suite }: HubRootFile): JsonObject {
   return {
     v: FORMAT,
     trustDomain,
@@ -100,6 +102,7 @@ function hubTrustJson({ trustDomain, root, spki, hubs, serial }: HubRootFile): J
     spki: spki.map(encodeBase64url),
     hubs,
     ...(serial === undefined ? {} : { serial }),
+    ...(suite === undefined ? {} : { suite }),
   };
 }
 
@@ -112,6 +115,8 @@ function parseHubTrust(value: JsonObject): HubRootFile {
     spki: readNonEmptyArray(readMember(value, 'spki'), 'spki', (item) => readBytes(item, 'spki', SHA256_BYTES)),
     hubs: readNonEmptyArray(readMember(value, 'hubs'), 'hubs', readHubAddress),
     ...(serial === undefined ? {} : { serial: readInteger(serial, 'serial') }),
+    // A later release may name a newer suite. It must not make this agent fall back to X25519.
+    ...(readMember(value, 'suite') === undefined ? {} : { suite: 'x-wing' as const }),
   };
 }
 

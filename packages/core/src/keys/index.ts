@@ -22,6 +22,7 @@ export {
 } from './hub-trust.ts';
 export {
   type CsrUse,
+  HOST_PUBLIC_KEY_BYTES,
   type JoiningClaim,
   joinKey,
   joinProof,

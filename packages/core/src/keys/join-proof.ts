@@ -6,10 +6,11 @@ import { hkdfExpand } from './hkdf-sha256.ts';
 import { parseHostId } from './names.ts';
 import { revealAs, type SecretBytes } from './secret-bytes.ts';
 import { hmacSha256, SHA256_BYTES, sha256 } from './sha256.ts';
-import { X25519_KEY_BYTES } from './x25519.ts';
 
 export const JOIN_SECRET_BYTES = 32;
 export const INSTANCE_BYTES = 16;
+/** Of X-Wing, and of X25519. */
+export const HOST_PUBLIC_KEY_BYTES: readonly number[] = [1_216, 32];
 
 /** What the certificate is for: calling the hub, the host's own listener, or a program with a service identity. */
 export type CsrUse = 'client' | 'listener' | `service/${string}`;
@@ -41,7 +42,8 @@ export function joinKey(secret: Uint8Array | SecretBytes<'join-token'>): Uint8Ar
 /** HMAC-SHA256(K, "rollcall/enrol-proof/v1" 0 host 0 hostKey 0 SHA-256(csr or empty) [use] 0 instance). */
 export function joinProof(key: Uint8Array, claim: JoiningClaim): Uint8Array {
   assertBytes('key', key, SHA256_BYTES);
-  assertBytes('hostPublicKey', claim.hostPublicKey, X25519_KEY_BYTES);
+  if (!HOST_PUBLIC_KEY_BYTES.includes(claim.hostPublicKey.length))
+    throw new TypeError('joinProof: hostPublicKey must be 1216 or 32 bytes');
   assertBytes('instance', claim.instance, INSTANCE_BYTES);
   const request = claim.csr === undefined ? sha256(new Uint8Array()) : csrBinding(claim.csr, claim.csrUse);
   const host = parseHostId(claim.host);

@@ -18,8 +18,8 @@ import {
   createHubKey,
   createHubRoot,
   generateHostKey,
+  HostKeyPair,
   openDelivery,
-  restoreHostKey,
   sealDelivery,
 } from '../seal/index.ts';
 import { seededRandom } from '../testing/seeded-random.ts';
@@ -162,9 +162,8 @@ describe('what an attacker can never do', () => {
       random,
     });
     const open = (private_: Uint8Array) => {
-      const { private: key } = restoreHostKey(private_);
       // An attacker can claim the fingerprint of the pinned key, but needs its private half.
-      const claimed = { public: hostKey.public, private: key };
+      const claimed = Object.defineProperty(new HostKeyPair('x-wing', private_), 'public', { value: hostKey.public });
       const context = {
         host: HOST,
         hostKeys: [claimed],

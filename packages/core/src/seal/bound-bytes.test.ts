@@ -14,7 +14,8 @@ import { signStatement } from './statement.ts';
 const random = seededRandom('bound bytes');
 const root = createHubRoot(random);
 const hubKey = createHubKey(random, root, 2);
-const { public: recipient, private: privateKey } = generateHostKey(random);
+const hostKey = generateHostKey(random);
+const recipient = hostKey.public;
 const fingerprint = Buffer.from(recipient.fingerprint, 'hex');
 
 const bytes = (text: string) => decodeBase64url(text) as Uint8Array;
@@ -39,7 +40,7 @@ test('a delivery', () => {
   const envelope = sealDelivery({ host: 'agent-7', assignment, recipient, hubKey, random });
   const aad = Buffer.concat([Buffer.from('agent-7\0shared-token\x007\x009\x004\0'), fingerprint]);
   const [enc, ct] = [bytes(envelope.enc), bytes(envelope.ct)];
-  const opened = openBase({ privateKey, enc, info: utf8('rollcall/delivery/v1'), aad, ct });
+  const opened = openBase({ hostKey, enc, info: utf8('rollcall/delivery/v1'), aad, ct });
   expect(Buffer.from(opened).toString()).toBe(
     '{"accept":[{"value":"a token","version":4}],"epoch":7,"issuedAt":"2026-11-29T12:00:00Z","revision":9,"secret":"shared-token","send":4}',
   );
@@ -65,5 +66,5 @@ test('a challenge', () => {
   const sealed = sealChallenge({ host: 'agent-7', purpose: 'recovery', recipient, id, nonce, random });
   const aad = Buffer.concat([Buffer.from('agent-7\0recovery\0'), fingerprint, Buffer.from('\0'), hash(id)]);
   const info = utf8('rollcall/challenge/v1');
-  expect(openBase({ privateKey, enc: bytes(sealed.enc), info, aad, ct: bytes(sealed.ct) })).toEqual(nonce);
+  expect(openBase({ hostKey, enc: bytes(sealed.enc), info, aad, ct: bytes(sealed.ct) })).toEqual(nonce);
 });

@@ -2,7 +2,6 @@ import { createHmac } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { encodeBase64url, encodeHex } from '../bytes.ts';
 import type { JsonValue } from '../json.ts';
-import { SecretBytes } from '../keys/secret-bytes.ts';
 import { limits } from '../limits.ts';
 import { faultOf, refusalOf } from '../refusal.fixture.ts';
 import { seededRandom } from '../testing/seeded-random.ts';
@@ -65,7 +64,7 @@ describe.each(subjects)('a challenge for $purpose', (subject) => {
     ['with another id', () => verdict({ ...challenge, id: encodeBase64url(random(80)) }), 'challenge_unopenable'],
     [
       'with another enc',
-      () => verdict({ ...challenge, enc: encodeBase64url(next.public.bytes) }),
+      () => verdict({ ...challenge, enc: encodeBase64url(pinned.public.encapsulate(random).enc) }),
       'challenge_unopenable',
     ],
     ['with another ct', () => verdict({ ...challenge, ct: encodeBase64url(random(48)) }), 'challenge_unopenable'],
@@ -117,16 +116,14 @@ test('a decoy has the same form as a real challenge', () => {
   expect(shape(generateHostKey(random))).toEqual(shape(pinned));
 });
 
-test('an unusable private key is an error, not a wrong key', () => {
-  const challenge = sealChallenge({ host, purpose: 'recovery', recipient: pinned.public, id, nonce, random });
+test('a padded challenge for an X25519 key has the size of one for X-Wing, and only that key answers it', () => {
+  const old = generateHostKey(random, 'x25519');
   const subject = { purpose: 'recovery', counter: 0, attempt: new Uint8Array(16) } as const;
-  const answerBy = (secret: SecretBytes) => {
-    const broken = { public: pinned.public, private: secret as SecretBytes<'host-private-key'> };
-    return refusalOf(() => answerChallenge(challenge, { host, hostKeys: [next, broken, pinned], subject }));
-  };
-  expect(answerBy(new SecretBytes('hub-key', pinned.private.reveal()))).toBe('TypeError');
-  expect(answerBy(new SecretBytes('host-private-key', random(31)))).toBe('malformed_key');
-  expect(answerBy(pinned.private)).toBe('accepted');
+  const input = { host, purpose: 'recovery', id, nonce, random, padWith: next.public.bytes } as const;
+  const padded = sealChallenge({ ...input, recipient: old.public });
+  expect(padded.enc).toHaveLength(sealChallenge({ ...input, recipient: pinned.public }).enc.length);
+  expect(refusalOf(() => answerChallenge(padded, { host, hostKeys: [next], subject }))).toBe('challenge_unopenable');
+  expect(refusalOf(() => answerChallenge(padded, { host, hostKeys: [next, old], subject }))).toBe('accepted');
 });
 
 test('wrong arguments throw a TypeError', () => {
@@ -140,8 +137,8 @@ test('wrong arguments throw a TypeError', () => {
   const answer = new Uint8Array(32);
   expect(() => verifyAnswer(answer, { host, nonce: random(31), subject })).toThrow(TypeError);
   expect(() => verifyAnswer(answer, { host, nonce, subject: { ...subject, attempt: random(15) } })).toThrow(TypeError);
-  const { suite, bytes, fingerprint, keyObject } = pinned.public;
-  const lookalike = { suite, bytes, fingerprint, keyObject } as HostPublicKey;
+  const { suite, bytes, fingerprint } = pinned.public;
+  const lookalike = { suite, bytes, fingerprint } as HostPublicKey;
   expect(() => sealChallenge({ ...input, recipient: lookalike })).toThrow(TypeError);
   // @ts-expect-error a hub key cannot be the recipient
   expect(() => sealChallenge({ ...input, recipient: createHubKey(random, createHubRoot(random), 1) })).toThrow(

@@ -1,6 +1,6 @@
 /** Challenges: a host proves that it has the private half of its pinned key by decrypting a nonce. */
 import { timingSafeEqual } from 'node:crypto';
-import { encodeBase64url, joinNul, utf8 } from '../bytes.ts';
+import { concatBytes, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
 import { RollcallError } from '../errors.ts';
 import { type JsonObject, type JsonValue, readBytes, readMember, readObject } from '../json.ts';
 import { type CsrUse, csrBinding, INSTANCE_BYTES } from '../keys/join-proof.ts';
@@ -8,10 +8,10 @@ import { parseHostId, parsePurpose } from '../keys/names.ts';
 import { hmacSha256, sha256 } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 import { withErrorCode } from '../with-error-code.ts';
-import { ENC_BYTES } from './dhkem.ts';
-import { rawFingerprint } from './envelope.ts';
-import { type HostKeyPair, HostPublicKey } from './host-key.ts';
+import { rawFingerprint, readEnc } from './envelope.ts';
+import { type HostKeyPair, HostPublicKey, kems } from './host-key.ts';
 import { openBase, sealBase } from './hpke.ts';
+import { mlKemCiphertext } from './x-wing.ts';
 
 export const CHALLENGE_NONCE_BYTES = 32;
 
@@ -47,6 +47,11 @@ export interface SealChallengeInput {
   readonly purpose: ChallengePurpose;
   /** The pinned key of the host, or any key for a decoy. */
   readonly recipient: HostPublicKey;
+  /**
+   * Any X-Wing public key. An ML-KEM ciphertext for it then precedes the `enc` of an X25519 recipient, so that the
+   * challenge looks and costs the same as one for an X-Wing key.
+   */
+  readonly padWith?: Uint8Array | undefined;
   /** The hub's own encrypted record of host, purpose, fingerprint, nonce and expiry. */
   readonly id: Uint8Array;
   /** 32 random bytes, which the caller also stores in its record. */
@@ -54,14 +59,17 @@ export interface SealChallengeInput {
   readonly random: (n: number) => Uint8Array;
 }
 
-export function sealChallenge({ host, purpose, recipient, id, nonce, random }: SealChallengeInput): Challenge {
+export function sealChallenge(input: SealChallengeInput): Challenge {
+  const { host, purpose, recipient, padWith, id, nonce, random } = input;
   if (!(recipient instanceof HostPublicKey)) throw new TypeError('sealChallenge: recipient must be a host key');
   if (nonce.length !== CHALLENGE_NONCE_BYTES) throw new TypeError('sealChallenge: nonce must be 32 bytes');
   if (id.length === 0 || id.length > limits.challengeIdMaxBytes)
     throw new TypeError('sealChallenge: id is empty or too long');
   const aad = challengeAad(host, purpose, recipient, id);
   const { enc, ct } = sealBase({ recipient, info: CHALLENGE_INFO, aad, plaintext: nonce, random });
-  return { id: encodeBase64url(id), purpose, enc: encodeBase64url(enc), ct: encodeBase64url(ct) };
+  const isPadded = padWith !== undefined && recipient.suite === 'x25519';
+  const padded = isPadded ? concatBytes(mlKemCiphertext(padWith), enc) : enc;
+  return { id: encodeBase64url(id), purpose, enc: encodeBase64url(padded), ct: encodeBase64url(ct) };
 }
 
 /**
@@ -105,9 +113,10 @@ function challengeAad(host: string, purpose: string, recipient: HostPublicKey, i
   return joinNul(parseHostId(host), parsePurpose(purpose), rawFingerprint(recipient.fingerprint), sha256(id));
 }
 
-function tryOpen(hostKey: HostKeyPair, enc: Uint8Array, ct: Uint8Array, aad: Uint8Array): Uint8Array | undefined {
+function tryOpen(hostKey: HostKeyPair, padded: Uint8Array, ct: Uint8Array, aad: Uint8Array): Uint8Array | undefined {
+  const enc = padded.subarray(-kems[hostKey.suite].encBytes);
   try {
-    return openBase({ privateKey: hostKey.private, enc, info: CHALLENGE_INFO, aad, ct });
+    return openBase({ hostKey, enc, info: CHALLENGE_INFO, aad, ct });
   } catch (error) {
     // The challenge may be encrypted to another key of this host.
     if (error instanceof RollcallError && error.code === 'open_failed') return undefined;
@@ -142,7 +151,7 @@ function parseChallenge(json: JsonValue) {
   return {
     id: readBytes(readMember(value, 'id'), 'id', { maxBytes: limits.challengeIdMaxBytes }),
     purpose: parsePurpose(readMember(value, 'purpose')),
-    enc: readBytes(readMember(value, 'enc'), 'enc', ENC_BYTES),
+    enc: readEnc(value),
     ct: readBytes(readMember(value, 'ct'), 'ct', SEALED_NONCE_BYTES),
   };
 }

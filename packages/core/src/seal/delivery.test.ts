@@ -392,8 +392,8 @@ describe('keys for another purpose', () => {
     // The compiler accepts an object with the same members.
     const lookalike = Object.assign({}, hubKey, { sign: (message: Uint8Array) => hubKey.sign(message) });
     expect(() => sealDelivery({ ...input, recipient: hostKey.public, hubKey: lookalike })).toThrow(TypeError);
-    const { suite, bytes, fingerprint, keyObject } = hostKey.public;
-    const recipient = { suite, bytes, fingerprint, keyObject } as HostPublicKey;
+    const { suite, bytes, fingerprint } = hostKey.public;
+    const recipient = { suite, bytes, fingerprint } as HostPublicKey;
     expect(() => sealDelivery({ ...input, recipient, hubKey })).toThrow(TypeError);
     expect(verdict(wire(sealDelivery({ ...input, recipient: hostKey.public, hubKey })))).toBe('accepted');
   });

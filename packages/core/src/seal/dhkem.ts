@@ -1,5 +1,4 @@
-/** DHKEM(X25519, HKDF-SHA256), the key encapsulation of HPKE (RFC 9180 §4.1). */
-import type { KeyObject } from 'node:crypto';
+/** DHKEM(X25519, HKDF-SHA256) (RFC 9180 §4.1), for the host keys of release 0.1.0. */
 import { concatBytes, utf8 } from '../bytes.ts';
 import {
   agreeX25519,
@@ -9,33 +8,43 @@ import {
   X25519_KEY_BYTES,
   x25519PublicKey,
 } from '../keys/x25519.ts';
+import type { Kem } from './kem.ts';
 import { createLabeledKdf } from './labeled-kdf.ts';
 
-/** Length of an encapsulated key. */
-export const ENC_BYTES: number = X25519_KEY_BYTES;
+export const dhkem: Kem = {
+  id: 0x0020,
+  publicBytes: X25519_KEY_BYTES,
+  encBytes: X25519_KEY_BYTES,
+
+  derivePrivate: deriveX25519Private,
+
+  importPublic(publicKey) {
+    assertX25519Public(publicKey);
+    return (random) => {
+      const ephemeral = importX25519Private(deriveX25519Private(random(X25519_KEY_BYTES)));
+      const enc = x25519PublicKey(ephemeral);
+      const dh = agreeX25519(ephemeral, importX25519Public(publicKey));
+      return { enc, sharedSecret: extractAndExpand(dh, enc, publicKey) };
+    };
+  },
+
+  importPrivate(bytes) {
+    const privateKey = importX25519Private(bytes);
+    const publicKey = x25519PublicKey(privateKey);
+    return {
+      publicKey,
+      decapsulate(enc) {
+        assertX25519Public(enc);
+        return extractAndExpand(agreeX25519(privateKey, importX25519Public(enc)), enc, publicKey);
+      },
+    };
+  },
+};
 
 /** DeriveKeyPair (RFC 9180 §7.1.3). `ikm` is 32 random bytes. */
-export function deriveX25519Private(ikm: Uint8Array): Uint8Array {
+function deriveX25519Private(ikm: Uint8Array): Uint8Array {
   if (ikm.length !== X25519_KEY_BYTES) throw new TypeError('deriveX25519Private: ikm must be 32 bytes');
   return expandSk(extractDkpPrk(EMPTY, ikm));
-}
-
-/** Encap (RFC 9180 §4.1). The ephemeral key is derived from `ikm`: 32 new random bytes. */
-export function encapsulate(
-  recipient: { readonly bytes: Uint8Array; readonly keyObject: KeyObject },
-  ikm: Uint8Array,
-): { readonly enc: Uint8Array; readonly sharedSecret: Uint8Array } {
-  const ephemeral = importX25519Private(deriveX25519Private(ikm));
-  const enc = x25519PublicKey(ephemeral);
-  const dh = agreeX25519(ephemeral, recipient.keyObject);
-  return { enc, sharedSecret: extractAndExpand(dh, enc, recipient.bytes) };
-}
-
-/** Decap (RFC 9180 §4.1). Throws `malformed_key` if `enc` is not a usable public key. */
-export function decapsulate(privateKey: KeyObject, enc: Uint8Array): Uint8Array {
-  assertX25519Public(enc);
-  const dh = agreeX25519(privateKey, importX25519Public(enc));
-  return extractAndExpand(dh, enc, x25519PublicKey(privateKey));
 }
 
 function extractAndExpand(dh: Uint8Array, enc: Uint8Array, recipient: Uint8Array): Uint8Array {

@@ -7,7 +7,7 @@ import { parseHostId, parseSecretName } from '../keys/names.ts';
 import { sha256 } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 import { NOTHING } from './assignment.ts';
-import { ENC_BYTES } from './dhkem.ts';
+import { kems } from './host-key.ts';
 import { type HubKeyRecord, parseRecord } from './hub-key.ts';
 
 /** The envelope in a response. */
@@ -73,11 +73,18 @@ export function parseEnvelope(json: JsonValue): UnverifiedEnvelope {
     revision: readInteger(readMember(value, 'revision'), 'revision'),
     send: readInteger(readMember(value, 'send'), 'send', secret === 'master' ? 1 : NOTHING),
     recipient,
-    enc: readBytes(readMember(value, 'enc'), 'enc', ENC_BYTES),
+    enc: readEnc(value),
     ct: readBytes(readMember(value, 'ct'), 'ct', { maxBytes: limits.envelopeMaxBytes }),
     hubKey: hubKey as JsonValue,
     sig: readBytes(readMember(value, 'sig'), 'sig', ED25519_SIGNATURE_BYTES),
   };
+}
+
+/** The encapsulated key of a delivery or a challenge, with the length of one of the suites. */
+export function readEnc(message: JsonObject): Uint8Array {
+  const enc = readBytes(readMember(message, 'enc'), 'enc', { maxBytes: kems['x-wing'].encBytes });
+  if (Object.values(kems).some(({ encBytes }) => encBytes === enc.length)) return enc;
+  throw new RollcallError('malformed_json', { what: 'enc' });
 }
 
 /** The 32 bytes of a fingerprint, as encrypted and signed data contain them. */

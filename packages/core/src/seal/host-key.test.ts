@@ -5,18 +5,18 @@ import { encodeBase64url } from '../bytes.ts';
 import { readWycheproof } from '../published-vectors.fixture.ts';
 import { faultOf, refusalOf } from '../refusal.fixture.ts';
 import { seededRandom } from '../testing/seeded-random.ts';
-import { fingerprint, generateHostKey, HostPublicKey, parseHostPublicKey, restoreHostKey } from './host-key.ts';
+import { fingerprint, generateHostKey, HostKeyPair, HostPublicKey, parseHostPublicKey } from './host-key.ts';
 
-const pair = generateHostKey(seededRandom('host key'));
+const pair = generateHostKey(seededRandom('host key'), 'x25519');
 const raw = pair.public.bytes;
 const text = encodeBase64url(raw);
 
 test('a pair is restored from its private half', () => {
-  for (const restored of [restoreHostKey(pair.private), restoreHostKey(pair.private.reveal())]) {
+  for (const restored of [new HostKeyPair('x25519', pair.private), new HostKeyPair('x25519', pair.private.reveal())]) {
     expect(restored.public.bytes).toEqual(raw);
     expect(restored.private.reveal()).toEqual(pair.private.reveal());
   }
-  expect(generateHostKey(seededRandom('host key')).public.fingerprint).toBe(pair.public.fingerprint);
+  expect(generateHostKey(seededRandom('host key'), 'x25519').public.fingerprint).toBe(pair.public.fingerprint);
   expect(generateHostKey(seededRandom('another')).public.fingerprint).not.toBe(pair.public.fingerprint);
 });
 
@@ -57,7 +57,7 @@ describe('refuses', () => {
   });
 
   test('a short private key', () => {
-    expect(refusalOf(() => restoreHostKey(new Uint8Array(31)))).toBe('malformed_key');
+    expect(refusalOf(() => new HostKeyPair('x25519', new Uint8Array(31)))).toBe('malformed_key');
   });
 });
 

@@ -1,32 +1,32 @@
-/** Host keys: X25519 key pairs of hosts, which the hub encrypts secrets to. */
-import type { KeyObject } from 'node:crypto';
-import { decodeBase64url, joinNul } from '../bytes.ts';
+/** Host keys: the key pairs of hosts, which the hub encrypts secrets to. */
+import { decodeBase64url, encodeBase64url, joinNul } from '../bytes.ts';
 import { RollcallError } from '../errors.ts';
 import { revealAs, SecretBytes } from '../keys/secret-bytes.ts';
 import { sha256Hex } from '../keys/sha256.ts';
-import {
-  assertX25519Public,
-  importX25519Private,
-  importX25519Public,
-  X25519_KEY_BYTES,
-  x25519PublicKey,
-} from '../keys/x25519.ts';
-import { deriveX25519Private } from './dhkem.ts';
+import type { Random } from '../ports.ts';
+import { dhkem } from './dhkem.ts';
+import type { Decapsulate, Encapsulate, Kem } from './kem.ts';
+import { xWing } from './x-wing.ts';
 
-/** The algorithm of a host key. A host changes it by rotating its key. */
-export type HostKeySuite = 'x25519';
+/** The algorithm of a host key. `x25519` is only for hubs and agents of release 0.1.0 (docs/decisions/066). */
+export type HostKeySuite = 'x-wing' | 'x25519';
+
+export const kems: Readonly<Record<HostKeySuite, Kem>> = { 'x-wing': xWing, x25519: dhkem };
+
+const PRIVATE_KEY_BYTES = 32;
 
 /** A validated public host key. Only instances of this class can be recipients. */
 export class HostPublicKey {
-  readonly suite: HostKeySuite = 'x25519';
+  readonly suite: HostKeySuite;
   readonly #bytes: Uint8Array;
+  readonly #encapsulate: Encapsulate;
   #fingerprint: string | undefined;
-  #keyObject: KeyObject | undefined;
 
-  /** Throws `malformed_key` unless the bytes are canonical and not of low order. */
+  /** Throws `malformed_key` unless the bytes are a canonical and usable key of one of the suites. */
   constructor(bytes: Uint8Array) {
-    assertX25519Public(bytes);
+    this.suite = suiteOf(bytes);
     this.#bytes = new Uint8Array(bytes);
+    this.#encapsulate = kems[this.suite].importPublic(this.#bytes);
   }
 
   /** A copy, so that a validated key cannot be changed. */
@@ -40,38 +40,71 @@ export class HostPublicKey {
     return this.#fingerprint;
   }
 
-  /** For node:crypto. Created at the first use, because most heartbeats only compare the fingerprint. */
-  get keyObject(): KeyObject {
-    this.#keyObject ??= importX25519Public(this.#bytes);
-    return this.#keyObject;
+  /** The key as requests contain it. */
+  get published(): { readonly suite: HostKeySuite; readonly public: string } {
+    return { suite: this.suite, public: encodeBase64url(this.#bytes) };
+  }
+
+  encapsulate(random: Random): ReturnType<Encapsulate> {
+    return this.#encapsulate(random);
   }
 }
 
-export interface HostKeyPair {
-  readonly public: HostPublicKey;
+/** Expands the private key once, at its first use. The public half is computed, so it always matches. */
+export class HostKeyPair {
+  readonly suite: HostKeySuite;
   readonly private: SecretBytes<'host-private-key'>;
+  #expanded: { readonly public: HostPublicKey; readonly decapsulate: Decapsulate } | undefined;
+
+  /** Throws `malformed_key`. */
+  constructor(suite: HostKeySuite, privateKey: Uint8Array | SecretBytes<'host-private-key'>) {
+    this.suite = suite;
+    this.private = new SecretBytes('host-private-key', revealAs('host-private-key', privateKey));
+    if (this.private.length !== PRIVATE_KEY_BYTES) throw new RollcallError('malformed_key');
+  }
+
+  get public(): HostPublicKey {
+    return this.#expand().public;
+  }
+
+  decapsulate(enc: Uint8Array): Uint8Array {
+    return this.#expand().decapsulate(enc);
+  }
+
+  #expand() {
+    if (this.#expanded === undefined) {
+      const { publicKey, decapsulate } = kems[this.suite].importPrivate(this.private.reveal());
+      this.#expanded = { public: new HostPublicKey(publicKey), decapsulate };
+    }
+    return this.#expanded;
+  }
+}
+
+export function generateHostKey(random: Random, suite: HostKeySuite = 'x-wing'): HostKeyPair {
+  return new HostKeyPair(suite, kems[suite].derivePrivate(random(PRIVATE_KEY_BYTES)));
 }
 
 /** Parses a published key, raw or in base64url; throws `malformed_key`. */
 export function parseHostPublicKey(key: { readonly suite?: unknown; readonly public?: unknown }): HostPublicKey {
-  if (key.suite !== 'x25519') throw new RollcallError('malformed_key', { what: 'suite' });
+  if (!isHostKeySuite(key.suite)) throw new RollcallError('malformed_key', { what: 'suite' });
   const bytes = typeof key.public === 'string' ? decodeBase64url(key.public) : key.public;
-  if (!(bytes instanceof Uint8Array)) throw new RollcallError('malformed_key', { what: 'public' });
+  if (!(bytes instanceof Uint8Array) || bytes.length !== kems[key.suite].publicBytes)
+    throw new RollcallError('malformed_key', { what: 'public' });
   return new HostPublicKey(bytes);
 }
 
-/** Creates a key pair from 32 random bytes as in RFC 9180 §7.1.3. */
-export function generateHostKey(random: (n: number) => Uint8Array): HostKeyPair {
-  return restoreHostKey(deriveX25519Private(random(X25519_KEY_BYTES)));
+export function isHostKeySuite(name: unknown): name is HostKeySuite {
+  return name === 'x-wing' || name === 'x25519';
 }
 
-/** Restores the key pair of a stored private key. The public half is computed, so it always matches. */
-export function restoreHostKey(privateKey: Uint8Array | SecretBytes<'host-private-key'>): HostKeyPair {
-  const bytes = revealAs('host-private-key', privateKey);
-  return {
-    public: new HostPublicKey(x25519PublicKey(importX25519Private(bytes))),
-    private: new SecretBytes('host-private-key', bytes),
-  };
+/** The hub stores keys without their suite, because the lengths differ. */
+export function suiteOf(publicKey: Uint8Array): HostKeySuite {
+  return publicKey.length === dhkem.publicBytes ? 'x25519' : 'x-wing';
+}
+
+/** Whether `next` would take a host from post-quantum deliveries back to classical ones. */
+export function isDowngrade(pinned: Uint8Array | undefined, next: HostPublicKey): boolean {
+  return pinned !== undefined && suiteOf(pinned) === 'x-wing' && next.suite !== 'x-wing';
 }
 
 /** Fingerprint of a public key: lowercase hex of SHA-256(suite 0 bytes). */

@@ -4,14 +4,13 @@ import * as panva from 'hpke';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, encodeHex } from '../bytes.ts';
 import { SecretBytes } from '../keys/secret-bytes.ts';
-import { importX25519Private } from '../keys/x25519.ts';
 import { readPublished, unhex } from '../published-vectors.fixture.ts';
 import { refusalOf } from '../refusal.fixture.ts';
 import { seededRandom } from '../testing/seeded-random.ts';
 import { encryptAes256Gcm } from './aes-256-gcm.ts';
-import { decapsulate, deriveX25519Private, encapsulate } from './dhkem.ts';
-import { generateHostKey, HostPublicKey, restoreHostKey } from './host-key.ts';
-import { keySchedule, openBase, sealBase } from './hpke.ts';
+import { dhkem } from './dhkem.ts';
+import { generateHostKey, HostKeyPair, type HostPublicKey } from './host-key.ts';
+import { keySchedules, openBase, sealBase } from './hpke.ts';
 
 interface HpkeVector {
   readonly id: string;
@@ -56,14 +55,14 @@ describe('RFC 9180 vectors', () => {
         Uint8Array,
         Uint8Array,
       ];
-      const recipient = generateHostKey(() => unhex(vector.ikmR));
+      const recipient = generateHostKey(() => unhex(vector.ikmR), 'x25519');
       expect(encodeHex(recipient.public.bytes)).toBe(vector.pkRm);
       expect(encodeHex(recipient.private.reveal())).toBe(vector.skRm);
       const sealed = sealBase({ recipient: recipient.public, info, aad, plaintext, random: () => unhex(vector.ikmE) });
       expect(encodeHex(sealed.enc)).toBe(vector.enc);
       expect(encodeHex(sealed.ct)).toBe(first.ct);
       const opened = openBase({
-        privateKey: unhex(vector.skRm),
+        hostKey: new HostKeyPair('x25519', unhex(vector.skRm)),
         enc: unhex(vector.enc),
         info,
         aad,
@@ -76,7 +75,7 @@ describe('RFC 9180 vectors', () => {
   // Skipped without the published test vectors, which are not part of this repository.
   test.skipIf(ours === undefined)('our suite in base mode: gives the key, the nonce and all later messages', () => {
     for (const vector of ours ?? []) {
-      const { key, nonce } = keySchedule(unhex(vector.shared_secret), unhex(vector.info));
+      const { key, nonce } = keySchedules.x25519(unhex(vector.shared_secret), unhex(vector.info));
       expect(encodeHex(key)).toBe(vector.key);
       expect(encodeHex(nonce)).toBe(vector.base_nonce);
       expect(vector.encryptions.length).toBeGreaterThan(200);
@@ -90,16 +89,14 @@ describe('RFC 9180 vectors', () => {
   test.skipIf(vectors === undefined)('every suite with this KEM: gives the derived keys and the shared secrets', () => {
     const counts = { derived: 0, agreed: 0 };
     for (const vector of vectors ?? []) {
-      expect(encodeHex(deriveX25519Private(unhex(vector.ikmR))), vector.id).toBe(vector.skRm);
-      expect(encodeHex(deriveX25519Private(unhex(vector.ikmE))), vector.id).toBe(vector.skEm);
+      expect(encodeHex(dhkem.derivePrivate(unhex(vector.ikmR))), vector.id).toBe(vector.skRm);
+      expect(encodeHex(dhkem.derivePrivate(unhex(vector.ikmE))), vector.id).toBe(vector.skEm);
       counts.derived += 1;
       if (vector.mode !== MODE_BASE && vector.mode !== MODE_PSK) continue;
-      const { enc, sharedSecret } = encapsulate(new HostPublicKey(unhex(vector.pkRm)), unhex(vector.ikmE));
+      const { enc, sharedSecret } = dhkem.importPublic(unhex(vector.pkRm))(() => unhex(vector.ikmE));
       expect(encodeHex(enc), vector.id).toBe(vector.enc);
       expect(encodeHex(sharedSecret), vector.id).toBe(vector.shared_secret);
-      expect(encodeHex(decapsulate(importX25519Private(unhex(vector.skRm)), enc)), vector.id).toBe(
-        vector.shared_secret,
-      );
+      expect(encodeHex(dhkem.importPrivate(unhex(vector.skRm)).decapsulate(enc)), vector.id).toBe(vector.shared_secret);
       counts.agreed += 1;
     }
     expect(counts.derived).toBe(19);
@@ -112,13 +109,12 @@ describe('other implementations', () => {
   const aad = Buffer.from('agent-7\0master');
   const messages = [new Uint8Array(), random(1), random(1_000)];
 
-  test('hpke decrypts our messages, and we decrypt its messages', async () => {
-    const suite = new panva.CipherSuite(
-      panva.KEM_DHKEM_X25519_HKDF_SHA256,
-      panva.KDF_HKDF_SHA256,
-      panva.AEAD_AES_256_GCM,
-    );
-    const pair = generateHostKey(random);
+  test.each([
+    ['x-wing', panva.KEM_MLKEM768_X25519],
+    ['x25519', panva.KEM_DHKEM_X25519_HKDF_SHA256],
+  ] as const)('%s: hpke decrypts our messages, and we decrypt its messages', async (name, kem) => {
+    const suite = new panva.CipherSuite(kem, panva.KDF_HKDF_SHA256, panva.AEAD_AES_256_GCM);
+    const pair = generateHostKey(random, name);
     const privateKey = await suite.DeserializePrivateKey(pair.private.reveal(), true);
     const publicKey = await suite.DeserializePublicKey(pair.public.bytes);
     for (const plaintext of messages) {
@@ -126,7 +122,7 @@ describe('other implementations', () => {
       expect(new Uint8Array(await suite.Open(privateKey, enc, ct, { info, aad }))).toEqual(plaintext);
       const theirs = await suite.Seal(publicKey, plaintext, { info, aad });
       const opened = openBase({
-        privateKey: pair.private,
+        hostKey: pair,
         enc: new Uint8Array(theirs.encapsulatedSecret),
         ct: new Uint8Array(theirs.ciphertext),
         info,
@@ -138,7 +134,7 @@ describe('other implementations', () => {
 
   test('@hpke/core decrypts our messages, and we decrypt its messages', async () => {
     const suite = new CipherSuite({ kem: new DhkemX25519HkdfSha256(), kdf: new HkdfSha256(), aead: new Aes256Gcm() });
-    const pair = generateHostKey(random);
+    const pair = generateHostKey(random, 'x25519');
     const recipientKey = await suite.kem.deserializePrivateKey(pair.private.reveal());
     const recipientPublicKey = await suite.kem.deserializePublicKey(pair.public.bytes);
     for (const plaintext of messages) {
@@ -146,7 +142,7 @@ describe('other implementations', () => {
       expect(new Uint8Array(await suite.open({ recipientKey, enc, info }, ct, aad))).toEqual(plaintext);
       const theirs = await suite.seal({ recipientPublicKey, info }, plaintext, aad);
       const opened = openBase({
-        privateKey: pair.private,
+        hostKey: pair,
         enc: new Uint8Array(theirs.enc),
         ct: new Uint8Array(theirs.ct),
         info,
@@ -157,17 +153,17 @@ describe('other implementations', () => {
   });
 });
 
-describe('encryption', () => {
-  const pair = generateHostKey(random);
+describe.each(['x-wing', 'x25519'] as const)('encryption with %s', (name) => {
+  const pair = generateHostKey(random, name);
   const bytes = (max: number) => fc.uint8Array({ maxLength: max });
 
   test('round-trips with any info, and fails with any other input', () => {
     fc.assert(
       fc.property(bytes(1_500), bytes(200), bytes(2_000), fc.nat(), (info, aad, plaintext, at) => {
         const { enc, ct } = sealBase({ recipient: pair.public, info, aad, plaintext, random });
-        const input = { privateKey: pair.private, enc, info, aad, ct };
+        const input = { hostKey: pair, enc, info, aad, ct };
         expect(openBase(input)).toEqual(plaintext);
-        expect(openBase({ ...input, privateKey: pair.private.reveal() })).toEqual(plaintext);
+        expect(openBase({ ...input, hostKey: new HostKeyPair(name, pair.private.reveal()) })).toEqual(plaintext);
         const wrong = [
           { ...input, enc: flip(enc, at) },
           { ...input, ct: flip(ct, at) },
@@ -177,7 +173,7 @@ describe('encryption', () => {
           { ...input, ct: concatBytes(ct, Uint8Array.of(0)) },
           { ...input, enc: enc.slice(1) },
           { ...input, enc: concatBytes(enc, Uint8Array.of(0)) },
-          { ...input, privateKey: generateHostKey(random).private },
+          { ...input, hostKey: generateHostKey(random, name) },
         ];
         for (const bad of wrong) expect(refusalOf(() => openBase(bad))).toBe('open_failed');
       }),
@@ -206,9 +202,8 @@ describe('encryption', () => {
       plaintext: Uint8Array.of(1),
       random: () => new Uint8Array(32).fill(5),
     };
-    expect(sealBase({ recipient: pair.public.bytes, ...input })).toEqual(
-      sealBase({ recipient: pair.public, ...input }),
-    );
+    const sealed = sealBase({ recipient: pair.public.bytes, ...input });
+    expect(openBase({ hostKey: pair, ...input, ...sealed })).toEqual(input.plaintext);
   });
 
   test.each<[string, Uint8Array, string]>([
@@ -218,24 +213,20 @@ describe('encryption', () => {
   ])('refuses a recipient key and an encapsulated key %s', (_, key, code) => {
     const rest = { info: new Uint8Array(), aad: new Uint8Array() };
     expect(refusalOf(() => sealBase({ recipient: key, ...rest, plaintext: new Uint8Array(), random }))).toBe(code);
-    expect(refusalOf(() => openBase({ privateKey: pair.private, enc: key, ...rest, ct: new Uint8Array(16) }))).toBe(
-      'open_failed',
-    );
+    expect(refusalOf(() => openBase({ hostKey: pair, enc: key, ...rest, ct: new Uint8Array(16) }))).toBe('open_failed');
   });
 
-  test('throws a TypeError for too few random bytes and for keys of another kind', () => {
+  test('throws for too few random bytes and for keys of another kind', () => {
     const input = { info: new Uint8Array(), aad: new Uint8Array(), plaintext: new Uint8Array() };
-    expect(() => sealBase({ recipient: pair.public, ...input, random: () => new Uint8Array(16) })).toThrow(TypeError);
+    expect(() => sealBase({ recipient: pair.public, ...input, random: () => new Uint8Array(16) })).toThrow();
     const other = new SecretBytes('hub-key', pair.private.reveal());
     const { enc, ct } = sealBase({ recipient: pair.public, ...input, random });
-    const { suite, bytes, fingerprint, keyObject } = pair.public;
-    const lookalike = { suite, bytes, fingerprint, keyObject } as HostPublicKey;
+    const { suite, bytes, fingerprint } = pair.public;
+    const lookalike = { suite, bytes, fingerprint } as HostPublicKey;
     expect(() => sealBase({ recipient: lookalike, ...input, random })).toThrow(TypeError);
     // @ts-expect-error a hub key cannot decrypt
-    expect(() => openBase({ privateKey: other, enc, ct, ...input })).toThrow(TypeError);
-    expect(openBase({ privateKey: restoreHostKey(other.reveal()).private, enc, ct, ...input })).toEqual(
-      new Uint8Array(),
-    );
+    expect(() => openBase({ hostKey: other, enc, ct, ...input })).toThrow(TypeError);
+    expect(openBase({ hostKey: new HostKeyPair(name, other.reveal()), enc, ct, ...input })).toEqual(new Uint8Array());
   });
 });
 

@@ -27,11 +27,13 @@ export type { Envelope } from './envelope.ts';
 export {
   fingerprint,
   generateHostKey,
-  type HostKeyPair,
+  HostKeyPair,
   type HostKeySuite,
   HostPublicKey,
+  isDowngrade,
+  isHostKeySuite,
   parseHostPublicKey,
-  restoreHostKey,
+  suiteOf,
 } from './host-key.ts';
 export { type OpenBaseInput, openBase, type SealBaseInput, sealBase } from './hpke.ts';
 export {

@@ -75,9 +75,7 @@ function verifySignature(
 }
 
 function openPayload({ enc, ct }: UnverifiedEnvelope, aad: Uint8Array, hostKey: HostKeyPair): Uint8Array {
-  return withErrorCode('delivery_unopenable', () =>
-    openBase({ privateKey: hostKey.private, enc, info: DELIVERY_INFO, aad, ct }),
-  );
+  return withErrorCode('delivery_unopenable', () => openBase({ hostKey, enc, info: DELIVERY_INFO, aad, ct }));
 }
 
 function readPayload(plaintext: Uint8Array, envelope: UnverifiedEnvelope): Assignment {

@@ -51,6 +51,7 @@ export function Identity({ answer, keys: { pin, approved, rotatesAt } }: Props &
           'Denied methods': list(authMethods.filter(({ accepted }) => !accepted).map(({ authMethod }) => authMethod)),
           'Certificate expires': host.certificateExpiresAt && <Age time={host.certificateExpiresAt} />,
           'Pinned key': pin === null ? 'None' : <span class="mono fingerprint">{pin.fingerprint}</span>,
+          'Key suite': pin?.suite === 'x25519' ? 'X25519 (not post-quantum)' : pin && 'X-Wing',
           Trust: pin && trustSources[pin.trustSource],
           'Key rotates': rotatesAt && <Age time={rotatesAt} />,
           'Approved key': approved && <span class="mono fingerprint">{approved}</span>,

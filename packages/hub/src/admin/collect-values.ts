@@ -139,6 +139,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
       value: hosts.exceptions.get(authMethod) ?? 0,
     })),
     rollcall_hosts_without_usable_pin: [{ value: sweep.withoutUsablePin.length }],
+    rollcall_pinned_keys: byLabel('suite', metricTable.rollcall_pinned_keys.labels.suite, hosts.bySuite),
     rollcall_hosts_not_proven: [
       ofMaster(sweep.notProvenOnCurrent.length),
       ...tokens.map(({ secret, unproven }) => ({ labels: { secret }, value: unproven })),
@@ -183,6 +184,7 @@ interface HostCounts {
   unsynchronized: number;
   readonly byStatus: Map<string, number>;
   readonly byLease: Map<string, number>;
+  readonly bySuite: Map<string, number>;
   /** By the auth method of the last heartbeat. */
   readonly byAuthMethod: Map<string, number>;
   /** The number of hosts with an override for each auth method. */
@@ -198,6 +200,7 @@ async function countHosts({ db, registry, leases, clock }: HubData & HubMemory):
     unsynchronized: 0,
     byStatus: new Map(),
     byLease: new Map(),
+    bySuite: new Map(),
     byAuthMethod: new Map(),
     exceptions: new Map(),
     deliveriesDue: new Map(),
@@ -212,6 +215,7 @@ async function countHosts({ db, registry, leases, clock }: HubData & HubMemory):
     counts.overCeiling += Number(isOverCeiling(entry));
     count(counts.byStatus, statusOf(entry));
     count(counts.byLease, leases.stored(entry.id)?.state ?? 'none');
+    if (entry.pinSuite !== null) count(counts.bySuite, entry.pinSuite);
     if (entry.authMethod !== null) count(counts.byAuthMethod, entry.authMethod);
     if (entry.authMethods !== noPolicy) {
       for (const authMethod of authMethods) {
@@ -241,10 +245,7 @@ function phaseValues(secret: string, rotation: Rotation | null): readonly Sample
 
 type RegistryMetric = keyof typeof unreadableRegistry;
 
-/**
- * If the database cannot be read, these metrics have no values, because 0 would be wrong. `rollcall_check_ok` reports
- * the failure.
- */
+/** Without the database, these metrics have no values, because 0 would be wrong. `rollcall_check_ok` reports that. */
 const unreadableRegistry = {
   rollcall_hosts: [],
   rollcall_hosts_auth_failing: [],
@@ -257,6 +258,7 @@ const unreadableRegistry = {
   rollcall_auth_method_accepted: [],
   rollcall_auth_method_exceptions: [],
   rollcall_hosts_without_usable_pin: [],
+  rollcall_pinned_keys: [],
   rollcall_hosts_not_proven: [],
   rollcall_pending_pins: [],
   rollcall_recoveries_waiting: [],
@@ -289,9 +291,7 @@ function expiring(certificates: readonly CertificateEnd[], nowMs: number): reado
   );
 }
 
-/**
- * Includes labels with a count of 0, because Prometheus cannot calculate an increase from the first sample of a series.
- */
+/** Includes labels with a count of 0, because Prometheus cannot calculate an increase from a series' first sample. */
 function byLabel(label: string, known: readonly string[], counted: ReadonlyMap<string, number>) {
   const words = new Set([...known.filter((word) => word !== anyErrorCode), ...counted.keys()]);
   return [...words].map((word) => ({ labels: { [label]: word }, value: counted.get(word) ?? 0 }));

@@ -42,5 +42,6 @@ export function toHubRootJson(trust: HubRootFile): HubRootFileJson {
     spki: trust.spki.map(encodeBase64url),
     hubs: [...trust.hubs],
     ...(trust.serial === undefined ? {} : { serial: trust.serial }),
+    ...(trust.suite === undefined ? {} : { suite: trust.suite }),
   };
 }

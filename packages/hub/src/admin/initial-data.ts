@@ -39,7 +39,13 @@ export function createInitialData(options: {
   const authority = createFirstAuthority({ trustDomain, generateKeyPair, random, nowMs });
   const serverKey = createServerKey(random);
   const spki = hashSpki(serverKey);
-  const trust: HubRootFile = { trustDomain, root: root.public, spki: [spki], hubs: [`https://${listen}`] };
+  const trust: HubRootFile = {
+    trustDomain,
+    root: root.public,
+    spki: [spki],
+    hubs: [`https://${listen}`],
+    suite: 'x-wing',
+  };
   return { root, hubKey, authority, serverKey, trust, listen, nowMs };
 }
 

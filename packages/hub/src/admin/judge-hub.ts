@@ -225,8 +225,11 @@ function judgeHubRootFile({ dir, hubRootFile, hubRoot, running }: ObservedHub): 
   }
   if (running === null) return [];
   if (running.hubRoot.root !== hubRoot.root) return [otherRoot('the running hub has a different root')];
-  if (running.hubRoot.spki.join() === hubRoot.spki.join()) return [];
-  const text = 'The hub’s keys have changed. Operators who use this file still trust the old keys.';
+  const hasSameKeys = running.hubRoot.spki.join() === hubRoot.spki.join();
+  if (hasSameKeys && running.hubRoot.suite === hubRoot.suite) return [];
+  const text = hasSameKeys
+    ? 'The file is from version 0.1.0. Hosts that start with it generate a key that is not post-quantum.'
+    : 'The hub’s keys have changed. Operators who use this file still trust the old keys.';
   return [{ code: 'hub_root_mismatch', about: 'hub-root.json', text, remedy: printRoot }];
 }
 

@@ -136,6 +136,7 @@ describe('an event updates its metric:', () => {
     ['rollcall_leases{state="held"}', 1, () => host.heartbeat(hub, { body: { leaseHolder: 'a' } })],
     ['rollcall_recoveries_waiting', 1, () => { hub.settings.recovery = 'operator'; return codeOf(prove(hub, host)); }],
     ['rollcall_frozen_host_keys', 1, async () => { await prove(hub, host); await codeOf(prove(hub, host, { attempt: 9 })); }],
+    ['rollcall_pinned_keys{suite="x-wing"}', 1, () => joinNew(hub, 'agent-8')],
     ['rollcall_pending_pins', 1, () => host.heartbeat(hub, { key: createHostKey() })],
     ['rollcall_deliveries_due{secret="master"}', 1, async () => { await rotate(); await step(); }],
     ['rollcall_deliveries_due{secret="master"}', 0, () => addExisting(hub, 'agent-8')],

@@ -1,6 +1,5 @@
 /** Replayed heartbeats, restored disks, and suspended hosts that come back. */
 
-import { encodeBase64url } from '@rollcall/core/bytes';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { attackerBearer, createHostKey, joinNew, type TestHost } from '../host.fixture.ts';
@@ -37,7 +36,7 @@ describe('a replayed heartbeat', () => {
     const recorded = {
       instance: host.instance,
       seq: host.seq,
-      hostKey: { suite: 'x25519', public: encodeBase64url(junk.bytes) },
+      hostKey: junk.published,
     };
     await host.heartbeat(hub);
     const after = await pass(hub);

@@ -4,7 +4,7 @@
  * reveal nothing.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import { concatBytes, decodeHex, encodeBase64url, encodeHex, joinNul, utf8 } from '@rollcall/core/bytes';
+import { concatBytes, decodeHex, encodeHex, joinNul, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
@@ -13,12 +13,13 @@ import {
   type Challenge,
   type ChallengeSubject,
   generateHostKey,
-  parseHostPublicKey,
+  type HostKeySuite,
+  HostPublicKey,
   sealChallenge,
+  suiteOf,
   verifyAnswer,
 } from '@rollcall/core/seal';
 import type { Vault } from '../database/vault.ts';
-import type { HostEntry } from '../registry/registry.ts';
 
 export interface ProvenChallenge {
   /** SHA-256 of the id of the challenge, in hex. Record it as used in the transaction that depends on it. */
@@ -31,11 +32,14 @@ export interface ProvenChallenge {
 }
 
 export interface Challenges {
-  /** `entry`: the host that the caller claims to be; `undefined` if it is not registered. */
   issue(asked: {
     readonly host: string;
     readonly purpose: ChallengeSubject['purpose'];
-    readonly entry: HostEntry | undefined;
+    /** The best suite that the caller understands. */
+    readonly suite: HostKeySuite;
+    /** The pinned key of the host that the caller claims to be, if there is one. */
+    readonly pinned: Uint8Array | undefined;
+    readonly counter: number;
     readonly nowMs: number;
   }): Challenge;
   /** Throws the same `unauthenticated` for every wrong answer. */
@@ -48,16 +52,20 @@ export interface Challenges {
 export function createChallenges({ vault, random }: { readonly vault: Vault; readonly random: Random }): Challenges {
   // Derived from the key-encryption key, so that a challenge stays valid after a restart.
   const key = vault.mac('challenge_ids', { label: 'rollcall/challenge-id/v1' });
-  const dummyKey = encodeBase64url(generateHostKey(random).public.bytes);
+  const decoys = {
+    'x-wing': generateHostKey(random).public.bytes,
+    x25519: generateHostKey(random, 'x25519').public.bytes,
+  };
   return {
-    issue({ host, purpose, entry, nowMs }) {
-      const pinned = entry?.pinState === 'pinned' ? entry.pinPublicText : dummyKey;
-      const recipient = parseHostPublicKey({ suite: 'x25519', public: pinned });
+    issue({ host, purpose, suite, pinned, counter, nowMs }) {
+      // Only the request decides how the challenge looks. A caller that asks for X25519 gets a decoy for an X-Wing key.
+      const isUsable = pinned !== undefined && (suite === 'x-wing' || suiteOf(pinned) === suite);
+      const recipient = new HostPublicKey(isUsable ? pinned : decoys[suite]);
+      const padWith = suite === 'x-wing' ? decoys[suite] : undefined;
       const nonce = random(CHALLENGE_NONCE_BYTES);
       const expiresAtMs = nowMs + limits.challengeMs;
-      const counter = entry?.proofs.counter ?? 0;
       const record = { host, purpose, fingerprint: recipient.fingerprint, nonce, expiresAtMs, counter };
-      return sealChallenge({ host, purpose, recipient, id: sealId(key, record, random), nonce, random });
+      return sealChallenge({ host, purpose, recipient, padWith, id: sealId(key, record, random), nonce, random });
     },
     verify({ id, answer }, { host, subject, nowMs }) {
       const record = openId(key, id);

@@ -37,7 +37,11 @@ export function proofBody(
   changes: Partial<CertificateBody> & { readonly key?: HostKeyPair } = {},
 ): CertificateBody {
   const { key = host.key, ...rest } = changes;
-  const { challenge } = challengeHost(hub, { host: host.id, purpose: 'certificate' });
+  const { challenge } = challengeHost(
+    hub,
+    { host: host.id, purpose: 'certificate', suite: 'x-wing' },
+    key.public.bytes,
+  );
   const { id, answer } = answerChallenge(challenge, {
     host: host.id,
     hostKeys: [key],

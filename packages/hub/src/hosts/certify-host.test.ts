@@ -28,7 +28,8 @@ beforeEach(async () => {
 const asked = newRequest();
 const certified = (body: CertificateBody) => codeOf(certify(hub, body));
 const issued = async () => (await auditOf(hub)).filter((line) => line.startsWith('certificate'));
-const challenge = (id: string) => challengeHost(hub, { host: id, purpose: 'certificate' }).challenge;
+const challenge = (id: string) =>
+  challengeHost(hub, { host: id, purpose: 'certificate', suite: 'x-wing' }, host.key.public.bytes).challenge;
 
 describe('a certificate for the owner of the pinned key', () => {
   it('is for a listener, and has the key of the request and the name of the host', async () => {

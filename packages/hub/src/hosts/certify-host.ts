@@ -6,6 +6,7 @@ import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { parseCsrUse } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import { fingerprint, suiteOf } from '@rollcall/core/seal';
 import type { CertificateAnswer, CertificateBody, ChallengeAnswer, ChallengeBody } from '@rollcall/protocol';
 import { verifyCertificateRequest } from '@rollcall/x509';
 import {
@@ -22,15 +23,25 @@ import { type AnsweredChallenge, assertNotExpired, bytesOf, readActingHosts } fr
 export async function receiveChallengeRequest(hub: Hub, body: ChallengeBody): Promise<ChallengeAnswer> {
   if (hub.replicas.others().length > 0) await hub.registry.catchUp();
   await hub.registry.load([body.host]);
-  return challengeHost(hub, body);
+  const entry = hub.registry.get(body.host);
+  // A query that finds no row is faster, so the hub reads another host's key for a host without a pin.
+  const key = await hub.registry.readPinnedKey(entry?.pinState === 'pinned' ? entry : hub.registry.anyPinned());
+  return challengeHost(hub, body, key);
 }
 
-/** The caller is unauthenticated, so respond from the cache and treat known and unknown hosts alike. */
-export function challengeHost(hub: Hub, { host, purpose }: ChallengeBody): ChallengeAnswer {
+/** The caller is unauthenticated, so treat known and unknown hosts alike. Ignores `key` unless it is the host's pin. */
+export function challengeHost(hub: Hub, { host, purpose, suite }: ChallengeBody, key?: Uint8Array): ChallengeAnswer {
   const entry = hub.registry.get(host);
-  return {
-    challenge: hub.challenges.issue({ host, purpose, entry, nowMs: hub.clock.now() }) as ChallengeAnswer['challenge'],
-  };
+  const isPinned = key !== undefined && fingerprint(suiteOf(key), key) === entry?.pinFingerprint;
+  const challenge = hub.challenges.issue({
+    host,
+    purpose,
+    suite: suite === undefined ? 'x25519' : 'x-wing',
+    pinned: isPinned ? key : undefined,
+    counter: entry?.proofs.counter ?? 0,
+    nowMs: hub.clock.now(),
+  });
+  return { challenge: challenge as ChallengeAnswer['challenge'] };
 }
 
 export interface CertificateCall {

@@ -6,6 +6,7 @@ import { acceptFirstUse } from './accept-first-use.ts';
 import { addHost } from './add-host.ts';
 import { approvePin, confirmPin, rejectPin } from './decide-pin.ts';
 import { evictHost } from './end-host.ts';
+import { suspendHost } from './suspend-host.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -17,6 +18,16 @@ beforeEach(async () => {
 const actions = async () => (await auditOf(hub)).filter((line) => line.startsWith('pin.'));
 
 describe('approving a host key', () => {
+  it('forgets the proofs of a suspended host, because its first pin starts a new incarnation', async () => {
+    const existing = await addExisting(hub, 'existing');
+    await existing.heartbeat(hub, { bearer: attackerBearer(hub, 'existing', 1, 1) });
+    expect(hub.registry.get('existing')).toMatchObject({ incarnation: 1, provenVersion: 1 });
+    await suspendHost(hub, 'existing', operator);
+    await hub.trust.save();
+    await approvePin(hub, 'existing', existing.key.public.fingerprint, operator);
+    expect(hub.registry.get('existing')).toMatchObject({ incarnation: 2, provenVersion: null });
+  });
+
   it('pins it at once if it is pending, and starts a new incarnation, in which the old host token only gets deliveries', async () => {
     const former = host.bearer();
     const key = createHostKey();

@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { decideApproval, decideConfirmation, decideRejection } from '@rollcall/core/pins';
 import { assertTimeTrusted } from '@rollcall/core/rotation';
-import { parseHostPublicKey } from '@rollcall/core/seal';
+import { HostPublicKey } from '@rollcall/core/seal';
 import type { PinChangeAnswer } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
@@ -53,13 +53,7 @@ export async function approvePin(hub: Hub, id: string, fingerprint: string, acto
     }
     const key = seen.find((candidate) => candidate.fingerprint === decision.pin.fingerprint);
     if (key === undefined) throw new RollcallError('internal');
-    const after = await setPin(
-      hub,
-      tx,
-      host,
-      decision.pin,
-      parseHostPublicKey({ suite: 'x25519', public: key.public }),
-    );
+    const after = await setPin(hub, tx, host, decision.pin, new HostPublicKey(key.public));
     await record(hub, tx, {
       action: 'pin.approved',
       id,

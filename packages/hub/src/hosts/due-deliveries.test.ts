@@ -53,9 +53,9 @@ describe('a due delivery', () => {
   it('is not sent to a host that is not active', async () => {
     const host = await joinNew(hub, 'agent-7');
     await rotate();
-    expect(dueDeliveries(hub, entryOf('agent-7'), {})).toHaveLength(1);
+    expect(await dueDeliveries(hub, entryOf('agent-7'), {})).toHaveLength(1);
     await suspendHost(hub, host.id, operator);
-    expect(dueDeliveries(hub, entryOf('agent-7'), {})).toEqual([]);
+    expect(await dueDeliveries(hub, entryOf('agent-7'), {})).toEqual([]);
   });
 
   it('is not sent to a host without a pinned key, because deliveries are always encrypted', async () => {
@@ -63,7 +63,7 @@ describe('a due delivery', () => {
     await addExisting(hub, 'existing');
     for (const id of ['invited', 'existing']) {
       expect(masterOf(entryOf(id))).toMatchObject({ ackedRevision: 0, revision: 1 });
-      expect(dueDeliveries(hub, entryOf(id), {})).toEqual([]);
+      expect(await dueDeliveries(hub, entryOf(id), {})).toEqual([]);
     }
   });
 

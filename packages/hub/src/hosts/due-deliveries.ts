@@ -1,10 +1,9 @@
 /** Deliveries that are due. They are computed for each response and not queued, so a lost response loses nothing. */
-import { decodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { deriveHostKeys, deriveSsoSeed, ed25519PublicKey, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { secretKind } from '@rollcall/core/rotation';
-import { type Assignment, type Envelope, isDrop, parseHostPublicKey, sealDelivery } from '@rollcall/core/seal';
+import { type Assignment, type Envelope, HostPublicKey, isDrop, sealDelivery } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { readOrUnreadable } from '../database/trust-row.ts';
 import type { Hub } from '../hub.ts';
@@ -12,22 +11,50 @@ import type { AssignmentEntry } from '../registry/assignment-entries.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
 
-const NONE: readonly Envelope[] = [];
+const NONE: readonly never[] = [];
 
-type DeliveryHub = Pick<Hub, 'clock' | 'hubKey' | 'random' | 'secrets'>;
+type DeliveryHub = Pick<Hub, 'clock' | 'hubKey' | 'random' | 'registry' | 'secrets'>;
 
-/** `held`: the revision of each secret that the host reports. Deliveries are encrypted to this host's pinned key. */
-export function dueDeliveries(hub: DeliveryHub, entry: HostTrust, held: HeartbeatBody['held']): readonly Envelope[] {
+/**
+ * `held`: the revision of each secret that the host reports. `only`: the one secret to deliver. Deliveries are encrypted
+ * to this host's pinned key. Rejects if that key is needed and the database does not answer.
+ */
+export async function dueDeliveries(
+  hub: DeliveryHub,
+  entry: HostTrust,
+  held: HeartbeatBody['held'],
+  only?: string,
+): Promise<readonly Envelope[]> {
+  const due = listDue(hub, entry, held, only);
+  if (due.length === 0) return NONE;
+  const cached = due.map((assignment) => reusable(hub, entry, assignment));
+  if (cached.every((sealed) => sealed !== undefined)) return cached;
+
+  const key = await hub.registry.readPinnedKey(entry);
+  // The key was replaced, or its row is corrupt. The reload shows which.
+  if (key === undefined) await hub.registry.reload(entry.id);
+  const recipient = key && new HostPublicKey(key);
+  // The host may have been suspended, removed or given another key during the read.
+  if (recipient?.fingerprint !== entry.pinFingerprint || hub.registry.get(entry.id) !== entry) return NONE;
+  return listDue(hub, entry, held, only).flatMap(
+    (assignment) => reusable(hub, entry, assignment) ?? sealAndCache(hub, entry, assignment, recipient) ?? [],
+  );
+}
+
+type Due = AssignmentEntry & { readonly wanted: AssignmentRecord };
+
+/** Also frees cached deliveries that the host has applied, because each is larger than the rest of its entry. */
+function listDue(hub: DeliveryHub, entry: HostTrust, held: HeartbeatBody['held'], only?: string): readonly Due[] {
   if (entry.pinState === 'unreadable') throw new RollcallError('unavailable', { because: 'pin_unreadable' });
   if (entry.status !== 'active' || entry.pinState !== 'pinned') return NONE;
-  let due: Envelope[] | undefined;
+  let due: readonly Due[] = NONE;
   for (const assignment of entry.assignments) {
-    const { wanted } = assignment;
-    if (wanted === undefined || !isDue(wanted, held[wanted.secret])) continue;
-    const sealed = sealOrReuse(hub, entry, assignment, wanted);
-    if (sealed !== undefined) due = due === undefined ? [sealed] : [...due, sealed];
+    const { secret, wanted, delivery } = assignment;
+    if (wanted === undefined || secret !== (only ?? secret)) continue;
+    if (isDue(wanted, held[secret])) due = [...due, assignment as Due];
+    else if (delivery !== null && reusable(hub, entry, assignment) === undefined) assignment.delivery = null;
   }
-  return due ?? NONE;
+  return due;
 }
 
 /**
@@ -40,25 +67,26 @@ function isDue(wanted: AssignmentRecord, held: HeartbeatBody['held'][string] | u
   return held.epoch < wanted.epoch || (held.epoch === wanted.epoch && held.revision < wanted.revision);
 }
 
-/**
- * Re-encrypts at most once a minute. Returns `undefined` if a value is unreadable, so that other deliveries can
- * proceed.
- */
-function sealOrReuse(
-  hub: DeliveryHub,
-  entry: HostTrust,
-  assignment: AssignmentEntry,
-  wanted: AssignmentRecord,
-): Envelope | undefined {
-  const now = hub.clock.monotonic();
+/** The hub encrypts an assignment again at most once a minute. */
+function reusable(hub: DeliveryHub, entry: HostTrust, assignment: AssignmentEntry): Envelope | undefined {
   const ready = assignment.delivery;
   const isReady = ready !== null && ready.incarnation === entry.incarnation && ready.recipient === entry.pinFingerprint;
   // Hosts reject the old hub key as soon as they have seen the new one.
   const isSigned = ready?.sealed.hubKey.serial === hub.hubKey.serial;
-  if (isReady && isSigned && now - ready.sealedAt < limits.resealMs) return ready.sealed;
+  return isReady && isSigned && hub.clock.monotonic() - ready.sealedAt < limits.resealMs ? ready.sealed : undefined;
+}
+
+/** Returns `undefined` if a value is unreadable, so that other deliveries can proceed. */
+function sealAndCache(
+  hub: DeliveryHub,
+  entry: HostTrust,
+  assignment: Due,
+  recipient: HostPublicKey,
+): Envelope | undefined {
   try {
-    const sealed = seal(hub, entry, wanted);
-    assignment.delivery = { incarnation: entry.incarnation, recipient: entry.pinFingerprint, sealedAt: now, sealed };
+    const sealed = seal(hub, entry, assignment.wanted, recipient);
+    const sealedAt = hub.clock.monotonic();
+    assignment.delivery = { incarnation: entry.incarnation, recipient: entry.pinFingerprint, sealedAt, sealed };
     return sealed;
   } catch (error) {
     if (isRollcallError(error, 'store_unreadable')) return undefined;
@@ -66,9 +94,7 @@ function sealOrReuse(
   }
 }
 
-function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord): Envelope {
-  const publicBytes = decodeBase64url(entry.pinPublicText);
-  if (publicBytes === undefined) throw new RollcallError('unavailable', { because: 'pin_unreadable' });
+function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord, recipient: HostPublicKey): Envelope {
   const { secret, epoch, revision, accept, send, issuedAt } = wanted;
   const value = (version: number) =>
     secretKind(secret).isShared ? hub.secrets.read(secret, version).value : hostKeys(hub, entry, version);
@@ -81,13 +107,7 @@ function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord): Env
     ...refusedBy(hub, wanted),
     issuedAt: new Date(issuedAt).toISOString(),
   } as Assignment;
-  return sealDelivery({
-    host: entry.id,
-    assignment,
-    recipient: parseHostPublicKey({ suite: 'x25519', public: publicBytes }),
-    hubKey: hub.hubKey,
-    random: hub.random,
-  });
+  return sealDelivery({ host: entry.id, assignment, recipient, hubKey: hub.hubKey, random: hub.random });
 }
 
 /** Omits destroyed versions, because the rotation that needed proof of their rejection has ended. */

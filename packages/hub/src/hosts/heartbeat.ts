@@ -54,7 +54,7 @@ export async function receiveHeartbeat(
       : undefined;
   // A host without a valid token must recover, which an operator can restrict. A certificate must not bypass that.
   const hasToken = sender.version !== null || sender.hostToken !== null;
-  const deliveries = hasToken ? dueDeliveries(hub, sender.entry, body.held) : [];
+  const deliveries = hasToken ? await deliveriesIfReadable(hub, heartbeat) : [];
   const certify = sender.authMethod !== 'mtls' && pin.state === 'pinned' && mayUseMtls(hub, sender.entry);
   const scan = hub.scans.due(sender.entry);
   const needsTurn = isFollowed && hub.restartTurns.concerns(sender.entry, body);
@@ -80,6 +80,15 @@ export async function receiveHeartbeat(
 /** Ignores an invalid header, so that it cannot cost the host its heartbeat. */
 function answerAudit({ auditCheckpoints }: Hub, size: unknown): string | undefined {
   return typeof size === 'string' && /^\d{1,15}$/.test(size) ? auditCheckpoints.answer(Number(size)) : undefined;
+}
+
+/** Without the database, a delivery waits, but the host still gets its response. */
+function deliveriesIfReadable(hub: Hub, { sender: { entry }, body }: ReceivedHeartbeat): Promise<readonly Envelope[]> {
+  return dueDeliveries(hub, entry, body.held).catch((error: unknown) => {
+    if (entry.pinState === 'unreadable') throw error;
+    hub.log.warn('cannot prepare a delivery', { host: entry.id, code: (error as { code?: string }).code });
+    return [];
+  });
 }
 
 /** Without the database, the restart waits, but the host still gets its response. */

@@ -39,7 +39,7 @@ describe('a join token', () => {
 
   it.each<[string, (body: ReturnType<TestHost['joinBody']>) => object]>([
     ['proof', ({ proof }) => ({ proof: `${proof.startsWith('A') ? 'B' : 'A'}${proof.slice(1)}` })],
-    ['host key', () => ({ hostKey: { suite: 'x25519', public: encodeBase64url(createHostKey().public.bytes) } })],
+    ['host key', () => ({ hostKey: createHostKey().public.published })],
     ['instance', () => ({ instance: encodeBase64url(new Uint8Array(16)) })],
     ['host', () => ({ host: 'agent-8' })],
   ])('is not used up by a request with another %s', async (_what, change) => {

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { decodeBase64url, encodeBase64url, equalBytes } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { type CsrUse, verifyJoinProof } from '@rollcall/core/keys';
+import { type CsrUse, HOST_PUBLIC_KEY_BYTES, verifyJoinProof } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { decidePublication, type PublicationDecision } from '@rollcall/core/pins';
 import { type HostPublicKey, parseHostPublicKey } from '@rollcall/core/seal';
@@ -37,7 +37,7 @@ export async function joinHost(hub: Hub, body: JoinBody, from: string): Promise<
   return {
     trustDomain: hub.identity.trustDomain,
     bundle: hub.authorities.bundle,
-    deliveries: [...dueDeliveries(hub, entry, {})],
+    deliveries: [...(await dueDeliveries(hub, entry, {}))],
     certify: mayUseMtls(hub, entry),
     ...(certificate === undefined ? {} : { certificate: certificate.map(encodeBase64url) }),
   };
@@ -57,7 +57,12 @@ async function redeem(hub: Hub, tx: Tx, body: JoinBody, from: string): Promise<R
   const hostPublicKey = decodeBase64url(body.hostKey.public);
   const instance = decodeBase64url(body.instance);
   const proof = decodeBase64url(body.proof);
-  if (hostPublicKey?.length !== 32 || instance === undefined || proof === undefined) {
+  if (
+    !hostPublicKey ||
+    !HOST_PUBLIC_KEY_BYTES.includes(hostPublicKey.length) ||
+    instance === undefined ||
+    proof === undefined
+  ) {
     throw new RollcallError('malformed_request');
   }
   const asked = readCertificateRequest(body);

@@ -11,9 +11,10 @@ export async function judgeHostKey(hub: Hub, heartbeat: ReceivedHeartbeat): Prom
   const { entry } = sender;
   const pin = judgeAgain(heartbeat) ?? (await publishHostKey(hub, entry, { host: entry.id, body, from }));
   if (entry.publishing === null) entry.withoutKeyAt = time.nowMs;
-  return pin.state === 'pinned' && isNewKeyDue(heartbeat) && hub.trust.problem === null
-    ? { ...pin, rotate: true }
-    : pin;
+  if (pin.state !== 'pinned' || hub.trust.problem !== null) return pin;
+  const answer: PinAnswer = isNewKeyDue(heartbeat) ? { ...pin, rotate: true } : pin;
+  // Not `rotate`: an agent of release 0.1.0 would answer it with another X25519 key, again and again.
+  return entry.pinSuite === 'x25519' && entry.keyRotationDueMs !== null ? { ...answer, nextSuite: 'x-wing' } : answer;
 }
 
 /**

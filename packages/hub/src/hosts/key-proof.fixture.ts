@@ -18,7 +18,7 @@ export function keyProofBody(hub: TestHub, { id: host, key }: TestHost, asked: A
   const { counter = 0, next } = asked;
   const attempt = new Uint8Array(16).fill(asked.attempt ?? counter);
   const subject = keyProofSubject({ counter, attempt }, next?.public);
-  const { challenge } = challengeHost(hub, { host, purpose: subject.purpose });
+  const { challenge } = challengeHost(hub, { host, purpose: subject.purpose, suite: 'x-wing' }, key.public.bytes);
   const { id, answer } = answerChallenge(challenge, { host, hostKeys: [key], subject });
   return {
     host,
@@ -26,7 +26,7 @@ export function keyProofBody(hub: TestHub, { id: host, key }: TestHost, asked: A
     answer: encodeBase64url(answer),
     counter,
     attempt: encodeBase64url(attempt),
-    ...(next === undefined ? {} : { nextKey: { suite: 'x25519', public: encodeBase64url(next.public.bytes) } }),
+    ...(next === undefined ? {} : { nextKey: next.public.published }),
   };
 }
 

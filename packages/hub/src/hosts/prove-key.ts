@@ -2,7 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { decideKeyProof, type ProofDecision, type ProofHistory } from '@rollcall/core/pins';
-import { type HostPublicKey, keyProofSubject, parseHostPublicKey } from '@rollcall/core/seal';
+import { type HostPublicKey, isDowngrade, keyProofSubject, parseHostPublicKey } from '@rollcall/core/seal';
 import type { KeyProofAnswer, KeyProofBody } from '@rollcall/protocol';
 import { type AuditEntry, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
@@ -41,6 +41,7 @@ export async function proveKey(hub: Hub, { body, from, checkRateLimit }: KeyProo
     const acting = await actingHost(hub, tx, host, proven);
     // A restored database may have a key that the host has replaced since.
     if (hub.trust.problem !== null) throw new RollcallError('unavailable', { because: 'trust_frozen' });
+    if (next !== undefined && isDowngrade(acting.pin.public, next)) throw new RollcallError('host_key_downgrade');
     if (next !== undefined) await assertNotExpired(hub, tx, acting);
     const decided = decideKeyProof(
       historyOf(acting.pin),
@@ -62,8 +63,8 @@ export async function proveKey(hub: Hub, { body, from, checkRateLimit }: KeyProo
   const fingerprint = next?.fingerprint ?? proven.fingerprint;
   if (entry?.pinFingerprint !== fingerprint) throw new RollcallError('unauthenticated');
   // The next heartbeat shows which shared tokens the host lacks.
-  const assignments = entry.assignments.filter(({ secret }) => wants === 'recovery' && secret === MASTER);
-  return { attempt, fingerprint, deliveries: [...dueDeliveries(hub, { ...entry, assignments }, {})] };
+  const deliveries = wants === 'recovery' ? await dueDeliveries(hub, entry, {}, MASTER) : [];
+  return { attempt, fingerprint, deliveries: [...deliveries] };
 }
 
 const refusals = {

@@ -22,7 +22,7 @@ beforeEach(async () => {
   hub = await createTestHub();
 });
 
-const published = (key: HostKeyPair) => ({ suite: 'x25519', public: encodeBase64url(key.public.bytes) });
+const published = (key: HostKeyPair) => key.public.published;
 /** Like an agent that does not support host keys. */
 const noKey = { hostKey: undefined } as unknown as Partial<HeartbeatBody>;
 /** How many heartbeats the host sent: one more if the hub requested the full key. */

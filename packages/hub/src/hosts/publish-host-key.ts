@@ -3,7 +3,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { decidePublication, type PinAnswer, type PublicationDecision, type PublishedKey } from '@rollcall/core/pins';
-import { HostPublicKey, parseHostPublicKey } from '@rollcall/core/seal';
+import { HostPublicKey, isDowngrade, parseHostPublicKey } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
@@ -62,6 +62,9 @@ async function decide(
   if (key === undefined) return { decision, changed: false };
   switch (decision.kind) {
     case 'pinned': {
+      // An operator approved the fingerprint without knowing the suite. The heartbeat itself must succeed.
+      if (keys !== 'unreadable' && isDowngrade(keysInState(keys, 'pinned')[0]?.public, key))
+        return decide(hub, tx, { host: id, body, from }, { published: { state: 'malformed' } });
       const after = await setPin(hub, tx, host, decision.pin, key);
       await recordPinned(tx, {
         now,

@@ -1,15 +1,17 @@
 /** Pins a key: replaces all other keys of the host, and issues new assignments. */
+import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { findNewerPin, type NewPin, noProofs } from '@rollcall/core/pins';
-import type { HostPublicKey } from '@rollcall/core/seal';
+import { type HostPublicKey, isDowngrade } from '@rollcall/core/seal';
 import type { Tx } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
-import { deleteHostKeys, writePin } from '../registry/host-keys.ts';
+import { deleteHostKeys, findIntactPin, writePin } from '../registry/host-keys.ts';
 import { deleteHostTokens } from '../registry/host-tokens.ts';
 import { type HostRecord, updateHost } from '../registry/hosts.ts';
 import { issueAllAssignments } from '../rotation/issue-assignments.ts';
 import { readCurrentMasterVersion } from '../secrets/master-versions.ts';
 
+/** Throws `host_key_downgrade`. */
 export async function setPin(
   hub: Pick<Hub, 'vault' | 'clock' | 'epoch' | 'trust'>,
   tx: Tx,
@@ -17,6 +19,8 @@ export async function setPin(
   taken: NewPin,
   key: HostPublicKey,
 ): Promise<HostRecord> {
+  const replaced = await findIntactPin(tx, hub.vault, host.id);
+  if (isDowngrade(replaced?.public, key)) throw new RollcallError('host_key_downgrade');
   const now = hub.clock.now();
   const after: HostRecord = {
     ...host,
@@ -30,7 +34,9 @@ export async function setPin(
     // encrypted to the new key.
     former_incarnation_until:
       taken.raisesIncarnation && taken.trustSource === 'operator' ? now + limits.formerIncarnationMs : null,
-    proven_version: taken.raisesIncarnation ? null : host.proven_version,
+    // The trust record also raises the incarnation of a suspended host. Its earlier proofs and reports then end too.
+    proven_version:
+      taken.raisesIncarnation || hub.trust.lowestIncarnation(host.id) > host.incarnation ? null : host.proven_version,
   };
   await updateHost(tx, hub.vault, after);
   // Deletes the former pin and all pending keys.

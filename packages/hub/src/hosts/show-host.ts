@@ -97,7 +97,7 @@ export function failsToAuthenticate({ clock }: Pick<Hub, 'clock'>, entry: HostEn
 }
 
 export function toRow(hub: Hub, entry: HostEntry, nowMs = hub.clock.monotonic()): HostRow {
-  const { pinFingerprint: fingerprint, pinTrustSource: trustSource, provenVersion: version } = entry;
+  const { pinFingerprint: fingerprint, pinTrustSource: trustSource, pinSuite: suite, provenVersion: version } = entry;
   return {
     id: entry.id,
     status: statusOf(entry),
@@ -109,7 +109,7 @@ export function toRow(hub: Hub, entry: HostEntry, nowMs = hub.clock.monotonic())
     authFailing: failsToAuthenticate(hub, entry, nowMs),
     ...showInventory(entry),
     lastSeenAt: toTimeOrNull(lastSeenAt(hub, entry, nowMs)),
-    pin: trustSource === null ? null : { fingerprint, trustSource },
+    pin: trustSource === null || suite === null ? null : { fingerprint, trustSource, suite },
     pending: hasPendingKey(hub, entry),
     incarnation: entry.status === 'unreadable' ? 1 : entry.incarnation,
     proven: version === null ? {} : { master: { epoch: hub.epoch, version } },

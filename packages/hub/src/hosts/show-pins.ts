@@ -1,5 +1,6 @@
 /** Shows operators the pinned keys, and the pending keys with the evidence for a decision. */
 import { isFresh } from '@rollcall/core/liveness';
+import { suiteOf } from '@rollcall/core/seal';
 import type { ListPinsAnswer, PendingPin, ShowPinAnswer } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
@@ -34,6 +35,7 @@ export async function showPin(hub: HubData & HubMemory, id: string): Promise<Sho
         : {
             fingerprint: pin.fingerprint,
             trustSource: pin.trust_source,
+            suite: suiteOf(pin.public),
             since: toTime(pin.since),
             lastSeenAt: toTimeOrNull(seenAt),
           },

@@ -80,7 +80,7 @@ describe('an unreadable row', () => {
   it('of a pinned key is not treated as a missing key', async () => {
     hub.tamper(`update host_keys set fingerprint = 'ff' where host = 'agent-7'`);
     await hub.registry.reload('agent-7');
-    expect(entry()).toMatchObject({ status: 'active', pinState: 'unreadable', pinPublicText: '' });
+    expect(entry()).toMatchObject({ status: 'active', pinState: 'unreadable', pinSuite: null });
     hub.tamper(`delete from host_keys where host = 'agent-7'`);
     await hub.registry.reload('agent-7');
     expect(entry()).toMatchObject({ status: 'active', pinState: 'none' });

@@ -4,9 +4,9 @@
  */
 
 import { type AuthMethodPolicy, type ClientCertificate, noPolicy } from '@rollcall/core/auth-methods';
-import { encodeBase64url } from '@rollcall/core/bytes';
 import { type InstanceState, noInstances } from '@rollcall/core/liveness';
 import { type HostStatus, keyRotationDueMs, noProofs, type PinAnswer, type ProofHistory } from '@rollcall/core/pins';
+import { type HostKeySuite, suiteOf } from '@rollcall/core/seal';
 import type { HeartbeatBody, RefusedRequest } from '@rollcall/protocol';
 import { intern } from '../database/intern.ts';
 import { MASTER } from '../secrets/secrets.ts';
@@ -38,8 +38,8 @@ export interface HostTrust {
   provenVersion: number | null;
   pinState: 'none' | 'pinned' | 'unreadable';
   pinFingerprint: string;
-  /** The pinned public key in base64url. */
-  pinPublicText: string;
+  /** The key itself is not cached: see `readPinnedKey`. */
+  pinSuite: HostKeySuite | null;
   pinSince: number;
   pinTrustSource: PinnedKey['trust_source'] | null;
   proofs: ProofHistory;
@@ -163,7 +163,7 @@ export function createEntry(id: string): HostEntry {
     provenVersion: null,
     pinState: 'none',
     pinFingerprint: '',
-    pinPublicText: '',
+    pinSuite: null,
     pinSince: 0,
     pinTrustSource: null,
     proofs: noProofs,
@@ -259,7 +259,7 @@ export function applyTrust(entry: HostEntry, stored: StoredTrust): void {
   entry.areKeysReadable = keys !== 'unreadable';
   entry.pinState = pin !== undefined ? 'pinned' : keys === 'unreadable' ? 'unreadable' : 'none';
   entry.pinFingerprint = pin?.fingerprint ?? '';
-  entry.pinPublicText = pin === undefined ? '' : encodeBase64url(pin.public);
+  entry.pinSuite = pin === undefined ? null : suiteOf(pin.public);
   entry.pinSince = pin?.since ?? 0;
   entry.pinTrustSource = pin === undefined ? null : intern(pin.trust_source);
   entry.proofs = historyOf(pin);

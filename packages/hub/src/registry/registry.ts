@@ -17,6 +17,7 @@ import { applyTrust, createEntry, type HostEntry } from './host-entry.ts';
 import { createHostLoader, type HostLoader } from './host-loader.ts';
 import { createHostTokenIndex } from './host-token-entries.ts';
 import { inSlices } from './in-slices.ts';
+import { createPinnedKeyReader, type ReadPinnedKey } from './pinned-keys.ts';
 import { newestPolicy, withRecord } from './recorded-credentials.ts';
 import { readStoredTrust, type StoredTrust } from './stored-trust.ts';
 import type { TrustKeeper } from './trust-record.ts';
@@ -38,6 +39,9 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
   readonly size: number;
   /** Finds the host of a random token, even if the token is no longer valid. */
   findByHostToken(digest: string): HostEntry | undefined;
+  readonly readPinnedKey: ReadPinnedKey;
+  /** Some host that had a pinned key when it was last read, or a blank entry. */
+  anyPinned(): HostEntry;
   /** The auth method rules that apply unless a host has an override. */
   readonly fleetAuthMethods: AuthMethodPolicy;
   /**
@@ -74,6 +78,7 @@ export async function createRegistry(deps: {
 
   const hostTokens = createHostTokenIndex<HostEntry>();
   let fleetAuthMethods = noPolicy;
+  let lastPinned = createEntry('');
 
   const project = (id: string, stored: StoredTrust): HostEntry => {
     let entry = held.get(id);
@@ -87,6 +92,7 @@ export async function createRegistry(deps: {
     // decide about the host.
     entry.isOutdated = entry.status === 'active' && entry.incarnation < trust.lowestIncarnation(id);
     if (entry.isOutdated) entry.status = 'evicted';
+    if (entry.pinState === 'pinned') lastPinned = entry;
     hostTokens.put(id, entry, stored.hostTokens);
     return entry;
   };
@@ -165,6 +171,8 @@ export async function createRegistry(deps: {
       return held.size;
     },
     findByHostToken: (digest) => hostTokens.find(digest),
+    readPinnedKey: createPinnedKeyReader(db, trust),
+    anyPinned: () => lastPinned,
     get fleetAuthMethods() {
       return fleetAuthMethods;
     },

@@ -148,6 +148,7 @@ export async function assembleHub(
         return {
           trustDomain,
           root,
+          suite: 'x-wing' as const,
           ...describeKeys(keys.get()),
           hubs: settings.advertiseUrls ?? [`https://${reachedAt.text}`],
         };

@@ -1,5 +1,6 @@
 /** The listener for hosts, with TLS 1.3. It authenticates a heartbeat before it reads the body. */
 
+import { hash } from 'node:crypto';
 import type { Server } from 'node:http';
 import { createServer } from 'node:https';
 import { isRollcallError } from '@rollcall/core/errors';
@@ -70,7 +71,7 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
     routes.join,
     ({ body, request }) => {
       // The limit is per host and key. An attacker who knows only the name of a host cannot use up its share.
-      limitJoins(request.ip, `${body.host} ${body.hostKey.public}`, hub.clock.monotonic());
+      limitJoins(request.ip, `${body.host} ${hash('sha256', body.hostKey.public)}`, hub.clock.monotonic());
       return joinHost(hub, body, request.ip);
     },
     { bodyLimit: limits.joinBodyBytes },
@@ -109,6 +110,8 @@ function registerChallenges(app: FastifyInstance, hub: Hub): void {
     routes.challenge,
     async ({ body, request }) => {
       await limitChallenges(request.raw.socket, request.ip, body.host);
+      // Requests that arrived together then share a query.
+      await afterReads();
       return receiveChallengeRequest(hub, body);
     },
     { bodyLimit: limits.joinBodyBytes },
