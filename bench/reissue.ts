@@ -122,7 +122,11 @@ async function joinHost(hub: HubAddress, agent: Agent, master: Uint8Array, host:
     bundle = { ...bundle, ...statements.find(({ kind }) => kind === 'trust-bundle')?.body };
   };
   const certify = async (csr: Uint8Array) => {
-    const { challenge } = await post<ChallengeAnswer>(agent, '/v1/challenge', { host, purpose: 'certificate' });
+    const { challenge } = await post<ChallengeAnswer>(agent, '/v1/challenge', {
+      host,
+      purpose: 'certificate',
+      suite: 'x-wing',
+    });
     const subject = { purpose: 'certificate', csr, csrUse: 'client' } as const;
     const { id, answer } = answerChallenge(challenge, { host, hostKeys: [key], subject });
     const body = {

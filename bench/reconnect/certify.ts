@@ -29,7 +29,11 @@ export async function certifyFleet(port: number, size: number): Promise<Certifie
 async function certify(agent: Agent, host: string) {
   const { privateKey } = generateP256KeyPair();
   const csr = createCertificateRequest(privateKey, host);
-  const { challenge } = await post<ChallengeAnswer>(agent, '/v1/challenge', { host, purpose: 'certificate' });
+  const { challenge } = await post<ChallengeAnswer>(agent, '/v1/challenge', {
+    host,
+    purpose: 'certificate',
+    suite: 'x-wing',
+  });
   const subject = { purpose: 'certificate', csr, csrUse: 'client' } as const;
   const { id, answer } = answerChallenge(challenge, { host, hostKeys: [hostKey], subject });
   const proof = { id: encodeBase64url(id), answer: encodeBase64url(answer), csr: encodeBase64url(csr) };
