@@ -103,7 +103,7 @@ describe('a client without the pinned key', () => {
   const ids = ['raw-1', 'raw-2', 'raw-3', 'raw-4', 'raw-9'];
   const post = (path: string, body: object) =>
     exchange({ port: fleet().port }, { method: 'POST', path, body: JSON.stringify(body) }, fleet().recorder);
-  const challenge = (id: string) => post('/v1/challenge', { host: id, purpose: 'certificate' });
+  const challenge = (id: string) => post('/v1/challenge', { host: id, purpose: 'certificate', suite: 'x-wing' });
   const shapeOf = (raw: Buffer) =>
     raw
       .toString('latin1')

@@ -52,7 +52,9 @@ async function certify({ id: host, hostKey }: RawHost): Promise<string[]> {
     exchange({ port: fleet().port }, { method: 'POST', path, body: JSON.stringify(body) }, fleet().recorder);
   const { privateKey } = generateP256KeyPair();
   const csr = createCertificateRequest(privateKey, host);
-  const { challenge } = (await post('/v1/challenge', { host, purpose: 'certificate' })).json<ChallengeAnswer>();
+  const { challenge } = (
+    await post('/v1/challenge', { host, purpose: 'certificate', suite: 'x-wing' })
+  ).json<ChallengeAnswer>();
   const subject = { purpose: 'certificate', csr, csrUse: 'client' } as const;
   const { id, answer } = answerChallenge(challenge, { host, hostKeys: [hostKey], subject });
   const proof = { id: encodeBase64url(id), answer: encodeBase64url(answer), csr: encodeBase64url(csr) };

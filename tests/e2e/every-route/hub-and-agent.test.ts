@@ -92,7 +92,9 @@ async function expectOpen(attempt: Attempt): Promise<void> {
 }
 
 async function prove(host: string, { hostKey }: RawHost, subject: ChallengeSubject) {
-  const { challenge } = (await post(routes.challenge, { host, purpose: subject.purpose })).json<ChallengeAnswer>();
+  const { challenge } = (
+    await post(routes.challenge, { host, purpose: subject.purpose, suite: 'x-wing' })
+  ).json<ChallengeAnswer>();
   const { id, answer } = answerChallenge(challenge, { host, hostKeys: [hostKey], subject });
   return { host, id: encodeBase64url(id), answer: encodeBase64url(answer) };
 }
