@@ -13,6 +13,14 @@ export const rehearsalBugs: readonly Bug[] = [
     ...inRehearsal,
   },
   {
+    name: 'timeout-advances',
+    description: 'a blocked phase advances at its timeout, so callers switch before every verifier accepts both',
+    from: 'next: rollback ?? next',
+    to: 'next: (BUG(), next)',
+    breaks: 'containment',
+    ...inRehearsal,
+  },
+  {
     name: 'no-handover',
     description: 'a real rotation refuses the version of a rehearsal before callers have returned',
     from: 'if (!mayBeSent)',

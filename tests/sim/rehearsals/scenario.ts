@@ -55,8 +55,11 @@ async function rehearse(world: World): Promise<void> {
     if (rotation?.reason === 'rehearsal' && rotation.phase === commandIn) run(`${name} in a rehearsal`, command);
     if ((rotation?.phase ?? 'before') === sleepIn) {
       sleepIn = 'never';
+      const sleeper = dice.pick([...world.agents.values()]);
       // Longer than all time limits together.
-      breakLink(world, dice.pick([...world.agents.values()]), 5 * WINDOW_MS);
+      breakLink(world, sleeper, 5 * WINDOW_MS);
+      // Otherwise the response to its open request would still deliver the next assignment.
+      world.network.cut(sleeper.name, 'in');
     }
     scheduler.after(POLL_MS, 'callers and operators act', poll);
   };
