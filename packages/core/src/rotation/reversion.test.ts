@@ -54,3 +54,10 @@ it('has nothing to store when an attacker varies the address and the version', (
   expect(again(limits.reversionRefreshMs - 1)).toBe(used);
   expect(again(limits.reversionRefreshMs)?.reversion).toMatchObject({ version: 1, sinceMs: 0 });
 });
+
+it('has nothing to store while a program keeps sending the version that is being rolled back', () => {
+  const switched = note(undefined, claim(2), rotating);
+  expect(note(switched, claim(2), rollingBack)).toBe(switched);
+  const returned = note(switched, claim(1), rollingBack);
+  expect([returned?.had, note(returned, claim(2), rollingBack)]).toEqual([1, returned]);
+});

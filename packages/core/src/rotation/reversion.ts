@@ -48,6 +48,8 @@ export function noteVersionUse(
   secret: SecretState,
   host: UsingHost,
 ): UsedVersion | undefined {
+  // Such a version is never reported, and recording it would cause a write with each request.
+  if (isRolledBack(use.version, secret)) return before;
   const isAccepted = secret.accepted.includes(use.version);
   const isAssigned = use.verified && use.version === host.assigned;
   if (before === undefined || isRolledBack(before.had, secret)) return isAccepted ? adopt(use, null) : before;
