@@ -3,6 +3,7 @@ import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollc
 import type { RehearsalReport, ScheduleRow } from '@rollcall/protocol';
 import { formatFields, type View, wrap } from './page.ts';
 import { formatProblems, type Problem } from './problems.ts';
+import { formatReverted } from './reverted.ts';
 import { isEnded, titleOf } from './rotation.ts';
 import { formatTable } from './table.ts';
 
@@ -21,6 +22,7 @@ export function formatReport(report: RehearsalReport, view: View): string[] {
       ...formatProblems(group.map(toProblem), secret, view),
     ]),
     ...(found > findings.length ? [`  … and ${found - findings.length} more that the hub did not store`] : []),
+    ...formatReverted(report.reverted, view),
     ...wrap(printable(state), view.width),
   ];
 }

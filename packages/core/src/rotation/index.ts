@@ -122,9 +122,11 @@ export {
   assertReal,
   decideHandover,
   decideRehearsalStep,
+  findHandoverBlockers,
   isRehearsal,
   isRehearsalStuck,
   type RehearsalTerms,
+  rehearsalDueMs,
 } from './rehearsal.ts';
 export { findLacks, findReplicaBlockers, type Holdings, holdingOf } from './replicas.ts';
 export {

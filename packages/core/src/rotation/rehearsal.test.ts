@@ -24,7 +24,7 @@ const clock = { uptimeMs: 100, quietWindowMs: 1_000, heartbeatMs: 10 / limits.fr
 
 function observed(phase: Phase, code: BlockerCode | null, more: Partial<ObservedRehearsal> = {}): ObservedRehearsal {
   const blockers = code === null ? [] : [{ who: 'a', code, sinceMs: 0 }];
-  const nobody = { participants: [], callersBehind: [], unswitched: [] };
+  const nobody = { participants: [], callersBehind: [], unswitched: [], isRefused: false };
   return { rotation: rehearsal(phase), blockers, observeMs: 500, phaseTimeoutMs: 100, ...nobody, ...more };
 }
 
@@ -58,6 +58,12 @@ describe('a phase of a rehearsal', () => {
 
   it('does not time out before hosts had time to report to a hub that was down', () => {
     expect(decideRehearsalStep(observed('accept', 'host_offline'), { ...clock, nowMs: 1e9, uptimeMs: 99 })).toBeNull();
+  });
+
+  it('times out on a hub that restarts more often than a long timeout', () => {
+    const slow = observed('accept', 'host_offline', { phaseTimeoutMs: limits.rehearsalPhaseMaxMs });
+    const uptimeMs = limits.rehearsalPhaseTimeoutMs;
+    expect(decideRehearsalStep(slow, { ...clock, nowMs: slow.phaseTimeoutMs, uptimeMs })?.next).toBe('withdrawing');
   });
 
   it('rolls back without a host that never had to send the new version', () => {

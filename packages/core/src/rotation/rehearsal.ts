@@ -6,7 +6,7 @@ import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { type Blocker, type BlockerCode, isActionable } from './blocker.ts';
 import { type Caller, callerKey } from './callers.ts';
-import type { Participant } from './participant.ts';
+import { isExcluded, type Participant } from './participant.ts';
 import { isRunning, type Phase, phases, type Rotation } from './phases.ts';
 import { shortestDeadlineMs } from './shortest-deadline.ts';
 
@@ -24,6 +24,8 @@ export interface ObservedRehearsal extends RehearsalTerms {
   readonly callersBehind: readonly Caller[];
   /** Hosts that were never told to send the new version, and verify nothing. */
   readonly unswitched: readonly string[];
+  /** The hub refuses the new version: the database was restored from a backup, and the rehearsal had ended since. */
+  readonly isRefused: boolean;
 }
 
 export interface RehearsalClock {
@@ -54,9 +56,11 @@ export function decideRehearsalStep(observed: ObservedRehearsal, clock: Rehearsa
   const { rotation, blockers, observeMs, phaseTimeoutMs } = observed;
   const { next, rollback } = phases[rotation.phase];
   if (next === null) return null;
+  if (observed.isRefused && rollback !== null) return { next: rollback, findings: [] };
   // A clock that was set back must not prolong the phase.
   const elapsedMs = Math.abs(clock.nowMs - rotation.phaseStartedAtMs);
-  const isTimedOut = elapsedMs >= timeLimitMs(observed, clock) && clock.uptimeMs >= phaseTimeoutMs;
+  const isSettled = clock.uptimeMs >= Math.min(phaseTimeoutMs, limits.rehearsalPhaseTimeoutMs);
+  const isTimedOut = elapsedMs >= timeLimitMs(observed, clock) && isSettled;
 
   if (rotation.phase === 'observe') {
     // Uses are dated when their report arrives, which can take this long.
@@ -122,6 +126,15 @@ export function isRehearsalStuck(
   return isRunning(rehearsal.rotation) && lateMs >= limits.rehearsalOverdueMs;
 }
 
+/** A rehearsal prevents `secret enable`. So a schedule waits until callers that a real rotation cut off have shown up. */
+export function rehearsalDueMs(
+  scheduledMs: number,
+  newest: Rotation | undefined,
+  { quietWindowMs }: Pick<RehearsalClock, 'quietWindowMs'>,
+): number {
+  return newest?.phase === 'done' ? Math.max(scheduledMs, newest.phaseStartedAtMs + quietWindowMs) : scheduledMs;
+}
+
 /**
  * A real rotation ends a rehearsal at once, and never reuses its version, which may have leaked too. Returns until when
  * verifiers still accept that version, so that its callers can return; `null`: not at all.
@@ -136,4 +149,19 @@ export function decideHandover(rehearsal: Rotation, real: Rotation, heartbeatMs:
   const switchMs = shortestDeadlineMs(heartbeatMs);
   const untilMs = Math.min(startedAtMs + switchMs, terms.deadlineMs - switchMs);
   return untilMs > startedAtMs ? untilMs : null;
+}
+
+/** `callers` last sent the version of a superseded rehearsal. A rotation with a deadline does not wait for them. */
+export function findHandoverBlockers(
+  { terms, excluded, phaseStartedAtMs: sinceMs }: Rotation,
+  callers: readonly Caller[],
+  { nowMs, quietWindowMs }: Pick<RehearsalClock, 'nowMs' | 'quietWindowMs'>,
+): Blocker[] {
+  if (terms.deadlineMs !== null) return [];
+  const excludedIds = new Set(excluded);
+  return callers.flatMap(({ verifier: who, version, address, userAgent, atMs }) => {
+    const untilMs = atMs + quietWindowMs;
+    if (nowMs >= untilMs || isExcluded(who, excludedIds)) return [];
+    return [{ who, code: 'old_version_used', sinceMs, version, address, userAgent, atMs, untilMs }];
+  });
 }

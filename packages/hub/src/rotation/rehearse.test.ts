@@ -1,7 +1,10 @@
+import { copyFileSync, rmSync } from 'node:fs';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { acceptRestore } from '../admin/accept-restore.ts';
 import { syncReplica } from '../admin/sync-replica.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
+import { changeOwners } from './change-owners.ts';
 import { excludeRotation, pauseRotation, setDeadline } from './change-rotation.ts';
 import { enableVersion } from './disabled-versions.ts';
 import { removeSchedule, scheduleRehearsals, startDueRehearsals, startRehearsal } from './rehearse.ts';
@@ -125,6 +128,17 @@ describe('a rehearsal', () => {
     await expectPutBack();
   });
 
+  it('remembers a host that reverted, and the owner of its value', async () => {
+    const owner = { kind: 'image', place: 'base' } as const;
+    await changeOwners(hub, 'fleet', { add: { ...owner, hosts: [] } }, operator);
+    await rehearse();
+    await runUntil('observe');
+    await fleet[1]?.heartbeat(hub, { tokens: [OLD_TOKEN] });
+    asleep = ['b'];
+    await runUntil('reverting');
+    expect((await report()).reverted).toMatchObject([{ host: 'b', version: 1, had: 2, owners: [owner] }]);
+  });
+
   it('rolls back although its record is damaged', async () => {
     await rehearse();
     await runUntil('observe');
@@ -222,6 +236,40 @@ it('after a leak, a sleeping host cannot keep the version of the rehearsal valid
   expect([await phase(), await probeHub(hub, rehearsed)]).toEqual(['accept', 'refused']);
 });
 
+it('a planned rotation waits for a program that still sends the version of the rehearsal', async () => {
+  const program = { address: '10.0.0.9', userAgent: 'worker/1', host: null, verifier: 'replica:local' };
+  const call = (version: number) => hub.callers.note('fleet', { ...program, version, atMs: hub.clock.now() });
+  await rehearse();
+  call(1);
+  await runUntil('observe');
+  const rehearsed = fleet[1]?.tokenText('fleet') ?? '';
+  call(2);
+  await rotateSecret(hub, { secret: 'fleet' });
+  for (let rounds = 0; rounds < 5; rounds += 1) {
+    await round();
+    expect(await probeHub(hub, rehearsed)).toBe('accepted');
+    call(2);
+  }
+  await runUntil('accept');
+  expect(await probeHub(hub, rehearsed)).toBe('refused');
+});
+
+it('a restored rehearsal rolls back at once if its version has been disabled since', async () => {
+  await rehearse();
+  await runUntil('observe');
+  const [backup, database] = [`${hub.file}.backup`, hub.file];
+  hub.tamper(`vacuum into '${backup}'`);
+  await expectPutBack();
+  await hub.close();
+  for (const journal of ['-wal', '-shm']) rmSync(`${database}${journal}`, { force: true });
+  copyFileSync(backup, database);
+  hub = await hub.restart();
+  await acceptRestore(hub, operator);
+  await stepRotation(hub, 'fleet');
+  expect([await phase(), (await report()).outcome]).toEqual(['reverting', 'canceled']);
+  await expectPutBack();
+});
+
 describe('a schedule', () => {
   const schedule = (cron: string) => scheduleRehearsals(hub, { secret: 'fleet', cron }, operator);
   const calendar = async () => (await showCalendar(hub)).schedules;
@@ -248,6 +296,19 @@ describe('a schedule', () => {
     expect([await runs(), await calendar()]).toMatchObject([0, [{ overdue: true, problem: 'rotation_running' }]]);
     await removeSchedule(hub, 'fleet', operator);
     expect([await calendar(), await codeOf(removeSchedule(hub, 'fleet', operator))]).toEqual([[], 'schedule_unknown']);
+  });
+
+  it('leaves a quiet window after a real rotation, in which the old version can be enabled again', async () => {
+    await schedule('* * * * *');
+    await rotateSecret(hub, { secret: 'fleet', deadlineMs: hub.clock.now() + HOUR_MS });
+    await hub.wall.advance(HOUR_MS);
+    while (await stepRotation(hub, 'fleet'));
+    await excludeRotation(hub, 'fleet', { exclude: ['a', 'b'], reason: 'asleep' }, operator);
+    await observeRotations(hub, new AbortController().signal);
+    while (await stepRotation(hub, 'fleet'));
+    expect([await phase(), await runs(), await calendar()]).toMatchObject(['done', 0, [{ overdue: false }]]);
+    await hub.wall.advance(hub.settings.quietWindowMs);
+    expect(await runs()).toBe(1);
   });
 
   it('starts nothing on a replica that has lost the job lease', async () => {

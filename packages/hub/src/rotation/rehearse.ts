@@ -1,7 +1,7 @@
 /** Starts rehearsals, at once or on a schedule. The rotation job drives them: see `step-rehearsal.ts`. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { isRehearsal, type RehearsalTerms, type Rotation } from '@rollcall/core/rotation';
+import { isRehearsal, isRunning, type RehearsalTerms, type Rotation, rehearsalDueMs } from '@rollcall/core/rotation';
 import type { ScheduleBody, StartRehearsalBody } from '@rollcall/protocol';
 import { type Actor, appendAudit, hubActor } from '../audit/audit.ts';
 import { deleteMeta } from '../database/meta.ts';
@@ -11,7 +11,7 @@ import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { refresh } from '../registry/refresh.ts';
 import { findSchedule, newRehearsal, type Schedule, writeRehearsal, writeSchedule } from '../secrets/rehearsals.ts';
-import { findRunning } from '../secrets/rotations.ts';
+import { findRotation } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { readSecret } from './create-secret.ts';
 import { nextRunMs } from './cron.ts';
@@ -87,9 +87,10 @@ export async function startDueRehearsals(hub: Hub, fence?: Fence): Promise<void>
 }
 
 /** A schedule stays due until its rehearsal ends. */
-async function findDue({ vault, clock }: Hub, db: Db, secret: string): Promise<Schedule | undefined> {
+async function findDue({ vault, clock, settings }: Hub, db: Db, secret: string): Promise<Schedule | undefined> {
   const schedule = await findSchedule(db, vault, secret);
   if (schedule === undefined || schedule === 'unreadable' || schedule.dueMs > clock.now()) return undefined;
-  const running = await findRunning(db, vault, secret);
-  return running !== undefined && isRehearsal(running) ? undefined : schedule;
+  const newest = await findRotation(db, vault, secret);
+  if (newest !== undefined && isRunning(newest) && isRehearsal(newest)) return undefined;
+  return rehearsalDueMs(schedule.dueMs, newest, settings) > clock.now() ? undefined : schedule;
 }

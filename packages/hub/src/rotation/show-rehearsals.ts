@@ -1,13 +1,13 @@
 /** The reports of rehearsals, and the calendar of their schedules. */
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { isRehearsalStuck, isRunning, type Rotation } from '@rollcall/core/rotation';
+import { isRehearsalStuck, isRunning, type Rotation, rehearsalDueMs } from '@rollcall/core/rotation';
 import type { RehearsalReport, ScheduleRow } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
 import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { findSchedule, readRehearsal } from '../secrets/rehearsals.ts';
-import { listRehearsals } from '../secrets/rotations.ts';
+import { findRotation, listRehearsals } from '../secrets/rotations.ts';
 import { listTokenNames } from '../secrets/secrets.ts';
 import { toBlockerRow, toRotationRow } from './show-rotation.ts';
 
@@ -34,6 +34,7 @@ async function toReport({ db, vault, clock, settings }: Hub, rotation: Rotation)
     phases: record.phases,
     found: record.found,
     findings: record.findings.map((finding) => ({ ...toBlockerRow(finding), phase: finding.phase })),
+    ...(record.reverted === undefined ? {} : { reverted: record.reverted }),
     overdue: isRehearsalStuck({ ...record, rotation }, { nowMs: clock.now(), quietWindowMs: settings.quietWindowMs }),
   };
 }
@@ -59,7 +60,8 @@ async function findCalendarRow(hub: Hub, secret: string): Promise<ScheduleRow | 
     return { secret, cron: schedule?.cron ?? null, due: null, overdue, problem: overdue ? 'phase_blocked' : null };
   }
   if (schedule === undefined) return undefined;
-  const { cron, dueMs, problem } = schedule;
+  const { cron, problem } = schedule;
+  const dueMs = rehearsalDueMs(schedule.dueMs, await findRotation(hub.db, hub.vault, secret), hub.settings);
   return { secret, cron, due: toTime(dueMs), overdue: hub.clock.now() - dueMs >= limits.rehearsalOverdueMs, problem };
 }
 

@@ -13,6 +13,7 @@ import {
 } from '../secrets/rehearsals.ts';
 import { nextRunMs } from './cron.ts';
 import type { RotationKind } from './kind.ts';
+import { listReverted } from './show-reverted.ts';
 import type { TokenView } from './view-token.ts';
 import { enterPhase, recordRotation, storeRotation } from './write.ts';
 
@@ -23,12 +24,19 @@ export async function stepRehearsal(hub: Hub, tx: Tx, kind: RotationKind, view: 
   const record = await readRehearsal(tx, hub.vault, rotation);
   const uptimeMs = monotonicMs - hub.clock.startedMonotonic;
   const { quietWindowMs, heartbeatMs } = hub.settings;
-  const step = decideRehearsalStep({ ...record, ...view }, { nowMs, uptimeMs, quietWindowMs, heartbeatMs });
+  const isRefused = hub.secrets.refused(rotation.secret).includes(rotation.to);
+  const step = decideRehearsalStep({ ...record, ...view, isRefused }, { nowMs, uptimeMs, quietWindowMs, heartbeatMs });
   if (step === null) return false;
   const isRollback = step.next === phases[rotation.phase].rollback;
-  const result = rotation.phase === 'observe' ? 'completed' : 'blocked';
+  const result = isRefused ? 'canceled' : rotation.phase === 'observe' ? 'completed' : 'blocked';
   const outcome = record.outcome ?? (isRollback ? result : null);
-  await writeRehearsal(tx, hub.vault, rotation, { ...withFindings(record, rotation, step.findings), outcome });
+  // The rollback ends these reports, because the old version is then the right one again.
+  const reverted = isRollback ? await listReverted(hub, tx, hub.registry.entries(), rotation.secret) : [];
+  await writeRehearsal(tx, hub.vault, rotation, {
+    ...withFindings(record, rotation, step.findings),
+    ...(reverted.length === 0 ? {} : { reverted: reverted.slice(0, limits.rehearsalFindings) }),
+    outcome,
+  });
   const after = { ...rotation, phase: step.next, phaseStartedAtMs: nowMs };
   const change = isRollback
     ? { action: 'rotation.rolled_back', because: result }

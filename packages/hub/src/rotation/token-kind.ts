@@ -126,6 +126,7 @@ export const tokenKind: RotationKind<TokenView> = {
     if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, view, after);
     if (rotation.phase === 'planned') await endHandover(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);
+    if (!isRunning(after) || rotation.phase === 'planned') await hub.callers.forget(tx, after.secret);
     await issueAssignments(hub, tx, after.secret, assignableHostsOf(participants));
   },
 
@@ -177,7 +178,10 @@ async function endEnabled(
 async function takeOver(hub: Hub, tx: Tx, rehearsal: Rotation, real: Rotation): Promise<Rotation> {
   await endVersions(hub, tx, await supersedeRehearsal(hub, tx, rehearsal));
   const enabledUntilMs = decideHandover(rehearsal, real, hub.settings.heartbeatMs);
-  if (enabledUntilMs === null) return real;
+  if (enabledUntilMs === null) {
+    await hub.callers.forget(tx, real.secret);
+    return real;
+  }
   for (const version of await listVersions(tx, hub.vault, real.secret)) {
     if (version.version === rehearsal.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });
   }
@@ -206,7 +210,6 @@ async function endVersions(hub: Hub, tx: Tx, rotation: Rotation): Promise<void> 
   // The hub generated the new value, so it cannot be guessed.
   if (kept === to) await writeSecret(tx, hub.vault, { ...(await readSecret(hub, tx, secret)), weak: false });
   await hub.evidence.forget(tx, secret);
-  await hub.callers.forget(tx, secret);
   hub.probes.forget(secret);
   await hub.scans.forget(tx, secret);
 }

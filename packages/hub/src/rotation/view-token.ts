@@ -3,6 +3,7 @@ import {
   type Blocker,
   type Caller,
   findBlockers,
+  findHandoverBlockers,
   isEnabled,
   isRunning,
   type Participant,
@@ -27,14 +28,25 @@ export async function viewToken(hub: Hub, db: Db, rotation: Rotation): Promise<T
   const participants: Participant[] = [];
   await observeParticipants(hub, db, rotation.secret, rotation, (participant) => participants.push(participant));
   const callersBehind = isRunning(rotation) ? hub.callers.behind(rotation.secret, retiringVersion(rotation)) : [];
-  const blockers = (await isHandoverOver(hub, db, rotation)) ? [] : blockersOf(hub, rotation, participants);
+  const blockers =
+    rotation.phase === 'planned'
+      ? await blockersOfHandover(hub, db, rotation, participants)
+      : blockersOf(hub, rotation, participants);
   return { rotation, participants, callersBehind, blockers };
 }
 
-/** Once the version of a superseded rehearsal is refused, waiting for its callers no longer helps them. */
-async function isHandoverOver({ vault, clock }: Hub, db: Db, { phase, secret }: Rotation): Promise<boolean> {
-  if (phase !== 'planned') return false;
-  return !(await listVersions(db, vault, secret)).some((version) => isEnabled(version, clock.now()));
+async function blockersOfHandover(
+  hub: Hub,
+  db: Db,
+  rotation: Rotation,
+  participants: readonly Participant[],
+): Promise<readonly Blocker[]> {
+  const clock = { nowMs: hub.clock.now(), quietWindowMs: hub.settings.quietWindowMs };
+  const rehearsed = (await listVersions(db, hub.vault, rotation.secret)).find((one) => isEnabled(one, clock.nowMs));
+  // Once the version of the superseded rehearsal is refused, waiting for its callers no longer helps them.
+  if (rehearsed === undefined) return [];
+  const callers = hub.callers.behind(rotation.secret, rehearsed.version);
+  return [...blockersOf(hub, rotation, participants), ...findHandoverBlockers(rotation, callers, clock)];
 }
 
 function blockersOf(

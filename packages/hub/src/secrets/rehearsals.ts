@@ -7,7 +7,9 @@ import type { Db, Tx } from '../database/schema.ts';
 import { awaitOrUnreadable, type Readable } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
 
-export interface RehearsalRecord extends RehearsalTerms, Pick<RehearsalReport, 'outcome' | 'phases' | 'found'> {
+export interface RehearsalRecord
+  extends RehearsalTerms,
+    Pick<RehearsalReport, 'outcome' | 'phases' | 'found' | 'reverted'> {
   readonly findings: readonly (Blocker & { readonly phase: Phase })[];
   /** See `ObservedRehearsal`. Only during the reverting phase. */
   readonly unswitched: readonly string[];
