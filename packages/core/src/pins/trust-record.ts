@@ -14,6 +14,8 @@ export interface AuditTreeMark {
   readonly size: number;
   /** The hashes of its perfect subtrees, in base64url. */
   readonly subtrees: readonly string[];
+  /** While the hub adopts records: the first of them. */
+  readonly adoptsFrom?: number | undefined;
 }
 
 export interface TrustRecord extends RecordedCredentials {

@@ -34,9 +34,10 @@ const headOf = async (replica = hub) => verifyAuditCheckpoint((await showAuditCh
 
 /** What a host with this head concludes at its second heartbeat. */
 async function verdictOf(head: TreeHead, replica = hub): Promise<string> {
-  replica.auditCheckpoints.answer(head.size);
+  const host = `web-${head.size}`;
+  replica.auditCheckpoints.answer(host, head.size);
   await replica.auditCheckpoints.refresh();
-  const answer = readAuditAnswer(parseJson(replica.auditCheckpoints.answer(head.size) ?? 'null'), trust());
+  const answer = readAuditAnswer(parseJson(replica.auditCheckpoints.answer(host, head.size) ?? 'null'), trust());
   return judgeAuditAnswer({ kept: { ...head, seenAtMs: 0 } }, answer);
 }
 
@@ -85,6 +86,28 @@ it('adopts the records of an older version in batches, fills gaps, and says so i
   expect([await verdictOf(head), await verifyExport()]).toEqual(['consistent', 'done']);
 });
 
+it('signs adopted records only together with the record that names them', async () => {
+  const { size } = await headOf();
+  const to = size + limits.storeBatchRows;
+  await append(older(), limits.storeBatchRows + 1);
+  await hub.auditCheckpoints.refresh();
+  const signedMeanwhile = hub.auditCheckpoints.signed?.tree.size;
+  // Without this record, the adoption has no last batch.
+  await hub.db.deleteFrom('audit').where('seq', '>', to).execute();
+  hub = await hub.restart();
+  expect([signedMeanwhile, (await headOf()).size]).toEqual([undefined, to + 1]);
+  expect(await listAudit(hub.db, to, 9)).toMatchObject([{ action: 'audit.adopted', details: { from: size + 1, to } }]);
+});
+
+it.each(['{},"seq":1', '{"a":\r{"seq":1}\r}'])('keeps the adopted details %j inside their record', async (details) => {
+  const { size } = await headOf();
+  await append(older(), 1);
+  await hub.db.updateTable('audit').set({ details }).where('seq', '>', size).execute();
+  expect(await verifyExport()).toBe('done');
+  const [leaf = ''] = await listAuditLeaves(hub, size, size + 1);
+  expect(leaf.split('\r').map((line) => JSON.parse(line))).toMatchObject([{ seq: size + 1 }]);
+});
+
 it.each([
   ['changed', (db: Db) => db.updateTable('audit').set({ actor_id: 'eve' }).where('seq', '=', 3).execute()],
   ['deleted', (db: Db) => db.deleteFrom('audit').where('seq', '=', 4).execute()],
@@ -117,7 +140,7 @@ it.each(['deleted', 'replayed'])(
     const reset = resetTo(await headOf());
     await resetAudit(hub, reset, operator);
     await hub.auditCheckpoints.refresh();
-    expect(parseJson(hub.auditCheckpoints.answer(0) ?? '')).toMatchObject({ reset });
+    expect(parseJson(hub.auditCheckpoints.answer('web-1', 0) ?? '')).toMatchObject({ reset });
   },
 );
 
@@ -156,11 +179,33 @@ it('builds one proof for all hosts with the same size, and shows nothing when it
   await append(hub.db, 9);
   await headOf();
   const queries = vi.spyOn(hub.db, 'selectFrom');
-  for (let host = 0; host < 1_000; host += 1) hub.auditCheckpoints.answer(size);
+  for (let host = 0; host < 1_000; host += 1) hub.auditCheckpoints.answer(`web-${host}`, size);
   await hub.auditCheckpoints.refresh();
-  expect(hub.auditCheckpoints.answer(size)).toContain('"proof"');
+  expect(hub.auditCheckpoints.answer('web-1', size)).toContain('"proof"');
   // One for the size of the log, and one for the proof.
   expect(queries).toHaveBeenCalledTimes(2);
   await hub.wall.advance(limits.auditFreshMs);
-  expect(hub.auditCheckpoints.answer(size)).toBeUndefined();
+  expect(hub.auditCheckpoints.answer('web-1', size)).toBeUndefined();
+});
+
+it('builds one proof in each round for a host that names many sizes, and serves the others', async () => {
+  const head = await headOf();
+  await append(hub.db, limits.auditProofsPerRound + 1);
+  await headOf();
+  for (let more = 1; more <= limits.auditProofsPerRound; more += 1)
+    hub.auditCheckpoints.answer('eve', head.size + more);
+  expect(await verdictOf(head)).toBe('consistent');
+  const proved = [1, 2].map((more) => hub.auditCheckpoints.answer('eve', head.size + more) !== undefined);
+  expect(proved).toEqual([true, false]);
+});
+
+it('shows nothing after a round in which the database stalled, because other replicas may be far ahead', async () => {
+  await headOf();
+  await append(hub.db, 1);
+  const { save } = hub.trust;
+  vi.spyOn(hub.trust, 'save').mockImplementationOnce(() => save().then(() => hub.wall.advance(limits.auditFreshMs)));
+  await hub.auditCheckpoints.refresh();
+  expect(hub.auditCheckpoints.signed).toBeUndefined();
+  await hub.auditCheckpoints.refresh();
+  expect(hub.auditCheckpoints.signed).toBeDefined();
 });

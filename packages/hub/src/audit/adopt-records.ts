@@ -12,8 +12,10 @@ import { growTree, readTree } from './tree.ts';
 /** Adopts one batch. */
 export function adoptRecords(db: Db, vault: Vault, at: number): Promise<void> {
   return transact(db, async (tx) => {
-    const [tree, last] = [await readTree(tx, vault), await lastAuditSeq(tx)];
-    if (last <= tree.size) return;
+    const tree = await readTree(tx, vault);
+    const last = Math.max(await lastAuditSeq(tx), tree.size);
+    // Deleting the remaining records must not end an adoption without `audit.adopted`.
+    if (last === tree.size && tree.adoptsFrom === undefined) return;
     const to = Math.min(last, tree.size + limits.storeBatchRows);
     const found = await tx
       .selectFrom('audit')

@@ -23,15 +23,10 @@ const HASH_BYTES = 32;
 
 export type AuditRow = Omit<AuditTable, 'hashes'>;
 
-export interface StoredTree extends AuditTreeMark {
-  /** While the hub adopts records: the first of them. */
-  readonly adoptsFrom?: number | undefined;
-}
-
 /** A missing or corrupt row gives the empty tree. The trust record then shows that the database has lost records. */
-export async function readTree(db: Db, vault: Vault): Promise<StoredTree> {
+export async function readTree(db: Db, vault: Vault): Promise<AuditTreeMark> {
   const text = await awaitOrUnreadable(findMeta(db, vault, 'audit_tree'));
-  return text === undefined || text === 'unreadable' ? { size: 0, subtrees: [] } : (JSON.parse(text) as StoredTree);
+  return text === undefined || text === 'unreadable' ? { size: 0, subtrees: [] } : (JSON.parse(text) as AuditTreeMark);
 }
 
 export function toTree({ size, subtrees }: AuditTreeMark): GrowingTree {
@@ -45,7 +40,7 @@ export function toTree({ size, subtrees }: AuditTreeMark): GrowingTree {
 export async function growTree(
   tx: Tx,
   vault: Vault,
-  stored: StoredTree,
+  stored: AuditTreeMark,
   rows: readonly AuditRow[],
 ): Promise<AuditTable[]> {
   const tree = toTree(stored);
@@ -60,7 +55,17 @@ export function leafOf(row: AuditRow): string {
   const { seq, actor_id: id, actor_kind: kind, actor_auth_method: authMethod, action, target, outcome } = row;
   const actor = { id, kind, authMethod, verified: row.actor_verified === 1 };
   const fields = JSON.stringify({ seq, at: new Date(row.at), actor, action, target, outcome });
-  return `${fields.slice(0, -1)},"details":${String(row.details).replaceAll('\n', ' ')}}`;
+  return `${fields.slice(0, -1)},"details":${asJsonValue(String(row.details))}}`;
+}
+
+/** The details of an adopted record can be any text. They must not add members or lines to the leaf. */
+function asJsonValue(text: string): string {
+  try {
+    JSON.parse(text);
+    return /[\r\n]/.test(text) ? JSON.stringify(text) : text;
+  } catch {
+    return JSON.stringify(text);
+  }
 }
 
 /** Proves that `tree` extends its first `size` records. Returns `undefined` if hashes were lost or changed. */

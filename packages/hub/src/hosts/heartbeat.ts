@@ -73,13 +73,13 @@ export async function receiveHeartbeat(
     upgrade,
     lease,
     bundle: body.bundle,
-    audit: answerAudit(hub, request.headers[AUDIT_HEADER]),
+    audit: answerAudit(hub, id, request.headers[AUDIT_HEADER]),
   });
 }
 
 /** Ignores an invalid header, so that it cannot cost the host its heartbeat. */
-function answerAudit({ auditCheckpoints }: Hub, size: unknown): string | undefined {
-  return typeof size === 'string' && /^\d{1,15}$/.test(size) ? auditCheckpoints.answer(Number(size)) : undefined;
+function answerAudit({ auditCheckpoints }: Hub, host: string, size: unknown): string | undefined {
+  return typeof size === 'string' && /^\d{1,15}$/.test(size) ? auditCheckpoints.answer(host, Number(size)) : undefined;
 }
 
 /** Without the database, a delivery waits, but the host still gets its response. */

@@ -39,6 +39,8 @@ export class AuditCheckpoints {
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   /** The sizes that hosts have named since the last round. */
   #asked = new Set<number>();
+  /** The hosts that have added a size. Each may add one, so that a few hosts cannot fill a round. */
+  readonly #askers = new Set<string>();
   /** Responses with a proof, by the size that the host has. */
   readonly #answers = new Map<number, { readonly text: string; readonly atMs: number }>();
 
@@ -54,9 +56,13 @@ export class AuditCheckpoints {
   }
 
   /** JSON for a host that has seen `size` records. Never waits for the database: without a proof, the host asks again. */
-  answer(size: number): string | undefined {
+  answer(host: string, size: number): string | undefined {
     const { signed } = this;
-    if (size > 0 && this.#asked.size < limits.auditProofsPerRound) this.#asked.add(size);
+    const isNew = size > 0 && !this.#asked.has(size) && !this.#askers.has(host);
+    if (isNew && this.#asked.size < limits.auditProofsPerRound) {
+      this.#asked.add(size);
+      this.#askers.add(host);
+    }
     if (signed === undefined || size === 0 || size >= signed.tree.size) return signed?.answer;
     return this.#answers.get(size)?.text;
   }
@@ -64,15 +70,19 @@ export class AuditCheckpoints {
   /** Signs the newest tree, and builds the proofs that hosts need. Returns whether records are waiting for adoption. */
   async refresh(): Promise<boolean> {
     const { db, vault, clock, trust } = this.#deps;
+    const startedAtMs = clock.monotonic();
     const last = await lastAuditSeq(db);
-    const isBehind = () => trust.problem === null && last > (trust.record.auditTree?.size ?? 0);
+    const isBehind = () => {
+      const { size = 0, adoptsFrom } = trust.record.auditTree ?? {};
+      return trust.problem === null && (last > size || adoptsFrom !== undefined);
+    };
     if (isBehind()) await trust.save();
     if (isBehind()) {
       await adoptRecords(db, vault, clock.now());
       await trust.save();
     }
     await this.#sign();
-    this.#refreshedAtMs = clock.monotonic();
+    this.#refreshedAtMs = startedAtMs;
     await this.#prove();
     return isBehind();
   }
@@ -80,7 +90,8 @@ export class AuditCheckpoints {
   async #sign(): Promise<void> {
     const { db, vault, trust, trustDomain } = this.#deps;
     const { auditTree } = trust.record;
-    if (trust.problem !== null || auditTree === undefined) {
+    // Until `audit.adopted` names them, adopted records look like the hub's own.
+    if (trust.problem !== null || auditTree === undefined || auditTree.adoptsFrom !== undefined) {
       this.#signed = undefined;
       return;
     }
@@ -99,6 +110,7 @@ export class AuditCheckpoints {
     const { db, clock } = this.#deps;
     const [asked, signed, atMs] = [this.#asked, this.#signed, clock.monotonic()];
     this.#asked = new Set();
+    this.#askers.clear();
     for (const [size, answer] of this.#answers) {
       const isOld = atMs - answer.atMs >= limits.auditProofKeptMs;
       if (isOld || this.#answers.size > limits.auditProofsKept) this.#answers.delete(size);
