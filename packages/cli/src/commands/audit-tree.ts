@@ -1,6 +1,8 @@
 /** The commands of `rollcall audit` that prove that the log is unchanged, and that reset the hosts after a restore. */
 import {
+  type AuditAlarm,
   type AuditTrust,
+  auditAlarms,
   encodeExportHeader,
   type HostCheckpoint,
   parseTreeHead,
@@ -21,6 +23,10 @@ import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb } from '../verb.ts';
 import { wholeNumber } from '../whole-number.ts';
 import { readHubRootKey, rootKeyOption } from './hub-key.ts';
+
+interface HostStatus extends HostCheckpoint {
+  readonly alarm: AuditAlarm | undefined;
+}
 
 const checkpoint = defineVerb({
   usage: 'checkpoint',
@@ -78,9 +84,13 @@ const verify = defineVerb<{ readonly after?: string }>({
   run: async (context, [file = '', ...statusFiles], options) => {
     const after = wholeNumber('--after', options.after ?? '0', 0);
     const trust = await readTrust(context);
-    const hosts: HostCheckpoint[] = [];
-    for (const path of statusFiles) hosts.push(await readHostCheckpoint(context, path, trust));
+    const hosts: HostStatus[] = [];
+    for (const path of statusFiles) hosts.push(await readHostStatus(context, path, trust));
     const { size, root } = await verifyAuditExport(streamFile(context, file), { trust, after, hosts });
+    // A hub that has returned to the true log matches again, but the host has seen otherwise.
+    for (const { host, alarm } of hosts) {
+      if (alarm !== undefined) throw new RollcallError(`audit_log_${alarm}`, { host });
+    }
     const witnessed = hosts.reduce((most, host) => Math.max(most, host.size), 0);
     const byHosts =
       hosts.length === 0
@@ -133,17 +143,21 @@ async function readTrust(context: Context): Promise<AuditTrust> {
   return { trustDomain, hubRoot: root, hubKeySerial: serial ?? 0 };
 }
 
-async function readHostCheckpoint(context: Context, file: string, trust: AuditTrust): Promise<HostCheckpoint> {
+async function readHostStatus(context: Context, file: string, trust: AuditTrust): Promise<HostStatus> {
   const bytes = await readPlainFile(context, file, limits.configFileMaxBytes);
   try {
     const status = readObject(parseJson(bytes), 'status');
     const audit = readObject(readMember(status, 'audit'), 'audit');
     const checkedAt = readMember(audit, 'checkedAt');
+    const skewMs = readMember(status, 'skewMs');
+    const alarm = readObject(readMember(audit, 'alarm') ?? {}, 'alarm');
     return {
       // A host may have been offline since before a rotation of the hub's keys.
       ...verifyAuditCheckpoint(readMember(audit, 'checkpoint'), { ...trust, hubKeySerial: 0 }),
       host: parseHostId(readMember(status, 'host')),
-      checkedAtMs: typeof checkedAt === 'string' ? Date.parse(checkedAt) : undefined,
+      // Records are dated by the hub's clock.
+      checkedAtMs: typeof checkedAt === 'string' ? Date.parse(checkedAt) - Number(skewMs ?? 0) : undefined,
+      alarm: auditAlarms.find((reason) => reason === readMember(alarm, 'reason')),
     };
   } catch (cause) {
     const hint =

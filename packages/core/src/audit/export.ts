@@ -16,7 +16,7 @@ import { GrowingTree, type TreeHead } from './tree.ts';
 /** An audit checkpoint that was taken from a host. */
 export interface HostCheckpoint extends TreeHead {
   readonly host: string;
-  /** When the hub last told the host that this is the whole log. */
+  /** When the hub last told the host that this is the whole log, by the hub's clock. */
   readonly checkedAtMs?: number | undefined;
 }
 
