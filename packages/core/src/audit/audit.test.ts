@@ -89,6 +89,11 @@ describe('an audit checkpoint', () => {
     expect(verifyAuditCheckpoint(cosigned, trust).size).toBe(7);
   });
 
+  it('loses the lines that the hub key did not sign, because hosts store and log the note', () => {
+    const padded = { ...signed, note: `${signed.note}— \u001b[2J AAAAAAAA\n` };
+    expect(verifyAuditCheckpoint(padded, trust).signed).toEqual(signed);
+  });
+
   it.each([
     ['another size', { ...signed, note: signed.note.replace('\n7\n', '\n8\n') }],
     ['no signature', { ...signed, note: signed.note.replace(/—.*\n/, '') }],

@@ -37,10 +37,10 @@ export function signAuditCheckpoint(hubKey: HubKey, trustDomain: string, head: T
   const origin = originOf(trustDomain);
   const text = `${origin}\n${head.size}\n${encodeBase64(head.root)}\n`;
   const signature = concatBytes(keyId(origin, hubKey.public), hubKey.sign(utf8(text)));
-  return { note: `${text}\n— ${origin} ${encodeBase64(signature)}\n`, hubKey: hubKey.record };
+  return { note: encodeNote(text, origin, signature), hubKey: hubKey.record };
 }
 
-/** Ignores signatures of other keys, such as those of witnesses. Throws `audit_checkpoint_invalid`. */
+/** Drops signatures of other keys, such as those of witnesses. Throws `audit_checkpoint_invalid`. */
 export function verifyAuditCheckpoint(json: JsonValue | undefined, trust: AuditTrust): AuditCheckpoint {
   return withErrorCode('audit_checkpoint_invalid', () => {
     const signed = parseSignedAuditCheckpoint(json);
@@ -54,7 +54,8 @@ export function verifyAuditCheckpoint(json: JsonValue | undefined, trust: AuditT
       .find((bytes) => equalBytes(bytes.subarray(0, KEY_ID_BYTES), keyId(origin, key)));
     if (signature === undefined) throw invalid('signature');
     verifyEd25519(key, utf8(text), signature.subarray(KEY_ID_BYTES));
-    return { size: Number(size), root: decodeBase64(root), signed };
+    const note = encodeNote(text, origin, signature);
+    return { size: Number(size), root: decodeBase64(root), signed: { ...signed, note } };
   });
 }
 
@@ -66,6 +67,10 @@ export function parseSignedAuditCheckpoint(json: JsonValue | undefined): SignedA
     note: readText(readMember(value, 'note'), 'note', limits.auditNoteCharacters),
     hubKey: encodeRecord(key.public, key.serial, key.rootSig),
   };
+}
+
+function encodeNote(text: string, origin: string, signature: Uint8Array): string {
+  return `${text}\n— ${origin} ${encodeBase64(signature)}\n`;
 }
 
 /** Also the name of the key. */
