@@ -104,8 +104,8 @@ export interface AgentState {
 export interface AuditMemory {
   /** May be newer than the one on disk. */
   readonly witness: Witness;
-  /** Set while the hub owes a proof: since when on the monotonic clock, and for how many responses. */
-  readonly waiting?: { readonly sinceMs: number; readonly responses: number } | undefined;
+  /** Set while the hub owes a proof: for how long, as of its last response on the monotonic clock. */
+  readonly waiting?: { readonly forMs: number; readonly atMs: number } | undefined;
   /** When the hub last proved its log, on the wall clock. */
   readonly checkedAtMs?: number | undefined;
   /** On the monotonic clock. */

@@ -69,12 +69,25 @@ it.each([
   ['a replica that lags now and then', (at: number) => (at % 5 === 0 ? 5 : 4), []],
   ['a log that stays shorter', (at: number) => (at === 0 ? 5 : 4), ['audit_log_truncated']],
   ['a hub that stops answering', (at: number) => (at === 0 ? 5 : undefined), ['audit_log_withheld']],
-  ['a hub that never answers', () => undefined, ['audit_log_withheld']],
+  ['a hub of version 0.1.0, which never answers', () => undefined, []],
 ])('judges %s', (_what, sizeAt, problems) => {
   const agent = awaitingHeartbeat();
   run(agent, OVERDUE, (at) => {
     const size = sizeAt(at);
     return size === undefined ? heartbeatAnswer() : answerOf(agent, size);
   });
+  expect(problemsOf(agent)).toEqual(problems);
+});
+
+it.each([
+  ['one long outage', 1, []],
+  ['a hub that responds only once an hour', 10, ['audit_log_withheld']],
+])('counts %s toward the wait for a proof only in part', (_what, outages, problems) => {
+  const agent = awaitingHeartbeat();
+  run(agent, 20, (at) => (at === 0 ? answerOf(agent, 5) : heartbeatAnswer()));
+  for (let outage = 0; outage < outages; outage += 1) {
+    agent.pass(3_600_000);
+    run(agent, 1, () => heartbeatAnswer());
+  }
   expect(problemsOf(agent)).toEqual(problems);
 });

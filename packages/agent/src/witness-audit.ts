@@ -32,10 +32,8 @@ export function witnessAudit(
   if (auditSizeToSend(state) === undefined) return { audit: before, next: durable, logs: [] };
   const answer = readAuditAnswer(json, durable);
   const verdict = judgeAuditAnswer(before.witness, answer);
-  const waiting = { sinceMs: now.monotonicMs, ...before.waiting, responses: (before.waiting?.responses ?? 0) + 1 };
-  const isOverdue =
-    now.monotonicMs - waiting.sinceMs >= limits.auditProofOverdueMs &&
-    waiting.responses >= limits.auditProofOverdueResponses;
+  const waiting = waitLonger(before, now);
+  const isOverdue = waiting !== undefined && waiting.forMs >= limits.auditProofOverdueMs;
   const judged = applyAuditVerdict(before.witness, verdict, answer, { nowMs: now.wallMs, isOverdue });
   const witness = applyAuditReset(judged, answer.reset);
   const isProved = verdict === 'consistent' && witness.alarm === undefined;
@@ -57,6 +55,16 @@ export function witnessAudit(
     next: writes ? { ...durable, audit: witness } : durable,
     logs: [...alarmLines(before.witness, judged), ...resetLines(judged, witness)],
   };
+}
+
+/**
+ * A host that has seen no log waits for nothing: its hub may be of version 0.1.0, and a hostile hub could show it any log
+ * anyway. An outage counts only in part, because even a healthy hub has no proof ready in its first response.
+ */
+function waitLonger({ witness, waiting }: AuditMemory, { monotonicMs }: Moment): AuditMemory['waiting'] {
+  if (witness.kept === undefined) return undefined;
+  const { forMs = 0, atMs = monotonicMs } = waiting ?? {};
+  return { forMs: forMs + Math.min(monotonicMs - atMs, limits.auditProofGapMs), atMs: monotonicMs };
 }
 
 function isFinal({ alarm }: Witness): boolean {

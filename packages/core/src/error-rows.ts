@@ -279,7 +279,7 @@ export const rows = {
   audit_log_differs: [409, 1, 'The audit log is not the one that a host saw.', 'Unless a restore explains it, treat the hub as compromised. Keep the export and the status of the host.'],
   audit_log_rewritten: [409, 1, 'The hub signed an audit log that contradicts an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
   audit_log_truncated: [409, 1, 'The hub signed an audit log that is shorter than an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
-  audit_log_withheld: [409, 1, 'The hub does not prove that its audit log is unchanged.', 'Run `rollcall hub status` on the hub, and upgrade a hub of version 0.1.0. If the hub is healthy and current, treat it as compromised.'],
+  audit_log_withheld: [409, 1, 'The hub does not prove that its audit log is unchanged.', 'Run `rollcall hub status` on the hub, and upgrade a hub that went back to version 0.1.0. If the hub is healthy and current, treat it as compromised.'],
   audit_reset_invalid: [400, 2, 'The audit reset is damaged, is for another log, or was not signed by the hub root.', 'Start again with `rollcall audit checkpoint`.'],
 
   // --- Backups

@@ -529,9 +529,10 @@ export const limits = {
   auditCheckHeartbeats: 6,
   /** The shortest time between two writes of an agent that only store a newer audit checkpoint. */
   auditWriteMs: 300_000,
-  /** An agent raises the alarm after this time and this many responses without a proof. */
+  /** An agent raises the alarm after this time without a proof. */
   auditProofOverdueMs: 900_000,
-  auditProofOverdueResponses: 10,
+  /** The time between two responses counts toward `auditProofOverdueMs` only up to this. */
+  auditProofGapMs: 90_000,
   /** A replica shows no audit checkpoint if it has not read the database for this long. */
   auditFreshMs: 60_000,
   /** How long a replica reuses a proof. Longer than the longest interval between heartbeats. */
