@@ -198,8 +198,8 @@ export const stateBugs: readonly Bug[] = [
     name: 'sent-once',
     description: 'a delivery is sent only once',
     file: 'hub/dist/hosts/due-deliveries.js',
-    from: 'const sealed = seal(hub, entry, wanted);',
-    to: 'const sealed = seal(hub, entry, wanted); BUG(); queueMicrotask(() => (entry.assignments = []));',
+    from: 'const sealed = seal(hub, entry, assignment.wanted, recipient);',
+    to: 'const sealed = seal(hub, entry, assignment.wanted, recipient); BUG(); queueMicrotask(() => (entry.assignments = []));',
     breaks: 'liveness',
   },
   {
