@@ -62,7 +62,7 @@ it('rotates the token of a fleet in Python and Perl, and finds the forgotten job
 
   await follow(0, agents);
   for (const machine of machines) await startMachine(machine, (machine === 'control' ? python : perl) as Service);
-  await verifyIntegration();
+  await verifyIntegration(OLD_TOKEN, 1);
   const traffic = startTraffic();
   const nightly = startJob('nightly-report/1');
   writeFileSync(
@@ -89,6 +89,8 @@ it('rotates the token of a fleet in Python and Perl, and finds the forgotten job
   } as Block);
   expect(refused).toContain('nightly-report');
   nightly.repair();
+  // The agent may have reported the first check after the rotation began, so that curl also counts as a caller.
+  await verifyIntegration(readFileSync(join(world.dir, 'control/fleet-token/send'), 'utf8'), 2);
   writeFileSync(
     join(world.dir, 'web-3/jobs/quarterly-audit'),
     'curl -H "X-Node-Token: $(cat send)" http://control/nodes\n',
@@ -143,14 +145,14 @@ async function startMachine(machine: string, service: Service): Promise<void> {
 }
 
 /** Runs the commands of the guide on the control plane's machine. */
-async function verifyIntegration(): Promise<void> {
+async function verifyIntegration(token: string, version: number): Promise<void> {
   const guide = readFileSync(join(root, 'docs/guides/connect-a-service.md'), 'utf8')
     .replaceAll('/run/rollcall/verifiers', './control')
     .replaceAll('/var/lib/rollcall-agent', './control/state')
-    .replaceAll('$TOKEN', OLD_TOKEN);
+    .replaceAll('$TOKEN', token);
   const printed: string[] = [];
   for (const block of readBlocks(guide)) if (block.steps.length > 0) printed.push(await world.run(block));
-  expect(printed[0]).toMatch(/^HTTP\/1.1 200.*^X-Rollcall-Version: 1\r$/ims);
+  expect(printed[0]).toMatch(new RegExp(`^HTTP/1.1 200.*^X-Rollcall-Version: ${version}\r$`, 'ims'));
 }
 
 /** Every machine calls the control plane, and the control plane every machine, with the token of its token file. */
