@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 /** Tests read the packages' sources, so that a stale build can never pass (end-to-end tests bundle them first). */
 const resolve = { conditions: ['rollcall-source'] };
 
-/** These measure time or rates, so none of ours runs beside them. The other end-to-end tests mostly wait, and do so two at a time. */
+/** These measure time or rates, so none of ours runs beside them. The other end-to-end tests mostly wait, and do so three at a time. */
 const alone = [
   'tests/e2e/agent-against-bad-hubs.test.ts',
   'tests/e2e/flood-of-bad-bearers.test.ts',
@@ -52,7 +52,8 @@ const long = [
 const e2e = { testTimeout: 120_000, hookTimeout: 60_000, globalSetup: 'scripts/bundle.ts' } as const;
 /** Vitest leaves one core to itself while it watches files; here it has nothing to do meanwhile. */
 const everyCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } } as const;
-const twoAtATime = { maxWorkers: 2, sequence: { groupOrder: 1 } } as const;
+const threeAtATime = { maxWorkers: 3, sequence: { groupOrder: 1 } } as const;
+const twoAtATime = { maxWorkers: 2, sequence: { groupOrder: 3 } } as const;
 const oneAtATime = { maxWorkers: 1, sequence: { groupOrder: 2 } } as const;
 
 export default defineConfig({
@@ -88,7 +89,13 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'e2e', include: ['tests/e2e/**/*.test.ts'], exclude: [...alone, ...long], ...e2e, ...twoAtATime },
+        test: {
+          name: 'e2e',
+          include: ['tests/e2e/**/*.test.ts'],
+          exclude: [...alone, ...long],
+          ...e2e,
+          ...threeAtATime,
+        },
       },
       { extends: true, test: { name: 'e2e-alone', include: alone, ...e2e, ...oneAtATime } },
       { extends: true, test: { name: 'long', include: long, ...e2e, ...twoAtATime } },
