@@ -2,7 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
+import { formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import {
   type AgentProbeAnswer,
   type AgentStatusAnswer,
@@ -204,7 +204,7 @@ function formatAudit(audit: AgentStatusAnswer['audit'], { style, nowMs }: View):
     return [['audit log', { text, paint: style.bad }]];
   }
   const checked = checkedAt === null ? 'not checked yet' : `checked ${formatAge(checkedAt, nowMs)}`;
-  return [['audit log', size === 0 ? checked : `${countOf(size, 'record')}, ${checked}`]];
+  return [['audit log', size === 0 ? checked : `up to record ${size}, ${checked}`]];
 }
 
 function formatSkew(skewMs: number, { style }: View): [string, Cell][] {
