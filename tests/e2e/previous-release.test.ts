@@ -56,6 +56,7 @@ describe.skipIf(ref === undefined)(`with the previous release (${ref})`, { timeo
     // The previous agent cannot use an X-Wing key. It stops, and leaves the state intact.
     const refused = startAgent(at, previous, 'b');
     expect((await refused.ended).code).not.toBe(0);
+    expect(refused.stderr()).toContain('state_unreadable');
     for (const host of hosts) startAgent(at, mainFile, host);
     await waitForXWing(at, 'a');
     await rotateBoth(at);

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { refusedOf, startCallers } from './harness/token-callers.ts';
 import { createTokenFleet, hosts, verifierNames } from './harness/token-fleet.ts';
 
-it('finds a program that does not reload, then a forgotten cron job, and refuses nobody', {
+it('finds a program that does not reload, then a forgotten cron job, and refuses no request', {
   timeout: 180_000,
 }, async () => {
   const world = await createTokenFleet('1s');

@@ -1,8 +1,6 @@
 /** Files above the size limit, each with the reason not to split it. */
 export const largeFiles: Readonly<Record<string, string>> = {
-  'packages/core/src/error-rows.ts': 'One table, so that a reader finds every error in one place.',
   'packages/core/src/limits.ts': 'One table, so that a reader finds every limit in one place.',
-  'packages/protocol/src/metrics.ts': 'One table, so that a reader finds every metric in one place.',
 };
 
 /** Shipped code, scripts and benchmarks. */

@@ -1,6 +1,4 @@
-/** All errors of Rollcall in one table: HTTP status, exit code, text, hint, and whether a retry may succeed. */
-
-/** `[status, exit, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. */
+/** All errors: `[HTTP status, exit code, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. */
 // biome-ignore format: one row, one line
 export const rows = {
   // --- Requests

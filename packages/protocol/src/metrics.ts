@@ -27,6 +27,7 @@ export const certificateHorizonsMs = {
   '2y': 63_072_000_000,
 } as const;
 
+const job = ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'];
 const secret = ['master', anySecret];
 /** Everything that can have a rotation. */
 const rotated = [...secret, 'authority', ...disablings];
@@ -238,7 +239,7 @@ export const metricTable = {
     help: 'Hosts that the running rotation will lock out at its deadline; `rollcall rotation status` names them. 0 until halfway to the deadline.',
     labels: { secret: rotated },
   },
-  ...rehearsalMetrics(secret),
+  ...rehearsalMetrics([anySecret]),
   rollcall_master_version_verify_until_seconds: {
     type: 'gauge',
     help: 'When the hub stops accepting the previous version of the master key, in Unix time; 0 if there is none.',
@@ -267,23 +268,17 @@ export const metricTable = {
   rollcall_job_failures_total: {
     type: 'counter',
     help: 'Failed background job runs.',
-    labels: {
-      job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'],
-    },
+    labels: { job },
   },
   rollcall_job_failures_in_a_row: {
     type: 'gauge',
     help: 'Failed runs of a background job since its last successful one.',
-    labels: {
-      job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'],
-    },
+    labels: { job },
   },
   rollcall_job_duration_seconds: {
     type: 'histogram',
     help: 'Duration of background job runs.',
-    labels: {
-      job: ['liveness', 'updates', 'secrets', 'registry', 'certificate', 'rotation', 'probes', 'replica', 'audit'],
-    },
+    labels: { job },
   },
 } as const satisfies Readonly<Record<`rollcall_${string}`, MetricRow>>;
 

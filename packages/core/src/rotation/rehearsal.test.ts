@@ -24,8 +24,8 @@ const clock = { uptimeMs: 100, quietWindowMs: 1_000, heartbeatMs: 10 / limits.fr
 
 function observed(phase: Phase, code: BlockerCode | null, more: Partial<ObservedRehearsal> = {}): ObservedRehearsal {
   const blockers = code === null ? [] : [{ who: 'a', code, sinceMs: 0 }];
-  const nobody = { participants: [], callersBehind: [], unswitched: [], isRefused: false };
-  return { rotation: rehearsal(phase), blockers, observeMs: 500, phaseTimeoutMs: 100, ...nobody, ...more };
+  const defaults = { participants: [], callersBehind: [], unswitched: [], isRefused: false };
+  return { rotation: rehearsal(phase), blockers, observeMs: 500, phaseTimeoutMs: 100, ...defaults, ...more };
 }
 
 describe('a phase of a rehearsal', () => {

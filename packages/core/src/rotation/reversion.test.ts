@@ -26,7 +26,7 @@ it.each<[string, Step, SecretState, Step[], string]>([
   ['a rebuilt host after a rotation',           claim(2), done,          [claim(1)], 'unverified'],
   ['an image without the agent',                agent(2), rotating,      [claim(1)], 'unverified'],
   ['an agent from a restored disk',             agent(2), rotating,      [agent(1)], 'verified'],
-  ['an agent that is told to go back',          agent(2), rotating,      [agent(1, { assigned: 1 })], 'none'],
+  ['an agent assigned the old version',         agent(2), rotating,      [agent(1, { assigned: 1 })], 'none'],
   ['a program that lags behind its agent',      agent(2), rotating,      [claim(1, online)], 'none'],
   ['an agent that lags behind a program',       agent(1), rotating,      [claim(2), agent(1)], 'none'],
   ['a refused program next to an agent',        agent(2), done,          [claim(1, online), agent(2)], 'unverified'],

@@ -204,6 +204,8 @@ describe.each(['x-wing', 'x25519'] as const)('encryption with %s', (name) => {
     };
     const sealed = sealBase({ recipient: pair.public.bytes, ...input });
     expect(openBase({ hostKey: pair, ...input, ...sealed })).toEqual(input.plaintext);
+    // X-Wing also uses OpenSSL's randomness, so two of its messages never match.
+    if (name === 'x25519') expect(sealed).toEqual(sealBase({ recipient: pair.public, ...input }));
   });
 
   test.each<[string, Uint8Array, string]>([
@@ -218,7 +220,8 @@ describe.each(['x-wing', 'x25519'] as const)('encryption with %s', (name) => {
 
   test('throws for too few random bytes and for keys of another kind', () => {
     const input = { info: new Uint8Array(), aad: new Uint8Array(), plaintext: new Uint8Array() };
-    expect(() => sealBase({ recipient: pair.public, ...input, random: () => new Uint8Array(16) })).toThrow();
+    const tooFew = () => sealBase({ recipient: pair.public, ...input, random: () => new Uint8Array(16) });
+    expect(refusalOf(tooFew)).toBe(name === 'x25519' ? 'TypeError' : 'malformed_key');
     const other = new SecretBytes('hub-key', pair.private.reveal());
     const { enc, ct } = sealBase({ recipient: pair.public, ...input, random });
     const { suite, bytes, fingerprint } = pair.public;
@@ -226,6 +229,8 @@ describe.each(['x-wing', 'x25519'] as const)('encryption with %s', (name) => {
     expect(() => sealBase({ recipient: lookalike, ...input, random })).toThrow(TypeError);
     // @ts-expect-error a hub key cannot decrypt
     expect(() => openBase({ hostKey: other, enc, ct, ...input })).toThrow(TypeError);
+    // @ts-expect-error a hub key is no host key
+    expect(() => new HostKeyPair(name, other)).toThrow(TypeError);
     expect(openBase({ hostKey: new HostKeyPair(name, other.reveal()), enc, ct, ...input })).toEqual(new Uint8Array());
   });
 });

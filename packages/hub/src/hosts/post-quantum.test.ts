@@ -88,7 +88,7 @@ describe('a challenge', () => {
   };
 
   it.each(['x-wing', undefined])('for the suite %s has one size for every host', async (suite) => {
-    const challenges = await Promise.all(['current', 'old', 'nobody'].map((id) => ask(id, suite)));
+    const challenges = await Promise.all(['current', 'old', 'unknown'].map((id) => ask(id, suite)));
     expect(new Set(challenges.map((challenge) => JSON.stringify(challenge).length)).size).toBe(1);
   });
 
@@ -99,12 +99,12 @@ describe('a challenge', () => {
   });
 
   it('for an unknown host is not sealed to the key that the hub read in its place', async () => {
-    expect(await answer({ ...old, id: 'nobody' }, 'x-wing')).toBe('challenge_unopenable');
+    expect(await answer({ ...old, id: 'unknown' }, 'x-wing')).toBe('challenge_unopenable');
   });
 
   it('shares its query with all concurrent ones', async () => {
     const queries = vi.spyOn(hub.db, 'selectFrom');
-    await Promise.all(Array.from({ length: 50 }, (_, n) => ask(n % 2 === 0 ? 'current' : `nobody-${n}`, 'x-wing')));
+    await Promise.all(Array.from({ length: 50 }, (_, n) => ask(n % 2 === 0 ? 'current' : `unknown-${n}`, 'x-wing')));
     expect(queries).toHaveBeenCalledTimes(2);
   });
 });

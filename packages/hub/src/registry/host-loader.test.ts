@@ -91,7 +91,7 @@ it.each([
 
 it('issues a certificate to a host that is not loaded yet', async () => {
   await restart();
-  expect(await codeOf(() => proofBody(hub, host, newRequest().csr))).not.toBe('done');
+  expect(await codeOf(() => proofBody(hub, host, newRequest().csr))).toBe('challenge_unopenable');
   await receiveChallengeRequest(hub, { host: 'web-7', purpose: 'certificate' });
   expect(await codeOf(certify(hub, proofBody(hub, host, newRequest().csr)))).toBe('done');
 });
@@ -132,7 +132,7 @@ it('never shows a part of the fleet as the whole', async () => {
   expect(hub.registry.entries()).toHaveLength(OTHERS + 1);
 });
 
-it('loads the fleet in the background, and a running rotation waits for all hosts', async () => {
+it('loads the fleet in the background, and no job fails meanwhile although a rotation is running', async () => {
   await importToken(hub, ['web-7']);
   await host.heartbeat(hub);
   await rotateSecret(hub, { secret: 'fleet' });

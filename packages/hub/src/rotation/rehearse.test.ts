@@ -85,7 +85,7 @@ async function expectPutBack(): Promise<void> {
 }
 
 describe('a rehearsal', () => {
-  it('times every phase, finds nobody in a healthy fleet, and is no rotation in the audit log', async () => {
+  it('times every phase, has no findings in a healthy fleet, and uses its own audit actions', async () => {
     await rehearse();
     await expectPutBack();
     const { outcome, found, phases } = await report();
@@ -96,7 +96,7 @@ describe('a rehearsal', () => {
     expect(actions.filter((action) => action?.startsWith('rotation.'))).toEqual([]);
   });
 
-  it('switches nobody while a verifier lacks the new version', async () => {
+  it('switches no caller while a verifier lacks the new version', async () => {
     asleep = ['a'];
     await rehearse();
     await runUntil('rolled_back');
@@ -212,7 +212,7 @@ describe.each(PHASES)('a rehearsal that is interrupted in %s', (interrupted) => 
   });
 
   it.each(['planned', 'leak'] as const)(
-    'gives way to a real rotation (%s) with a version of its own',
+    'is replaced by a real rotation (%s), which creates a new version',
     async (reason) => {
       const deadlineMs = reason === 'leak' ? hub.clock.now() + HOUR_MS : null;
       const real = await rotateSecret(hub, { secret: 'fleet', reason, deadlineMs, auto: 'to_disable' });

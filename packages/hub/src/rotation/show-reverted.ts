@@ -32,7 +32,7 @@ export async function listReverted(
     for (const { secret, had, reversion } of reversionsOf(hub, entry)) {
       if (reversion === null || secret !== (onlySecret ?? secret)) continue;
       if (!owners.has(secret)) {
-        // A corrupt list must not hide the host. `secret owner list` reports the corruption.
+        // A corrupt list must not hide the host. `secret owner NAME` reports the corruption.
         const stored = await awaitOrUnreadable(listOwners(db, hub.vault, secret));
         owners.set(secret, stored === 'unreadable' ? [] : stored);
       }
