@@ -92,7 +92,8 @@ describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => 
 
   it('pages when a copy of a host starts', async () => {
     const copy = join(dir, 'copy');
-    const filter = (path: string) => !statSync(path).isSocket();
+    // The running agent may rename a temporary file during the copy.
+    const filter = (path: string) => !path.endsWith('.tmp') && !statSync(path).isSocket();
     await cp(join(fleetDir, 'web-1/state'), copy, { recursive: true, filter });
     start(process.execPath, mainFile, 'agent', 'start', '--state', copy);
     expect(await summariesOf('RollcallClone')).toEqual(['Two machines use the identity of one host.']);
