@@ -34,6 +34,7 @@ export {
   type Liveness,
   livenessOf,
   mustWitness,
+  settledUntilMs,
   type Witness,
   witnessForMs,
 } from './presence.ts';

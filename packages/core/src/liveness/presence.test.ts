@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isAuthFailing, livenessOf, mustWitness } from './presence.ts';
+import { isAuthFailing, livenessOf, mustWitness, settledUntilMs } from './presence.ts';
 
 // In seconds. The hub started at 100, and the interval is 10.
 it.each([
@@ -40,3 +40,15 @@ it.each([
   expect(livenessOf(host, 100_000, now * 1_000)).toBe(liveness);
   expect(mustWitness(host, now * 1_000)).toBe(isWitness);
 });
+
+it.each([100, 7_000, 10_000, 60_000, 600_000])(
+  'a host with an interval of %i ms is settled for a while',
+  (intervalMs) => {
+    const host = { seenMonotonic: 5_000, refusedMonotonic: 5_001, intervalMs, witness: null };
+    const untilMs = settledUntilMs(host);
+    expect(untilMs).toBeGreaterThan(5_000 + intervalMs);
+    expect(mustWitness(host, untilMs - 1)).toBe(true);
+    expect(isAuthFailing({ ...host, refusedMonotonic: untilMs - 1 }, 0, untilMs - 1)).toBe(false);
+    expect(isAuthFailing({ ...host, refusedMonotonic: untilMs - 1 }, 0, untilMs + 1)).toBe(true);
+  },
+);

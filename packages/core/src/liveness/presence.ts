@@ -66,6 +66,11 @@ export function isAuthFailing(host: Presence, startedMs: number, nowMs: number):
   return refusedMonotonic > silentSinceMs && nowMs - silentSinceMs > 2 * intervalMs;
 }
 
+/** Before this time, silence changes neither `mustWitness` nor `isAuthFailing` for a host without another witness. */
+export function settledUntilMs({ seenMonotonic, intervalMs }: Presence): number {
+  return seenMonotonic === null ? Number.NEGATIVE_INFINITY : seenMonotonic + 2 * intervalMs;
+}
+
 /** The latest time at which the witness may have received a heartbeat. */
 function witnessedUntilMs({ witness }: Presence, nowMs: number): number {
   return witness === null ? Number.NEGATIVE_INFINITY : (witness.lostAtMs ?? nowMs);

@@ -12,6 +12,7 @@ import { AUDIT_HEADER, type HeartbeatBody, type LeaseGrant, routes, type Upgrade
 import { assertStillAccepted, type Sender } from '../auth/authenticate.ts';
 import { mayUseMtls } from '../auth/client-certificate.ts';
 import { authenticateAndNote } from '../auth/note-uses.ts';
+import { findDatabaseFailure } from '../database/failures.ts';
 import type { Hub } from '../hub.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { followInstance, isStrongest } from './follow-instance.ts';
@@ -86,20 +87,22 @@ function answerAudit({ auditCheckpoints }: Hub, host: string, size: unknown): st
 function deliveriesIfReadable(hub: Hub, { sender: { entry }, body }: ReceivedHeartbeat): Promise<readonly Envelope[]> {
   return dueDeliveries(hub, entry, body.held).catch((error: unknown) => {
     if (entry.pinState === 'unreadable') throw error;
-    hub.log.warn('cannot prepare a delivery', { host: entry.id, code: (error as { code?: string }).code });
-    return [];
+    return postpone(hub, 'cannot prepare a delivery', entry.id, error);
   });
 }
 
 /** Without the database, the restart waits, but the host still gets its response. */
-function takeRestartTurns(
-  { restartTurns, log }: Hub,
-  { sender: { entry }, body }: ReceivedHeartbeat,
-): Promise<readonly string[]> {
-  return restartTurns.take(entry, body).catch((error: unknown) => {
-    log.warn('cannot grant a restart', { host: entry.id, code: (error as { code?: string }).code });
-    return [];
-  });
+function takeRestartTurns(hub: Hub, { sender: { entry }, body }: ReceivedHeartbeat): Promise<readonly string[]> {
+  return hub.restartTurns
+    .take(entry, body)
+    .catch((error: unknown) => postpone(hub, 'cannot grant a restart', entry.id, error));
+}
+
+/** The jobs already report a database outage. A line for each heartbeat would flood the log. */
+function postpone({ log }: Hub, message: string, host: string, error: unknown): readonly never[] {
+  const { code = 'internal' } = error as { code?: string };
+  log[findDatabaseFailure(code) === undefined ? 'error' : 'debug'](message, { host, code });
+  return [];
 }
 
 interface Instructions {

@@ -143,9 +143,10 @@ const NONE: readonly never[] = [];
 /** Returns a blank entry for `applyTrust` to fill in. */
 export function createEntry(id: string): HostEntry {
   return {
-    // A job reads the fields before `id` for every host each second, so they stay next to each other in memory.
+    // A job reads the fields before `id` for many hosts each second, so they stay next to each other in memory.
     dirty: false,
     isInventoryDirty: false,
+    settledUntilSeconds: 0,
     isWitnessedHere: false,
     witness: null,
     seenMonotonic: null,

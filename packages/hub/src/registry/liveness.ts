@@ -3,7 +3,7 @@
  * changes, including when heartbeats begin or stop. An ordinary heartbeat causes no write.
  */
 import { limits } from '@rollcall/core/limits';
-import { isAuthFailing, mustWitness, type Witness } from '@rollcall/core/liveness';
+import { isAuthFailing, mustWitness, settledUntilMs, type Witness } from '@rollcall/core/liveness';
 import { inBatches, upsertRows } from '../database/batches.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { LivenessTable } from '../database/observation-tables.ts';
@@ -45,6 +45,7 @@ export class SharedLiveness {
     await updates.follow('liveness', (row, isRecent) => {
       const entry = registry.get(row.host);
       if (entry === undefined) return;
+      entry.settledUntilSeconds = 0;
       // The details describe what running replicas observe, so a replica that starts alone skips them.
       const isFromEarlierRun = !isRecent && entry.lastSeenAt === null && replicas.others().length === 0;
       if (row.details !== null && !isFromEarlierRun) liveness.#merge(entry, row, isRecent);
@@ -72,17 +73,21 @@ export class SharedLiveness {
     const nowMs = this.#deps.clock.monotonic();
     // A start or a new interval makes all rows old together. The limit spreads their writes.
     let refreshes = limits.storeBatchRows;
-    await this.#write(
-      (entry) => this.#hasChanged(entry, nowMs) || (entry.dirty && isOld(entry, nowMs) && refreshes-- > 0),
-    );
+    const due: HostEntry[] = [];
+    for (const entry of unsettled(this.#deps.registry.cached(), Math.ceil(nowMs / 1_000))) {
+      const isDue = this.#hasChanged(entry, nowMs) || (entry.dirty && isOld(entry, nowMs) && refreshes-- > 0);
+      if (isDue) due.push(entry);
+      else entry.dirty = false;
+      entry.settledUntilSeconds = isDue || !entry.isWitnessedHere ? 0 : Math.floor(settledUntilMs(entry) / 1_000);
+    }
+    await this.#write(due);
   }
 
   /** Also writes the time and sequence number of each host's last heartbeat. Call it before the replica stops. */
   async writeAll(): Promise<void> {
-    await this.#write(
-      ({ dirty, isInventoryDirty, seenMonotonic: seen, storedMonotonic }) =>
-        dirty || isInventoryDirty || (seen !== null && seen > storedMonotonic),
-    );
+    const isUnwritten = ({ dirty, isInventoryDirty, seenMonotonic: seen, storedMonotonic }: HostEntry) =>
+      dirty || isInventoryDirty || (seen !== null && seen > storedMonotonic);
+    await this.#write(this.#deps.registry.cached().filter(isUnwritten));
   }
 
   #hasChanged(entry: HostEntry, nowMs: number): boolean {
@@ -96,13 +101,8 @@ export class SharedLiveness {
     return isAuthFailing(entry, this.#deps.clock.startedMonotonic, nowMs);
   }
 
-  async #write(isDue: (entry: HostEntry) => boolean): Promise<void> {
-    const { db, clock, registry, updates } = this.#deps;
-    const due: HostEntry[] = [];
-    for (const entry of registry.cached()) {
-      if (isDue(entry)) due.push(entry);
-      else if (entry.dirty) entry.dirty = false;
-    }
+  async #write(due: readonly HostEntry[]): Promise<void> {
+    const { db, clock, updates } = this.#deps;
     for (const batch of inBatches(due)) {
       try {
         // The transaction has caught up, so these rows include what other replicas have written.
@@ -190,6 +190,11 @@ export class SharedLiveness {
     witness.lostAtMs = this.#deps.replicas.stateOf(id) === 'current' ? null : (witness.lostAtMs ?? nowMs);
     return witness;
   }
+}
+
+/** This runs for every host each second, so it reads only three neighboring fields. */
+function unsettled(entries: readonly HostEntry[], nowSeconds: number): HostEntry[] {
+  return entries.filter((entry) => entry.dirty || entry.isInventoryDirty || entry.settledUntilSeconds <= nowSeconds);
 }
 
 /**

@@ -5,6 +5,8 @@ import type { UsedVersion } from '@rollcall/core/rotation';
 export interface StoredLiveness {
   /** A heartbeat has arrived since the last comparison with the row. */
   dirty: boolean;
+  /** Unless the host is `dirty`, the row is correct until then. Whole monotonic seconds, which V8 stores inline. */
+  settledUntilSeconds: number;
   /** The other replica that the row names. */
   witness: Witness | null;
   /** The row names this replica. */
