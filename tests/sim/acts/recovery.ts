@@ -75,6 +75,8 @@ function askForDowngrade(world: World, { host, state }: AgentMachine): void {
   const { challenge } = challengeHost(hub, { host, purpose: 'continuity', suite: 'x-wing' }, key.public.bytes);
   const { answer } = answerChallenge(challenge, { host, hostKeys: [key], subject: keyProofSubject(counted, next) });
   world.coverage.note('a stolen key asked for a downgrade');
+  for (const proven of [next.fingerprint, encodeBase64url(counted.attempt)])
+    world.ledger.keyProofs.add(`${host} ${key.public.fingerprint} ${proven}`);
   sendProof(
     world,
     { 'x-rollcall-host': host },
