@@ -49,6 +49,17 @@ const long = [
   'tests/sim/many-seeds.test.ts',
 ];
 
+/** Also too slow for `npm test`, but CI runs them. Faster tests cover their subjects. */
+const longInCi = [
+  'tests/e2e/dashboard/interventions.test.ts',
+  'tests/e2e/dashboard/on-call.test.ts',
+  'tests/e2e/docs.test.ts',
+  'tests/e2e/expired-authority.test.ts',
+  'tests/e2e/hub-keys.test.ts',
+  'tests/e2e/interoperation/prometheus.test.ts',
+  'tests/e2e/recovery.test.ts',
+];
+
 const e2e = { testTimeout: 120_000, hookTimeout: 60_000, globalSetup: 'scripts/bundle.ts' } as const;
 /** Vitest leaves one core to itself while it watches files; here it has nothing to do meanwhile. */
 const everyCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } } as const;
@@ -92,12 +103,13 @@ export default defineConfig({
         test: {
           name: 'e2e',
           include: ['tests/e2e/**/*.test.ts'],
-          exclude: [...alone, ...long],
+          exclude: [...alone, ...long, ...longInCi],
           ...e2e,
           ...threeAtATime,
         },
       },
       { extends: true, test: { name: 'e2e-alone', include: alone, ...e2e, ...oneAtATime } },
+      { extends: true, test: { name: 'long-in-ci', include: longInCi, ...e2e, ...threeAtATime } },
       { extends: true, test: { name: 'long', include: long, ...e2e, ...twoAtATime } },
     ],
   },

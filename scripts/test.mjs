@@ -13,7 +13,7 @@ const report = join(root, '.bootstrap', 'vitest.json');
 
 const args = process.argv.slice(2);
 /** `npm run test:long` names its project. */
-const projects = args.some((arg) => arg.startsWith('--project')) ? [] : ['--project=!long'];
+const projects = args.some((arg) => arg.startsWith('--project')) ? [] : ['--project=!long*'];
 const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
 const steps = [
   { title: 'formatting and lint', command: ['biome', 'check', '--error-on-warnings'] },
