@@ -70,7 +70,7 @@ export const trustBugs: readonly Bug[] = [
     name: 'key-in-the-answer',
     description: 'the response to a heartbeat contains the expected bearer',
     file: 'hub/dist/hosts/heartbeat.js',
-    from: 'const now = new Date(time.nowMs).toISOString();',
+    from: 'const now = toTime(time.nowMs);',
     to: "const now = BUG() && Buffer.from(hub.secrets.masterVersion('current').value.reveal()).toString('base64url');",
     breaks: 'sealed delivery',
   },

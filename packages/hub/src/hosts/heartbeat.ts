@@ -13,6 +13,7 @@ import { assertStillAccepted, type Sender } from '../auth/authenticate.ts';
 import { mayUseMtls } from '../auth/client-certificate.ts';
 import { authenticateAndNote } from '../auth/note-uses.ts';
 import { findDatabaseFailure } from '../database/failures.ts';
+import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { followInstance, isStrongest } from './follow-instance.ts';
@@ -164,7 +165,7 @@ function respond(
   due: readonly Envelope[],
   { certify, sendInventory, scan, identities = [], restart = [], upgrade, lease, bundle, audit }: Instructions = {},
 ): string {
-  const now = new Date(time.nowMs).toISOString();
+  const now = toTime(time.nowMs);
   const unconfirmed = time.aheadMs === 0 ? '' : ',"timeUnconfirmed":true';
   const heartbeatMs = nextHeartbeatMs(hub.pacing.intervalMs(), hub.random);
   const deliveries = due.length === 0 ? '[]' : JSON.stringify(due);

@@ -44,6 +44,8 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   /** Keys are the address and port of the client, because TLS wraps the socket in another object. */
   const unauthenticated = new Map<string, Connection>();
   const authenticated = new Map<string, Connection>();
+  /** Saves building a key for every heartbeat. */
+  const keptSockets = new WeakSet<Socket>();
   const heldBy = new Map<string, number>();
   const known = new Set<string>();
   const logClosed = createCloseLog(options);
@@ -105,6 +107,7 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   return {
     expect: (address) => addKnown(networkOf(address)),
     keep: (socket, owner) => {
+      if (keptSockets.has(socket)) return;
       const key = keyOf(socket);
       const connection = unauthenticated.get(key);
       if (connection === undefined) return;
@@ -113,6 +116,7 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
       connection.owner = owner;
       unauthenticated.delete(key);
       authenticated.set(key, connection);
+      keptSockets.add(socket);
       addKnown(connection.network);
     },
   };

@@ -44,15 +44,17 @@ export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck)
     let waitedMs = 0;
     receiveHeartbeat(hub, request, async (sender) => {
       let body = reports.restore(request, sender);
+      let nowMs = clock.monotonic();
       if (body === undefined) {
-        const waitsFrom = clock.monotonic();
+        const waitsFrom = nowMs;
         const bytes = await readBody(request, limits.heartbeatBodyBytes);
-        waitedMs = clock.monotonic() - waitsFrom;
+        nowMs = clock.monotonic();
+        waitedMs = nowMs - waitsFrom;
         body = parseBody(parse, bytes);
         const digest = reports.store(request, sender, body, bytes.length);
         if (digest !== undefined) response.setHeader(REPORT_HEADER, digest);
       }
-      const retryMs = limit(sender, body.instance, request.socket.remoteAddress ?? '', clock.monotonic());
+      const retryMs = limit(sender, body.instance, request.socket.remoteAddress ?? '', nowMs);
       if (retryMs > 0) throw tooMany(retryMs);
       return body;
     }).then(
