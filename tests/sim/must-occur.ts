@@ -68,6 +68,7 @@ const fleetEvents: readonly string[] = [
   'a host key was rotated',
   'an X25519 pin was replaced by X-Wing',
   'a stolen key asked for a downgrade',
+  'a stolen token asked for a downgrade',
   'a copied disk was noticed',
   'an attacker guessed a key proof',
   'operator: pin accept-first-use',

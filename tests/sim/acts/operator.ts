@@ -31,7 +31,7 @@ import type { AgentMachine } from '../machines/agent-machine.ts';
 import type { HostRow, RotationRow } from '../machines/store-snapshot.ts';
 import type { World } from '../world.ts';
 import { stealToken } from './attacker.ts';
-import { recoveryActs } from './recovery.ts';
+import { joinWithDowngrade, recoveryActs } from './recovery.ts';
 
 export const operator: Actor = { id: 'ada', kind: 'operator', authMethod: 'unix-socket', verified: false };
 
@@ -284,6 +284,7 @@ function giveToken(world: World, host: string, text: string | undefined): void {
   if (text === undefined) return;
   world.ledger.tokens.push({ text, host });
   stealToken(world, host, text);
+  joinWithDowngrade(world, host, text);
   const machine = world.agents.get(host);
   if (machine === undefined) return;
   machine.tokenText = text;

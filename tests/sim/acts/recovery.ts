@@ -1,5 +1,6 @@
 /** Operator commands and attacks that lead to recoveries and host key rotations. */
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
+import { joinKey, joinProof, parseJoinToken } from '@rollcall/core/keys';
 import { answerChallenge, generateHostKey, keyProofSubject } from '@rollcall/core/seal';
 import {
   type Actor,
@@ -9,7 +10,7 @@ import {
   retireRotation,
   startRotation,
 } from '@rollcall/hub/parts';
-import type { KeyProofBody } from '@rollcall/protocol';
+import type { JoinBody, KeyProofBody } from '@rollcall/protocol';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { Disk } from '../machines/disk.ts';
 import { isOver } from '../machines/store-snapshot.ts';
@@ -77,8 +78,9 @@ function askForDowngrade(world: World, { host, state }: AgentMachine): void {
   world.coverage.note('a stolen key asked for a downgrade');
   for (const proven of [next.fingerprint, encodeBase64url(counted.attempt)])
     world.ledger.keyProofs.add(`${host} ${key.public.fingerprint} ${proven}`);
-  sendProof(
+  send(
     world,
+    '/v1/key-proof',
     { 'x-rollcall-host': host },
     {
       host,
@@ -89,6 +91,18 @@ function askForDowngrade(world: World, { host, state }: AgentMachine): void {
       nextKey: next.published,
     },
   );
+}
+
+/** An attacker intercepts the rejoin token of a host that has an X-Wing pin, and presents an X25519 key. */
+export function joinWithDowngrade(world: World, host: string, token: string): void {
+  const { dice, knobs, hub } = world;
+  if (!knobs.manyKeyProofs || hub.hub?.registry.get(host)?.pinSuite !== 'x-wing') return;
+  const key = generateHostKey(dice.bytes, 'x25519').public;
+  const instance = dice.bytes(16);
+  const proof = joinProof(joinKey(parseJoinToken(token).secret), { host, hostPublicKey: key.bytes, instance });
+  const body = { host, hostKey: key.published, instance: encodeBase64url(instance), proof: encodeBase64url(proof) };
+  world.coverage.note('a stolen token asked for a downgrade');
+  send(world, '/v1/join', {}, body);
 }
 
 /** An attacker with a bearer gets a real challenge, cannot open it, and guesses the answer. */
@@ -109,10 +123,15 @@ export function guessKeyProof(world: World, host: string, bearer: string): void 
     ...(purpose === 'recovery' ? {} : { nextKey }),
   };
   world.coverage.note('an attacker guessed a key proof');
-  sendProof(world, { authorization: `Bearer ${bearer}`, 'x-rollcall-host': host }, body);
+  send(world, '/v1/key-proof', { authorization: `Bearer ${bearer}`, 'x-rollcall-host': host }, body);
 }
 
-function sendProof(world: World, headers: Readonly<Record<string, string>>, body: KeyProofBody): void {
-  const request = { from: 'attacker', path: '/v1/key-proof', headers, tokens: [], body: utf8(JSON.stringify(body)) };
+function send(
+  world: World,
+  path: string,
+  headers: Readonly<Record<string, string>>,
+  body: KeyProofBody | JoinBody,
+): void {
+  const request = { from: 'attacker', path, headers, tokens: [], body: utf8(JSON.stringify(body)) };
   world.scheduler.after(world.dice.below(50), 'request attacker', () => world.receive(request, () => undefined));
 }

@@ -198,8 +198,8 @@ export const stateBugs: readonly Bug[] = [
     name: 'sent-once',
     description: 'a delivery is sent only once',
     file: 'hub/dist/hosts/due-deliveries.js',
-    from: 'const sealed = seal(hub, entry, assignment.wanted, recipient);',
-    to: 'const sealed = seal(hub, entry, assignment.wanted, recipient); BUG(); queueMicrotask(() => (entry.assignments = []));',
+    from: 'const due = listDue(hub, entry, held, only);',
+    to: 'const sent = (entry.sent ??= new Set()); const due = listDue(hub, entry, held, only).filter(({ wanted: w }) => { const id = [w.secret, w.epoch, w.revision].join(); return sent.has(id) ? !BUG() : sent.add(id); });',
     breaks: 'liveness',
   },
   {
