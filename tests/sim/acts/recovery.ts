@@ -95,8 +95,8 @@ function askForDowngrade(world: World, { host, state }: AgentMachine): void {
 
 /** An attacker intercepts the rejoin token of a host that has an X-Wing pin, and presents an X25519 key. */
 export function joinWithDowngrade(world: World, host: string, token: string): void {
-  const { dice, knobs, hub } = world;
-  if (!knobs.manyKeyProofs || hub.hub?.registry.get(host)?.pinSuite !== 'x-wing') return;
+  const { dice, hub } = world;
+  if (hub.hub?.registry.get(host)?.pinSuite !== 'x-wing') return;
   const key = generateHostKey(dice.bytes, 'x25519').public;
   const instance = dice.bytes(16);
   const proof = joinProof(joinKey(parseJoinToken(token).secret), { host, hostPublicKey: key.bytes, instance });
