@@ -14,17 +14,23 @@ const found = await findProxies();
 const names = proxyNames.filter((name) => found[name].program !== undefined);
 for (const name of proxyNames) if (!names.includes(name)) console.warn(`${name} is not tested: ${found[name].missing}`);
 
+/** Each proxy runs twice: for `X-Node-Token`, and for `Authorization`. */
+type Name = ProxyName | `${ProxyName}-bearer`;
+const bearerNames = names.map((name) => `${name}-bearer` as const);
+const allNames = [...names, ...bearerNames];
+
 /** Characters that mean something to a shell, to a regular expression or in a configuration file. */
 const OLD = `an-old"token$1;{}\\x.#'\`~!^|(*)+?[a],<%>&=@/:`;
+const BEARER = 'a-bearer.token_of~the+fleet/0123456789==';
 const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '2s'] });
-const proxies = new Map<ProxyName, PreparedProxy>();
+const proxies = new Map<Name, PreparedProxy>();
 const running: ChildProcess[] = [];
 const kept = new Agent({ keepAlive: true });
 let service: Server;
 
-const proxyOf = (name: ProxyName) => proxies.get(name) as PreparedProxy;
-const sendOf = (name: ProxyName) => readFileSync(join(proxyOf(name).tokenFile, 'send'), 'utf8');
-const logOf = (name: ProxyName) => readFileSync(proxyOf(name).log, 'utf8');
+const proxyOf = (name: Name) => proxies.get(name) as PreparedProxy;
+const sendOf = (name: Name) => readFileSync(join(proxyOf(name).tokenFile, 'send'), 'utf8');
+const logOf = (name: Name) => readFileSync(proxyOf(name).log, 'utf8');
 const states = async () => (await fleet().agentStatus('agent-1')).tokenFiles ?? [];
 
 // Skipped where none of the programs is installed.
@@ -36,29 +42,36 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
     await new Promise<void>((resolve) => service.listen(0, '127.0.0.1', resolve));
     const { port: servicePort } = service.address() as { port: number };
     for (const name of names) {
-      const place = { dir: join(fleet().dir, name), port: await freePort(), servicePort };
-      mkdirSync(place.dir, { mode: 0o700 });
-      proxies.set(name, prepareProxy(name, found[name].program as string, place));
+      for (const as of [name, `${name}-bearer`] as const) {
+        const place = { dir: join(fleet().dir, as), port: await freePort(), servicePort, isBearer: as !== name };
+        mkdirSync(place.dir, { mode: 0o700 });
+        proxies.set(as, prepareProxy(name, found[name].program as string, place));
+      }
     }
     const tokenFiles = names.map((name) => {
       const { tokenFile: path, reload } = proxyOf(name);
       return { name, path, secret: 'fleet-token', ...reload };
+    });
+    const bearerFiles = bearerNames.map((name) => {
+      const { tokenFile: path, reload, port } = proxyOf(name);
+      const probe = { probe_url: `http://127.0.0.1:${port}/nodes`, socket: join(fleet().dir, `${name}.sock`) };
+      return { name, path, secret: 'bearer-token', header: 'Authorization', ...probe, ...reload };
     });
     const joinTokenFile = fleet().write('agent-1.token', await fleet().addHost('agent-1'));
     // Only a host with a listener is a verifier.
     const listen = `127.0.0.1:${await freePort()}`;
     const config = fleet().write(
       'agent-1.yaml',
-      JSON.stringify({ join: joinTokenFile, listen, token_files: tokenFiles }),
+      JSON.stringify({ join: joinTokenFile, listen, token_files: [...tokenFiles, ...bearerFiles] }),
     );
     fleet().startAgent('agent-1', '--config', config);
-    const file = fleet().write('shared', `${OLD}\n`);
-    expect((await fleet().rollcall('secret', 'import', 'fleet-token', '--file', file, '--used-by', 'all')).code).toBe(
-      0,
-    );
-    const isWritten = async () => (await states()).filter(({ version }) => version === 1).length === names.length;
+    for (const [secret, token] of Object.entries({ 'fleet-token': OLD, 'bearer-token': BEARER })) {
+      const file = fleet().write(secret, `${token}\n`);
+      expect((await fleet().rollcall('secret', 'import', secret, '--file', file, '--used-by', 'all')).code).toBe(0);
+    }
+    const isWritten = async () => (await states()).filter(({ version }) => version === 1).length === allNames.length;
     await fleet().waitUntil('the token files are written', isWritten);
-    for (const name of names) running.push(proxyOf(name).start());
+    for (const name of allNames) running.push(proxyOf(name).start());
     const isReloaded = async () => (await states()).every(({ state }) => state === 'reloaded');
     await fleet().waitUntil('each proxy has reloaded', isReloaded, { withinMs: 60_000 });
   }, 180_000);
@@ -105,6 +118,19 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
     expect(logOf(name)).not.toContain('an-old');
   });
 
+  it.each(bearerNames)('%s accepts exactly the token, and neither forwards nor logs it', async (name) => {
+    for (const wrong of [`Bearer ${BEARER}x`, `Basic ${BEARER}`, BEARER, 'Bearer']) {
+      expect([wrong, (await ask(name, { Authorization: wrong })).status]).toEqual([wrong, 401]);
+    }
+    expect((await ask(name, { 'X-Node-Token': BEARER })).status).toBe(401);
+    const { status, body } = await ask(name, { Authorization: `Bearer ${BEARER}`, 'User-Agent': 'nightly/1' });
+    expect(status).toBe(200);
+    expect(JSON.parse(body)).toMatchObject({ 'x-rollcall-version': '1' });
+    expect(body).not.toContain('a-bearer.token');
+    await fleet().waitUntil('the request is logged', async () => logOf(name).includes('nightly'));
+    expect(logOf(name)).not.toContain('a-bearer.token');
+  });
+
   it('refuses no request during a rotation', { timeout: 240_000 }, async () => {
     const targets = names.flatMap((name) => [
       { name, ask: async (token: string) => (await ask(name, { 'X-Node-Token': token })).status },
@@ -135,7 +161,7 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
 });
 
 function ask(
-  name: ProxyName,
+  name: Name,
   headers: Readonly<Record<string, string>>,
   agent: Agent | false = false,
 ): Promise<{ readonly status: number; readonly body: string }> {

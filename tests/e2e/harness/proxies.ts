@@ -22,6 +22,8 @@ export interface ProxyPlace {
   readonly dir: string;
   readonly port: number;
   readonly servicePort: number;
+  /** Callers send `Authorization: Bearer …` instead of `X-Node-Token`. */
+  readonly isBearer: boolean;
 }
 
 export async function findProxies() {
@@ -39,7 +41,7 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
   const block = (file: string) => {
     const text = blocks.get(file);
     if (text === undefined) throw new Error(`the page has no ${file}`);
-    return text
+    return (place.isBearer ? toBearer(text, page, name) : text)
       .replaceAll('/etc/rollcall/fleet-token', join(dir, 'token'))
       .replaceAll('/var/log/rollcall/api.log', join(dir, 'access.log'))
       .replaceAll('/var/lib/caddy', dir)
@@ -67,6 +69,13 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
       return child;
     },
   };
+}
+
+/** Changes the first line of a snippet as the page's table says. */
+function toBearer(snippet: string, page: string, name: ProxyName): string {
+  const [, from, to] = new RegExp(`^\\| ${name} \\| \`(.+)\` \\| \`(.+)\` \\|$`, 'im').exec(page) ?? [];
+  if (from === undefined || to === undefined) throw new Error(`the page has no Bearer form for ${name}`);
+  return snippet.replace(/^.*/, (line) => line.replace(from, () => to));
 }
 
 type Commands = Readonly<
