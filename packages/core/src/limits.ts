@@ -192,6 +192,9 @@ export const limits = {
   oldUseSources: 100,
   /** The minimum number of callers of a shared token that the hub tracks during a rotation. */
   callersPerSecret: 1_000,
+  /** How many callers of a shared token `secret show` lists, and how often a replica writes their last uses. */
+  recentCallers: 100,
+  recentCallersFlushMs: 60_000,
   rotationStepMs: 500,
   /** Up to this fleet size, each proof runs the rotation job at once. The job visits every host. */
   nudgingHosts: 500,

@@ -48,6 +48,7 @@ import { createHostReports } from './secrets/host-reports.ts';
 import { createHostScans } from './secrets/host-scans.ts';
 import { createLiveSecrets } from './secrets/live-secrets.ts';
 import { type AskVerifier, createProbes } from './secrets/probes.ts';
+import { createRecentCallers } from './secrets/recent-callers.ts';
 import { createRefusedCallers } from './secrets/refused-callers.ts';
 
 export const operator: Actor = { id: 'ada', kind: 'operator', authMethod: 'unix-socket', verified: false };
@@ -210,6 +211,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
     counts: createCounts(),
     history: new History(),
     callers: await createCallers({ ...shared, secrets }),
+    recentCallers: createRecentCallers({ db, vault, clock }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),
     refused: await createRefusedCallers(shared),

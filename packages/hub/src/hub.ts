@@ -32,6 +32,7 @@ import type { HostReports } from './secrets/host-reports.ts';
 import type { HostScans } from './secrets/host-scans.ts';
 import type { LiveSecrets } from './secrets/live-secrets.ts';
 import type { AskVerifier, Probes } from './secrets/probes.ts';
+import type { RecentCallers } from './secrets/recent-callers.ts';
 import type { RefusedCallers } from './secrets/refused-callers.ts';
 
 /** Read settings at each use, because a reload changes them. */
@@ -84,6 +85,7 @@ export interface HubMemory {
   readonly refused: RefusedCallers;
   /** Programs that have sent a shared token during its rotation. */
   readonly callers: Callers;
+  readonly recentCallers: RecentCallers;
   /** The last reports of hosts about their listeners and token files. */
   readonly reports: HostReports;
   /** Which host may restart a program now. */

@@ -91,7 +91,7 @@ export const secretRoutes = {
     'operator',
     '/v1/secrets/:name/delete',
     'admin',
-    'Delete a secret that no host has received',
+    'Delete a secret that no host has',
     nothing,
     deleteSecretAnswer,
   ),

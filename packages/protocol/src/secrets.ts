@@ -62,6 +62,8 @@ export const secretRow = Type.Object({
   weak: Type.Optional(Type.Boolean()),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
+  /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
+  recentCallers: Type.Optional(Type.Array(Type.Omit(refusedCaller, ['count', 'since']))),
   /** Shared tokens only, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
 });

@@ -78,7 +78,7 @@ export const destroy = defineVerb<VersionOptions & YesOptions>({
 
 export const deleteSecret = defineVerb<YesOptions>({
   usage: 'delete <secret>',
-  summary: 'Delete a secret that no host has received',
+  summary: 'Delete a secret that no host has',
   examples: ['rollcall secret delete shared-token --yes'],
   options: [yesOption],
   run: async (context, [name], options) => {

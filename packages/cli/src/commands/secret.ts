@@ -88,7 +88,7 @@ const list = defineVerb({
 
 const show = defineVerb({
   usage: 'show <secret>',
-  summary: 'Show a secret’s metadata',
+  summary: 'Show a secret’s metadata and recent callers',
   examples: ['rollcall secret show master'],
   run: async (context, [name]) => {
     const secret = await readSecret(context, name);

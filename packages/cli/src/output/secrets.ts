@@ -1,4 +1,5 @@
 /** Secrets and their versions, without values. */
+import { limits } from '@rollcall/core/limits';
 import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import { formatFields, type View } from './page.ts';
@@ -34,8 +35,27 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
     ...formatReverted(secret.reverted, view),
+    ...formatRecentCallers(secret, view),
     ...formatRefusedCallers(secret.name, secret.refusedCallers, view),
   ];
+}
+
+function formatRecentCallers({ recentCallers = [] }: SecretRow, view: View): string[] {
+  if (recentCallers.length === 0) return [];
+  const rows = recentCallers
+    .slice(0, limits.outputListRows)
+    .map(({ userAgent, address, verifier, version, lastAt }) => ({
+      cells: [userAgent || '-', address, verifier, String(version), formatAge(lastAt, view.nowMs)],
+    }));
+  const columns = [
+    { title: 'CALLER', elastic: 16 },
+    { title: 'ADDRESS' },
+    { title: 'SERVICE', elastic: 16 },
+    { title: 'VERSION', align: 'right' as const },
+    { title: 'LAST USE' },
+  ];
+  const more = recentCallers.length - rows.length;
+  return ['', ...formatTable(columns, rows, view.width), ...(more > 0 ? [`… and ${more} more (see --json)`] : [])];
 }
 
 /** How long the version stays in its state. */

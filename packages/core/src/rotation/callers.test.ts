@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Caller, callerKey, callersBehind } from './callers.ts';
+import { type Caller, callerKey, callersBehind, latestCallers } from './callers.ts';
 
 const limits = { most: 3, networkOf: (address: string) => address.slice(0, 4) };
 const caller = (address: string, version: number, atMs: number): Caller => ({
@@ -20,6 +20,19 @@ describe('callers behind', () => {
   it('include one of each network, however many callers another network has', () => {
     const flood = Array.from({ length: 9 }, (_, n) => caller(`10.1.${n}`, 1, 100 + n));
     expect(behind([...flood, caller('10.2', 1, 1)])).toEqual(['10.1.8', '10.1.7', '10.2']);
+  });
+});
+
+describe('the latest callers', () => {
+  it('have their last use only, newest first', () => {
+    const [last, other] = [caller('10.1', 2, 9), caller('10.2', 1, 7)];
+    expect(latestCallers([other, last, caller('10.1', 1, 5)], 3)).toEqual([last, other]);
+  });
+
+  it('include those of each host, however many callers and services another host reports', () => {
+    const flood = Array.from({ length: 9 }, (_, n) => ({ ...caller(`10.${n}`, 1, 100 + n), verifier: `bad/api-${n}` }));
+    const found = latestCallers([...flood, caller('192.0', 1, 1)], 3);
+    expect(found.map(({ address }) => address)).toEqual(['10.8', '10.7', '192.0']);
   });
 });
 

@@ -1,4 +1,4 @@
-/** Which programs still send the retiring version of a shared token, as far as verifiers have seen them. */
+/** Which programs send which version of a shared token, as far as verifiers have seen them. */
 import type { SourceLimits, UseSource } from './evidence.ts';
 import { keepFairly } from './keep-fairly.ts';
 
@@ -21,4 +21,14 @@ export function callersBehind(
 ): readonly Caller[] {
   const behind = [...callers].filter((caller) => caller.version === version).sort((a, b) => b.atMs - a.atMs);
   return keepFairly(behind, most, ({ address }) => networkOf(address));
+}
+
+/**
+ * The last use of each caller, newest first. The hosts that reported them share the room, so that one host cannot
+ * displace the reports of the others by inventing callers.
+ */
+export function latestCallers(uses: readonly Caller[], most: number): readonly Caller[] {
+  const latest = new Map(uses.toSorted((a, b) => a.atMs - b.atMs).map((use) => [callerKey(use), use]));
+  const newestFirst = [...latest.values()].sort((a, b) => b.atMs - a.atMs);
+  return keepFairly(newestFirst, most, ({ verifier }) => verifier.replace(/\/.*/, ''));
 }

@@ -63,6 +63,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     if (clock.monotonic() - hub.clock.savedMonotonic >= limits.hubTimeStoredMs) await hub.clock.save(hub.db);
     await acceptTimeOfHosts(hub);
     await hub.leases.expire();
+    await hub.recentCallers.flushIfDue();
     return limits.livenessFlushMs;
   });
   // A separate job that only reads, so that leases are still renewed on a full disk.
@@ -139,6 +140,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
       await hub.liveness.writeAll();
       await hub.refused.flush();
       await hub.callers.flush();
+      await hub.recentCallers.flush();
       await hub.scans.flush();
       await hub.evidence.close();
     },

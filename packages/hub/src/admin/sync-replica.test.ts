@@ -130,6 +130,14 @@ describe('evidence', () => {
     expect(b.evidence.watch('fleet', 1).uses).toBe(0);
   });
 
+  it('merges the recent callers of all replicas', async () => {
+    for (const [at, hub] of [a, b].entries()) {
+      hub.recentCallers.note('fleet', { ...use(hub, `192.0.2.${at}`), verifier: 'web-1/api', version: 1 });
+      await hub.recentCallers.flush();
+    }
+    for (const hub of [a, b]) expect(await hub.recentCallers.of(hub.db, 'fleet')).toHaveLength(2);
+  });
+
   it('follows a caller that switches at another replica', async () => {
     await rotateSecret(a, { secret: 'fleet' });
     for (const [hub, version, behind] of [

@@ -39,6 +39,8 @@ export type MetaKey =
   | `scan ${string}`
   /** The callers of a shared token during its rotation, keyed by secret name. See `secrets/callers.ts`. */
   | `callers ${string}`
+  /** The last use of a shared token by each caller, keyed by secret name. See `secrets/recent-callers.ts`. */
+  | `recent_callers ${string}`
   /** The owners of a secret's value, keyed by secret name. */
   | `owners ${string}`
   /** A shared token's agentless verifiers, keyed by secret name. */

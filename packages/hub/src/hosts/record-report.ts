@@ -126,7 +126,7 @@ function noteRefusedCallers(hub: ReportHub, verifier: string, { secret, samples 
 
 /** Only services report callers of both versions. A listener reports only callers of the retiring version. */
 function recordCallers(
-  { callers, secrets }: HubMemory,
+  { callers, recentCallers, secrets }: HubMemory,
   verifier: string,
   { secret, samples }: TokenReport,
   { nowMs }: HubTime,
@@ -135,7 +135,9 @@ function recordCallers(
   for (const sample of samples.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at))) {
     const { address, userAgent, host, version } = sample;
     if (!secrets.accepts(secret).includes(version)) continue;
-    callers.note(secret, { address, userAgent, host, version, verifier, atMs: nowMs });
+    const caller = { address, userAgent, host, version, verifier, atMs: nowMs };
+    callers.note(secret, caller);
+    recentCallers.note(secret, caller);
   }
 }
 

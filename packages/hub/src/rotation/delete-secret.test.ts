@@ -88,6 +88,20 @@ describe('a secret', () => {
     expect(hub.refused.of('fleet', 1)).toEqual([]);
   });
 
+  it('loses its recent callers, so that a token with the same name has none', async () => {
+    await importToken(hub, ['caller:deploy']);
+    const caller = { verifier: 'web-1/api', address: '10.0.4.7', userAgent: 'report/1', host: null, version: 1 };
+    const record = async () => {
+      hub.recentCallers.note('fleet', { ...caller, atMs: hub.clock.now() });
+      await hub.recentCallers.flush();
+      return hub.recentCallers.of(hub.db, 'fleet');
+    };
+    expect(await record()).toHaveLength(1);
+    expect(await remove()).toBe('done');
+    // Another replica writes its uses after the deletion.
+    expect(await record()).toEqual([]);
+  });
+
   it('can be the master key, if no host has joined yet', async () => {
     const empty = await createTestHub();
     await addHost(empty, { host: 'invited' }, operator);

@@ -1,4 +1,4 @@
-/** `secret delete`: undoes a mistaken import, as long as no host has received the secret. */
+/** `secret delete`: removes a secret that no host has received, or that every host has dropped. */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { isRunning } from '@rollcall/core/rotation';
@@ -24,6 +24,7 @@ export async function deleteSecret(hub: Hub, name: string, actor: Actor): Promis
     if (hosts.length > 0) throw new RollcallError('secret_received', { hosts });
     await hub.evidence.forget(tx, name);
     await hub.refused.forget(tx, name);
+    await hub.recentCallers.forget(tx, name);
     await hub.scans.forget(tx, name);
     for (const { id } of await listRotationsOf(tx, hub.vault, name)) await deleteMeta(tx, `rehearsal ${id}`);
     await deleteRotationsOf(tx, name);

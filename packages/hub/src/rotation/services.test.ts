@@ -1,4 +1,5 @@
 /** Services: programs on hosts that check a shared token, as their agents report them. */
+import { limits } from '@rollcall/core/limits';
 import type { ServiceReport, TokenReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { heartbeatBody, joinNew, requestWith, type TestHost } from '../host.fixture.ts';
@@ -10,6 +11,7 @@ import { changeVerifiers, showVerifiers } from './change-verifiers.ts';
 import { importToken, probeHub, rotateSecret } from './rotation.fixture.ts';
 import { advanceRotation, observeRotations, rollBackRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
+import { showSecret } from './show-secret.ts';
 
 const COUNTER = 'AAAAAAAAAAAAAAAAAAAAAA';
 const WINDOW_MS = 2 * MINUTE_MS;
@@ -247,6 +249,39 @@ describe('a service that is no longer reported', () => {
     await start();
     await rounds(8, undefined);
     expect(await blockers()).not.toContain('web-1/api');
+  });
+});
+
+describe('callers outside a rotation', () => {
+  const recent = async () => (await showSecret(hub, hub.db, 'fleet')).recentCallers ?? [];
+  const stored = () => hub.db.selectFrom('meta').selectAll().where('key', '=', 'recent_callers fleet').execute();
+  const sees = (...from: readonly string[]) => report(web, [api({ usage: usage({}, from) })]);
+
+  it('are listed with their last use, also after a hub restart', async () => {
+    expect(await recent()).toEqual([]);
+    await sees('10.0.4.7', '10.0.4.8');
+    await hub.recentCallers.flush();
+    hub = await hub.restart();
+    await hub.wall.advance(heartbeatMs);
+    await sees('10.0.4.8');
+    const seen = { userAgent: 'nightly-report/1', verifier: 'web-1/api', version: 1 };
+    expect(await recent()).toMatchObject([
+      { ...seen, address: '10.0.4.8', lastAt: new Date(hub.clock.now()).toISOString() },
+      { ...seen, address: '10.0.4.7' },
+    ]);
+  });
+
+  it('are written by a job, at most once in an interval', async () => {
+    await sees('10.0.4.7');
+    expect(await stored()).toEqual([]);
+    await hub.recentCallers.flushIfDue();
+    const first = await stored();
+    await sees('10.0.4.8');
+    await hub.recentCallers.flushIfDue();
+    expect(await stored()).toEqual(first);
+    await hub.wall.advance(limits.recentCallersFlushMs);
+    await hub.recentCallers.flushIfDue();
+    expect(await stored()).not.toEqual(first);
   });
 });
 

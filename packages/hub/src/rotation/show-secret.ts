@@ -11,13 +11,18 @@ import { findRotation } from '../secrets/rotations.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
 import { type RevertedHub, showReverted } from './show-reverted.ts';
 
-type SecretHub = RevertedHub & Pick<Hub, 'clock' | 'refused'>;
+type SecretHub = RevertedHub & Pick<Hub, 'clock' | 'recentCallers' | 'refused'>;
 
-/** Includes reverted hosts, and the callers that were refused for sending a disabled version. */
+/** Includes reverted hosts, and the accepted and refused callers of a shared token. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
   const row = { ...(await showVersions(hub, db, name)), ...(await showReverted(hub, db, name)) };
   if (!secretKind(name).keepsDisabledVersions) return row;
-  return { ...row, refusedCallers: row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version)) };
+  const recent = await hub.recentCallers.of(db, name);
+  return {
+    ...row,
+    recentCallers: recent.map(({ atMs, ...caller }) => ({ ...caller, lastAt: toTime(atMs) })),
+    refusedCallers: row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version)),
+  };
 }
 
 export function toRefusedCallers(

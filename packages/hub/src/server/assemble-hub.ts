@@ -40,6 +40,7 @@ import { createHostReports } from '../secrets/host-reports.ts';
 import { createHostScans } from '../secrets/host-scans.ts';
 import { createLiveSecrets } from '../secrets/live-secrets.ts';
 import { type AskVerifier, createProbes } from '../secrets/probes.ts';
+import { createRecentCallers } from '../secrets/recent-callers.ts';
 import { createRefusedCallers } from '../secrets/refused-callers.ts';
 import { type LiveOptions, settingsOf } from './reload.ts';
 
@@ -132,6 +133,7 @@ export async function assembleHub(
     counts: createCounts(),
     history: new History(),
     callers: await createCallers({ ...shared, secrets }),
+    recentCallers: createRecentCallers({ db, vault, clock }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),
     refused: await createRefusedCallers(shared),
