@@ -229,6 +229,8 @@ export const limits = {
   heartbeatMinMs: 100,
   heartbeatMaxMs: 60_000,
   freshMinMs: 30_000,
+  /** A heartbeat may be this late before it counts as missed. */
+  heartbeatLateMs: 3_000,
   /** A host is fresh for this many heartbeat intervals. */
   freshIntervals: 3,
   /** The hub varies each interval by up to this fraction. */
@@ -507,6 +509,8 @@ export const limits = {
   auditSearchRecords: 10_000,
   auditListRecords: 10_000,
   watchIntervalMs: 1_000,
+  /** How often `rollcall agent wait` asks the agent. */
+  agentWaitIntervalMs: 100,
   /** `rotation rehearse` does not wait for a rollback that takes longer. */
   rollbackWatchMs: 300_000, // 5 min
   /** How long a watch continues without a response, because the hub may be restarting. */

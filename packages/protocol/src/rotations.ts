@@ -75,6 +75,8 @@ export const rotationStatus = Type.Object({
   rotation: rotationRow,
   /** The phase can end when this list is empty. */
   blockers: Type.Array(blocker),
+  /** Nothing blocks the phase, and the hub is about to start the next one without an operator. */
+  advancesAutomatically: Type.Optional(Type.Boolean()),
   progress: Type.Object({ accepting: count(), switched: count(), proven: count(), total: count() }),
   oldUses: Type.Object({
     lastAt: nullable(time()),

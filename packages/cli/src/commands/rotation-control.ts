@@ -1,7 +1,7 @@
 /** `rollcall rotation pause`, `resume`, `exclude`, `rollback` and `set-deadline`: change a running rotation. */
 import { parseExcluded } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
-import { formatRotation } from '../output/rotation.ts';
+import { formatReturnWarning, formatRotation } from '../output/rotation.ts';
 import { timeOption } from '../time-option.ts';
 import { defineVerb, type Verb, yesOption } from '../verb.ts';
 import { excludeOption, withAttacker, withBlockers } from './rotation-results.ts';
@@ -48,7 +48,10 @@ export const exclude: Verb = defineVerb<{ readonly reason: string }>({
     const body = { exclude: hosts.map(parseExcluded), reason };
     return withBlockers(context, id, async () => {
       const answer = await context.hub().call(routes.excludeRotation, { params: { id }, body });
-      return { json: answer, text: formatRotation(answer, context.view) };
+      return {
+        json: answer,
+        text: [...formatRotation(answer, context.view), ...formatReturnWarning(answer, context.view)],
+      };
     });
   },
 });

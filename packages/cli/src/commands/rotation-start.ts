@@ -2,7 +2,7 @@
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
 import { type View, wrap } from '../output/page.ts';
-import { formatRotation, titleOf } from '../output/rotation.ts';
+import { formatReturnWarning, formatRotation, isDisabling, titleOf } from '../output/rotation.ts';
 import { timeOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Result, type VerbOptions } from '../verb.ts';
@@ -87,12 +87,14 @@ export async function startRotation(
 /** Omits the blockers: right after the start, every host is one. */
 function formatStarted({ rotation }: StartRotationAnswer, view: View): string[] {
   const { secret, terms } = rotation;
-  const auto = 'The rotation advances automatically, then waits for you before it disables the old version.';
+  const what = isDisabling(rotation) ? 'the auth method' : 'the old version';
+  const auto = `The rotation advances automatically, then waits for you before it disables ${what}.`;
   return [
     view.style.bold(`${titleOf(rotation)}: ${rotation.phase}`),
     ...(terms?.auto === 'to_disable' ? wrap(auto, view.width) : []),
     'To see progress and blockers:',
     `  rollcall rotation status ${secret}`,
+    ...formatReturnWarning({ rotation }, view),
   ];
 }
 

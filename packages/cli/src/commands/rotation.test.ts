@@ -119,6 +119,10 @@ describe('rollcall rotation status', () => {
     expect(
       (await transcript(['rotation', 'status', 'master'], { answers: { showRotation: unblocked } })).stdout,
     ).toContain('has no blockers. Continue:\n  rollcall rotation advance master --from switch\n');
+    const automatic = { answers: { showRotation: { ...unblocked, advancesAutomatically: true } } };
+    const { stdout } = await transcript(['rotation', 'status', 'master'], automatic);
+    expect(stdout).toContain('has no blockers. The hub continues by itself.');
+    expect(stdout).not.toContain('rotation advance');
     const paused = { ...unblocked, rotation: { ...unblocked.rotation, pausedBecause: { reason: 'lunch' } } };
     const held = (await transcript(['rotation', 'status', 'master'], { answers: { showRotation: paused } })).stdout;
     expect(held).toContain('`rollcall rotation resume master`');

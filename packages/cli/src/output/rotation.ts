@@ -50,6 +50,14 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
   ];
 }
 
+/** Only agents use the master key and auth methods, so other programs are not at risk in those rotations. */
+export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation'>, { style, width }: View): string[] {
+  if (rotation.excluded.length === 0 || rotation.secret === 'master' || isDisabling(rotation)) return [];
+  const warning =
+    'When an excluded host returns, its token files are out of date until its agent reaches the hub, and requests can fail. Start its programs after `rollcall agent wait`: see docs/guides/token-files.md.';
+  return ['', ...wrap(warning, width).map(style.warn)];
+}
+
 /** A bare "done" would hide that the deadline locked out hosts. */
 function resultOf({ rotation, cutOff }: RotationStatus): string {
   const phase = printable(rotation.phase);
@@ -76,7 +84,7 @@ export function titleOf(rotation: RotationRow): string {
   return `${isRehearsal(rotation) ? 'rehearsal of ' : ''}${printable(secret)} ${from} → ${to}`;
 }
 
-function isDisabling({ secret }: RotationRow): boolean {
+export function isDisabling({ secret }: RotationRow): boolean {
   return disablings.includes(secret);
 }
 
@@ -157,11 +165,15 @@ export function formatBlocked(status: RotationStatus, view: View): string[] {
 }
 
 /** The command gets a separate, unwrapped line so that it can be copied. */
-function formatUnblocked({ rotation, callersBehind }: RotationStatus, { style, width }: View): string[] {
+function formatUnblocked(
+  { rotation, callersBehind, advancesAutomatically }: RotationStatus,
+  { style, width }: View,
+): string[] {
   const { secret, phase, pausedBecause } = rotation;
   const unblocked = `The ${printable(phase)} phase has no blockers`;
   if (pausedBecause !== null) return [style.warn(`${unblocked}, but the rotation is paused.`)];
-  if (isRehearsal(rotation)) return [style.good(`${unblocked}. The hub continues by itself.`)];
+  if (isRehearsal(rotation) || advancesAutomatically === true)
+    return [style.good(`${unblocked}. The hub continues by itself.`)];
   const command = `  rollcall rotation advance ${printable(secret)} --from ${printable(phase)}`;
   if (phase !== 'observe' || callersBehind.length === 0) return [style.good(`${unblocked}. Continue:`), command];
   const behind = `${countOf(callersBehind.length, 'caller')} ${callersBehind.length === 1 ? 'has' : 'have'} not switched`;
@@ -199,10 +211,10 @@ export function formatBrief(status: RotationStatus): string {
   const { phase } = rotation;
   const summary =
     phase === 'accept' ? `${progress.accepting} accept both` : `${progress.proven} of ${progress.total} switched`;
-  const blocked = isEnded(phase) ? '' : `, ${countOf(blockers.length, 'blocker')}`;
+  const running = isEnded(phase) ? '' : `, ${summary}, ${countOf(blockers.length, 'blocker')}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;
-  return printable(`${titleOf(rotation)} ${resultOf(status)}${names}, ${summary}${blocked}${paused}`);
+  return printable(`${titleOf(rotation)} ${resultOf(status)}${names}${running}${paused}`);
 }
 
 function phasesFrom(phase: Phase): Phase[] {

@@ -27,6 +27,7 @@ export {
 } from './lease.ts';
 export { backoffMs, firstHeartbeatMs, nextHeartbeatMs } from './pacing.ts';
 export {
+  hasMissedHeartbeats,
   hasWitness,
   isAuthFailing,
   isHostFresh,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isAuthFailing, livenessOf, mustWitness, settledUntilMs } from './presence.ts';
+import { hasMissedHeartbeats, isAuthFailing, livenessOf, mustWitness, settledUntilMs } from './presence.ts';
 
 // In seconds. The hub started at 100, and the interval is 10.
 it.each([
@@ -52,3 +52,12 @@ it.each([100, 7_000, 10_000, 60_000, 600_000])(
     expect(isAuthFailing({ ...host, refusedMonotonic: untilMs - 1 }, 0, untilMs + 1)).toBe(true);
   },
 );
+
+it.each([
+  ['a late heartbeat', 5_000, null, false],
+  ['two missed heartbeats', 5_001, null, true],
+  ['a host that talks to another replica', 60_000, { id: 'b', currentUntilMs: 60_000, lostAtMs: null }, false],
+])('missed heartbeats: %s', (_, nowMs, witness, hasMissed) => {
+  const host = { seenMonotonic: 0, refusedMonotonic: null, intervalMs: 1_000, witness };
+  expect(hasMissedHeartbeats(host, nowMs)).toBe(hasMissed);
+});

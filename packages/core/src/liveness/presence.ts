@@ -32,6 +32,13 @@ export function isHostFresh(host: Presence, nowMs: number): boolean {
   return isFresh(host.seenMonotonic, host.intervalMs, nowMs) || hasWitness(host, nowMs);
 }
 
+/** Whether the host has missed two heartbeats. This can be long before it stops being fresh. */
+export function hasMissedHeartbeats(host: Presence, nowMs: number): boolean {
+  const { seenMonotonic, intervalMs } = host;
+  if (seenMonotonic === null || hasWitness(host, nowMs)) return false;
+  return nowMs - seenMonotonic > 2 * intervalMs + limits.heartbeatLateMs;
+}
+
 /** Whether heartbeats still show something that one showed at `atMs`. A witness stores only changes. */
 export function isStillSeen(host: Presence, atMs: number | null, nowMs: number): boolean {
   if (atMs === null) return false;

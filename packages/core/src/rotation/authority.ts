@@ -16,7 +16,7 @@ import { oldTokenVerifies, readDeadline, type TokenStartRequest } from './token-
 /** The name of such a rotation. No secret can have this name. */
 export const AUTHORITY = 'authority';
 
-export interface AuthorityHost extends Pick<RegisteredHost, 'id' | 'status' | 'fresh' | 'lastSeenAtMs'> {
+export interface AuthorityHost extends Pick<RegisteredHost, 'id' | 'status' | 'fresh' | 'isSilent' | 'lastSeenAtMs'> {
   /** The host has reported the trust bundle of this phase. */
   readonly hasBundle: boolean;
   /** The host holds or presents a certificate that is not from the issuer in its bundle. */
@@ -154,7 +154,7 @@ function missingCertificates(host: AuthorityHost): Reason | null {
   return missingBundle(host) ?? (host.isReissuing ? { code } : null);
 }
 
-function whySilent({ status, fresh, lastSeenAtMs }: AuthorityHost): Reason | null {
+function whySilent({ status, fresh, isSilent = false, lastSeenAtMs }: AuthorityHost): Reason | null {
   if (status === 'suspended') return { code: 'host_suspended' };
-  return fresh ? null : { code: 'host_offline', ...(lastSeenAtMs === null ? {} : { atMs: lastSeenAtMs }) };
+  return fresh && !isSilent ? null : { code: 'host_offline', ...(lastSeenAtMs === null ? {} : { atMs: lastSeenAtMs }) };
 }

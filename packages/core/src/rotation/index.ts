@@ -154,6 +154,7 @@ export {
   continuesAutomatically,
   decideTokenDeadline,
   decideTokenStart,
+  hasEveryoneSwitched,
   isDisableDue,
   oldTokenVerifies,
   shortenDeadline,

@@ -8,6 +8,8 @@ export interface RegisteredHost {
   readonly status: HostStatus;
   /** Whether it sent a heartbeat recently (`isFresh`). */
   readonly fresh: boolean;
+  /** It has missed heartbeats (`hasMissedHeartbeats`), although it may still count as fresh. */
+  readonly isSilent?: boolean;
   readonly lastSeenAtMs: number | null;
   readonly pin: 'none' | 'unreadable' | 'usable';
   /** It last published a malformed key. A pinned key is not affected. */

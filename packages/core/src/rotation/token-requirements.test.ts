@@ -214,3 +214,12 @@ describe('the blockers of a shared token', () => {
     expect(blockers).toEqual([{ who: 'api', code: 'token_unassigned', sinceMs: now - 500 }]);
   });
 });
+
+it.each([
+  ['itself', false, 'a/api: version_rejected'],
+  ['itself', true, 'a/api: host_offline'],
+  ['hub', true, 'a/api: version_rejected'],
+] as const)('blames a failed probe by %s on the silence of the host: %s', (probedBy, isSilent, expected) => {
+  const probe = { accepts: [], refuses: [], randomRefused: true };
+  expect(summary(find(tokenRotation('accept'), [service('a/api', { probe, probedBy, isSilent })]))).toBe(expected);
+});

@@ -140,8 +140,12 @@ function everyVerifier(
 
 function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefused'>): Requirement<Participant> {
   return everyVerifier(rotation, (participant) => {
-    if (participant.probe !== null) return judgeProbe(participant.probe, wanted);
-    const { kind, problem } = participant;
+    const { kind, problem, probe, probedBy } = participant;
+    if (probe !== null) {
+      const failure = judgeProbe(probe, wanted);
+      // A host's own probe is only as recent as its last heartbeat.
+      return failure !== null && probedBy === 'itself' ? reasonOf(participant, failure) : failure;
+    }
     if (kind === 'service') {
       return reasonOf(participant, { code: 'service_not_probed', ...(problem === undefined ? {} : { problem }) });
     }

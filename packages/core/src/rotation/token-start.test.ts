@@ -10,6 +10,7 @@ import {
   continuesAutomatically,
   decideTokenDeadline,
   decideTokenStart,
+  hasEveryoneSwitched,
   isDisableDue,
   oldTokenVerifies,
   type TokenStartRequest,
@@ -284,4 +285,17 @@ describe('whether a rotation continues automatically', () => {
     const cron = { address: '10.0.4.7', userAgent: 'cron', host: null, atMs: 0, version: 1, verifier: 'replica:local' };
     expect(continuesAutomatically(by(phase, 'all'), [], seen, [cron])).toBe(goes);
   });
+});
+
+it.each([
+  ['observe', null, false],
+  ['disable', null, true],
+  ['done', null, true],
+  ['disable', now + 1, true],
+  ['disable', now - 1, false],
+  ['rolled_back', null, false],
+] as const)('knows whether everyone has switched in %s with the deadline %s', (phase, deadlineMs, expected) => {
+  const rotation = tokenRotation(phase);
+  const terms = { ...rotation.terms, deadlineMs };
+  expect(hasEveryoneSwitched({ ...rotation, phaseStartedAtMs: now, terms })).toBe(expected);
 });

@@ -78,6 +78,15 @@ export function isDisableDue(rotation: Rotation, nowMs: number): boolean {
   return isBeforeDisable(rotation.phase) && !oldTokenVerifies(rotation, nowMs);
 }
 
+/**
+ * Whether the rotation has reached `disable` on evidence, not by a deadline. Then every awaited host has switched, even
+ * one that has not confirmed the assignment of this phase yet.
+ */
+export function hasEveryoneSwitched(rotation: Rotation): boolean {
+  const { phase, phaseStartedAtMs } = rotation;
+  return (phase === 'disable' || phase === 'done') && oldTokenVerifies(rotation, phaseStartedAtMs);
+}
+
 export interface TokenDeadlineRequest {
   readonly untilMs: number;
   readonly exclude: readonly string[];

@@ -40,7 +40,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   release_unconfirmed: ['This token was unassigned from the host, but the host may still use it.', wait],
   token_file_outdated: ['The token file {tokenFile} does not contain {version} yet{problem}.', askAgent],
   token_file_not_reloaded: [
-    'The program that reads the token file {tokenFile} has not reloaded it yet{problem}.',
+    'The host has not confirmed the update of the token file {tokenFile} yet{problem}.',
     askAgent,
   ],
 

@@ -2,7 +2,7 @@
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { isHostFresh, isUnsynchronized } from '@rollcall/core/liveness';
+import { hasMissedHeartbeats, isHostFresh, isUnsynchronized } from '@rollcall/core/liveness';
 import {
   type AuthorityHost,
   type AuthorityObservations,
@@ -10,6 +10,7 @@ import {
   continuesAutomatically,
   decideAuthorityStart,
   findAuthorityBlockers,
+  hasEveryoneSwitched,
   hasLeftOutgoing,
   isDisableDue,
   outgoingVersion,
@@ -74,11 +75,12 @@ export const authorityKind: RotationKind<AuthorityView> = {
 
   describeProgress({ rotation, hosts, changesRoot }) {
     const { awake, asleep } = splitAuthorityHosts(rotation, hosts);
-    const withBundle = awake.filter(({ hasBundle, isReloading }) => hasBundle && !isReloading).length;
+    const isSwitched = hasEveryoneSwitched(rotation);
+    const withBundle = awake.filter(({ hasBundle, isReloading }) => isSwitched || (hasBundle && !isReloading)).length;
     const progress = {
       accepting: changesRoot ? withBundle : awake.length,
       switched: rotation.phase === 'accept' ? 0 : withBundle,
-      proven: awake.filter((host) => hasLeftOutgoing(rotation, host)).length,
+      proven: awake.filter((host) => isSwitched || hasLeftOutgoing(rotation, host)).length,
       total: awake.length,
     };
     const oldUses = { lastAt: null, count: 0, sources: [] };
@@ -155,6 +157,7 @@ async function viewAuthority(hub: Hub, db: Db, rotation: Rotation): Promise<Auth
       // A host with a corrupt row may be running, so the rotation waits for it.
       status: entry.status === 'unreadable' ? 'active' : entry.status,
       fresh,
+      isSilent: hasMissedHeartbeats(entry, monotonicMs),
       lastSeenAtMs: entry.lastSeenAt,
       hasBundle: entry.bundleId === bundleId,
       isService: entry.identities.length > 0,

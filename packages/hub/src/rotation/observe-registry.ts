@@ -2,7 +2,7 @@
  * Builds the per-host views that rotations and first use need, from stored state and recent heartbeats. No host is
  * filtered out (the whole registry guarantee).
  */
-import { isHostFresh, staleAfterMs } from '@rollcall/core/liveness';
+import { hasMissedHeartbeats, isHostFresh, staleAfterMs } from '@rollcall/core/liveness';
 import type { FirstUseHost } from '@rollcall/core/pins';
 import {
   liveMasterVersions,
@@ -39,6 +39,7 @@ export async function observeRegistry(
       id,
       status: statusOf(entry),
       fresh: isHostFresh(entry, now),
+      isSilent: hasMissedHeartbeats(entry, now),
       lastSeenAtMs: entry.lastSeenAt,
       pin: entry.status === 'unreadable' ? 'unreadable' : pinState === 'pinned' ? 'usable' : pinState,
       unusableKey: entry.unusableKey,

@@ -1,6 +1,6 @@
 /** Shows operators a rotation: its progress, its blockers, and who still uses the old version. */
 
-import { type Blocker, type HubCheck, type Rotation, readiness } from '@rollcall/core/rotation';
+import { type Blocker, type HubCheck, isRunning, type Rotation, readiness } from '@rollcall/core/rotation';
 import type { BlockerRow, ReadinessAnswer, RotationRow, RotationStatus } from '@rollcall/protocol';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
@@ -20,6 +20,7 @@ export async function showRotation(hub: Hub, id: string, perKind = Number.POSITI
   return {
     rotation: toRotationRow(view.rotation),
     blockers: await listBlockers(hub, view.blockers, perKind),
+    advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
     ...kind.describeProgress(view, hub),
     ...(await showReverted(hub, hub.db, rotation.secret)),
     verifyUntil: toTimeOrNull(kind.deadline(view)),

@@ -9,6 +9,7 @@ import {
   decideTokenDeadline,
   decideTokenStart,
   endOfVersion,
+  hasEveryoneSwitched,
   hostsBehind,
   isAssignable,
   isDisableDue,
@@ -229,6 +230,7 @@ function describeProgress(view: TokenView, hub: HubMemory): RotationProgress {
   const awaited = withoutExcluded(participants, rotation);
   const callers = awaited.filter(({ sends }) => sends);
   const verifiers = awaited.filter(({ verifies }) => verifies);
+  const isSwitched = hasEveryoneSwitched(rotation);
   const sources = participants.flatMap(({ id, evidence }) =>
     (evidence?.sources ?? []).map((source) => ({ ...source, verifier: id })),
   );
@@ -239,8 +241,8 @@ function describeProgress(view: TokenView, hub: HubMemory): RotationProgress {
       // Later phases start only after every verifier accepted both versions, except excluded ones.
       accepting: verifiers.filter(({ probe }) => rotation.phase !== 'accept' || probe?.accepts.includes(rotation.to))
         .length,
-      switched: callers.filter(({ switched }) => switched).length,
-      proven: callers.filter(({ provenVersion }) => provenVersion === rotation.to).length,
+      switched: callers.filter(({ switched }) => isSwitched || switched).length,
+      proven: callers.filter(({ provenVersion }) => isSwitched || provenVersion === rotation.to).length,
       total: callers.length,
     },
     oldUses: {
