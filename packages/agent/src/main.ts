@@ -193,7 +193,7 @@ async function serve(at: {
     describe: () => {
       const around = { tokenFiles: tokenFiles.states(), problems: [...workloads.problems(), ...daemons.problems()] };
       const status = { ...describeAgent(state, listener.status(), around), lease: lease.read() };
-      return withServices(withTokenFiles(status, around.tokenFiles), services.status());
+      return withServices(withTokenFiles(status, around.tokenFiles, state), services.status());
     },
     reload,
     handle: listener.handle,

@@ -117,6 +117,7 @@ export const rows = {
   service_unreachable: [503, 1, 'The agent cannot connect to a service that verifies the token.', 'Check that the service is running and that probe_url is correct in the agent configuration.', 'retry'],
   service_timeout: [504, 1, 'A service that verifies the token timed out.', 'Check the load of the service, and probe_url in the agent configuration.', 'retry'],
   service_probe_failed: [409, 3, 'A service accepted an invalid token or rejected a valid one.', 'Check that every instance rereads the token file after a change, and that probe_url requires the token.'],
+  service_probe_unanswered: [409, 3, 'A service gave no usable response, so the agent does not know which tokens it accepts.', 'Check that the service is running and that probe_url is correct in the agent configuration.'],
   service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', 'Connect it as docs/guides/connect-a-service.md describes.'],
   service_socket_failed: [500, 1, 'The agent cannot open the socket of a service.', 'See the agent\'s log for the cause. Check that no other program uses the path or address.', 'retry'],
   service_log_unreadable: [500, 1, 'The agent cannot read the access log of a service.', 'Check access_log in the agent configuration, and that the agent may read the file.', 'retry'],
@@ -147,6 +148,8 @@ export const rows = {
   token_file_process_absent: [500, 1, 'The process named in reload_pid_file is not running. No signal was sent.', 'Start the program. The agent retries automatically.', 'retry'],
   token_file_process_foreign: [500, 1, 'The process named in reload_pid_file does not belong to the owner of that file. No signal was sent.', 'Remove a stale pid file. For a program that changes its user, set that user as `owner` of the token file.', 'retry'],
   token_file_reload_failed: [500, 1, 'The agent could not reload the program that reads a token file.', 'Run the command of reload_unit or reload_command by hand. The agent retries automatically.', 'retry'],
+  token_file_haproxy_failed: [500, 1, 'The agent could not update the map in HAProxy.', 'Check that HAProxy is running, that reload_haproxy_socket has `level admin`, and that HAProxy\'s configuration uses the map by the path of the token file. The agent retries automatically.', 'retry'],
+  token_file_missing: [409, 3, 'The agent did not write a token file in time.', 'Run `rollcall agent status`. Check that the agent reaches the hub, and that the secret or identity is assigned to this host.'],
   token_file_restart_waiting: [409, 3, 'The program that reads a token file is waiting to restart, because hosts restart it one at a time.', 'Each host waits until the service on the previous host passes its probe. `rollcall rotation status` shows which host is blocking.', 'retry'],
   token_file_reload_timeout: [500, 1, 'The reload command of a token file timed out and was killed.', 'Find out why it hangs, or raise reload_timeout. The agent retries automatically.', 'retry'],
 

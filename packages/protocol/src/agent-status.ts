@@ -15,7 +15,11 @@ const tokenFileStatus = Type.Object({
   path: sentence(limits.tokenFilePathCharacters),
   version: tokenFileReport.properties.version,
   state: tokenFileReport.properties.state,
+  /** The agent has reached the hub since it started, and the file holds what the hub has assigned. */
+  current: Type.Optional(Type.Boolean()),
   problem: nullable(word()),
+  /** What caused the problem, such as a system error code or an exit status. */
+  cause: Type.Optional(Type.String()),
 });
 export type TokenFileStatus = Static<typeof tokenFileStatus>;
 

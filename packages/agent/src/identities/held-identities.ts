@@ -41,6 +41,6 @@ function isUnassigned(identity: string, identities: Holder['identities']): boole
   return isServiceIdentity(identity) && identities?.includes(identity) === false;
 }
 
-function useOf(identity: string): CsrUse {
+export function useOf(identity: string): CsrUse {
   return identity.slice(1) as CsrUse;
 }

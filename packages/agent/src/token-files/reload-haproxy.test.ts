@@ -33,7 +33,7 @@ const reload = (socket = join(place.state, 'socket'), timeoutMs = 5_000) =>
     timeoutMs,
     signal: new AbortController().signal,
   });
-const failed = expect.objectContaining({ code: 'token_file_reload_failed' });
+const failed = expect.objectContaining({ code: 'token_file_haproxy_failed' });
 
 it('replaces the map atomically', async () => {
   mkdirSync(place.path);

@@ -26,17 +26,17 @@ export async function reloadHaproxy(
     try {
       return (await processes.ask(socket, `${command}\n`, options)).trim();
     } catch (error) {
-      throw new RollcallError('token_file_reload_failed', { cause: systemCode(error) ?? 'unknown' }, { cause: error });
+      throw new RollcallError('token_file_haproxy_failed', { cause: systemCode(error) ?? 'unknown' }, { cause: error });
     }
   };
   const prepared = await ask(`prepare map ${map}`);
   const version = /^New version created: (\d+)$/.exec(prepared)?.[1];
   // Keep the response out of the error, because it may quote the map.
   if (version === undefined)
-    throw new RollcallError('token_file_reload_failed', { cause: `HAProxy has no map ${map}` });
+    throw new RollcallError('token_file_haproxy_failed', { cause: `HAProxy has no map ${map}` });
   const added = entries === '' ? '' : await ask(`add map @${version} ${map} <<\n${entries}`);
   const committed = added === '' ? await ask(`commit map @${version} ${map}`) : added;
-  if (committed !== '') throw new RollcallError('token_file_reload_failed', { cause: 'HAProxy refused the map' });
+  if (committed !== '') throw new RollcallError('token_file_haproxy_failed', { cause: 'HAProxy refused the map' });
 }
 
 /** Returns an empty map if the host no longer has the token, so that HAProxy rejects all tokens. */
@@ -45,6 +45,6 @@ async function readEntries(files: HaproxyPorts['files'], map: string): Promise<s
     return decodeUtf8(await files.read(map, limits.tokenFileMaxBytes)) ?? '';
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return '';
-    throw new RollcallError('token_file_reload_failed', { cause: systemCode(error) ?? 'unknown' }, { cause: error });
+    throw new RollcallError('token_file_haproxy_failed', { cause: systemCode(error) ?? 'unknown' }, { cause: error });
   }
 }

@@ -9,8 +9,10 @@ import {
   type TokenFileReport,
   type TokenFileStatus,
 } from '@rollcall/protocol';
+import type { AgentState } from '../agent-state.ts';
 import { type FindIdentity, stampOf } from '../identities/svid.ts';
 import type { TokenFileState } from './attempt-token-file.ts';
+import { isCurrent } from './is-current.ts';
 
 /** Digests are keyed with the heartbeat key, so that a heartbeat reveals nothing about the token. */
 export function reportTokenFiles(
@@ -41,27 +43,35 @@ export function hasBlockedRenewal(states: readonly TokenFileState[]): boolean {
 }
 
 /** Adds token files and their problems to the agent's status. */
-export function withTokenFiles(status: AgentStatusAnswer, states: readonly TokenFileState[]): AgentStatusAnswer {
+export function withTokenFiles(
+  status: AgentStatusAnswer,
+  states: readonly TokenFileState[],
+  agent: AgentState,
+): AgentStatusAnswer {
   if (states.length === 0) return status;
   const known = new Set(status.problems.map(({ code }) => code));
   const codes = new Set(states.flatMap(({ problem }) => problem ?? []).filter((code) => !known.has(code)));
   return {
     ...status,
     problems: [...status.problems, ...[...codes].map((code) => ({ code, hint: errorTable[code].hint }))],
-    tokenFiles: statusOfTokenFiles(states),
+    tokenFiles: states.map((tokenFile) => statusOf(tokenFile, agent)),
   };
 }
 
 /** The status never includes a token or its digest. */
-function statusOfTokenFiles(states: readonly TokenFileState[]): TokenFileStatus[] {
-  return states.map(({ name, secret, path, version, state, problem = null }) => ({
+function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus {
+  const { name, secret, path, version, state, problem = null, cause } = tokenFile;
+  const hasCause = cause !== undefined && cause !== problem;
+  return {
     name,
     secret,
     path,
     version,
     state,
+    current: isCurrent(agent, tokenFile),
     problem,
-  }));
+    ...(hasCause ? { cause } : {}),
+  };
 }
 
 function report(

@@ -53,6 +53,7 @@ function start(more: Partial<AgentOptions> = {}): () => Promise<void> {
 }
 
 const lastTokenFile = () => hub.heartbeats.at(-1)?.tokenFiles?.[0];
+const statusOfFiles = async () => (await readAgentStatus(options.stateDir)).tokenFiles;
 const poll = <T>(inspect: () => T) => expect.poll(inspect, { timeout: 15_000, interval: 20 });
 
 async function deliver(token: ReturnType<typeof tokenAssignment>): Promise<void> {
@@ -84,9 +85,26 @@ describe('an agent with a token file', () => {
     hub.wanted = tokenAssignment({ versions: [1, 2], send: 2, revision: 2 });
     await poll(() => lastTokenFile()).toMatchObject({ version: 2, revision: 2, digest: digest(2, 2) });
     expect(hub.bodies.join('\n')).not.toContain(tokenText(1));
-    expect((await readAgentStatus(options.stateDir)).tokenFiles).toEqual([
-      { name: 'web', secret: 'fleet', path: web().path, version: 2, state: 'reloaded', problem: null },
+    await poll(statusOfFiles).toEqual([
+      { name: 'web', secret: 'fleet', path: web().path, version: 2, state: 'reloaded', current: true, problem: null },
     ]);
+  });
+
+  it('calls a file current only after it has heard from the hub, even if the program cannot reload yet', async () => {
+    const tokenFiles = [{ ...web(), reload: { by: 'command', command: ['/bin/false'], timeoutMs: 5_000 } } as const];
+    const stop = start({ tokenFiles });
+    await deliver(tokenAssignment({ versions: [1, 2] }));
+    await poll(statusOfFiles).toMatchObject([{ current: true, state: 'unreloaded', cause: 'status 1' }]);
+    await stop();
+
+    const stopOffline = start({ tokenFiles, hub: ['https://127.0.0.1:1'] });
+    await poll(statusOfFiles).toMatchObject([{ version: 1, current: false }]);
+    await stopOffline();
+
+    hub.wanted = tokenAssignment({ versions: [1, 2], send: 2, revision: 2 });
+    start({ tokenFiles });
+    await poll(statusOfFiles).toMatchObject([{ current: true }]);
+    expect(readFileSync(join(web().path, 'send'), 'utf8')).toBe(tokenText(2));
   });
 
   it('keeps sending heartbeats while a reload hangs, and stops promptly', async () => {

@@ -20,8 +20,7 @@ import { tokenFileFields } from '../output/token-files.ts';
 import type { AgentPackage } from '../ports.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, yesOption } from '../verb.ts';
-
-const stateOption = { flags: '--state <dir>', description: 'state directory of the agent', required: true };
+import { stateOption, wait } from './agent-wait.ts';
 
 const start = defineVerb<SettingOptions>({
   usage: 'start',
@@ -114,10 +113,11 @@ const probe = defineVerb<{ readonly state: string }>({
     if (!answer.probes.every(({ passed }) => passed)) {
       return { ...result, exit: 3, failure: new RollcallError('probe_failed') };
     }
-    if (
-      !services.every(({ problem, probes: ofService }) => problem === null && ofService.every(({ passed }) => passed))
-    ) {
+    if (!probes.every(({ passed }) => passed)) {
       return { ...result, exit: 3, failure: new RollcallError('service_probe_failed') };
+    }
+    if (services.some(({ problem }) => problem !== null)) {
+      return { ...result, exit: 3, failure: new RollcallError('service_probe_unanswered') };
     }
     // A host without a shared token has nothing to probe, which must not look like success.
     return probes.length === 0 ? { ...result, exit: 3 } : result;
@@ -144,7 +144,7 @@ const resetHostKey = defineVerb<{ readonly state: string; readonly yes?: boolean
 export const agentNoun: Noun = {
   name: 'agent',
   summary: 'Run and inspect the agent on this host',
-  verbs: [start, status, metrics, reload, probe, resetHostKey],
+  verbs: [start, status, wait, metrics, reload, probe, resetHostKey],
 };
 
 function formatStatus(answer: AgentStatusAnswer, view: View): string[] {

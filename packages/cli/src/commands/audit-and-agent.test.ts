@@ -1,3 +1,4 @@
+import { RollcallError } from '@rollcall/core/errors';
 import { describe, expect, it } from 'vitest';
 import { agentStatus, auditRecords, PINNED } from '../answers.fixture.ts';
 import type { Asked } from '../fake-operator.fixture.ts';
@@ -196,5 +197,41 @@ describe('rollcall agent probe', () => {
     for (const { secret, passed } of probes)
       expect(run.stdout).toMatch(new RegExp(`${secret}.*${passed ? 'passed' : 'FAILED'}`));
     expect((await transcript(['agent', 'probe', '--state', '/s', '--json'], { parts })).json).toMatchObject(answer);
+  });
+
+  it('does not blame the token check of a service that is unreachable', async () => {
+    const services = [{ name: 'api', url: 'http://127.0.0.1:1/', probes: [], problem: 'service_unreachable' }];
+    const agent = { probeAgent: async () => ({ address: null, probes: [], services }) } as unknown as AgentPackage;
+    const run = await transcript(['agent', 'probe', '--state', '/s'], {
+      parts: { '@rollcall/agent': async () => agent },
+    });
+    expect(run.exit).toBe(3);
+    expect(run.stderr).toContain('no usable response');
+  });
+});
+
+describe('rollcall agent wait', () => {
+  const web = { name: 'web', secret: 'fleet', path: '/etc/web', version: 1, state: 'reloaded', problem: null };
+  const current = { ...web, current: true };
+  const missing = { ...web, name: 'api', version: null, state: 'unwritten' };
+
+  // Each row lists the successive answers of the agent. `null`: it is not running.
+  it.each([
+    ['the agent starts late', [], [null, [web], [current]], 0, 'are current'],
+    ['the hub is down', [], [[web]], 0, 'may be out of date: web'],
+    ['a file is missing', [], [[current, missing]], 3, 'not written yet'],
+    ['another file is missing', ['web'], [[current, missing]], 0, 'are current'],
+    ['the name is unknown', ['db'], [[current]], 2, 'no token file with that name'],
+    ['the agent never starts', [], [null], 1, 'No agent runs'],
+  ])('when %s', async (_, names, answers, exit, text) => {
+    const readAgentStatus = async () => {
+      const tokenFiles = answers.length > 1 ? answers.shift() : answers[0];
+      if (tokenFiles === null) throw new RollcallError('agent_not_running');
+      return { ...agentStatus, tokenFiles };
+    };
+    const parts = { '@rollcall/agent': async () => ({ readAgentStatus }) as unknown as AgentPackage };
+    const run = await transcript(['agent', 'wait', ...names, '--state', '/s', '--timeout', '300ms'], { parts });
+    expect(run.exit).toBe(exit);
+    expect(run.stdout + run.stderr).toContain(text);
   });
 });

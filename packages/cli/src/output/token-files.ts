@@ -11,9 +11,10 @@ export function tokenFileFields(
   return (tokenFiles ?? []).map((tokenFile) => ['token file', tokenFileCell(tokenFile, view)]);
 }
 
-function tokenFileCell({ name, path, secret, version, state, problem }: TokenFileStatus, { style }: View): Cell {
+function tokenFileCell({ name, path, secret, version, state, problem, cause }: TokenFileStatus, { style }: View): Cell {
   const what = version === null || isIdentity(secret) ? printable(secret) : `${secret} version ${version}`;
-  const text = `${printable(name)}: ${what}, ${problem ?? states[state]}, at ${printable(path)}`;
+  const because = cause === undefined ? '' : ` (${printable(cause)})`;
+  const text = `${printable(name)}: ${what}, ${problem ?? states[state]}${because}, at ${printable(path)}`;
   if (problem !== null) return { text, paint: style.bad };
   return state === 'reloaded' ? { text, paint: style.good } : { text, paint: style.warn };
 }

@@ -1,0 +1,27 @@
+/** Decides whether a program can start with a token file. `rollcall agent wait` waits for this. */
+import { isDrop } from '@rollcall/core/seal';
+import { isIdentity } from '@rollcall/protocol';
+import type { AgentState } from '../agent-state.ts';
+import { findIdentity, useOf } from '../identities/held-identities.ts';
+import { stampOf } from '../identities/svid.ts';
+import type { TokenFileState } from './attempt-token-file.ts';
+
+/**
+ * Whether the file holds what the hub has last assigned. A pending reload does not matter: it cannot succeed before the
+ * program runs, and the program reads the file when it starts.
+ */
+export function isCurrent(agent: AgentState, { secret, state, revision, stamp }: TokenFileState): boolean {
+  if (!hasCaughtUp(agent) || state === 'unwritten' || state === 'drifted') return false;
+  if (!isIdentity(secret)) {
+    const held = agent.durable.assignments.get(secret);
+    return held !== undefined && !isDrop(held) && held.revision === revision && !agent.refused.has(secret);
+  }
+  const isRenewalFailing = agent.renewals.get(useOf(secret))?.problem !== undefined;
+  return stamp !== undefined && stamp === stampOf(findIdentity(agent, secret)) && !isRenewalFailing;
+}
+
+/** Whether the hub has answered a heartbeat since the agent started, and no write or request follows from the answer. */
+function hasCaughtUp({ lastAnswer, sentEarly, doing }: AgentState): boolean {
+  if (lastAnswer === undefined || sentEarly) return false;
+  return doing.kind === 'waiting' || (doing.kind === 'asking' && doing.route === 'heartbeat');
+}
