@@ -1,5 +1,6 @@
 /** One table of peers for the identity library of each language, as server and as client. openssl makes the certificates. */
 import { execFileSync } from 'node:child_process';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, get } from 'node:https';
@@ -8,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { SecureContextOptions } from 'node:tls';
+import { encodeKeyStore, encodeTrustStore } from '@rollcall/x509';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findTool } from '../harness/tool.ts';
 import { findMtlsServices, type Running, startService } from './services.ts';
@@ -48,6 +50,8 @@ function certificate(name: string, extensions: readonly string[], issuer?: Pair)
   return pair;
 }
 
+const toDer = (pem: string) => pem.split(/(?=-----BEGIN)/).map((one) => new X509Certificate(one).raw);
+
 const CA = ['basicConstraints=critical,CA:TRUE', 'keyUsage=critical,keyCertSign'];
 const root = (name: string) => certificate(name, CA);
 
@@ -87,10 +91,13 @@ for (const service of await findMtlsServices()) {
       const directory = mkdtempSync(join(dir, 'files-'));
       const id = 'spiffe://fleet.example/service/under-test';
       const { cert, key } = leaf([`URI=${id}`], { by });
+      const bundle = roots.map((name) => root(name).cert).join('');
       const files = {
         'cert.pem': cert,
         'key.pem': key,
-        'bundle.pem': roots.map((name) => root(name).cert).join(''),
+        'bundle.pem': bundle,
+        'keystore.p12': encodeKeyStore(createPrivateKey(key).export({ format: 'der', type: 'pkcs8' }), toDer(cert)),
+        'truststore.p12': encodeTrustStore(toDer(bundle)),
         'spiffe-id': id,
       };
       for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);

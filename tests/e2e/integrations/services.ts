@@ -41,7 +41,18 @@ export async function findMtlsServices(): Promise<readonly Program[]> {
     await buildGoService('mtls.go'),
     pythonProgram('mtls.py', 'threads'),
     pythonProgram('mtls.py', 'asyncio'),
+    await buildJavaService(),
   ];
+}
+
+export async function buildJavaService(): Promise<Program> {
+  const [java, javac] = [findTool('java'), findTool('javac')];
+  if (java === undefined || javac === undefined) return { name: 'Java', missing: 'no JDK is installed', command: [] };
+  const dir = mkdtempSync(join(tmpdir(), 'rollcall-java-'));
+  const sources = [join(root, 'integrations', 'java', 'RollcallIdentity.java'), join(servers, 'Mtls.java')];
+  const built = await runTool(javac, ['--release', '17', '-d', dir, ...sources], { withinMs: 120_000 });
+  if (built.code !== 0) throw new Error(`the Java service cannot be built: ${built.stderr}`);
+  return { name: 'Java', command: [java, '-XX:TieredStopAtLevel=1', '-cp', dir, 'Mtls'] };
 }
 
 function typescriptServices(): readonly Service[] {

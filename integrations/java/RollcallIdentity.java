@@ -1,0 +1,187 @@
+// Mutual TLS with the certificate that the Rollcall agent keeps current. Only peers with an allowed SPIFFE id connect.
+//
+// Copy this file into your service. It needs Java 17 and no libraries.
+//
+//   var identity = new RollcallIdentity(Path.of("/etc/api/tls"));
+//   httpsServer.setHttpsConfigurator(identity.configurator(id -> id.matches("/host/[^/]+/caller")));
+//   var client = HttpClient.newBuilder().sslContext(identity.context("/host/web-7/listener"::equals)).build();
+//
+// Every new connection uses the current files, so renewals and authority rotations need no reload.
+
+package rollcall;
+
+import com.sun.net.httpserver.HttpsConfigurator;
+import com.sun.net.httpserver.HttpsParameters;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.net.Socket;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.KeyManagementException;
+import java.security.KeyStore;
+import java.security.SecureRandom;
+import java.security.cert.CertificateException;
+import java.security.cert.X509Certificate;
+import java.util.List;
+import java.util.function.Predicate;
+import javax.net.ssl.*;
+
+public final class RollcallIdentity {
+  private record Loaded(Path directory, String trustDomain, KeyManager[] keys, X509TrustManager roots) {}
+
+  private static final char[] PASSWORD = "changeit".toCharArray();
+  private static final String[] PROTOCOLS = {"TLSv1.3"};
+  private static final Integer URI_NAME = 6;
+
+  private final Path path;
+  private Loaded loaded;
+  private boolean canRead = true;
+
+  /** The directory is the path of a token file with an identity. Throws if it has no certificate. */
+  public RollcallIdentity(Path directory) throws IOException, GeneralSecurityException {
+    if (!Files.exists(directory)) throw new NoSuchFileException(directory.toString(), null, "no such file");
+    path = directory;
+    loaded = load(directory.toRealPath());
+  }
+
+  /**
+   * For clients and servers that use an SSLEngine, such as HttpClient. `allowed` gets the path of the peer's id.
+   * A server must also be set to require a client certificate, as `configurator` does.
+   */
+  public SSLContext context(Predicate<String> allowed) {
+    return new SSLContext(new Connections(allowed), null, "TLSv1.3") {};
+  }
+
+  /** For the JDK's HttpsServer. */
+  public HttpsConfigurator configurator(Predicate<String> allowed) {
+    return new HttpsConfigurator(context(allowed)) {
+      @Override public void configure(HttpsParameters connection) {
+        var parameters = new SSLParameters(null, PROTOCOLS);
+        parameters.setNeedClientAuth(true);
+        connection.setSSLParameters(parameters);
+      }
+    };
+  }
+
+  /** The verified id of the peer, such as "/host/web-7/caller". The session must come from `context`. */
+  public static String peerOf(SSLSession session) throws SSLPeerUnverifiedException {
+    try {
+      return URI.create(idOf((X509Certificate) session.getPeerCertificates()[0])).getPath();
+    } catch (CertificateException error) {
+      throw new SSLPeerUnverifiedException(error.getMessage());
+    }
+  }
+
+  private static String idOf(X509Certificate leaf) throws CertificateException {
+    var names = leaf.getSubjectAlternativeNames();
+    List<List<?>> uris = names == null ? List.of() : names.stream().filter(name -> URI_NAME.equals(name.get(0))).toList();
+    if (uris.size() != 1) throw new CertificateException("rollcall: the peer must have exactly one SPIFFE id");
+    return (String) uris.get(0).get(1);
+  }
+
+  /** If the files cannot be read, the last certificate stays in use. */
+  private synchronized Loaded current() {
+    try {
+      var directory = path.toRealPath();
+      if (!directory.equals(loaded.directory)) loaded = load(directory);
+      canRead = true;
+    } catch (IOException | GeneralSecurityException error) {
+      if (canRead) System.err.println("rollcall: the last certificate stays in use: " + error);
+      canRead = false;
+    }
+    return loaded;
+  }
+
+  /** The agent never changes a directory that it has linked, so the files belong together. */
+  private static Loaded load(Path directory) throws IOException, GeneralSecurityException {
+    var keys = KeyManagerFactory.getInstance("SunX509");
+    keys.init(readStore(directory.resolve("keystore.p12")), PASSWORD);
+    var roots = TrustManagerFactory.getInstance("PKIX");
+    roots.init(readStore(directory.resolve("truststore.p12")));
+    var trustDomain = URI.create(Files.readString(directory.resolve("spiffe-id")).strip()).getAuthority();
+    return new Loaded(directory, trustDomain, keys.getKeyManagers(), (X509TrustManager) roots.getTrustManagers()[0]);
+  }
+
+  private static KeyStore readStore(Path file) throws IOException, GeneralSecurityException {
+    var store = KeyStore.getInstance("PKCS12");
+    store.load(new ByteArrayInputStream(Files.readAllBytes(file)), PASSWORD);
+    return store;
+  }
+
+  /** Gives each connection its own context. A shared one would resume sessions, which skips the check of the peer. */
+  private final class Connections extends SSLContextSpi {
+    private final Predicate<String> allowed;
+
+    Connections(Predicate<String> allowed) { this.allowed = allowed; }
+
+    private SSLContext fresh() {
+      try {
+        var files = current();
+        var context = SSLContext.getInstance("TLSv1.3");
+        context.init(files.keys, new TrustManager[] {new PeerCheck(files, allowed)}, null);
+        return context;
+      } catch (GeneralSecurityException error) {
+        throw new IllegalStateException(error);
+      }
+    }
+
+    @Override protected SSLEngine engineCreateSSLEngine(String host, int port) {
+      var engine = fresh().createSSLEngine(host, port);
+      engine.setEnabledProtocols(PROTOCOLS);
+      return engine;
+    }
+
+    @Override protected SSLParameters engineGetDefaultSSLParameters() { return new SSLParameters(null, PROTOCOLS); }
+    @Override protected SSLParameters engineGetSupportedSSLParameters() { return fresh().getSupportedSSLParameters(); }
+    @Override protected SSLEngine engineCreateSSLEngine() { return engineCreateSSLEngine(null, -1); }
+    @Override protected SSLSessionContext engineGetClientSessionContext() { return fresh().getClientSessionContext(); }
+    @Override protected SSLSessionContext engineGetServerSessionContext() { return fresh().getServerSessionContext(); }
+    @Override protected SSLSocketFactory engineGetSocketFactory() { throw noSockets(); }
+    @Override protected SSLServerSocketFactory engineGetServerSocketFactory() { throw noSockets(); }
+
+    @Override protected void engineInit(KeyManager[] keys, TrustManager[] trust, SecureRandom random) throws KeyManagementException {
+      throw new KeyManagementException("rollcall: the context is already initialized");
+    }
+
+    /** Callers keep a socket factory, so it would go on using an expired certificate. */
+    private static UnsupportedOperationException noSockets() {
+      return new UnsupportedOperationException("rollcall: use a client or server that is based on SSLEngine");
+    }
+  }
+
+  /** The JDK checks the chain, the dates and the key usage. The SPIFFE id replaces the DNS name. */
+  private static final class PeerCheck extends X509ExtendedTrustManager {
+    private final Loaded files;
+    private final Predicate<String> allowed;
+
+    PeerCheck(Loaded files, Predicate<String> allowed) {
+      this.files = files;
+      this.allowed = allowed;
+    }
+
+    @Override public void checkClientTrusted(X509Certificate[] chain, String type) throws CertificateException {
+      files.roots.checkClientTrusted(chain, type);
+      checkId(idOf(chain[0]));
+    }
+
+    @Override public void checkServerTrusted(X509Certificate[] chain, String type) throws CertificateException {
+      files.roots.checkServerTrusted(chain, type);
+      checkId(idOf(chain[0]));
+    }
+
+    private void checkId(String id) throws CertificateException {
+      var prefix = "spiffe://" + files.trustDomain;
+      if (!id.startsWith(prefix + "/") || !allowed.test(id.substring(prefix.length())))
+        throw new CertificateException("rollcall: the peer's SPIFFE id is not allowed: " + id);
+    }
+
+    @Override public X509Certificate[] getAcceptedIssuers() { return files.roots.getAcceptedIssuers(); }
+    @Override public void checkClientTrusted(X509Certificate[] chain, String type, Socket socket) throws CertificateException { checkClientTrusted(chain, type); }
+    @Override public void checkClientTrusted(X509Certificate[] chain, String type, SSLEngine engine) throws CertificateException { checkClientTrusted(chain, type); }
+    @Override public void checkServerTrusted(X509Certificate[] chain, String type, Socket socket) throws CertificateException { checkServerTrusted(chain, type); }
+    @Override public void checkServerTrusted(X509Certificate[] chain, String type, SSLEngine engine) throws CertificateException { checkServerTrusted(chain, type); }
+  }
+}
