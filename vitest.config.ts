@@ -24,6 +24,7 @@ const long = [
   'tests/e2e/kills.test.ts',
   'tests/e2e/lossless-failover.test.ts',
   'tests/e2e/migrate-database-faults.test.ts',
+  'tests/e2e/mtls-clients.test.ts',
   'tests/e2e/operations-pages.test.ts',
   'tests/e2e/rehearsal.test.ts',
   'tests/e2e/replica-faults.test.ts',

@@ -42,7 +42,7 @@ join: /etc/rollcall/join-token
 #  - name: web  # Name shown in the agent status.
 #    path: /etc/rollcall/token-files/web  # The agent makes this a symbolic link to a directory with the token in several formats: docs/guides/token-files.md.
 #    secret: fleet  # Name of the shared token.
-#    # identity: /service/control-plane  # Instead of secret: write the certificate, key and trust bundle of a service identity. `listener` is the host's own server certificate.
+#    # identity: /service/control-plane  # Instead of secret: write the certificate, key and trust bundle of a service identity. Every host also has `listener` as a server and `caller` as a client.
 #    # purpose: session  # With `secret: master`: which of this host's derived keys to write. The master key itself is never written.
 #    mode: 0640  # Mode of each file; 0640 by default.
 #    owner: www-data  # User name or id; by default the user that the agent runs as.

@@ -38,7 +38,9 @@ async function authority(): Promise<X509Certificate> {
 
 async function assertServed(host: string, port: number): Promise<X509Certificate> {
   const leaf = await fleet().waitUntil(`${host} listens`, () => readCertificate(port));
-  expect(leaf.subjectAltName).toBe(`URI:spiffe://rollcall.internal/host/${host}/listener`);
+  expect(leaf.subjectAltName).toBe(
+    `URI:spiffe://rollcall.internal/host/${host}/listener, DNS:${host}.host.rollcall.internal`,
+  );
   const intermediate = leaf.issuerCertificate as X509Certificate;
   expect(leaf.verify(intermediate.publicKey)).toBe(true);
   expect(intermediate.verify((await authority()).publicKey)).toBe(true);

@@ -90,6 +90,6 @@ async function readExit(response: IncomingMessage, onOutput: (frame: Frame) => u
 
 /** Every host has a certificate from the same authority. Only the control plane may receive the token. */
 function checkServerIdentity(_host: string, { subjectaltname = '' }: PeerCertificate): Error | undefined {
-  if (/^URI:spiffe:\/\/[^/]+(.*)$/.exec(subjectaltname)?.[1] === CONTROL_PLANE) return undefined;
+  if (/^URI:spiffe:\/\/[^/]+([^,]*)/.exec(subjectaltname)?.[1] === CONTROL_PLANE) return undefined;
   return new ApiError(502, 'wrong_server', `The server is not ${CONTROL_PLANE}. Check SANDBOX_URL.`);
 }

@@ -49,6 +49,7 @@ export interface AgentState {
   readonly bearer: BearerMemory;
   readonly keyProof?: KeyProofMemory;
   readonly hasListener: boolean;
+  readonly hasCallerSocket: boolean;
   /** The hub's last response asked for a new client certificate. */
   readonly certify?: boolean;
   readonly renewals: ReadonlyMap<CsrUse, CertificateMemory>;

@@ -12,7 +12,7 @@ import { backoffMs, isRenewalPaused } from '@rollcall/core/liveness';
 import { judgeHostCertificate } from '@rollcall/x509';
 import type { AgentRoute, AgentState, CertificateMemory, Moment } from './agent-state.ts';
 import { hubNowMs } from './clock.ts';
-import { hasListenerFile, serviceUses } from './identities/held-identities.ts';
+import { hasFileFor, serviceUses } from './identities/held-identities.ts';
 import {
   type CertificateKey,
   type CertificateSlot,
@@ -27,10 +27,12 @@ const freshMemory: CertificateMemory = { failures: 0, nextAtMs: Number.NEGATIVE_
 
 /** The certificates that this host keeps current, most important first. */
 export function wantedCertificates(state: AgentState, now: Pick<Moment, 'tokenFiles'>): readonly CsrUse[] {
-  const listener: CsrUse[] = state.hasListener || hasListenerFile(now) ? ['listener'] : [];
+  const listener: CsrUse[] = state.hasListener || hasFileFor('listener', now) ? ['listener'] : [];
+  const caller: CsrUse[] = state.hasCallerSocket || hasFileFor('caller', now) ? ['caller'] : [];
   const hasClient = state.durable.certificates.get('client')?.current !== undefined;
   const client: CsrUse[] = hasClient || isClientRejected(state) ? ['client'] : [];
-  return [...client, ...listener, ...serviceUses(state)];
+  // An older hub refuses `caller`, and a failure delays the certificates after it.
+  return [...client, ...listener, ...serviceUses(state), ...caller];
 }
 
 /**

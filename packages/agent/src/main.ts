@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { errorTable, isRollcallError } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
 import {
+  CALLER_IDENTITY,
   LISTENER_IDENTITY,
   type ListenAddress,
   parseListenAddress,
@@ -92,7 +93,9 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
     const { workloadApi = [] } = options;
     const isServer = listen !== undefined || workloadApi.some(({ identity }) => identity === LISTENER_IDENTITY);
     const listening = isServer ? { makeListenerRequest: makeCertificateRequest } : {};
-    const initial = decideStart(loaded?.state, { machineName: hostname(), ...read.given, ...listening }, systemRandom);
+    const hasCallerSocket = workloadApi.some(({ identity }) => identity === CALLER_IDENTITY);
+    const given = { machineName: hostname(), ...read.given, ...listening, hasCallerSocket };
+    const initial = decideStart(loaded?.state, given, systemRandom);
     for (const code of initial.warnings) log.warn(errorTable[code].text, { code, hint: errorTable[code].hint });
     const write = createPersist(systemFiles, directory, loaded?.inForce);
     const persist: Persist = async (state) => {

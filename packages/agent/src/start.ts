@@ -39,6 +39,8 @@ export interface Given {
   readonly incarnation?: number;
   /** Set if a listener is configured. The join request then includes a certificate request. */
   readonly makeListenerRequest?: MakeCertificateRequest;
+  /** Whether a Workload API socket serves the identity `caller`. */
+  readonly hasCallerSocket?: boolean;
 }
 
 /** SHA-256 of a join token in hex. The agent stores only this digest of a redeemed token. */
@@ -81,6 +83,7 @@ export function decideStart(onDisk: DurableState | undefined, given: Given, rand
     clock: { state: 'unknown' },
     bearer: freshBearerMemory,
     hasListener: given.makeListenerRequest !== undefined,
+    hasCallerSocket: given.hasCallerSocket ?? false,
     renewals: new Map(),
     refused: new Map(),
     statements: durable.statements,

@@ -75,7 +75,7 @@ export const proof = (): TString => text('proof', { minLength: 43, maxLength: 43
 export const certificate = (): TString => text('certificate', { maxLength: 16_384, pattern: '^[A-Za-z0-9_+/=-]*$' });
 /** What a certificate is for. */
 export const certificateUse = (): TString =>
-  text('word', { maxLength: 72, pattern: '^(?:client|listener|service/[a-z0-9-]{1,64})$' });
+  text('word', { maxLength: 72, pattern: '^(?:client|listener|caller|service/[a-z0-9-]{1,64})$' });
 /** Certificates or a certificate request in PEM. */
 export const pem = (): TString => text('certificate', { maxLength: limits.authorityChainMaxBytes });
 /** An identifier from a fixed set, such as an error code, phase or state. */

@@ -111,11 +111,15 @@ function assertIdentity(uri: string, trustDomain: string): void {
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const DNS_NAME_CHARACTERS = 253;
 
-/** Plain host names (RFC 1123). Wildcards are rejected, because a certificate identifies one hub. */
+/** A plain host name (RFC 1123) in lowercase. Wildcards are rejected, because a certificate identifies one server. */
+export function isDnsName(name: string): boolean {
+  const hasLabels = name.split('.').every((label) => DNS_LABEL.test(label));
+  return hasLabels && name.length <= DNS_NAME_CHARACTERS && isIP(name) === 0;
+}
+
 function checkedDnsName(name: string): string {
   const lower = name.toLowerCase();
-  const isName = lower.length <= DNS_NAME_CHARACTERS && lower.split('.').every((label) => DNS_LABEL.test(label));
-  if (!isName || isIP(name) !== 0) throw new RollcallError('malformed_certificate', { reason: 'dns_name' });
+  if (!isDnsName(lower)) throw new RollcallError('malformed_certificate', { reason: 'dns_name' });
   return lower;
 }
 

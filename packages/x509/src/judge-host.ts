@@ -3,6 +3,7 @@ import { equalBytes } from '@rollcall/core/bytes';
 import type { CsrUse } from '@rollcall/core/keys';
 import { assertLeaf, type LeafReason } from './assert-leaf.ts';
 import type { LeafUsage } from './extensions.ts';
+import { isDnsName } from './issue-certificate.ts';
 import type { ParsedCertificate } from './parse-certificate.ts';
 import { listenerId, trustDomainId } from './spiffe-id.ts';
 import { type ChainReason, type ChainRequest, isWithinDates, verifyChain } from './verify-chain.ts';
@@ -22,8 +23,20 @@ export function profileOf(
   use: CsrUse,
 ): { readonly uri: string; readonly usage: LeafUsage } {
   if (use === 'listener') return { uri: listenerId(trustDomain, host), usage: 'serverAuth' };
+  if (use === 'caller') return { uri: `${trustDomainId(trustDomain)}/host/${host}/caller`, usage: 'clientAuth' };
   if (use === 'client') return { uri: `${trustDomainId(trustDomain)}/host/${host}`, usage: 'clientAuth' };
   return { uri: `${trustDomainId(trustDomain)}/${use}`, usage: 'both' };
+}
+
+/**
+ * Names a server for clients that cannot check a SPIFFE id. Two ids never share a name, so an id is not converted to
+ * fit. It gets a placeholder instead, because clients fall back to the common name if there is no DNS name.
+ */
+export function dnsNamesOf(trustDomain: string, host: string, use: CsrUse): readonly string[] {
+  if (use === 'client' || use === 'caller') return [];
+  const prefix = use === 'listener' ? `${host}.host` : `${use.slice('service/'.length)}.service`;
+  const name = `${prefix}.${trustDomain}`;
+  return [isDnsName(name) ? name : 'unnamed.invalid'];
 }
 
 /**

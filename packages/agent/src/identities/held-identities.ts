@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { concatBytes } from '@rollcall/core/bytes';
 import { type CsrUse, isServiceIdentity } from '@rollcall/core/keys';
-import { isIdentity, LISTENER_IDENTITY } from '@rollcall/protocol';
+import { isIdentity } from '@rollcall/protocol';
 import { profileOf } from '@rollcall/x509';
 import type { AgentState, Moment } from '../agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
@@ -26,9 +26,9 @@ export function serviceUses({ durable, identities }: Holder): readonly CsrUse[] 
   return identities?.map(useOf) ?? [...durable.certificates.keys()].filter((use) => isServiceIdentity(`/${use}`));
 }
 
-/** Whether a token file needs the host's server certificate. A reload can change this. */
-export function hasListenerFile({ tokenFiles = [] }: Pick<Moment, 'tokenFiles'>): boolean {
-  return tokenFiles.some(({ secret }) => secret === LISTENER_IDENTITY);
+/** Whether a token file needs this certificate. A reload can change this. */
+export function hasFileFor(use: CsrUse, { tokenFiles = [] }: Pick<Moment, 'tokenFiles'>): boolean {
+  return tokenFiles.some(({ secret }) => secret === `/${use}`);
 }
 
 /** Deletes the keys of identities that are no longer assigned. Returns the same object if there are none. */

@@ -12,10 +12,10 @@ export const INSTANCE_BYTES = 16;
 /** Of X-Wing, and of X25519. */
 export const HOST_PUBLIC_KEY_BYTES: readonly number[] = [1_216, 32];
 
-/** What the certificate is for: calling the hub, the host's own listener, or a program with a service identity. */
-export type CsrUse = 'client' | 'listener' | `service/${string}`;
+/** What the certificate is for: calling the hub, the host's listener, its programs as callers, or a service identity. */
+export type CsrUse = 'client' | 'listener' | 'caller' | `service/${string}`;
 
-const CSR_USE = /^(?:client|listener|service\/[a-z0-9-]{1,64})$/;
+const CSR_USE = /^(?:client|listener|caller|service\/[a-z0-9-]{1,64})$/;
 
 /** Throws `malformed_request`. */
 export function parseCsrUse(text: unknown): CsrUse {
@@ -60,7 +60,7 @@ export function verifyJoinProof(key: Uint8Array, claim: JoiningClaim, proof: Uin
 /** SHA-256(csr) followed by the use. Join proofs and certificate challenges cover a request in this form. */
 export function csrBinding(csr: Uint8Array, use: CsrUse): Uint8Array {
   if (csr.length === 0) throw new TypeError('csr is empty');
-  if (!CSR_USE.test(use)) throw new TypeError('the use of a csr must be client, listener or service/NAME');
+  if (!CSR_USE.test(use)) throw new TypeError('the use of a csr must be client, listener, caller or service/NAME');
   return concatBytes(sha256(csr), utf8(use));
 }
 

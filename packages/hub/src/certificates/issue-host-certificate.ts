@@ -5,7 +5,7 @@ import type { CsrUse } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Log, Random } from '@rollcall/core/ports';
 import { assertTimeTrusted } from '@rollcall/core/rotation';
-import { issueCertificate, profileOf, type VerifiedRequest } from '@rollcall/x509';
+import { dnsNamesOf, issueCertificate, profileOf, type VerifiedRequest } from '@rollcall/x509';
 import { type AuditEntry, appendAudits } from '../audit/audit.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Tx } from '../database/schema.ts';
@@ -104,6 +104,7 @@ function sign(hub: Issuer, asked: HostCertificateRequest, nowMs: number): Certif
     // nginx authorizes by the common name. A host id has no slash, so a host cannot pass as a service.
     commonName: use.startsWith('service/') ? `/${use}` : host.id,
     ...profileOf(authority.trustDomain, host.id, use),
+    dnsNames: dnsNamesOf(authority.trustDomain, host.id, use),
     nowMs,
     lifetimeMs: hub.settings.certificateLifetimeMs,
     minLifetimeMs: limits.hostCertificateMinLifetimeMs,
@@ -133,7 +134,7 @@ function sign(hub: Issuer, asked: HostCertificateRequest, nowMs: number): Certif
 }
 
 function assertEntitled(host: HostRecord, use: CsrUse): void {
-  if (use === 'client' || use === 'listener') return;
+  if (use === 'client' || use === 'listener' || use === 'caller') return;
   if (!identitiesOf(host).includes(`/${use}`)) throw new RollcallError('identity_not_assigned');
 }
 

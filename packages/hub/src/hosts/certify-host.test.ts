@@ -38,7 +38,7 @@ describe('a certificate for the owner of the pinned key', () => {
     expect(answer.certificate).toHaveLength(2);
     expect(leaf).toMatchObject({
       uris: ['spiffe://fleet.example/host/agent-7/listener'],
-      dnsNames: [],
+      dnsNames: ['agent-7.host.fleet.example'],
       ips: [],
       extendedKeyUsage: ['serverAuth'],
       isCa: false,

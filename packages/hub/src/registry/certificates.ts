@@ -60,7 +60,7 @@ export async function lastExpiryByHost(db: Db, authority: string, nowMs: number)
   return expiries;
 }
 
-/** Other programs accept listener and service certificates without asking the hub, so a ban does not end them. */
+/** Other programs accept listener, caller and service certificates without asking the hub, so a ban does not end them. */
 export async function describeUnrevocable(
   db: Db,
   host: string,

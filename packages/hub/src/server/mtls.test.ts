@@ -120,7 +120,7 @@ describe('a client certificate', () => {
     expect(await client.method(tokenOf(host))).toBe('mtls');
   });
 
-  it('must be the recorded one: a listener’s does not count, nor does one with a copied serial', async () => {
+  it('must be the recorded one: a listener’s or caller’s does not count, nor does one with a copied serial', async () => {
     const real = await issued();
     await connect(real).heartbeat();
     const { privateKey, csr } = newRequest();
@@ -135,7 +135,7 @@ describe('a client certificate', () => {
     });
     const key = privateKey.export({ format: 'pem', type: 'pkcs8' });
     const named = { 'x-rollcall-host': 'web-1' };
-    for (const pair of [{ key, cert: forged.certificatePem }, await issued('listener'), {}]) {
+    for (const pair of [{ key, cert: forged.certificatePem }, await issued('listener'), await issued('caller'), {}]) {
       expect(await connect(pair).method(named)).toBe(401);
     }
     expect(await connect(real).method(named)).toBe('mtls');

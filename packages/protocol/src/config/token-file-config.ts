@@ -28,8 +28,10 @@ export interface TokenFileConfig {
   readonly service?: ServiceConfig;
 }
 
-/** The host's own server certificate. The other identities are `/service/NAME`. */
+/** The host's own server certificate. */
 export const LISTENER_IDENTITY = '/listener';
+/** The client certificate of the host's programs. The hub does not accept it. */
+export const CALLER_IDENTITY = '/caller';
 
 /** Whether the `secret` of a token file is a certificate with its key. Names of tokens cannot contain a slash. */
 export function isIdentity(secret: string): boolean {
@@ -37,8 +39,9 @@ export function isIdentity(secret: string): boolean {
 }
 
 export const identityKind: ConfigKind<string> = {
-  parse: (value) => (value === 'listener' ? LISTENER_IDENTITY : isServiceIdentity(value) ? value : undefined),
-  accepts: 'must be listener or /service/NAME, where NAME has 1 to 55 characters of a-z 0-9 -',
+  parse: (value) =>
+    value === 'listener' || value === 'caller' ? `/${value}` : isServiceIdentity(value) ? value : undefined,
+  accepts: 'must be listener, caller or /service/NAME, where NAME has 1 to 55 characters of a-z 0-9 -',
 };
 
 const name: ConfigKind<string> = {
@@ -104,7 +107,7 @@ const itemTable = {
     key: 'identity',
     kind: identityKind,
     about:
-      "Instead of secret: write the certificate, key and trust bundle of a service identity. `listener` is the host's own server certificate.",
+      'Instead of secret: write the certificate, key and trust bundle of a service identity. Every host also has `listener` as a server and `caller` as a client.',
     example: '/service/control-plane',
     isAlternative: true,
   },
