@@ -1,6 +1,5 @@
 /** Files above the size limit, each with the reason not to split it. */
 export const largeFiles: Readonly<Record<string, string>> = {
-  'packages/core/src/error-rows.ts': 'One table with one line for each error code.',
   'packages/core/src/limits.ts': 'One table, so that a reader finds every limit in one place.',
 };
 

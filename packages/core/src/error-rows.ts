@@ -1,4 +1,6 @@
 /** All errors: `[HTTP status, exit code, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. */
+import { agentRows } from './agent-error-rows.ts';
+
 // biome-ignore format: one row, one line
 export const rows = {
   // --- Requests
@@ -85,73 +87,7 @@ export const rows = {
   operator_refused: [401, 1, 'The hub does not know this operator token.', 'It was replaced or removed, or belongs to another hub. An admin can issue a new one: `rollcall operator rotate-token NAME`.'],
   watch_ended: [409, 3, 'The rotation stopped before the requested phase.', 'See `rollcall rotation status`.'],
 
-  // --- Agent: state, startup and hub connection. A detail named `hint` replaces the hint of the row.
-  state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`.'],
-  state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`.'],
-  state_unreadable: [500, 1, 'The agent cannot read its state. Nothing was changed.', 'Fix the problem shown under `cause`. Do not delete the file: it holds this host\'s identity.'],
-  state_torn: [500, 1, 'The agent\'s state is corrupt. Nothing was changed, and no new identity was created.', 'Restore the state directory from a backup. If you have none, move the directory aside and run `rollcall host rejoin HOST` on the hub.'],
-  state_too_new: [500, 2, 'A newer version of the agent wrote this state.', 'Start that version or a newer one.'],
-  state_locked: [409, 2, 'Another agent uses this state directory.', 'Stop it first. See `rollcall agent status --state DIR`.'],
-  state_unwritable: [500, 1, 'The agent cannot write its state. It keeps using its current credentials.', 'Check the disk and the mount of the state directory. The agent retries automatically.', 'retry'],
-  disk_full: [507, 1, 'The disk is full. Nothing was changed.', 'Free up disk space or inodes (`df -i`). Rollcall resumes automatically.', 'retry'],
-  socket_path_too_long: [400, 2, 'The path of a socket in the state directory is too long for this system.', 'Use a state directory with a shorter path.'],
-  identity_missing: [400, 2, 'This host has no identity yet.', 'Start with --join FILE, or with --hub URL --host ID --hub-root-file F --master-file F.'],
-  certificate_refused: [401, 1, 'The hub refused to issue a certificate to this host.', 'Check that the hub has pinned this host\'s key: compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. A key pinned on first use must be confirmed first.'],
-  certificate_unusable: [502, 1, 'The agent rejected a certificate that the hub issued.', 'The agent keeps its current certificate and retries. Its log names the failed check.', 'retry'],
-  identity_contradiction: [409, 2, 'The flags contradict the identity in the state directory.', 'Omit the flag to keep that identity, or use another state directory.'],
-  malformed_hub_address: [400, 2, 'Invalid hub address.', 'Use https://NAME:PORT, without a path.'],
-  join_refused: [401, 1, 'The hub refused the join token.', 'It was used, has expired or was replaced. Create a new one on the hub: `rollcall host rejoin HOST`.'],
-  join_token_other_host: [409, 2, 'The join token is for other hosts.', 'If this machine is registered under a different name, pass it with --host ID.'],
-  join_token_used: [409, 1, 'This join token has already been used. The agent keeps the identity from that join.', 'Remove the token from the configuration.'],
-  commands_refused: [502, 1, 'The host\'s listener rejects commands from this hub.', 'The host may not have its keys yet. See `rollcall agent status` there.', 'retry'],
-  hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and its load.', 'retry'],
-  pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or allow first use for this host.'],
-  pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. Approve the key there, or let the host rejoin.'],
-  pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
-  listener_no_credential: [409, 3, 'The listener stays closed, because this host has no key to check callers with.', 'It opens automatically after the first delivery from the hub. See `rollcall agent status`.'],
-  listener_no_certificate: [409, 3, 'The listener stays closed, because it has no certificate.', 'It opens automatically once the hub issues one. See `rollcall agent status`.'],
-  listener_certificate_expired: [409, 3, 'The listener stays closed, because its certificate has expired or is not valid yet.', 'The agent requests a new one automatically. Check that it can connect to the hub.'],
-  listener_unconfirmed: [409, 3, 'The listener stays closed, because the hub has not confirmed this host\'s keys recently.', 'It opens after the next successful heartbeat. Check that the agent can connect to the hub.'],
-  listener_not_configured: [409, 3, 'This agent has no listener.', 'Start it with --listen HOST:PORT.'],
-  probe_failed: [409, 3, 'This host\'s listener accepted an invalid token or rejected a valid one.', 'Check that this agent listens at that address. Compare with `rollcall agent status`.'],
-  service_unreachable: [503, 1, 'The agent cannot connect to a service that verifies the token.', 'Check that the service is running and that probe_url is correct in the agent configuration.', 'retry'],
-  service_timeout: [504, 1, 'A service that verifies the token timed out.', 'Check the load of the service, and probe_url in the agent configuration.', 'retry'],
-  service_probe_failed: [409, 3, 'A service accepted an invalid token or rejected a valid one.', 'Check that every instance rereads the token file after a change, and that probe_url requires the token.'],
-  service_probe_unanswered: [409, 3, 'A service gave no usable response, so the agent does not know which tokens it accepts.', 'Check that the service is running and that probe_url is correct in the agent configuration.'],
-  service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', 'Connect it as docs/guides/connect-a-service.md describes.'],
-  service_socket_failed: [500, 1, 'The agent cannot open the socket of a service.', 'See the agent\'s log for the cause. Check that no other program uses the path or address.', 'retry'],
-  service_log_unreadable: [500, 1, 'The agent cannot read the access log of a service.', 'Check access_log in the agent configuration, and that the agent may read the file.', 'retry'],
-  service_log_malformed: [400, 2, 'A service\'s access log has lines in an unexpected format.', 'Use the log format in docs/guides/connect-a-service.md.'],
-  usage_version_unknown: [422, 2, 'The usage report names a version that this host does not have.', 'Report only the versions listed in tokens.json. The whole report was discarded.'],
-  agent_not_running: [503, 1, 'No agent runs with this state directory.', 'Start it: `rollcall agent start --state DIR`.', 'retry'],
-
-  // --- Service identities
-  malformed_identity: [400, 2, 'Invalid service identity.', 'Use /service/NAME, where NAME has 1 to 55 characters of a-z 0-9 -.'],
-  identities_full: [409, 1, 'The host already has the maximum number of service identities.', 'Remove one first: `rollcall identity unassign IDENTITY HOST`.'],
-  identity_not_assigned: [403, 3, 'The service identity is not assigned to this host.', 'Assign it on the hub with `rollcall identity assign IDENTITY HOST`, or remove it from the agent configuration.'],
-  workload_socket_failed: [500, 1, 'The agent cannot open a socket of the SPIFFE Workload API.', 'See the agent\'s log for the cause. The socket\'s path must be free, its owner must exist, and other users must not be able to change its directory.', 'retry'],
-
-  // --- Token files of an agent
-  token_file_in_the_way: [409, 3, 'Something else exists at the path of a token file. The agent left it unchanged.', 'Move it aside, or use another path. The agent writes the file within a minute.'],
-  token_file_drifted: [409, 3, 'A token file was modified outside the agent. The agent did not overwrite it.', 'Find out what modified it, then remove the link. The agent rewrites the file within a minute.'],
-  token_file_dropped: [409, 3, 'The token is no longer assigned to this host, so the agent removed its token file.', 'Remove the token file from the configuration, or give the host the token again: `rollcall secret assign NAME HOST` on the hub.'],
-  token_file_parent_missing: [500, 1, 'The directory for a token file does not exist.', 'Create it. The agent writes the file within a minute.', 'retry'],
-  token_file_parent_unsafe: [500, 2, 'Other users can change a directory in the path of a token file. Nothing was written.', 'Every directory in the path must belong to root or the agent\'s user, and must not be writable by others. `rollcall doctor` names the directory and the fix.'],
-  token_file_unwritable: [500, 1, 'A token file cannot be read or written. It was left unchanged.', 'Check the mount and the permissions. The agent retries automatically.', 'retry'],
-  token_file_disk_full: [507, 1, 'The disk for a token file is full. The file was left unchanged.', 'Free some space. The agent retries automatically.', 'retry'],
-  token_file_owner_unknown: [500, 2, 'The owner or group of a token file does not exist on this host.', 'Create the account, or correct the agent configuration.', 'retry'],
-  token_file_owner_refused: [500, 2, 'The agent is not allowed to set the owner or group of a token file.', 'Run the agent as root or as a member of the group, or remove owner and group from the configuration.', 'retry'],
-  token_file_value_unusable: [500, 1, 'The token contains characters that do not fit in one line, so no file was written.', 'Rotate it to a value of 22 to 512 visible ASCII characters.'],
-  token_file_template_unusable: [500, 2, 'The agent cannot render the template of a token file, so no file was written.', 'Make the template a file that only root or the agent\'s user can modify. Values are not escaped, so the token may contain only letters, digits and `_.+/=-`.', 'retry'],
-  token_file_record_unusable: [500, 1, 'The agent cannot read or write its records about token files, so it wrote no token file.', 'Check the disk of the state directory. If `tokenFiles.json` in it is damaged, remove it and restart the agent, which then writes all token files again.'],
-  token_file_pid_file_unusable: [500, 1, 'The file in reload_pid_file is missing, contains no process id, or is writable by other users. No signal was sent.', 'Check that the program is running and that this is its pid file. The file must be writable only by its owner.', 'retry'],
-  token_file_process_absent: [500, 1, 'The process named in reload_pid_file is not running. No signal was sent.', 'Start the program. The agent retries automatically.', 'retry'],
-  token_file_process_foreign: [500, 1, 'The process named in reload_pid_file does not belong to the owner of that file. No signal was sent.', 'Remove a stale pid file. For a program that changes its user, set that user as `owner` of the token file.', 'retry'],
-  token_file_reload_failed: [500, 1, 'The agent could not reload the program that reads a token file.', 'Run the command of reload_unit or reload_command by hand. The agent retries automatically.', 'retry'],
-  token_file_haproxy_failed: [500, 1, 'The agent could not update the map in HAProxy.', 'Check that HAProxy is running, that reload_haproxy_socket has `level admin`, and that HAProxy\'s configuration uses the map by the path of the token file. The agent retries automatically.', 'retry'],
-  token_file_missing: [409, 3, 'The agent did not write a token file in time.', 'Run `rollcall agent status`. Check that the agent reaches the hub, and that the secret or identity is assigned to this host.'],
-  token_file_restart_waiting: [409, 3, 'The program that reads a token file is waiting to restart, because hosts restart it one at a time.', 'Each host waits until the service on the previous host passes its probe. `rollcall rotation status` shows which host is blocking.', 'retry'],
-  token_file_reload_timeout: [500, 1, 'The reload command of a token file timed out and was killed.', 'Find out why it hangs, or raise reload_timeout. The agent retries automatically.', 'retry'],
+  ...agentRows,
 
   // --- Pins
   malformed_fingerprint: [400, 2, 'Incomplete fingerprint.', 'Give all 64 lowercase hex digits, as `rollcall agent status` prints them on the host.'],
