@@ -123,11 +123,9 @@ describe.skipIf(!hasStrace)('a fault at a file call of an agent', () => {
     expect(held?.accept.map(({ version }) => version)).toContain(held?.send);
     expect(held?.revision).toBeGreaterThanOrEqual(seen?.acked?.revision ?? 0);
     if (host.proven['master']?.version === to) expect(held?.send).toBe(to);
-    await startAgain(id, [], (status) => status.sends?.version === to);
-    await fleet().waitUntil(
-      `${id} has proven ${to}`,
-      async () => (await show(id)).host.proven['master']?.version === to,
-    );
+    // The agent must keep running until its next heartbeat has proven the version.
+    const hasProven = async () => (await show(id)).host.proven['master']?.version === to;
+    await startAgain(id, [], async (status) => status.sends?.version === to && (await hasProven()));
     return traceOf(id);
   }
 
@@ -166,7 +164,7 @@ describe.skipIf(!hasStrace)('a fault at a file call of an agent', () => {
   async function startAgain(
     id: string,
     flags: readonly string[],
-    matches: (status: AgentStatusAnswer) => boolean,
+    matches: (status: AgentStatusAnswer) => boolean | Promise<boolean>,
   ): Promise<AgentStatusAnswer> {
     const stopping = new AbortController();
     const [, join] = flags;
@@ -185,7 +183,7 @@ describe.skipIf(!hasStrace)('a fault at a file call of an agent', () => {
       `${id} is back`,
       async () => {
         const current = await readAgentStatus(fleet().stateOf(id));
-        return current.lastAnswerAt !== null && matches(current) ? current : undefined;
+        return current.lastAnswerAt !== null && (await matches(current)) ? current : undefined;
       },
       { withinMs: TIMEOUT_MS },
     );
