@@ -16,7 +16,7 @@ export function renderErrors(table: Readonly<Record<string, ErrorRow>>): string 
   return [
     '# Errors',
     '',
-    '<!-- Written by `npm run docs` from packages/core/src/error-rows.ts. Change that file, not this one. -->',
+    '<!-- Written by `npm run docs` from packages/core/src/*error-rows.ts. Change those files, not this one. -->',
     '',
     'Every error has a code. Over HTTP it comes with the status. A command exits with 1 if it failed, with 2 if its arguments or its',
     'configuration are wrong, and with 3 if something else must happen first. "Again" says whether the same request may succeed later.',

@@ -1,6 +1,4 @@
-/** All errors: `[HTTP status, exit code, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. */
-import { agentRows } from './agent-error-rows.ts';
-
+/** Errors: `[HTTP status, exit code, text, hint, 'retry'?]`. With `'retry'`, the same request may succeed later. */
 // biome-ignore format: one row, one line
 export const rows = {
   // --- Requests
@@ -86,8 +84,6 @@ export const rows = {
   import_refused: [409, 1, 'No host was added, because some rows were refused.', 'Fix the marked rows, then import the file again.'],
   operator_refused: [401, 1, 'The hub does not know this operator token.', 'It was replaced or removed, or belongs to another hub. An admin can issue a new one: `rollcall operator rotate-token NAME`.'],
   watch_ended: [409, 3, 'The rotation stopped before the requested phase.', 'See `rollcall rotation status`.'],
-
-  ...agentRows,
 
   // --- Pins
   malformed_fingerprint: [400, 2, 'Incomplete fingerprint.', 'Give all 64 lowercase hex digits, as `rollcall agent status` prints them on the host.'],
