@@ -52,7 +52,7 @@ export const agentRows = {
   token_file_drifted: [409, 3, 'A token file was modified outside the agent. The agent did not overwrite it.', 'Find out what modified it, then remove the link. The agent rewrites the file within a minute.'],
   token_file_dropped: [409, 3, 'The token is no longer assigned to this host, so the agent removed its token file.', 'Remove the token file from the configuration, or give the host the token again: `rollcall secret assign NAME HOST` on the hub.'],
   token_file_parent_missing: [500, 1, 'The directory for a token file does not exist.', 'Create it. The agent writes the file within a minute.', 'retry'],
-  token_file_parent_unsafe: [500, 2, 'Other users can change a directory in the path of a token file. Nothing was written.', 'Every directory in the path must belong to root or the agent\'s user, and must not be writable by others. `rollcall doctor` names the directory and the fix.'],
+  token_file_parent_unsafe: [500, 2, 'Other users can change a directory in the path of a token file. Nothing was written or removed.', 'Every directory in the path must belong to root or the agent\'s user, and must not be writable by others. `rollcall doctor` names the directory and the fix.'],
   token_file_unwritable: [500, 1, 'A token file cannot be read or written. It was left unchanged.', 'Check the mount and the permissions. The agent retries automatically.', 'retry'],
   token_file_disk_full: [507, 1, 'The disk for a token file is full. The file was left unchanged.', 'Free some space. The agent retries automatically.', 'retry'],
   token_file_owner_unknown: [500, 2, 'The owner or group of a token file does not exist on this host.', 'Create the account, or correct the agent configuration.', 'retry'],

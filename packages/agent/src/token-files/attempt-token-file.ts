@@ -84,10 +84,12 @@ export async function attemptTokenFile(
 
 /** Best-effort cleanup after crashes and earlier writes. Keeps the link's current and previous targets. */
 export async function sweepTokenFile(
-  files: TokenFileStorage,
+  ports: AttemptPorts,
   path: string,
   record: TokenFileRecord | undefined,
 ): Promise<void> {
+  const { files } = ports;
+  await assertSafeParent(ports, path);
   const found = await files.inspect(path);
   const { directory, former } = record?.written ?? {};
   const keep = [found.kind === 'link' ? found.target : undefined, directory, former];
@@ -109,6 +111,7 @@ async function drop(
   const { decision, live } = at;
   let { record } = at;
   if (decision === 'remove') {
+    await assertSafeParent(ports, path);
     await removeTokenFile(ports.files, path, live.kind === 'link' && live.isOurName, record?.templates);
     record = { name, path, templates: [], isReloadDue: reload !== undefined };
     await ports.remember(record);
@@ -153,11 +156,11 @@ async function write(
     const written = { epoch, revision, version, directory, digest, looks, wanted: wantedKey(wanted), ...former };
     const next = { name, path, written, templates, isReloadDue };
     await ports.remember(next);
-    await sweepTokenFile(files, path, next).catch(() => undefined);
+    await sweepTokenFile(ports, path, next).catch(() => undefined);
     return next;
   } catch (error) {
     // Frees the disk space. If this fails too, the next start removes the directory.
-    await sweepTokenFile(files, path, record).catch(() => undefined);
+    await sweepTokenFile(ports, path, record).catch(() => undefined);
     throw error;
   }
 }
@@ -181,9 +184,14 @@ function writtenOf(record: TokenFileRecord | undefined): Pick<TokenFileRecord, '
   return record?.written === undefined ? {} : { written: record.written };
 }
 
-async function assertUsableParent({ files, uid }: AttemptPorts, path: string): Promise<void> {
-  const parent = await files.inspectTarget(parentOf(path));
+async function assertUsableParent(ports: AttemptPorts, path: string): Promise<void> {
+  const parent = await ports.files.inspectTarget(parentOf(path));
   if (parent.kind !== 'directory') throw new RollcallError('token_file_parent_missing', { directory: parentOf(path) });
+  await assertSafeParent(ports, path);
+}
+
+/** Also guards removals: a user who swaps a directory for a link could make the agent delete files anywhere. */
+async function assertSafeParent({ files, uid }: AttemptPorts, path: string): Promise<void> {
   const unsafe = await findUnsafeDirectory(files, parentOf(path), uid);
   if (unsafe !== undefined) throw new RollcallError('token_file_parent_unsafe', { cause: unsafe.fix, ...unsafe });
 }

@@ -1,5 +1,6 @@
 /** When the hub withdraws a token, the agent removes the link, then the files, and then reloads the program. */
 import {
+  chmodSync,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -154,6 +155,22 @@ describe('a token file whose token was dropped', () => {
     await running.until('web', gone);
     expect(removed[0]).toBe(place.path);
     expect(removed).toHaveLength(1 + fileNames.length);
+  });
+
+  it('is not removed while another user could redirect the removal with a link', async () => {
+    const planted = join(place.directory, '.web.rollcall-0123456789abcdef');
+    mkdirSync(planted);
+    writeFileSync(join(planted, 'key.pem'), '');
+    symlinkSync('.web.rollcall-ffffffffffffffff', place.path);
+    chmodSync(place.directory, 0o777);
+    // The start also sweeps leftovers.
+    const running = run(place, [config()], [dropped]);
+    await running.until('web', { problem: 'token_file_parent_unsafe' });
+    expect(readdirSync(planted)).toEqual(['key.pem']);
+    chmodSync(place.directory, 0o755);
+    await running.nextMinute();
+    await running.until('web', gone);
+    expect(readdirSync(place.directory)).toEqual([]);
   });
 
   it('reports a failed removal and retries it', async () => {

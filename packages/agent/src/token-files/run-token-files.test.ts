@@ -339,12 +339,12 @@ describe('the directory of a token file', () => {
     rmSync(away, { recursive: true });
   });
 
-  it.each([0o777, 0o775, 0o757])('is refused if other users can write to it: %o', async (mode) => {
+  it.each([0o777, 0o775, 0o757, 0o1777])('is refused if other users can write to it: %o', async (mode) => {
     chmodSync(place.directory, mode);
     const running = run([web()], [one]);
     await running.until('web', { state: 'unwritten', problem: 'token_file_parent_unsafe' });
     expect(names()).toEqual([]);
-    chmodSync(place.directory, mode | 0o1000);
+    chmodSync(place.directory, 0o755);
     await running.nextMinute();
     await running.until('web', { state: 'reloaded' });
   });

@@ -34,6 +34,14 @@ describe('a token file path', () => {
       { '/tmp': directory(0, 0o1777), '/tmp/app': directory(1_000) },
       '/tmp/app',
     ],
+    ['directly in a sticky directory is unsafe', '/tmp', { '/tmp': directory(0, 0o1777) }, '/tmp'],
+    ['that leads back to a sticky directory is unsafe', '/tmp/app/..', { '/tmp': directory(0, 0o1777) }, '/tmp'],
+    [
+      'that any user could create in a sticky directory is unsafe',
+      '/tmp/app/web',
+      { '/tmp': directory(0, 0o1777), '/tmp/app': { kind: 'absent' } },
+      '/tmp',
+    ],
     ['through a link owned by root is safe', '/var/run/web', { '/var/run': link('/run') }, undefined],
     ['through a relative link is safe', '/var/run/web', { '/var/run': link('../run') }, undefined],
     [

@@ -15,7 +15,7 @@ export interface UnsafeDirectory {
 
 /**
  * The first directory or link in the path, `directory` included, that a user other than root and `uid` can change. A directory
- * that does not exist is not reported.
+ * that does not exist is reported only if such a user could create it.
  */
 export async function findUnsafeDirectory(
   files: Pick<TokenFileStorage, 'inspect'>,
@@ -32,7 +32,7 @@ export async function findUnsafeDirectory(
     }
     const path = name === '' ? '/' : `${at}/${name}`;
     const found = await files.inspect(path);
-    if (found.kind === 'absent') return undefined;
+    if (found.kind === 'absent') return findOpenDirectory(files, at, `mkdir -m 755 ${shellWord(path)}`);
     const fixOwner = `ls -ld ${shellWord(path)}  # use a path outside of it, or: chown -h root ${shellWord(path)}`;
     if (found.uid !== 0 && found.uid !== uid) return { directory: path, fix: fixOwner };
     if (found.kind === 'link') {
@@ -47,7 +47,19 @@ export async function findUnsafeDirectory(
     if (isShared) return { directory: path, fix: `chmod go-w ${shellWord(path)}` };
     if (name !== '') at = path;
   }
-  return undefined;
+  const own = shellWord(`${at}/rollcall`);
+  return findOpenDirectory(files, at, `mkdir -m 755 ${own}  # and use a path in this directory`);
+}
+
+/** The sticky bit protects only existing entries. Other users can still take any name that the agent is about to use. */
+async function findOpenDirectory(
+  files: Pick<TokenFileStorage, 'inspect'>,
+  path: string,
+  fix: string,
+): Promise<UnsafeDirectory | undefined> {
+  const directory = path || '/';
+  const found = await files.inspect(directory);
+  return 'mode' in found && (found.mode & 0o022) !== 0 ? { directory, fix } : undefined;
 }
 
 function namesOf(path: string): readonly string[] {
