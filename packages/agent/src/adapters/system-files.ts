@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import type { FileStat, Files, WritableFile } from '@rollcall/core/ports';
 
 export const systemFiles: Files = {
-  read: readBounded,
+  read: async (path, maxBytes) => (await readWithPermissions(path, maxBytes)).bytes,
   stat: async (path) => {
     const stat = await lstat(path);
     return { kind: kindOf(stat), mode: stat.mode & 0o777, uid: stat.uid, size: stat.size };
@@ -32,15 +32,16 @@ export async function resolveDirectory(path: string): Promise<string> {
   return realpath(path).catch(() => resolve(path));
 }
 
-async function readBounded(path: string, maxBytes: number): Promise<Uint8Array> {
+export async function readWithPermissions(path: string, maxBytes: number) {
   // With O_NONBLOCK, a FIFO in place of the file causes an error instead of a hang.
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
-    const buffer = new Uint8Array(Math.min((await handle.stat()).size, maxBytes) + 1);
+    const { size, mode, uid, gid } = await handle.stat();
+    const buffer = new Uint8Array(Math.min(size, maxBytes) + 1);
     let length = 0;
     for (;;) {
       const { bytesRead } = await handle.read(buffer, length, buffer.length - length);
-      if (bytesRead === 0) return buffer.slice(0, length);
+      if (bytesRead === 0) return { bytes: buffer.slice(0, length), mode: mode & 0o7777, uid, gid };
       length += bytesRead;
       // The spare byte was filled, so the file is too large or grew during the read.
       if (length === buffer.length) throw Object.assign(new Error('file is too large'), { code: 'EFBIG' });

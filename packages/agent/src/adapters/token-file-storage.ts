@@ -3,7 +3,7 @@ import { constants, type Stats } from 'node:fs';
 import { lstat, open, readlink, rmdir, stat, symlink } from 'node:fs/promises';
 import { systemCode } from '../state/files-on-disk.ts';
 import type { Found, TokenFileStorage } from '../token-files/ports.ts';
-import { systemFiles } from './system-files.ts';
+import { readWithPermissions, systemFiles } from './system-files.ts';
 
 export const systemTokenFileStorage: TokenFileStorage = {
   ...systemFiles,
@@ -14,6 +14,7 @@ export const systemTokenFileStorage: TokenFileStorage = {
       return { kind: 'link', target: await readlink(path), uid: found.uid };
     }),
   inspectTarget: (path) => orAbsent(async () => foundOf(await stat(path))),
+  readWithPermissions,
   setPermissions: async (path, { mode, uid, gid }) => {
     const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
     try {

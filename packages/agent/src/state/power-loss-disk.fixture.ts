@@ -43,6 +43,7 @@ export class PowerLossDisk implements TokenFileStorage {
   fault: (index: number, operation: string) => Fault | undefined = () => undefined;
   /** Number of syncs retried after a failed sync. */
   retriedSyncs = 0;
+  readonly readWithPermissions = () => Promise.reject(new Error('only reloads read permissions'));
   readonly #root: DirectoryNode;
 
   /** Creates a disk with empty directories, or with a copy of another disk's tree. */

@@ -19,6 +19,8 @@ export interface TokenFileStorage extends Omit<Files, 'stat'> {
   inspect(path: string): Promise<Found>;
   /** Like `inspect`, but follows symlinks. */
   inspectTarget(path: string): Promise<Found>;
+  /** Like `read`. The permissions are those of the opened file, so replacing the path cannot mix two files. */
+  readWithPermissions(path: string, maxBytes: number): Promise<Permissions & { readonly bytes: Uint8Array }>;
   /** Sets the mode, then the owner and group if given, and syncs. Does not follow symlinks. */
   setPermissions(
     path: string,

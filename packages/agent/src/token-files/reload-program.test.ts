@@ -114,6 +114,21 @@ describe('a pid file', () => {
     expect(await signal(pidFile('500\n', 0o644))).toBe('reloaded');
   });
 
+  it('is judged by the file that was read, even if its path is replaced in the meantime', async () => {
+    const path = pidFile('501\n');
+    const inspect = async (at: string) => {
+      const found = await systemTokenFileStorage.inspect(at);
+      pidFile('500\n', 0o666);
+      return found;
+    };
+    const reload: TokenFileReload = { by: 'signal', pidFile: path, signal: 'HUP' };
+    const ports = { files: { ...systemTokenFileStorage, inspect }, processes };
+    const at = { ownerId: undefined, signal: new AbortController().signal };
+    await outcome(reloadProgram(ports, { name: 'web', path: '/etc/web', reload }, at));
+    expect(signaled).toEqual([]);
+    expect(await signal(pidFile('500\n'))).toBe('reloaded');
+  });
+
   it('is refused if it is missing or not a regular file', async () => {
     expect(await signal(join(place, 'none'))).toBe('token_file_pid_file_unusable');
     expect(await signal(place)).toBe('token_file_pid_file_unusable');

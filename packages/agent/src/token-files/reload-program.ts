@@ -105,10 +105,12 @@ async function readPidFile(
   try {
     const found = await files.inspect(path);
     if (found.kind !== 'file') throw refuse(found.kind);
-    if ((found.mode & 0o022) !== 0) throw refuse('writable by other users');
-    const pid = parsePid(await files.read(path, limits.pidFileMaxBytes));
+    // The owner of the directory can swap the file at any time, so only the opened file tells who chose the pid.
+    const { bytes, mode, uid } = await files.readWithPermissions(path, limits.pidFileMaxBytes);
+    if ((mode & 0o022) !== 0) throw refuse('writable by other users');
+    const pid = parsePid(bytes);
     if (pid === undefined) throw refuse('invalid pid');
-    return { pid, fileOwner: found.uid };
+    return { pid, fileOwner: uid };
   } catch (error) {
     throw error instanceof RollcallError ? error : refuse(systemCode(error) ?? 'unknown');
   }
