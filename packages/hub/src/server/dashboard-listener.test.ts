@@ -269,6 +269,15 @@ it('a flood of wrong codes is throttled, writes nothing, and leaves other networ
   expect((await redeem(app, code)).statusCode).toBe(200);
 });
 
+it.each([
+  ['192.0.2.1', '192.0.2.1'],
+  ['the office', '127.0.0.1'],
+])('if a trusted proxy forwards %j, the audit log has %s', async (forwarded, from) => {
+  app = createTestDashboard(hub, { trustedProxies: ['127.0.0.1'] });
+  await redeem(app, await createCode(hub), { 'x-forwarded-for': forwarded });
+  expect((await listAudit(hub.db, 0, 100)).at(-1)).toMatchObject({ action: 'session.signed_in', details: { from } });
+});
+
 it('a flood from the same proxy does not stop a session that is in use', async () => {
   const session = await signIn();
   expect(await statusOf(app, session)).toBe(200);

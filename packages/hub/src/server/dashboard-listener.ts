@@ -1,4 +1,5 @@
 /** The listener for browsers: the page of the dashboard, sign-in, and the operator API for sessions. */
+import { isIP } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { decideOrigin } from '@rollcall/core/sign-in';
@@ -20,6 +21,8 @@ export interface DashboardParts {
   readonly files: PageFiles;
   /** The `https://` origin that browsers use. Without one, the listener serves only requests for loopback. */
   readonly origin?: string | undefined;
+  /** Addresses and networks whose `X-Forwarded-For` decides `request.ip`. */
+  readonly trustedProxies?: readonly string[] | undefined;
   readonly tls?: ServerTls | undefined;
   readonly oidc?: OidcSignIn | undefined;
 }
@@ -52,13 +55,18 @@ const securityHeaders = new Map([
 
 export function createDashboardListener(
   hub: Hub,
-  { files, origin, tls, oidc }: DashboardParts,
+  { files, origin, trustedProxies, tls, oidc }: DashboardParts,
   checks: SelfChecks,
   status: HubStatus,
 ): FastifyInstance {
   const transport =
     tls === undefined ? { http: httpOptions } : { https: { ...tlsOptions, key: tls.key, cert: tls.certificate } };
-  const app: FastifyInstance = Fastify({ ...fastifyOptions, ...transport, ajv: { customOptions: ajvOptions } });
+  const app: FastifyInstance = Fastify({
+    ...fastifyOptions,
+    ...transport,
+    trustProxy: trustedProxies === undefined ? false : [...trustedProxies],
+    ajv: { customOptions: ajvOptions },
+  });
   const { clock, log } = hub;
   const { dashboard: connections } = hub.connections;
   // Through a tunnel or a proxy, all browsers come from one network.
@@ -76,6 +84,8 @@ export function createDashboardListener(
   app.addHook('onRequest', async (request, reply) => {
     // On the raw response, because event streams bypass Fastify's reply.
     reply.raw.setHeaders(securityHeaders);
+    // Fastify accepts any text as a forwarded address, which would reach the audit log.
+    if (isIP(request.ip) === 0) delete request.raw.headers['x-forwarded-for'];
     const own = decideOrigin(origin, request.headers);
     if (own === undefined) throw new RollcallError('origin_refused');
     request.dashboardOrigin = own;

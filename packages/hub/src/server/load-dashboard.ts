@@ -13,7 +13,8 @@ import type { OidcSignIn } from './oidc-routes.ts';
 export async function loadDashboard(config: DashboardConfig, log: Log): Promise<DashboardParts> {
   const files = readPageFiles();
   if (files.size === 0) log.warn('the page of the dashboard is missing; run `npm run build` and restart the hub');
-  return { files, origin: config.dashboardUrl, tls: readTls(config), oidc: await loadOidc(config) };
+  const { dashboardUrl: origin, dashboardTrustedProxies: trustedProxies } = config;
+  return { files, origin, trustedProxies, tls: readTls(config), oidc: await loadOidc(config) };
 }
 
 /** Keeps the current certificate if the files are unusable, for example in the middle of a renewal. */

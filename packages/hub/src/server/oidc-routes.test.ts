@@ -60,7 +60,12 @@ beforeEach(async () => {
   app = await createDashboard(hub);
 });
 
-async function createDashboard(of: TestHub, secret = CLIENT_SECRET, mode = 0o600): Promise<FastifyInstance> {
+async function createDashboard(
+  of: TestHub,
+  secret = CLIENT_SECRET,
+  mode = 0o600,
+  more: DashboardConfig = {},
+): Promise<FastifyInstance> {
   of.dashboardUrl = 'http://localhost:7446';
   const oidcClientSecretFile = join(mkdtempSync(join(dir, 'secret-')), 'secret');
   writeFileSync(oidcClientSecretFile, `${secret}\n`, { mode });
@@ -69,7 +74,7 @@ async function createDashboard(of: TestHub, secret = CLIENT_SECRET, mode = 0o600
     ['dev', 'viewer'],
   ] as const;
   const config: DashboardConfig = { oidcIssuer: issuer, oidcClientId: 'rollcall', oidcClientSecretFile, oidcRoles };
-  return createTestDashboard(of, await loadDashboard(config, of.log));
+  return createTestDashboard(of, await loadDashboard({ ...config, ...more }, of.log));
 }
 
 const visit = (url: string, cookie = '', to = app) => to.inject({ url, headers: { host: 'localhost:7446', cookie } });
@@ -142,6 +147,20 @@ it.each([
 it.each(['localhost:9999', '[::1]:7446'])('a local account cannot have the code sent to %s', async (host) => {
   expect((await app.inject({ url: '/v1/oidc/start', headers: { host } })).headers.location).toBe(FAILED);
   expect((await visit('/v1/oidc/start')).headers.location).toContain(issuer);
+});
+
+it.each([
+  ['a trusted proxy leaves other browsers alone', '10.0.0.5', '192.0.2.1', 303],
+  ['a trusted proxy cannot hide behind a forged address', '10.0.0.5', '192.0.2.1, 192.0.2.66', 429],
+  ['any other address cannot hide behind the header', '10.0.0.6', '192.0.2.1', 429],
+])('a flood through %s', async (_what, remoteAddress, next, status) => {
+  app = await createDashboard(hub, CLIENT_SECRET, 0o600, { dashboardTrustedProxies: ['10.0.0.5'] });
+  const start = async (from: string) => {
+    const headers = { host: 'localhost:7446', 'x-forwarded-for': from };
+    return (await app.inject({ url: '/v1/oidc/start', remoteAddress, headers })).statusCode;
+  };
+  for (let at = 0; at < limits.oidcBurst / 2; at += 1) expect(await start('192.0.2.66')).toBe(303);
+  expect([await start('192.0.2.66'), await start(next)]).toEqual([429, status]);
 });
 
 it('an attempt expires', async () => {

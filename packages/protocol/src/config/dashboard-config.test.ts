@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { readHubConfig } from './hub-config.ts';
 
 const local = { dashboard: '127.0.0.1:7446' };
+const proxied = { ...local, 'dashboard-url': 'https://r.example.org' };
 const tls = { 'dashboard-cert-file': '/c', 'dashboard-key-file': '/k' };
 const oidc = {
   ...local,
@@ -30,6 +31,9 @@ it.each([
   [{ ...local, 'dashboard-url': 'https://example.org/rollcall' }, ['--dashboard-url']],
   [{ ...local, ...tls, 'dashboard-url': 'https://r.example.org' }, []],
   [{ ...local, ...tls }, ['dashboard_cert_file']],
+  [{ ...proxied, 'dashboard-trusted-proxies': '127.0.0.1, fd00::/8' }, []],
+  [{ ...proxied, 'dashboard-trusted-proxies': '0.0.0.0/0' }, ['--dashboard-trusted-proxies']],
+  [{ ...local, 'dashboard-trusted-proxies': '127.0.0.1' }, ['dashboard_trusted_proxies']],
   [oidc, []],
   [{ ...oidc, 'oidc-issuer': 'http://127.0.0.1:5556/dex' }, []],
   [{ ...oidc, 'oidc-issuer': 'http://login.example.org' }, ['--oidc-issuer']],

@@ -3,6 +3,7 @@ import { isLoopbackName } from '@rollcall/core/sign-in';
 import { type OperatorRole, operatorRoles } from '../operators.ts';
 import type { ConfigOf } from './config-file.ts';
 import { address, type FlagKind, path } from './config-kinds.ts';
+import { networks } from './service-config.ts';
 
 const httpsOrigin: FlagKind<string> = {
   parse: (value) => {
@@ -28,6 +29,16 @@ const text: FlagKind<string> = {
   parse: (value) => (typeof value === 'string' && /^[\x20-\x7e]{1,300}$/.test(value) ? value : undefined),
   accepts: 'must be text of up to 300 ASCII characters; put a number in quotes',
   placeholder: 'text',
+};
+
+/** A list in the file. In a flag or a variable, commas separate the items. With `/0`, any client could choose its address. */
+const proxies: FlagKind<readonly string[]> = {
+  parse: (value) => {
+    const all = networks.parse(typeof value === 'string' ? value.split(/, */) : value);
+    return all?.some((network) => /\/0+$/.test(network)) ? undefined : all;
+  },
+  accepts: `${networks.accepts}, and none with /0`,
+  placeholder: 'networks',
 };
 
 type RoleGrant = readonly [value: string, role: OperatorRole];
@@ -71,6 +82,14 @@ export const dashboardConfigTable = {
     isLive: false,
     about: 'PEM file with the key of that certificate, mode 0600.',
     example: '/etc/rollcall/dashboard.key',
+  },
+  dashboardTrustedProxies: {
+    key: 'dashboard_trusted_proxies',
+    kind: proxies,
+    isLive: false,
+    about:
+      'Proxies whose X-Forwarded-For header names the browser, separated by commas. Each browser then has its own rate limit.',
+    example: '127.0.0.1,10.1.0.0/16',
   },
   oidcIssuer: {
     key: 'oidc_issuer',
@@ -130,6 +149,7 @@ const needs: Readonly<Partial<Record<keyof DashboardConfig, readonly (keyof Dash
   dashboardUrl: ['dashboard'],
   dashboardCertFile: ['dashboardKeyFile', 'dashboardUrl'],
   dashboardKeyFile: ['dashboardCertFile'],
+  dashboardTrustedProxies: ['dashboardUrl'],
   oidcIssuer: ['dashboard', 'oidcClientId', 'oidcClientSecretFile', 'oidcRoles'],
   oidcRoles: ['oidcIssuer'],
 };

@@ -29,7 +29,7 @@ const header: ConfigKind<string> = {
   accepts: 'must be the name of a request header, for example X-Node-Token',
 };
 
-const networks: ConfigKind<readonly string[]> = {
+export const networks: ConfigKind<readonly string[]> = {
   parse: (value) =>
     Array.isArray(value) && value.length <= limits.trustedProxies && value.every(isNetwork) ? value : undefined,
   accepts: `must be a list of at most ${limits.trustedProxies} addresses and networks, for example [10.0.0.5, 10.1.0.0/16]`,
