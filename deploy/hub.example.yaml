@@ -40,6 +40,9 @@ listen: 0.0.0.0:7443
 # PEM file with the key of that certificate, mode 0600. Variable: ROLLCALL_DASHBOARD_KEY_FILE.
 #dashboard_key_file: /etc/rollcall/dashboard.key
 
+# Proxies whose X-Forwarded-For header names the browser, separated by commas. Each browser then has its own rate limit. Variable: ROLLCALL_DASHBOARD_TRUSTED_PROXIES.
+#dashboard_trusted_proxies: 127.0.0.1,10.1.0.0/16
+
 # Issuer URL of the OpenID provider for the dashboard. By default people sign in only with links. Variable: ROLLCALL_OIDC_ISSUER.
 #oidc_issuer: https://login.example.org
 
