@@ -89,11 +89,15 @@ export async function sweepTokenFile(
   record: TokenFileRecord | undefined,
 ): Promise<void> {
   const { files } = ports;
-  await assertSafeParent(ports, path);
-  const found = await files.inspect(path);
-  const { directory, former } = record?.written ?? {};
-  const keep = [found.kind === 'link' ? found.target : undefined, directory, former];
-  await clearLeftovers(files, path, new Set(keep.filter((name) => name !== undefined)), record?.templates);
+  try {
+    await assertSafeParent(ports, path);
+    const found = await files.inspect(path);
+    const { directory, former } = record?.written ?? {};
+    const keep = [found.kind === 'link' ? found.target : undefined, directory, former];
+    await clearLeftovers(files, path, new Set(keep.filter((name) => name !== undefined)), record?.templates);
+  } catch {
+    // The next write or start tries again.
+  }
 }
 
 /** Removes the files before the program reloads, so that the program cannot read the dropped token again. */
@@ -156,11 +160,11 @@ async function write(
     const written = { epoch, revision, version, directory, digest, looks, wanted: wantedKey(wanted), ...former };
     const next = { name, path, written, templates, isReloadDue };
     await ports.remember(next);
-    await sweepTokenFile(ports, path, next).catch(() => undefined);
+    await sweepTokenFile(ports, path, next);
     return next;
   } catch (error) {
     // Frees the disk space. If this fails too, the next start removes the directory.
-    await sweepTokenFile(ports, path, record).catch(() => undefined);
+    await sweepTokenFile(ports, path, record);
     throw error;
   }
 }

@@ -130,8 +130,7 @@ export function createTokenFiles(
       log.info('a token file was written', { tokenFile: config.name, of: config.secret, version: status.version });
       memory.reload.retryAtMs = 0;
     }
-    if (!memory.isSwept)
-      await sweepTokenFile(attemptPorts, config.path, records?.get(config.name)).catch(() => undefined);
+    if (!memory.isSwept) await sweepTokenFile(attemptPorts, config.path, records?.get(config.name));
     memory.isSwept = true;
     const problem = isWaiting(config) ? WAITING : memory.reload.problem;
     note(memory, status.state === 'unreloaded' && problem !== undefined ? { ...status, ...problem } : status);
