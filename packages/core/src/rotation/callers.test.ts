@@ -34,6 +34,21 @@ describe('the latest callers', () => {
     const found = latestCallers([...flood, caller('192.0', 1, 1)], 3);
     expect(found.map(({ address }) => address)).toEqual(['10.8', '10.7', '192.0']);
   });
+
+  it('keep a caller that another host also reports and then displaces', () => {
+    const real = caller('192.0', 1, 1);
+    const claimed = latestCallers(
+      [real, { ...real, verifier: 'bad/a', atMs: 2 }, { ...real, verifier: 'bad/b', atMs: 3 }],
+      3,
+    );
+    const flood = Array.from({ length: 9 }, (_, n) => ({ ...caller(`10.${n}`, 1, 100 + n), verifier: 'bad/a' }));
+    expect(latestCallers([...claimed, ...flood], 3)).toContain(real);
+  });
+
+  it('have at most two rows for a caller of many hosts', () => {
+    const uses = [1, 2, 3].map((n) => ({ ...caller('10.1', 1, n), verifier: `web-${n}/api` }));
+    expect(latestCallers(uses, 3).map(({ verifier }) => verifier)).toEqual(['web-3/api', 'web-2/api']);
+  });
 });
 
 it('a caller is identified by host, address and user agent, not by verifier', () => {

@@ -24,11 +24,23 @@ export function callersBehind(
 }
 
 /**
- * The last use of each caller, newest first. The hosts that reported them share the room, so that one host cannot
- * displace the reports of the others by inventing callers.
+ * The last uses of each caller, newest first. The hosts that reported them share the room, so that one host cannot
+ * displace the reports of the others by inventing callers. A caller keeps the reports of two hosts. With only one, a
+ * host could replace the report of another with its own, and then displace that.
  */
 export function latestCallers(uses: readonly Caller[], most: number): readonly Caller[] {
-  const latest = new Map(uses.toSorted((a, b) => a.atMs - b.atMs).map((use) => [callerKey(use), use]));
-  const newestFirst = [...latest.values()].sort((a, b) => b.atMs - a.atMs);
-  return keepFairly(newestFirst, most, ({ verifier }) => verifier.replace(/\/.*/, ''));
+  const reporters = new Map<string, readonly string[]>();
+  const kept: Caller[] = [];
+  for (const use of uses.toSorted((a, b) => b.atMs - a.atMs)) {
+    const hosts = reporters.get(callerKey(use)) ?? [];
+    if (hosts.length === 2 || hosts.includes(reporterOf(use))) continue;
+    reporters.set(callerKey(use), [...hosts, reporterOf(use)]);
+    kept.push(use);
+  }
+  return keepFairly(kept, most, reporterOf);
+}
+
+/** The host of the verifier. */
+function reporterOf({ verifier }: Caller): string {
+  return verifier.replace(/\/.*/, '');
 }

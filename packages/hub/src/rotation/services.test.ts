@@ -271,6 +271,13 @@ describe('callers outside a rotation', () => {
     ]);
   });
 
+  it('are not overwritten by the report of another host', async () => {
+    await sees('10.0.4.7');
+    await hub.wall.advance(heartbeatMs);
+    await report(cron, [api({ usage: usage({}, ['10.0.4.7']) })]);
+    expect((await recent()).map(({ verifier }) => verifier)).toEqual(['cron-1/api', 'web-1/api']);
+  });
+
   it('are written by a job, at most once in an interval', async () => {
     await sees('10.0.4.7');
     expect(await stored()).toEqual([]);

@@ -36,7 +36,7 @@ export function createRecentCallers(deps: {
   const of = async (from: Db, secret: string): Promise<readonly Caller[]> => {
     const text = await awaitOrUnreadable(findMeta(from, vault, `recent_callers ${secret}`));
     const stored = text === undefined || text === 'unreadable' ? [] : (JSON.parse(text) as Caller[]);
-    return latestCallers([...stored, ...(unwritten.get(secret)?.values() ?? [])], limits.recentCallers);
+    return latestCallers([...(unwritten.get(secret)?.values() ?? []), ...stored], limits.recentCallers);
   };
 
   const flush = async (): Promise<void> => {
@@ -60,7 +60,7 @@ export function createRecentCallers(deps: {
 
     note(secret, caller) {
       const callers = unwritten.get(secret) ?? new Map<string, Caller>();
-      unwritten.set(secret, callers.set(callerKey(caller), caller));
+      unwritten.set(secret, callers.set(`${caller.verifier}\n${callerKey(caller)}`, caller));
       // Prune only at twice the limit, because pruning sorts all callers.
       if (callers.size <= 2 * limits.recentCallers) return;
       const kept = new Set(latestCallers([...callers.values()], limits.recentCallers));
