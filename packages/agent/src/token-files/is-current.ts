@@ -20,8 +20,8 @@ export function isCurrent(agent: AgentState, { secret, state, revision, stamp }:
   return stamp !== undefined && stamp === stampOf(findIdentity(agent, secret)) && !isRenewalFailing;
 }
 
-/** Whether the hub has answered a heartbeat since the agent started, and no write or request follows from the answer. */
-function hasCaughtUp({ lastAnswer, sentEarly, doing }: AgentState): boolean {
-  if (lastAnswer === undefined || sentEarly) return false;
+/** Whether the hub has accepted the agent's latest heartbeat, and no write or request follows from the answer. */
+function hasCaughtUp({ lastAnswer, failures, sentEarly, doing }: AgentState): boolean {
+  if (lastAnswer === undefined || failures > 0 || sentEarly) return false;
   return doing.kind === 'waiting' || (doing.kind === 'asking' && doing.route === 'heartbeat');
 }

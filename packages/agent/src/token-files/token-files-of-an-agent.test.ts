@@ -107,6 +107,15 @@ describe('an agent with a token file', () => {
     expect(readFileSync(join(web().path, 'send'), 'utf8')).toBe(tokenText(2));
   });
 
+  it('stops calling a file current when it loses the hub', async () => {
+    start({ tokenFiles: [web()] });
+    await deliver(tokenAssignment({ versions: [1, 2] }));
+    await poll(statusOfFiles).toMatchObject([{ current: true }]);
+    await listening.close();
+    await poll(async () => (await readAgentStatus(options.stateDir)).hubReachable).toBe(false);
+    expect(await statusOfFiles()).toMatchObject([{ version: 1, current: false }]);
+  });
+
   it('keeps sending heartbeats while a reload hangs, and stops promptly', async () => {
     const reload = { by: 'command', command: ['/bin/sleep', '600'], timeoutMs: 60_000 } as const;
     const stop = start({ tokenFiles: [{ ...web(), reload }] });
