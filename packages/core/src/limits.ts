@@ -468,7 +468,7 @@ export const limits = {
   certificateBackdateMaxMs: 3_600_000, // 1 h
   certificateSerialBytes: 16,
   certificateNames: 64,
-  /** X.520 ub-common-name: a common name is informational; the identity is the URI. */
+  /** X.520 ub-common-name. */
   commonNameCharacters: 64,
   spiffeIdCharacters: 2_048,
 

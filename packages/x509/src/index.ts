@@ -11,7 +11,7 @@ export {
 export type { CertificateUsage, ExtensionName, KeyUsageName } from './extensions.ts';
 export { createRoot, encodeRootFile, judgeIntermediate, parseRootFile, signIntermediate } from './intermediate.ts';
 export { type CertificateRequest, type IssuedCertificate, issueCertificate } from './issue-certificate.ts';
-export { dnsNamesOf, judgeHostCertificate, profileOf } from './judge-host.ts';
+export { commonNameOf, dnsNamesOf, judgeHostCertificate, profileOf } from './judge-host.ts';
 export { type HubUntrustedReason, type JudgedHub, judgeHubCertificate, judgeHubSpki } from './judge-hub.ts';
 export { type JudgedListener, judgeListenerCertificate } from './judge-listener.ts';
 export { createKeyPair } from './key-pair.ts';

@@ -1,6 +1,8 @@
 /** What each certificate of a host contains, and its verification. */
+import { hash } from 'node:crypto';
 import { equalBytes } from '@rollcall/core/bytes';
 import type { CsrUse } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
 import { assertLeaf, type LeafReason } from './assert-leaf.ts';
 import type { LeafUsage } from './extensions.ts';
 import { isDnsName } from './issue-certificate.ts';
@@ -26,6 +28,17 @@ export function profileOf(
   if (use === 'caller') return { uri: `${trustDomainId(trustDomain)}/host/${host}/caller`, usage: 'clientAuth' };
   if (use === 'client') return { uri: `${trustDomainId(trustDomain)}/host/${host}`, usage: 'clientAuth' };
   return { uri: `${trustDomainId(trustDomain)}/${use}`, usage: 'both' };
+}
+
+/**
+ * Proxies authorize by the common name, so it must not name another host or a service. A host id has no slash or colon.
+ * A digest replaces an id that is too long, or that looks like a name of `dnsNamesOf`: HAProxy would accept it as one.
+ */
+export function commonNameOf(trustDomain: string, host: string, use: CsrUse): string {
+  if (use.startsWith('service/')) return `/${use}`;
+  const isLookalike = ['host', 'service'].some((kind) => host.toLowerCase().endsWith(`.${kind}.${trustDomain}`));
+  const isUsable = host.length <= limits.commonNameCharacters && !isLookalike;
+  return isUsable ? host : `sha256:${hash('sha256', host).slice(0, 40)}`;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { CsrUse } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Log, Random } from '@rollcall/core/ports';
 import { assertTimeTrusted } from '@rollcall/core/rotation';
-import { dnsNamesOf, issueCertificate, profileOf, type VerifiedRequest } from '@rollcall/x509';
+import { commonNameOf, dnsNamesOf, issueCertificate, profileOf, type VerifiedRequest } from '@rollcall/x509';
 import { type AuditEntry, appendAudits } from '../audit/audit.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Tx } from '../database/schema.ts';
@@ -101,8 +101,7 @@ function sign(hub: Issuer, asked: HostCertificateRequest, nowMs: number): Certif
   const issued = issueCertificate({
     authority,
     subjectPublicKey: request,
-    // nginx authorizes by the common name. A host id has no slash, so a host cannot pass as a service.
-    commonName: use.startsWith('service/') ? `/${use}` : host.id,
+    commonName: commonNameOf(authority.trustDomain, host.id, use),
     ...profileOf(authority.trustDomain, host.id, use),
     dnsNames: dnsNamesOf(authority.trustDomain, host.id, use),
     nowMs,

@@ -36,6 +36,20 @@ it('issues a certificate only to the assigned host, and only for that identity',
   expect(await codeOf(ask(api, 'service/control'))).toBe('identity_not_assigned');
 });
 
+it.each(['client', 'listener', 'caller'])('never gives a %s the common name of another identity', async (use) => {
+  const subjectOf = async (id: string) => {
+    const { certificate } = await ask(await joinNew(hub, id), use);
+    return new X509Certificate(Buffer.from(certificate[0] ?? '', 'base64url')).subject;
+  };
+  const { trustDomain } = hub.authorities.issuing.authority;
+  const longest = 'w'.repeat(64);
+  for (const id of [longest, `web-1.${trustDomain}`]) expect(await subjectOf(id)).toBe(`CN=${id}`);
+  const others = [`${longest}1`, `${longest}2`, `control-plane.service.${trustDomain}`, `web-1.HOST.${trustDomain}`];
+  const subjects = new Set<string>();
+  for (const id of others) subjects.add(await subjectOf(id));
+  expect([...subjects]).toEqual(others.map(() => expect.stringMatching(/^CN=sha256:[0-9a-f]{40}$/)));
+});
+
 it('tells a host its identities, except while a restore is unconfirmed', async () => {
   expect((await api.heartbeat(hub)).identities).toEqual([identity]);
   expect(await web.heartbeat(hub)).not.toHaveProperty('identities');
