@@ -59,6 +59,7 @@ join: /etc/rollcall/join-token
 #    variable: NODE_TOKEN  # Name of the variable in the file env; NODE_TOKEN by default.
 #    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format.
 #    probe_url: http://127.0.0.1:8080/nodes  # For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts.
+#    probe_user: www-data  # Recommended with an http probe_url on this host: name or id of the user that listens there. Root and the user of the agent are always trusted; by default, so is every system account.
 #    # probe_identity_path: /etc/rollcall/tls  # If probe_url is served with a certificate from Rollcall: the path of that token file. The agent then checks the SPIFFE id instead of the host name.
 #    header: X-Node-Token  # Request header with the token; X-Node-Token by default. Authorization means Bearer TOKEN.
 #    access_log: /var/log/nginx/rollcall-web.log  # Access log of the proxy in front of the program. The agent reads it to identify callers.

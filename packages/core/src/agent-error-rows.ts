@@ -32,6 +32,7 @@ export const agentRows = {
   probe_failed: [409, 3, 'This host\'s listener accepted an invalid token or rejected a valid one.', 'Check that this agent listens at that address. Compare with `rollcall agent status`.'],
   service_unreachable: [503, 1, 'The agent cannot connect to a service that verifies the token.', 'Check that the service is running and that probe_url is correct in the agent configuration.', 'retry'],
   service_timeout: [504, 1, 'A service that verifies the token timed out.', 'Check the load of the service, and probe_url in the agent configuration.', 'retry'],
+  service_user_untrusted: [409, 3, 'The agent sent no token, because no trusted user listens at probe_url.', 'See who listens with `ss -ltnpe`. If it is your service, set probe_user to its user in the agent configuration. If not, stop that program.'],
   service_probe_failed: [409, 3, 'A service accepted an invalid token or rejected a valid one.', 'Check that every instance rereads the token file after a change, and that probe_url requires the token.'],
   service_probe_unanswered: [409, 3, 'A service gave no usable response, so the agent does not know which tokens it accepts.', 'Check that the service is running and that probe_url is correct in the agent configuration.'],
   service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', 'Connect it as docs/guides/connect-a-service.md describes.'],

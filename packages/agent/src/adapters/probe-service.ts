@@ -2,29 +2,36 @@
 import { readFile } from 'node:fs/promises';
 import { request as plainRequest } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { judgeProbeStatus } from '@rollcall/core/rotation';
 import type { ServiceConfig } from '@rollcall/protocol';
 import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import type { ProbeOutcome } from '../listener/probe-plan.ts';
 import { causeOf } from '../state/files-on-disk.ts';
+import { connectToService } from './connect-to-service.ts';
 
-/** Rejects with `service_unreachable`, `service_timeout` or `verifier_answer_unusable`. */
-export async function probeService(
-  { probeUrl, probeIdentityPath, header }: ServiceConfig,
-  userAgent: string,
-  token: string,
-): Promise<ProbeOutcome> {
+/** Rejects with `service_unreachable`, `service_timeout`, `service_user_untrusted` or `verifier_answer_unusable`. */
+export async function probeService(service: ServiceConfig, userAgent: string, token: string): Promise<ProbeOutcome> {
+  const { probeUrl, probeIdentityPath, header } = service;
   const credential = header.toLowerCase() === 'authorization' ? `Bearer ${token}` : token;
-  const request = probeUrl.startsWith('https:') ? tlsRequest : plainRequest;
+  const isTls = probeUrl.startsWith('https:');
+  const request = isTls ? tlsRequest : plainRequest;
   const trust = probeIdentityPath === undefined ? {} : await trustOnly(probeIdentityPath);
+  const signal = AbortSignal.timeout(limits.probeTimeoutMs);
+  const failure = (error: unknown) => {
+    const code = signal.aborted ? 'service_timeout' : 'service_unreachable';
+    return new RollcallError(code, { cause: causeOf(error) }, { cause: error });
+  };
+  // A new connection each time, because a load balancer may choose an instance for each connection.
+  const socket = isTls
+    ? undefined
+    : await connectToService(service, signal).catch((error: unknown) => {
+        throw isRollcallError(error) ? error : failure(error);
+      });
   return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(limits.probeTimeoutMs);
-    // A new connection each time, because a load balancer may choose an instance for each connection.
     const sent = request(probeUrl, {
-      ...trust,
-      agent: false,
+      ...(socket === undefined ? { ...trust, agent: false } : { createConnection: () => socket, defaultPort: 80 }),
       signal,
       headers: { [header]: credential, 'user-agent': userAgent },
     });
@@ -37,10 +44,7 @@ export async function probeService(
       sent.destroy();
     });
     refuseUpgrade(sent);
-    sent.on('error', (error) => {
-      const code = signal.aborted ? 'service_timeout' : 'service_unreachable';
-      reject(new RollcallError(code, { cause: causeOf(error) }, { cause: error }));
-    });
+    sent.on('error', (error) => reject(failure(error)));
     sent.end();
   });
 }

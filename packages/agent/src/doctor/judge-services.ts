@@ -17,5 +17,6 @@ export function judgeServices({ directory, running }: ObservedAgent): Finding[] 
 const remedies: Readonly<Record<string, (service: ServiceStatus) => string>> = {
   service_unreachable: ({ url }) => `curl -i ${shellWord(url)}`,
   service_timeout: ({ url }) => `curl -i ${shellWord(url)}`,
+  service_user_untrusted: () => 'ss -ltnpe',
   verifier_answer_unusable: ({ url }) => `curl -i ${shellWord(url)}`,
 };

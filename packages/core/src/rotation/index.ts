@@ -107,6 +107,7 @@ export {
   type RotationTerms,
   type Side,
 } from './phases.ts';
+export { isTrustedListener } from './probe-listener.ts';
 export { judgeProbeStatus } from './probe-status.ts';
 export { type HostProblemCode, type HubCheck, type Readiness, type ReadinessProblem, readiness } from './readiness.ts';
 export { mergeRefusedCallers, noteRefusedUse, type RefusedCaller, type RefusedUse } from './refused-callers.ts';

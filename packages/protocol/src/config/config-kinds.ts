@@ -138,3 +138,16 @@ export function isPlainPath(value: unknown): value is string {
     .split('/')
     .every((part) => part !== '' && part !== '.' && part !== '..');
 }
+
+/** chown treats 2^32 - 1 as "unchanged". */
+const HIGHEST_ID = 4_294_967_294;
+
+export const accountKind: ConfigKind<string> = {
+  parse: (value) => {
+    const text = typeof value === 'number' ? String(value) : value;
+    if (typeof text !== 'string') return undefined;
+    if (/^(?:0|[1-9]\d{0,9})$/.test(text)) return Number(text) <= HIGHEST_ID ? text : undefined;
+    return /^[A-Za-z_][A-Za-z0-9_.-]{0,63}\$?$/.test(text) ? text : undefined;
+  },
+  accepts: 'must be a user or group name, or a numeric id',
+};

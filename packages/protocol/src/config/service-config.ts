@@ -1,11 +1,13 @@
 /** Token file settings that declare a service: a program that verifies the shared token in incoming requests. */
 import { isIP } from 'node:net';
 import { limits } from '@rollcall/core/limits';
-import { absolutePath, type ConfigKind, isPlainPath } from './config-kinds.ts';
+import { absolutePath, accountKind, type ConfigKind, isPlainPath } from './config-kinds.ts';
 
 /** How the agent finds out which tokens a service accepts, and who calls it. */
 export interface ServiceConfig {
   readonly probeUrl: string;
+  /** Name or id of the user that listens at a plain HTTP `probeUrl`. */
+  readonly probeUser?: string;
   /** The token file with the certificate that the service presents. */
   readonly probeIdentityPath?: string;
   /** Request header with the token. In `Authorization` the token follows `Bearer`. */
@@ -56,6 +58,13 @@ export const serviceTable = {
       'For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts.',
     example: 'http://127.0.0.1:8080/nodes',
   },
+  probeUser: {
+    key: 'probe_user',
+    kind: accountKind,
+    about:
+      'Recommended with an http probe_url on this host: name or id of the user that listens there. Root and the user of the agent are always trusted; by default, so is every system account.',
+    example: 'www-data',
+  },
   probeIdentityPath: {
     key: 'probe_identity_path',
     kind: absolutePath,
@@ -103,6 +112,8 @@ export function problemsOfService(
 ): readonly { readonly name: ServiceRow; readonly problem: string }[] {
   if (item.probeIdentityPath !== undefined && !String(item.probeUrl).startsWith('https:'))
     return [{ name: 'probeIdentityPath', problem: 'requires a probe_url with https' }];
+  if (item.probeUser !== undefined && /^https:/i.test(String(item.probeUrl)))
+    return [{ name: 'probeUser', problem: 'requires a probe_url with http' }];
   if (item.probeUrl !== undefined) return [];
   return (Object.keys(serviceTable) as ServiceRow[])
     .filter((name) => item[name] !== undefined)
@@ -111,11 +122,12 @@ export function problemsOfService(
 
 export function serviceOf(
   name: string,
-  { probeUrl, probeIdentityPath, header, accessLog, trustedProxies, socket, listen }: Partial<ServiceConfig>,
+  { probeUrl, probeUser, probeIdentityPath, header, accessLog, trustedProxies, socket, listen }: Partial<ServiceConfig>,
 ): ServiceConfig | undefined {
   if (probeUrl === undefined) return undefined;
   return {
     probeUrl,
+    ...(probeUser === undefined ? {} : { probeUser }),
     ...(probeIdentityPath === undefined ? {} : { probeIdentityPath }),
     header: header ?? DEFAULT_HEADER,
     ...(accessLog === undefined ? {} : { accessLog }),

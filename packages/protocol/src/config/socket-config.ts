@@ -1,8 +1,9 @@
 /** Sockets that the agent opens for other users' programs: the SPIFFE Workload API, and the API for host daemons. */
 import { limits } from '@rollcall/core/limits';
+import { accountKind } from './config-kinds.ts';
 import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
 import { socketPath } from './service-config.ts';
-import { accountKind, identityKind } from './token-file-config.ts';
+import { identityKind } from './token-file-config.ts';
 
 export interface SocketConfig {
   readonly socket: string;

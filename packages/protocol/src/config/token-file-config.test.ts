@@ -88,6 +88,9 @@ describe('token files of an agent', () => {
     expect(faults(() => read(restart.replace(/.*probe_url.*\n/, '')))).toEqual([
       expect.stringContaining('token_files.restart_unit: requires probe_url'),
     ]);
+    const user = `${probed}    probe_user: api\n`;
+    expect(read(user)?.[0]?.service?.probeUser).toBe('api');
+    expect(faults(() => read(user.replace('http:', 'https:')))).toEqual([expect.stringContaining('probe_user')]);
     const identity = `${probed}    probe_identity_path: /etc/web/tls\n`;
     expect(read(identity.replace('http:', 'https:'))?.[0]?.service?.probeIdentityPath).toBe('/etc/web/tls');
     expect(faults(() => read(identity))).toEqual([expect.stringContaining('requires a probe_url with https')]);

@@ -1,7 +1,7 @@
 /** Token file configuration: which secret a file holds, and how to reload the program that reads it. */
 import { isServiceIdentity } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { type ConfigKind, isPlainPath } from './config-kinds.ts';
+import { accountKind, type ConfigKind, isPlainPath } from './config-kinds.ts';
 import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
 import { problemsOfReload, reloadOf, reloadTable, type TokenFileReload } from './reload-config.ts';
 import { problemsOfService, type ServiceConfig, serviceOf, serviceTable } from './service-config.ts';
@@ -63,18 +63,6 @@ const mode: ConfigKind<number> = {
 const modes: ReadonlyMap<string, number> = new Map(
   ['640', '600', '440', '400'].map((text) => [text, Number.parseInt(text, 8)]),
 );
-
-export const accountKind: ConfigKind<string> = {
-  parse: (value) => {
-    const text = typeof value === 'number' ? String(value) : value;
-    if (typeof text !== 'string') return undefined;
-    if (/^(?:0|[1-9]\d{0,9})$/.test(text)) return Number(text) <= HIGHEST_ID ? text : undefined;
-    return /^[A-Za-z_][A-Za-z0-9_.-]{0,63}\$?$/.test(text) ? text : undefined;
-  },
-  accepts: 'must be a user or group name, or a numeric id',
-};
-/** chown treats 2^32 - 1 as "unchanged". */
-const HIGHEST_ID = 4_294_967_294;
 
 const template: ConfigKind<string> = {
   parse: (value) => (isPlainPath(value) && /[^/]\.tmpl$/.test(value) ? value : undefined),
