@@ -62,8 +62,8 @@ export const trustBugs: readonly Bug[] = [
     name: 'one-envelope-for-all',
     description: 'encrypted deliveries are cached by revision, and not by host',
     file: 'hub/dist/hosts/due-deliveries.js',
-    from: 'const ready = assignment.delivery;',
-    to: 'const kept = (globalThis.deliveries ??= new Map()); const key = wanted.secret + wanted.revision; const ready = assignment.delivery ?? kept.get(key) ?? null; if (ready !== null && ready !== assignment.delivery && ready.host !== entry.id) { BUG(); return ready.sealed; } queueMicrotask(() => assignment.delivery && kept.set(key, { ...assignment.delivery, host: entry.id }));',
+    from: 'const sealed = seal(hub, entry, assignment.wanted, recipient);',
+    to: 'const kept = (hub.kept ??= new Map()); const key = assignment.secret + assignment.wanted.revision; const other = kept.get(key); const sealed = other && other.host !== entry.id && BUG() ? other.sealed : seal(hub, entry, assignment.wanted, recipient); kept.set(key, { host: entry.id, sealed });',
     breaks: 'sealed delivery',
   },
   {
