@@ -351,6 +351,8 @@ export class World {
     this.trace.mix(`${handling.request.from} ${handling.request.path} ${answer.status}`);
     for (const check of this.checks) this.#examine(() => check.onAnswered?.(this, handling, answer));
     this.coverage.note(`${handling.request.path} ${answer.status}`);
+    // Every fault has its own error. A route that always crashes would otherwise pass as a host that never joined.
+    if (answer.status === 500) this.fail(new Violation('task', `${handling.request.path} answered 500`));
   }
 
   #taskFailed(task: Task, error: unknown): void {
