@@ -19,7 +19,7 @@ const tokenFileStatus = Type.Object({
   current: Type.Optional(Type.Boolean()),
   problem: nullable(word()),
   /** What caused the problem, such as a system error code or an exit status. */
-  cause: Type.Optional(Type.String()),
+  cause: Type.Optional(sentence(3 * limits.tokenFilePathCharacters)),
 });
 export type TokenFileStatus = Static<typeof tokenFileStatus>;
 

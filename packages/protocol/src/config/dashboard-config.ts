@@ -38,7 +38,7 @@ const proxies: FlagKind<readonly string[]> = {
     return all?.some((network) => /\/0+$/.test(network)) ? undefined : all;
   },
   accepts: `${networks.accepts}, and none with /0`,
-  placeholder: 'networks',
+  placeholder: 'list',
 };
 
 type RoleGrant = readonly [value: string, role: OperatorRole];
