@@ -9,7 +9,7 @@ export function requestChecks(ledger: CertificateLedger): Check {
     // The hub stores liveness in batches, so a crash loses the last heartbeats.
     onHubStarted: (_world, { registry }) => {
       for (const [host, { atMs }] of ledger.heard)
-        ledger.heard.set(host, { atMs, hubMs: registry.get(host)?.lastSeenAt ?? 0 });
+        ledger.heard.set(host, { atMs, hubMs: Math.max(0, registry.get(host)?.lastSeenAt ?? 0) });
     },
     onAnswered: (world, handling, { status }) => {
       const { request, host, nowMs, hubNowMs } = handling;

@@ -6,7 +6,7 @@ export interface AgentInstance {
   /** Random, new at each start of the agent. */
   readonly instance: string;
   /** The highest `seq` that the hub received from it. */
-  readonly seq: number;
+  seq: number;
 }
 
 export interface SupersededInstance extends AgentInstance {
@@ -49,9 +49,7 @@ export function noteInstance(
   if (current === null) return replaceCurrent(state, 'new', { instance, seq });
   if (current.instance === instance) {
     if (!(seq > current.seq)) return noteReplay(state);
-    // Reuses the stored text of the instance id, so that the new one can be freed at once.
-    const next = { instance: current.instance, seq };
-    return { kind: 'rising', moves: true, evidence: null, state: { current: next, superseded: state.superseded } };
+    return { kind: 'rising', moves: true, evidence: null, state: { ...state, current: { instance, seq } } };
   }
   const former = state.superseded.find((other) => other.instance === instance);
   if (former === undefined) return replaceCurrent(state, 'new', { instance, seq });

@@ -23,8 +23,8 @@ export function followInstance(hub: HubMemory, heartbeat: ReceivedHeartbeat): Fo
 function follow({ sender, body, from, time }: ReceivedHeartbeat): FollowedInstance {
   const { entry, version } = sender;
   // Only the agent knows its instance id, so a matching id identifies it even with a weaker credential.
-  const isCurrent = entry.instances.current?.instance === body.instance;
-  if (!isStrongest(sender) && !isCurrent) return followWeaker({ sender, body, time });
+  const { current } = entry.instances;
+  if (!isStrongest(sender) && current?.instance !== body.instance) return followWeaker({ sender, body, time });
   // A sender with an old master key version must not become the current instance of a host that has already switched.
   if (isBehind(entry, version)) {
     entry.behind = { instance: body.instance, address: from };
@@ -32,7 +32,9 @@ function follow({ sender, body, from, time }: ReceivedHeartbeat): FollowedInstan
   }
   const isNowFresh = isHostFresh(entry, time.monotonicMs);
   const note = noteInstance(entry.instances, body.instance, body.seq, isNowFresh);
-  entry.instances = note.state;
+  // In place, so that an ordinary heartbeat stores no new object in the entry.
+  if (note.kind === 'rising' && current !== null) current.seq = body.seq;
+  else entry.instances = note.state;
   // A host with a restored disk catches up under the same instance id. Heartbeats from another instance during that
   // time indicate a clone.
   if (entry.behind?.instance === body.instance) entry.behind = null;

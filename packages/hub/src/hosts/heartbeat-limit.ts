@@ -16,7 +16,8 @@ import {
   type SlotLimits,
 } from '../http/client-slots.ts';
 import { type Bucket, fullBucket, type Rate, takeFrom } from '../http/rate-limit.ts';
-import type { Registry } from '../registry/registry.ts';
+import type { HeartbeatBudget, InstanceBuckets, OnlyInstance } from '../registry/heartbeat-budget.ts';
+import type { HostEntry, Registry } from '../registry/registry.ts';
 
 /** Returns 0 if the heartbeat is allowed, or the retry delay in milliseconds. */
 export type SenderLimit = (sender: Sender, instance: string, from: string, nowMs: number) => number;
@@ -25,7 +26,7 @@ export type SenderLimit = (sender: Sender, instance: string, from: string, nowMs
  * Each credential type has a separate limit, so an attacker with a weak credential cannot exhaust the agent's budget.
  */
 export function createSenderLimit(registry: Pick<Registry, 'get'>): SenderLimit {
-  const [derived, random, shared] = [createHeartbeatLimit(), createHeartbeatLimit(), createHeartbeatLimit()];
+  const [derived, random, shared] = [createHeartbeatLimit(inEntries), createHeartbeatLimit(), createHeartbeatLimit()];
   const unlisted = createUnlistedHeartbeatLimit();
   return (sender, instance, from, nowMs) => {
     if (sender.authMethod !== 'shared-token') {
@@ -38,11 +39,11 @@ export function createSenderLimit(registry: Pick<Registry, 'get'>): SenderLimit 
   };
 }
 
-export interface HeartbeatLimit {
+export interface HeartbeatLimit<Host> {
   /**
    * `entry` is the host's registry entry. Returns 0 if the heartbeat is allowed, or the retry delay in milliseconds.
    */
-  take(instances: object, instance: string, from: string, nowMs: number): number;
+  take(entry: Host, instance: string, from: string, nowMs: number): number;
 }
 
 /** For senders with a shared token that name an unknown host, or none. */
@@ -62,29 +63,24 @@ const ofUnlisted: SlotLimits = {
   newClients: { perSecond: limits.newUnlistedHostsPerSecond, burst: limits.newUnlistedHostsBurst },
 };
 
-/** One host's token buckets, keyed by instance id. */
-type InstanceBuckets = ClientSlots<Bucket>;
-
-/** The bucket of a host with one instance. Nearly all hosts have one, and a table of slots takes 1 KiB. */
-interface OnlyInstance extends Bucket {
-  readonly instance: string;
-  readonly from: string;
-  readonly sinceMs: number;
-}
-
-interface SeveralInstances {
-  readonly buckets: InstanceBuckets;
-  /** The last instance that sent a heartbeat. No other has sent one since `sinceMs`. */
-  readonly instance: string;
-  readonly sinceMs: number;
-}
-
 /** After this long, the slots of other instances have expired and the limit on new instances has refilled. */
 const ALONE_MS = Math.max(limits.heardKeptMs, limits.heartbeatInstancesPerHost * limits.newInstanceEveryMs);
 
-/** Holds entries weakly, so the state of a removed host is garbage collected. */
-export function createHeartbeatLimit(): HeartbeatLimit {
-  const byHost = new WeakMap<object, OnlyInstance | SeveralInstances>();
+interface Budgets<Host> {
+  get(host: Host): HeartbeatBudget | undefined;
+  set(host: Host, budget: HeartbeatBudget): void;
+}
+
+/** Nearly every host uses its derived token, and a `WeakMap` of a whole fleet is slow to read and to collect. */
+const inEntries: Budgets<HostEntry> = {
+  get: (entry) => entry.budget,
+  set: (entry, budget) => {
+    entry.budget = budget;
+  },
+};
+
+/** The budget of a removed host is garbage collected with its entry. */
+export function createHeartbeatLimit<Host extends object>(byHost: Budgets<Host> = new WeakMap()): HeartbeatLimit<Host> {
   return {
     take(entry, instance, from, nowMs) {
       let state = byHost.get(entry);

@@ -49,6 +49,7 @@ export async function receiveHeartbeat(
   const heartbeat = { sender, body, from, time };
   const { pin, isFollowed = false } = await recordHeartbeat(hub, heartbeat);
   const sendInventory = isFollowed && recordInventory(heartbeat) === 'missing';
+  hub.liveness.settleIfUnchanged(sender.entry, time.monotonicMs);
   const { id } = sender.entry;
   const lease =
     isFollowed && body.leaseHolder !== undefined

@@ -10,6 +10,7 @@ import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { waitingRecovery } from '../registry/host-entry.ts';
 import { deleteHostKeys, findHostKeys, historyOf, writePin } from '../registry/host-keys.ts';
+import { NEVER } from '../registry/never.ts';
 import { refresh } from '../registry/refresh.ts';
 import { issueAssignments } from '../rotation/issue-assignments.ts';
 import { readCurrentMasterVersion } from '../secrets/master-versions.ts';
@@ -101,7 +102,7 @@ async function store(change: Change, decision: ProofDecision, next: HostPublicKe
   if (decision.kind !== 'needs_approval') return;
   const { because } = decision;
   // A waiting host asks every minute. One record is enough.
-  const lastSeenAt = hub.registry.get(host.id)?.lastSeenAt ?? null;
+  const lastSeenAt = hub.registry.get(host.id)?.lastSeenAt ?? NEVER;
   if (waitingRecovery({ proofs: history, lastSeenAt })?.because === because) return;
   await writePin(tx, hub.vault, pin, { ...history, waiting: { atMs: hub.clock.now(), from, because } });
   await record(change, 'host.recovery_requested', 'refused', { because });

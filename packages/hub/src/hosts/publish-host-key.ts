@@ -12,6 +12,7 @@ import { awaitOrUnreadable } from '../database/trust-row.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
 import { findHostKeys, keysInState, type ObservedKey, writeHostKeys } from '../registry/host-keys.ts';
 import { type HostRecord, readHost } from '../registry/hosts.ts';
+import { nullIfNever } from '../registry/never.ts';
 import type { HostEntry } from '../registry/registry.ts';
 import { findFirstUse, toHeldPins } from './held-pins.ts';
 import { setPin } from './set-pin.ts';
@@ -123,7 +124,7 @@ async function recordPending(
       address: from,
       startup: body.startup,
       pinned_address: entry?.pinSeenFrom ?? null,
-      pinned_last_seen_at: entry?.pinSeenAt ?? null,
+      pinned_last_seen_at: nullIfNever(entry?.pinSeenAt),
     },
   ]);
   await appendAudit(tx, {

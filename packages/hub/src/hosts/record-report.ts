@@ -1,4 +1,5 @@
 /** Records an agent's report on its listener, token files, services and their callers. */
+
 import { decodeHex } from '@rollcall/core/bytes';
 import { deriveHostKeys, tokenFileDigest } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -8,6 +9,7 @@ import type { HeartbeatBody, ProbeReport, TokenReport } from '@rollcall/protocol
 import type { AuthenticatedHost } from '../auth/authenticate.ts';
 import type { Hub, HubMemory, HubPorts } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
+import { nullIfNever } from '../registry/never.ts';
 import { noteClaimedVersion } from '../registry/used-versions.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
 import { isStrongest } from './follow-instance.ts';
@@ -26,7 +28,8 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
   if (last === emptyReport && isEmpty(body) && !hub.reports.isDamaged(id)) return;
   const services = followServices(hub, entry, last.services, body.services);
   // The witness, or a replica that has crashed, did not store the time of every heartbeat.
-  const previousAt = entry.witness === null && entry.seenMonotonic !== null ? entry.lastSeenAt : time.nowMs;
+  const previousAt =
+    entry.witness === null && entry.seenMonotonic !== null ? nullIfNever(entry.lastSeenAt) : time.nowMs;
   const before = { ...withoutListener(last, previousAt), services };
   if (isEmpty(body)) {
     await hub.reports.write(id, incarnation, before);

@@ -13,6 +13,7 @@ import type { Hub, HubMemory } from '../hub.ts';
 import { waitingRecovery } from '../registry/host-entry.ts';
 import { keysInState } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
+import { nullIfNever } from '../registry/never.ts';
 import { type HostEntry, isUnreadable, statusOf } from '../registry/registry.ts';
 import { toAuthMethodRow } from '../rotation/show-auth-methods.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
@@ -151,8 +152,8 @@ function flagsOf(hub: Hub, entry: HostEntry): string[] {
 
 /** A witness does not store each heartbeat, so this is the earliest time at which it can have received the last one. */
 export function lastSeenAt({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): number | null {
-  if (!hasWitness(entry, nowMs)) return entry.lastSeenAt;
-  return Math.max(entry.lastSeenAt ?? 0, clock.now() - witnessForMs(entry.intervalMs));
+  if (!hasWitness(entry, nowMs)) return nullIfNever(entry.lastSeenAt);
+  return Math.max(entry.lastSeenAt, clock.now() - witnessForMs(entry.intervalMs));
 }
 
 /** A replica that is behind declares no further host stale. */

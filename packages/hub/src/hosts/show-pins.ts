@@ -1,4 +1,5 @@
 /** Shows operators the pinned keys, and the pending keys with the evidence for a decision. */
+
 import { isFresh } from '@rollcall/core/liveness';
 import { suiteOf } from '@rollcall/core/seal';
 import type { ListPinsAnswer, PendingPin, ShowPinAnswer } from '@rollcall/protocol';
@@ -8,6 +9,7 @@ import type { HubData, HubMemory } from '../hub.ts';
 import { waitingRecovery } from '../registry/host-entry.ts';
 import { findHostKeys, keysInState, listHostKeys, type PendingKey } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
+import { nullIfNever } from '../registry/never.ts';
 import { listUnreadableRows } from './repair-rows.ts';
 
 export async function listPendingPins(hub: HubData & HubMemory): Promise<ListPinsAnswer> {
@@ -26,7 +28,7 @@ export async function showPin(hub: HubData & HubMemory, id: string): Promise<Sho
   const found = await awaitOrUnreadable(findHostKeys(db, vault, id));
   const keys = found === 'unreadable' ? [] : found;
   const [pin] = keysInState(keys, 'pinned');
-  const seenAt = hub.registry.get(id)?.pinSeenAt ?? null;
+  const seenAt = nullIfNever(hub.registry.get(id)?.pinSeenAt);
   return {
     host: id,
     pin:
@@ -66,10 +68,10 @@ function describeProofs(
 function toPending(hub: HubData & HubMemory, pending: PendingKey): PendingPin {
   const entry = hub.registry.get(pending.host);
   const heartbeats = entry?.pendingHeartbeats.get(pending.fingerprint);
-  const pinSeenAt = entry?.pinSeenAt ?? pending.pinned_last_seen_at;
+  const pinSeenAt = nullIfNever(entry?.pinSeenAt) ?? pending.pinned_last_seen_at;
   // If both keys are still in use, two machines probably share one identity. A reinstalled host would have stopped
   // using its former key.
-  const isAfterNewKey = entry?.pinSeenAt != null && entry.pinSeenAt > pending.since;
+  const isAfterNewKey = entry !== undefined && entry.pinSeenAt > pending.since;
   const isStillPublishing = isAfterNewKey && isFresh(entry.pinSeenMonotonic, entry.intervalMs, hub.clock.monotonic());
   return {
     host: pending.host,

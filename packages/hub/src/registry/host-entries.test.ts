@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { createHostKey, joinNew, type TestHost } from '../host.fixture.ts';
 import { removeHost } from '../hosts/end-host.ts';
 import { codeOf, createTestHub, operator, START_MS, type TestHub } from '../hub.fixture.ts';
+import { NEVER } from './never.ts';
 import { createRegistry, masterOf } from './registry.ts';
 
 let hub: TestHub;
@@ -49,7 +50,7 @@ describe('the registry in memory', () => {
     expect(entry()).toMatchObject({ version: 1, pinSeenAt: START_MS });
     expect(entry().pendingHeartbeats.size).toBe(1);
     await host.rejoin(hub);
-    expect(entry()).toMatchObject({ incarnation: 2, version: null, pinSeenAt: null, presentedOld: null });
+    expect(entry()).toMatchObject({ incarnation: 2, version: null, pinSeenAt: NEVER, presentedOld: null });
     expect(entry().pendingHeartbeats.size).toBe(0);
     expect(entry().instances.current).toBeNull();
   });
@@ -105,7 +106,7 @@ describe('liveness', () => {
     await hub.wall.advance(1_000);
     await host.heartbeat(hub);
     expect(await hub.db.selectFrom('liveness').selectAll().execute()).toEqual(flushed);
-    expect([...hub.registry.entries()].filter(({ dirty }) => dirty).map(({ id }) => id)).toEqual(['agent-7']);
+    expect(entry().dirty).toBe(false);
     await hub.liveness.writeAll();
     expect(
       (await hub.db.selectFrom('liveness').selectAll().execute()).find((row) => row.host === 'agent-7'),
@@ -115,6 +116,15 @@ describe('liveness', () => {
       seq: host.seq,
     });
     expect([...hub.registry.entries()].filter(({ dirty }) => dirty)).toEqual([]);
+  });
+
+  it('is written by the next job if a heartbeat changed it', async () => {
+    await host.heartbeat(hub);
+    await hub.liveness.writeChanges();
+    await host.heartbeat(hub, { from: '198.51.100.7' });
+    expect(entry().dirty).toBe(true);
+    await hub.liveness.writeChanges();
+    expect(await hub.db.selectFrom('liveness').select('address').execute()).toEqual([{ address: '198.51.100.7' }]);
   });
 
   it('is written again after a failure', async () => {

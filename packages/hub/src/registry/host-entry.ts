@@ -1,20 +1,23 @@
 /**
- * A cached host. Each host is one flat object, updated in place to avoid allocations during heartbeats. Functions
- * accept only the part they need.
+ * A cached host. Each host is one flat object, and functions accept only the part they need. An ordinary heartbeat
+ * stores no new object in it: in a large fleet, the garbage collector would have to move each one.
  */
 
 import { type AuthMethodPolicy, type ClientCertificate, noPolicy } from '@rollcall/core/auth-methods';
 import { type InstanceState, noInstances } from '@rollcall/core/liveness';
 import { type HostStatus, keyRotationDueMs, noProofs, type PinAnswer, type ProofHistory } from '@rollcall/core/pins';
 import { type HostKeySuite, suiteOf } from '@rollcall/core/seal';
-import type { HeartbeatBody, RefusedRequest } from '@rollcall/protocol';
+import type { HeartbeatBody } from '@rollcall/protocol';
 import { intern } from '../database/intern.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { type AssignmentEntry, applyAssignments } from './assignment-entries.ts';
+import type { HeartbeatBudget } from './heartbeat-budget.ts';
+import type { HostAlerts } from './host-alerts.ts';
 import { type HostKeyRecord, historyOf, keysInState, type PinnedKey } from './host-keys.ts';
 import { applyHostTokens, type HostTokenEntry } from './host-token-entries.ts';
 import { identitiesOf } from './hosts.ts';
 import type { HostInventory } from './inventories.ts';
+import { NEVER } from './never.ts';
 import type { StoredLiveness, UsedVersions } from './stored-liveness.ts';
 import type { StoredTrust } from './stored-trust.ts';
 
@@ -65,7 +68,8 @@ export interface HostTrust {
 
 /** Data from heartbeats. Written in batches, and never used for trust decisions. */
 export interface HostLiveness {
-  lastSeenAt: number | null;
+  /** `NEVER` before the first heartbeat. */
+  lastSeenAt: number;
   /** Monotonic; another replica may have received later heartbeats, so use `isHostFresh`. */
   seenMonotonic: number | null;
   /** When a heartbeat that named the host was last refused. Its sender is unverified. */
@@ -96,6 +100,8 @@ export interface HostLiveness {
   /** The hub's next TLS key, as the host last reported it. */
   nextSpki: string | undefined;
   usedVersions: UsedVersions | undefined;
+  /** The rate limit for heartbeats with the host's derived token. */
+  budget: HeartbeatBudget | undefined;
 }
 
 export interface PeerCertificate extends ClientCertificate {
@@ -113,28 +119,14 @@ export interface PublishedKeys {
    * host.
    */
   withoutKeyAt: number | null;
-  /** When and from where the pinned key itself was last published. */
-  pinSeenAt: number | null;
+  /** When and from where the pinned key itself was last published; `NEVER` if it was not. */
+  pinSeenAt: number;
   pinSeenMonotonic: number | null;
   pinSeenFrom: string | null;
   /** The last published key and its result, cached so that a repeat needs no database query. */
   publication: { readonly text: string; readonly answer: PinAnswer } | null;
   /** Heartbeats with keys that an operator has not decided on, by fingerprint. */
   pendingHeartbeats: ReadonlyMap<string, { heartbeats: number; lastSeenAt: number; address: string }>;
-}
-
-/** Signs of a cloned host or an attacker. */
-export interface HostAlerts {
-  /** When the host last authenticated with an older version than it has proven. */
-  presentedOld: { readonly version: number; readonly monotonicMs: number } | null;
-  /** An instance that used an older version since the current instance's last heartbeat. */
-  behind: { readonly instance: string; readonly address: string } | null;
-  /** When the hub last got a heartbeat for this host with a weaker credential than the host itself uses. */
-  weakerCredentialSeenAt: number | null;
-  cloneAlertedAt: number | null;
-  tokenReuseAlertedAt: number | null;
-  /** What this replica has refused in the host's name: one item for each reason, newest first. */
-  refusals: readonly (Omit<RefusedRequest, 'at'> & { readonly atMs: number })[];
 }
 
 const NO_PENDING: PublishedKeys['pendingHeartbeats'] = new Map();
@@ -177,7 +169,7 @@ export function createEntry(id: string): HostEntry {
     isOutdated: false,
     wasSeenByToken: false,
     authMethods: noPolicy,
-    lastSeenAt: null,
+    lastSeenAt: NEVER,
     instances: noInstances,
     weakerInstances: noInstances,
     strongestSeenMonotonic: null,
@@ -196,13 +188,13 @@ export function createEntry(id: string): HostEntry {
     nextSpki: undefined,
     usedVersions: undefined,
     stored: null,
-    storedMonotonic: Number.NEGATIVE_INFINITY,
+    storedMonotonic: NEVER,
     inventory: null,
     ceilings: null,
     publishing: null,
     unusableKey: false,
     withoutKeyAt: null,
-    pinSeenAt: null,
+    pinSeenAt: NEVER,
     pinSeenMonotonic: null,
     pinSeenFrom: null,
     publication: null,
@@ -213,6 +205,7 @@ export function createEntry(id: string): HostEntry {
     cloneAlertedAt: null,
     tokenReuseAlertedAt: null,
     refusals: NONE,
+    budget: undefined,
   };
 }
 
@@ -229,7 +222,7 @@ export function statusOf({ status, isOutdated }: Pick<HostTrust, 'status' | 'isO
 
 /** A host that has sent an accepted heartbeat since it asked no longer waits. */
 export function waitingRecovery({ proofs: { waiting }, lastSeenAt }: Pick<HostEntry, 'proofs' | 'lastSeenAt'>) {
-  return waiting !== null && waiting.atMs >= (lastSeenAt ?? 0) ? waiting : null;
+  return waiting !== null && waiting.atMs >= lastSeenAt ? waiting : null;
 }
 
 /** Whether the host has never used a credential that proves its identity. */
@@ -287,7 +280,7 @@ function forgetFormerIncarnation(entry: HostEntry): void {
   entry.instances = noInstances;
   entry.weakerInstances = noInstances;
   entry.strongestSeenMonotonic = null;
-  entry.pinSeenAt = null;
+  entry.pinSeenAt = NEVER;
   entry.pinSeenMonotonic = null;
   entry.pinSeenFrom = null;
   entry.pendingHeartbeats = NO_PENDING;

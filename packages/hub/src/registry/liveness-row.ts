@@ -6,6 +6,7 @@ import { intern } from '../database/intern.ts';
 import type { LivenessTable } from '../database/observation-tables.ts';
 import type { AssignmentEntry } from './assignment-entries.ts';
 import type { HostEntry } from './host-entry.ts';
+import { nullIfNever } from './never.ts';
 import type { Summary } from './stored-liveness.ts';
 import { mergeUsedVersions } from './used-versions.ts';
 
@@ -21,7 +22,7 @@ const latestFields = [
 ] as const;
 
 /** Times of the hub's clock. The later time wins. */
-const timeFields = ['withoutKeyAt', 'pinSeenAt', 'weakerCredentialSeenAt'] as const;
+const timeFields = ['withoutKeyAt', 'weakerCredentialSeenAt'] as const;
 
 /** Monotonic times, which are stored as ages. The later time wins. */
 const monotonicFields = ['strongestSeenMonotonic', 'pinSeenMonotonic', 'refusedMonotonic', 'cloneAlertedAt'] as const;
@@ -31,6 +32,7 @@ type Aged = (typeof monotonicFields)[number] | 'seenMonotonic' | 'presentedOld';
 
 /** The JSON in `details`. Each monotonic time is replaced by its age, because replicas share no such clock. */
 export interface Details extends Pick<HostEntry, Copied | Aged | 'usedVersions'> {
+  readonly pinSeenAt: number | null;
   readonly superseded: InstanceState['superseded'];
   readonly pending: readonly [string, NonNullable<ReturnType<HostEntry['pendingHeartbeats']['get']>>][];
   readonly sentOther: readonly (NonNullable<AssignmentEntry['sentOther']> & { secret: string; revision: number })[];
@@ -39,7 +41,7 @@ export interface Details extends Pick<HostEntry, Copied | Aged | 'usedVersions'>
 export function toRow(entry: HostEntry, witness: string | null, nowMs: number): Omit<LivenessTable, 'mac'> {
   return {
     host: entry.id,
-    last_seen_at: entry.lastSeenAt ?? 0,
+    last_seen_at: nullIfNever(entry.lastSeenAt) ?? 0,
     interval_ms: entry.intervalMs,
     instance: entry.instances.current?.instance ?? '',
     seq: entry.instances.current?.seq ?? 0,
@@ -63,6 +65,7 @@ function toDetails(entry: HostEntry, nowMs: number): Partial<Details> {
   const details: Partial<Details> = {
     incarnation,
     behind,
+    pinSeenAt: nullIfNever(entry.pinSeenAt),
     pinSeenFrom,
     usedVersions: entry.usedVersions,
     seenMonotonic: seenMonotonic === null ? null : Math.ceil(nowMs - seenMonotonic),
@@ -119,7 +122,10 @@ export function mergeRow(entry: HostEntry, row: LivenessTable, details: Details,
   }
   entry.behind = details.behind;
   mergeUsedVersions(entry, details.usedVersions);
-  if ((details.pinSeenAt ?? 0) > (entry.pinSeenAt ?? 0)) entry.pinSeenFrom = details.pinSeenFrom;
+  if (details.pinSeenAt !== null && details.pinSeenAt > entry.pinSeenAt) {
+    entry.pinSeenAt = details.pinSeenAt;
+    entry.pinSeenFrom = details.pinSeenFrom;
+  }
   for (const field of timeFields) entry[field] = later(entry[field], details[field]);
   for (const field of monotonicFields) {
     if (details[field] !== null) entry[field] = later(entry[field], nowMs - details[field]);

@@ -2,6 +2,7 @@
  * Shares what heartbeats show between replicas (docs/decisions/052). A replica writes a host's row when something
  * changes, including when heartbeats begin or stop. An ordinary heartbeat causes no write.
  */
+
 import { limits } from '@rollcall/core/limits';
 import { isAuthFailing, mustWitness, settledUntilMs, type Witness } from '@rollcall/core/liveness';
 import { inBatches, upsertRows } from '../database/batches.ts';
@@ -16,6 +17,7 @@ import type { Vault } from '../database/vault.ts';
 import { createEntry, type HostEntry } from './host-entry.ts';
 import { flushInventories, followInventories } from './inventories.ts';
 import { applyColumns, type Details, isSameSummary, later, mergeRow, summarize, toRow } from './liveness-row.ts';
+import { NEVER } from './never.ts';
 import type { Registry } from './registry.ts';
 import { mergeUsedVersions } from './used-versions.ts';
 
@@ -47,9 +49,9 @@ export class SharedLiveness {
       if (entry === undefined) return;
       entry.settledUntilSeconds = 0;
       // The details describe what running replicas observe, so a replica that starts alone skips them.
-      const isFromEarlierRun = !isRecent && entry.lastSeenAt === null && replicas.others().length === 0;
+      const isFromEarlierRun = !isRecent && entry.lastSeenAt === NEVER && replicas.others().length === 0;
       if (row.details !== null && !isFromEarlierRun) liveness.#merge(entry, row, isRecent);
-      else if (entry.lastSeenAt === null) liveness.#restore(entry, row);
+      else if (entry.lastSeenAt === NEVER) liveness.#restore(entry, row);
     });
     await followInventories(deps, deps.registry);
     return liveness;
@@ -78,9 +80,16 @@ export class SharedLiveness {
       const isDue = this.#hasChanged(entry, nowMs) || (entry.dirty && isOld(entry, nowMs) && refreshes-- > 0);
       if (isDue) due.push(entry);
       else entry.dirty = false;
-      entry.settledUntilSeconds = isDue || !entry.isWitnessedHere ? 0 : Math.floor(settledUntilMs(entry) / 1_000);
+      entry.settledUntilSeconds = isDue ? 0 : settledUntilSeconds(entry);
     }
     await this.#write(due);
+  }
+
+  /** Call it after a heartbeat. The comparison is cheap now, because the entry is in the processor's cache. */
+  settleIfUnchanged(entry: HostEntry, nowMs: number): void {
+    if (this.#hasChanged(entry, nowMs) || isOld(entry, nowMs)) return;
+    entry.dirty = false;
+    entry.settledUntilSeconds = settledUntilSeconds(entry);
   }
 
   /** Also writes the time and sequence number of each host's last heartbeat. Call it before the replica stops. */
@@ -168,7 +177,7 @@ export class SharedLiveness {
     if (!isRecent) details.refusedMonotonic = null;
     if (details.incarnation !== entry.incarnation) {
       mergeUsedVersions(entry, details.usedVersions);
-      entry.lastSeenAt ??= row.last_seen_at || null;
+      if (entry.lastSeenAt === NEVER) entry.lastSeenAt = row.last_seen_at || NEVER;
       entry.stored = null;
       return;
     }
@@ -190,6 +199,10 @@ export class SharedLiveness {
     witness.lostAtMs = this.#deps.replicas.stateOf(id) === 'current' ? null : (witness.lostAtMs ?? nowMs);
     return witness;
   }
+}
+
+function settledUntilSeconds(entry: HostEntry): number {
+  return entry.isWitnessedHere ? Math.floor(settledUntilMs(entry) / 1_000) : 0;
 }
 
 /** This runs for every host each second, so it reads only three neighboring fields. */

@@ -1,4 +1,5 @@
 /** Rotates the certificate authority to a new intermediate, under the same root or a new one. */
+
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -24,6 +25,7 @@ import type { Db } from '../database/schema.ts';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { hostsWithClientCertificate, lastExpiryByHost } from '../registry/certificates.ts';
+import { nullIfNever } from '../registry/never.ts';
 import {
   type AuthorityRecord,
   issuingOf,
@@ -158,7 +160,7 @@ async function viewAuthority(hub: Hub, db: Db, rotation: Rotation): Promise<Auth
       status: entry.status === 'unreadable' ? 'active' : entry.status,
       fresh,
       isSilent: hasMissedHeartbeats(entry, monotonicMs),
-      lastSeenAtMs: entry.lastSeenAt,
+      lastSeenAtMs: nullIfNever(entry.lastSeenAt),
       hasBundle: entry.bundleId === bundleId,
       isService: entry.identities.length > 0,
       isReissuing: entry.isReissuing,

@@ -123,7 +123,8 @@ describe('the pass over the registry', () => {
     await rotateSecret(hub);
     await active.heartbeat(hub, { bearer: attackerBearer(hub, 'active', 1, 2) });
     const before = hub.registry.get('active');
-    const { instances, lastSeenAt } = { ...before };
+    const { lastSeenAt } = { ...before };
+    const instances = structuredClone(before?.instances);
     await hub.wall.advance(1_000);
     await active.heartbeat(hub, { bearer: attackerBearer(hub, 'active', 1, 1) });
     expect(hub.registry.get('active')).toMatchObject({ instances, lastSeenAt });

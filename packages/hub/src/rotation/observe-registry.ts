@@ -2,6 +2,7 @@
  * Builds the per-host views that rotations and first use need, from stored state and recent heartbeats. No host is
  * filtered out (the whole registry guarantee).
  */
+
 import { hasMissedHeartbeats, isHostFresh, staleAfterMs } from '@rollcall/core/liveness';
 import type { FirstUseHost } from '@rollcall/core/pins';
 import {
@@ -14,6 +15,7 @@ import {
 import type { Db } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
 import { keysInState } from '../registry/host-keys.ts';
+import { NEVER, nullIfNever } from '../registry/never.ts';
 import { type HostEntry, isUnreadable, masterOf, statusOf } from '../registry/registry.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
 import type { HostReports } from '../secrets/host-reports.ts';
@@ -40,7 +42,7 @@ export async function observeRegistry(
       status: statusOf(entry),
       fresh: isHostFresh(entry, now),
       isSilent: hasMissedHeartbeats(entry, now),
-      lastSeenAtMs: entry.lastSeenAt,
+      lastSeenAtMs: nullIfNever(entry.lastSeenAt),
       pin: entry.status === 'unreadable' ? 'unreadable' : pinState === 'pinned' ? 'usable' : pinState,
       unusableKey: entry.unusableKey,
       pendingPins: pending.filter(({ challenges }) => challenges === pinFingerprint).length,
@@ -83,7 +85,7 @@ export async function observeFirstUse(
       id: entry.id,
       status: statusOf(entry),
       pin: entry.status === 'unreadable' ? 'unreadable' : entry.pinState,
-      everSeen: entry.lastSeenAt !== null,
+      everSeen: entry.lastSeenAt !== NEVER,
       fresh: isHostFresh(entry, now),
       publishing: entry.publishing,
       keys: keysInState(entry.otherKeys, 'observed').map(({ fingerprint, since: firstSeenAtMs }) => ({
