@@ -10,6 +10,7 @@ import type { Hub } from '../hub.ts';
 import type { AssignmentEntry } from '../registry/assignment-entries.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
+import { MASTER } from '../secrets/secrets.ts';
 
 const NONE: readonly never[] = [];
 
@@ -119,13 +120,19 @@ function refusedBy({ secrets }: DeliveryHub, { secret, refuse }: AssignmentRecor
   return named.length === 0 ? {} : ({ refuse: named } as Partial<Assignment>);
 }
 
+/** By the value of a master key version. Computing one is a tenth of the cost of a rotation, if done for each host. */
+const ssoKeys = new WeakMap<SecretBytes, Uint8Array>();
+
 /** The host's own derived keys and the public half of the fleet's single sign-on key, never the master key. */
 function hostKeys({ secrets }: DeliveryHub, { id, incarnation }: HostTrust, version: number) {
   const source = secrets.masterKey(version);
+  const { value } = secrets.read(MASTER, version);
+  const sso = ssoKeys.get(value) ?? ed25519PublicKey(deriveSsoSeed(source.master));
+  ssoKeys.set(value, sso);
   const keys = Object.entries(deriveHostKeys(source, id, incarnation));
   return {
     incarnation,
     keys: Object.fromEntries(keys.map(([purpose, key]) => [purpose, new SecretBytes('host-key', key)])),
-    sso: [ed25519PublicKey(deriveSsoSeed(source.master))],
+    sso: [sso],
   };
 }
