@@ -4,7 +4,12 @@
 //
 //	identity, err := rollcall.OpenIdentity("/etc/daemon/tls")
 //	…
-//	server := http.Server{Addr: ":8443", TLSConfig: identity.ServerConfig("/service/control-plane")}
+//	server := http.Server{
+//		Addr:        ":8443",
+//		TLSConfig:   identity.ServerConfig("/service/control-plane"),
+//		Handler:     rollcall.EnforceExpiry(app),
+//		IdleTimeout: 5 * time.Minute,
+//	}
 //	transport := http.Transport{TLSClientConfig: identity.ClientConfig("/host/web-7/listener")}
 //
 // Every new connection uses the current files, so renewals and authority rotations need no reload.
@@ -16,10 +21,12 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 )
 
 // Identity has the certificate, key and trust bundle of one token file. Goroutines can share it.
@@ -60,6 +67,27 @@ func (i *Identity) ServerConfig(allowed ...string) *tls.Config {
 			return &i.current().certificate, nil
 		},
 	}
+}
+
+// EnforceExpiry refuses requests on a connection whose client certificate has expired since the handshake.
+// In the last quarter of the certificate's lifetime it asks the client to reconnect: a healthy one has renewed by then.
+func EnforceExpiry(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		if request.TLS == nil || len(request.TLS.PeerCertificates) == 0 {
+			http.Error(response, "rollcall: the client sent no certificate", http.StatusForbidden)
+			return
+		}
+		leaf := request.TLS.PeerCertificates[0]
+		left := time.Until(leaf.NotAfter)
+		if left <= leaf.NotAfter.Sub(leaf.NotBefore)/4 {
+			response.Header().Set("Connection", "close") // With HTTP/2, net/http sends GOAWAY instead.
+		}
+		if left <= 0 {
+			http.Error(response, "rollcall: the client certificate has expired; reconnect", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(response, request)
+	})
 }
 
 // ClientConfig accepts only servers with one of the allowed ids.

@@ -4,13 +4,17 @@
 //
 //   var identity = new RollcallIdentity(Path.of("/etc/api/tls"));
 //   httpsServer.setHttpsConfigurator(identity.configurator(id -> id.matches("/host/[^/]+/caller")));
+//   httpsServer.createContext("/", app).getFilters().add(RollcallIdentity.enforceExpiry());
 //   var client = HttpClient.newBuilder().sslContext(identity.context("/host/web-7/listener"::equals)).build();
 //
 // Every new connection uses the current files, so renewals and authority rotations need no reload.
 
 package rollcall;
 
+import com.sun.net.httpserver.Filter;
+import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpsConfigurator;
+import com.sun.net.httpserver.HttpsExchange;
 import com.sun.net.httpserver.HttpsParameters;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
@@ -66,10 +70,31 @@ public final class RollcallIdentity {
     };
   }
 
-  /** The verified id of the peer, such as "/host/web-7/caller". The session must come from `context`. */
+  /**
+   * Add this to every context of an HttpsServer. It refuses requests once the client's certificate has expired.
+   * In the last quarter of the certificate's lifetime it asks the client to reconnect: a healthy one has renewed by then.
+   */
+  public static Filter enforceExpiry() {
+    return new Filter() {
+      @Override public void doFilter(HttpExchange exchange, Chain chain) throws IOException {
+        var leaf = (X509Certificate) ((HttpsExchange) exchange).getSSLSession().getPeerCertificates()[0];
+        long start = leaf.getNotBefore().getTime(), end = leaf.getNotAfter().getTime();
+        long left = end - System.currentTimeMillis();
+        if (left <= (end - start) / 4) exchange.getResponseHeaders().set("Connection", "close");
+        if (left > 0) chain.doFilter(exchange);
+        else try (exchange) { exchange.sendResponseHeaders(403, -1); }
+      }
+
+      @Override public String description() { return "Refuses expired client certificates"; }
+    };
+  }
+
+  /** The verified id of the peer, such as "/host/web-7/caller". The session must come from `context`. Throws after expiry. */
   public static String peerOf(SSLSession session) throws SSLPeerUnverifiedException {
     try {
-      return URI.create(idOf((X509Certificate) session.getPeerCertificates()[0])).getPath();
+      var leaf = (X509Certificate) session.getPeerCertificates()[0];
+      leaf.checkValidity();
+      return URI.create(idOf(leaf)).getPath();
     } catch (CertificateException error) {
       throw new SSLPeerUnverifiedException(error.getMessage());
     }

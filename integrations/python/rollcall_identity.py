@@ -9,6 +9,7 @@ Copy this file into your service. It needs Python 3.9 and no packages.
     urllib.request.urlopen(url, context=client_context("/etc/api/tls", ["/host/web-7/listener"]))
 
 Every new connection uses the current files, so renewals and authority rotations need no reload.
+A server cannot read from a connection after the client's certificate has expired. With keep-alive, use `should_close`.
 """
 from __future__ import annotations
 
@@ -16,6 +17,7 @@ import logging
 import os
 import ssl
 import threading
+import time
 from urllib.parse import urlsplit
 
 log = logging.getLogger("rollcall")
@@ -35,6 +37,15 @@ def client_context(directory: str, allowed: list[str]) -> ssl.SSLContext:
     return _Files(ssl.PROTOCOL_TLS_CLIENT, directory, allowed).new_context()
 
 
+def should_close(peer_certificate: dict) -> bool:
+    """Whether to answer with `Connection: close`. Pass `getpeercert()`, or `get_extra_info("peercert")` in asyncio.
+
+    True in the last quarter of the certificate's lifetime. A healthy client has a newer certificate by then.
+    """
+    start, end = (ssl.cert_time_to_seconds(peer_certificate[name]) for name in ("notBefore", "notAfter"))
+    return time.time() >= end - (end - start) / 4
+
+
 class _CheckedPeer:
     """Checks the peer's id after the handshake. Reading or writing starts a handshake too, so both wait for the check."""
 
@@ -42,9 +53,11 @@ class _CheckedPeer:
 
     def do_handshake(self, *args, **kwargs):
         super().do_handshake(*args, **kwargs)
-        uris = [value for kind, value in self.getpeercert().get("subjectAltName", ()) if kind == "URI"]
+        certificate = self.getpeercert()
+        uris = [value for kind, value in certificate.get("subjectAltName", ()) if kind == "URI"]
         if len(uris) != 1 or uris[0] not in self.context.allowed_ids:
             raise ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, f"The peer's SPIFFE id is not allowed: {uris}")
+        self._expires_at = ssl.cert_time_to_seconds(certificate["notAfter"])
         self._is_allowed = True
 
     def _require_check(self):
@@ -53,7 +66,11 @@ class _CheckedPeer:
 
     def read(self, *args, **kwargs):
         self._require_check()
-        return super().read(*args, **kwargs)
+        data = super().read(*args, **kwargs)
+        # Check after the read, which can block until long after the expiry.
+        if data and self.server_side and time.time() >= self._expires_at:
+            raise ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, "The client's certificate has expired")
+        return data
 
     def write(self, data):
         self._require_check()

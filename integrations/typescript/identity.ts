@@ -8,6 +8,7 @@
  *     https.get(url, { agent: identity.createAgent(['/host/web-7/listener']) });
  *
  * Every new connection uses the current files, so renewals and authority rotations need no reload.
+ * The server closes a connection when the client's certificate expires, and asks the client to reconnect before that.
  */
 import { constants } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
@@ -17,6 +18,15 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, typ
 
 /** Paths of SPIFFE ids in this host's trust domain, or a function that decides about one path. */
 export type Allowed = readonly string[] | ((path: string) => boolean);
+
+interface Peer {
+  readonly path: string;
+  /** The start of the last quarter of the certificate's lifetime. A healthy client has a newer certificate by then. */
+  readonly reconnectAtMs: number;
+}
+
+/** A longer timer would fire at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 interface Files {
   /** The target of the agent's link. */
@@ -28,7 +38,7 @@ interface Files {
 
 export class Identity {
   readonly #path: string;
-  readonly #peers = new WeakMap<object, string>();
+  readonly #peers = new WeakMap<object, Peer>();
   #files: Files;
   #canRead = true;
 
@@ -50,10 +60,17 @@ export class Identity {
     // Wrap the HTTP server's listeners, so that it never sees a connection of another peer.
     const serve = server.listeners('secureConnection');
     server.removeAllListeners('secureConnection').on('secureConnection', (socket: TLSSocket) => {
-      const peer = this.#check(socket.getPeerCertificate().subjectaltname, allowed);
-      if (peer instanceof Error) return void socket.destroy();
-      this.#peers.set(socket, peer);
+      const certificate = socket.getPeerCertificate();
+      const path = this.#check(certificate.subjectaltname, allowed);
+      if (path instanceof Error) return void socket.destroy();
+      const [fromMs, untilMs] = [Date.parse(certificate.valid_from), Date.parse(certificate.valid_to)];
+      this.#peers.set(socket, { path, reconnectAtMs: untilMs - (untilMs - fromMs) / 4 });
+      const expiry = setTimeout(() => socket.destroy(), Math.min(untilMs - Date.now(), MAX_TIMER_MS)).unref();
+      socket.once('close', () => clearTimeout(expiry));
       for (const each of serve) each.call(server, socket);
+    });
+    server.prependListener('request', ({ socket }, response) => {
+      if (Date.now() >= (this.#peers.get(socket)?.reconnectAtMs ?? 0)) response.setHeader('Connection', 'close');
     });
     return server;
   }
@@ -62,7 +79,7 @@ export class Identity {
   peerOf(request: IncomingMessage): string {
     const peer = this.#peers.get(request.socket);
     if (peer === undefined) throw new Error('rollcall: the request did not come from a server of this identity');
-    return peer;
+    return peer.path;
   }
 
   /** An agent for `https.request` that sends requests only to servers with one of the `allowed` ids. */

@@ -1,16 +1,20 @@
 /** One table of peers for the identity library of each language, as server and as client. openssl makes the certificates. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer, get } from 'node:https';
+import { connect as connectHttp2 } from 'node:http2';
+import { Agent, createServer, get, type RequestOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { SecureContextOptions } from 'node:tls';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ConnectionOptions, connect, type SecureContextOptions } from 'node:tls';
 import { encodeKeyStore, encodeTrustStore } from '@rollcall/x509';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { root as repository } from '../harness/child.ts';
+import { freePort } from '../harness/fleet.ts';
 import { findTool } from '../harness/tool.ts';
 import { findMtlsServices, type Running, startService } from './services.ts';
 
@@ -79,28 +83,36 @@ const refused: Record<string, (id: string, otherUsage: string) => SecureContextO
   'no certificate': () => ({}),
 };
 
-for (const service of await findMtlsServices()) {
+/** Writes a service's files as the agent does, and returns their directory. */
+function writeFiles(by: string, roots: readonly string[]): string {
+  const directory = mkdtempSync(join(dir, 'files-'));
+  const id = 'spiffe://fleet.example/service/under-test';
+  const { cert, key } = leaf([`URI=${id}`], { by });
+  const bundle = roots.map((name) => root(name).cert).join('');
+  const files = {
+    'cert.pem': cert,
+    'key.pem': key,
+    'combined.pem': cert + key,
+    'bundle.pem': bundle,
+    'keystore.p12': encodeKeyStore(createPrivateKey(key).export({ format: 'der', type: 'pkcs8' }), toDer(cert)),
+    'truststore.p12': encodeTrustStore(toDer(bundle)),
+    'spiffe-id': id,
+  };
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
+  return directory;
+}
+
+const services = await findMtlsServices();
+
+for (const service of services) {
   // Skipped if openssl or the language of the service is not installed.
   describe.skipIf(service.missing !== undefined || findTool('openssl') === undefined)(service.name, () => {
     const link = join(dir, service.name);
     let running: Running;
     let ownRoot: string;
 
-    /** Writes the service's files as the agent does. */
     function publish(by: string, roots: readonly string[]): void {
-      const directory = mkdtempSync(join(dir, 'files-'));
-      const id = 'spiffe://fleet.example/service/under-test';
-      const { cert, key } = leaf([`URI=${id}`], { by });
-      const bundle = roots.map((name) => root(name).cert).join('');
-      const files = {
-        'cert.pem': cert,
-        'key.pem': key,
-        'bundle.pem': bundle,
-        'keystore.p12': encodeKeyStore(createPrivateKey(key).export({ format: 'der', type: 'pkcs8' }), toDer(cert)),
-        'truststore.p12': encodeTrustStore(toDer(bundle)),
-        'spiffe-id': id,
-      };
-      for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
+      const directory = writeFiles(by, roots);
       rmSync(link, { force: true });
       symlinkSync(directory, link);
       ownRoot = by;
@@ -167,3 +179,129 @@ for (const service of await findMtlsServices()) {
     });
   });
 }
+
+/** A certificate of the control plane, with the common name that HAProxy checks. */
+function clientBetween(fromMs: number, untilMs: number): ConnectionOptions {
+  const issuer = certificate('old-intermediate', CA, root('old'));
+  const cwd = mkdtempSync(join(dir, 'dated-'));
+  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd, stdio: 'pipe', encoding: 'utf8' });
+  const date = (ms: number) => new Date(ms).toISOString().replaceAll(/[-:T]|\.\d+/g, '');
+  const ca = '[ca]\ndefault_ca=c\n[c]\ndatabase=index\nserial=serial\npolicy=p\nx509_extensions=e\n[p]\nCN=supplied';
+  writeFileSync(join(cwd, 'config'), `${ca}\n[e]\nextendedKeyUsage=clientAuth\nsubjectAltName=URI:${CONTROL_PLANE}`);
+  writeFileSync(join(cwd, 'index'), '');
+  const request = 'req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out request';
+  openssl(...request.split(' '), '-subj', '/CN=\\/service\\/control-plane');
+  const cert = openssl(
+    ...'ca -batch -notext -config config -in request -outdir . -md sha256 -rand_serial'.split(' '),
+    ...`-startdate ${date(fromMs)} -enddate ${date(untilMs)}`.split(' '),
+    '-cert',
+    `${issuer.directory}/cert`,
+    '-keyfile',
+    `${issuer.directory}/key`,
+  );
+  const key = readFileSync(join(cwd, 'key'));
+  return { cert: cert + issuer.cert, key, ca: root('old').cert, checkServerIdentity: () => undefined };
+}
+
+function ask(port: number, options: RequestOptions): Promise<string> {
+  return new Promise((resolve) => {
+    get(`https://127.0.0.1:${port}`, options, (answer) =>
+      resolve(text(answer).then((body) => (answer.statusCode === 200 ? body : 'refused'))),
+    ).on('error', () => resolve('refused'));
+  });
+}
+
+// All servers share one wait for the expiry. Skipped without openssl.
+describe.skipIf(findTool('openssl') === undefined)('a certificate that expires on an open connection', () => {
+  const servers = new Map<string, Pick<Running, 'port' | 'stop'>>();
+  const haproxy = { name: 'HAProxy', missing: findTool('haproxy') ? undefined : 'haproxy is not installed' };
+  let expiresAtMs: number;
+  let expiring: ConnectionOptions;
+  let renewed: ConnectionOptions;
+  const portOf = (name: string) => servers.get(name)?.port ?? 0;
+  const isOver = () => Date.now() > expiresAtMs + 300;
+  const expiry = () => sleep(expiresAtMs + 300 - Date.now());
+
+  /** The documented example, but it asks clients to reconnect 3 seconds before the expiry. */
+  async function startHaproxy(files: string): Promise<void> {
+    const port = await freePort();
+    const page = readFileSync(join(repository, 'docs/concepts/service-identities.md'), 'utf8');
+    const config = (/```haproxy\n([^`]*)/.exec(page)?.[1] ?? '')
+      .replaceAll('/etc/rollcall/tls', files)
+      .replace(':8443', `127.0.0.1:${port}`)
+      .replace('date(600)', 'date(3)');
+    const backend = 'backend daemon\nmode http\nhttp-request return status 200 content-type text/plain string ok\n';
+    writeFileSync(join(dir, 'haproxy.cfg'), config + backend);
+    const child = spawn(findTool('haproxy') ?? '', ['-q', '-f', join(dir, 'haproxy.cfg')], { stdio: 'inherit' });
+    servers.set(haproxy.name, { port, stop: async () => void child.kill() });
+    while (child.exitCode === null && (await ask(port, { ...renewed, agent: false })) !== 'ok') await sleep(50);
+  }
+
+  beforeAll(async () => {
+    const files = writeFiles('old', ['old']);
+    renewed = clientBetween(Date.now() - 60_000, Date.now() + 3_600_000);
+    await Promise.all([
+      haproxy.missing ?? startHaproxy(files),
+      ...services.map(async (each) => each.missing ?? servers.set(each.name, await startService(each, files))),
+    ]);
+    // Backdated like a real one. The last quarter is 3 seconds long.
+    expiresAtMs = Math.ceil(Date.now() / 1_000) * 1_000 + 5_000;
+    expiring = clientBetween(expiresAtMs - 12_000, expiresAtMs);
+  });
+  afterAll(() => Promise.all([...servers.values()].map((server) => server.stop())));
+
+  /** Connects now, and sends a request only after the expiry, so the server has no chance to close in good order. */
+  async function askLate(port: number, client: ConnectionOptions): Promise<string> {
+    const socket = connect(port, '127.0.0.1', client);
+    await once(socket, 'secureConnect');
+    socket.on('error', () => undefined);
+    await expiry();
+    return socket.destroyed ? 'refused' : ask(port, { createConnection: () => socket });
+  }
+
+  /** Keeps one connection busy until after the expiry. Only its first connection has the expiring certificate. */
+  async function keepBusy(port: number) {
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    let connections = 0;
+    agent.createConnection = () => connect(port, '127.0.0.1', connections++ === 0 ? expiring : renewed);
+    const answers = new Set<string>();
+    let isEarly = false;
+    while (!isOver()) {
+      answers.add(await ask(port, { agent }));
+      isEarly ||= connections > 1 && Date.now() < expiresAtMs - 3_000;
+      await sleep(50);
+    }
+    agent.destroy();
+    return { answers: [...answers], connections, isEarly };
+  }
+
+  async function overHttp2(port: number) {
+    const open = () => connectHttp2(`https://127.0.0.1:${port}`, expiring);
+    const [busy, late] = [open(), open()];
+    const statusOn = async (session: typeof busy) => (await once(session.request().resume(), 'response'))[0][':status'];
+    const statuses = new Set<number>();
+    while (!busy.closed && !isOver()) {
+      statuses.add(await statusOn(busy));
+      await sleep(50);
+    }
+    await expiry();
+    return { busy: [...statuses], gotGoaway: busy.closed, late: await statusOn(late) };
+  }
+
+  it('is refused, and a busy client reconnects in time', async () => {
+    const each = async (check: (name: string) => unknown) =>
+      Object.fromEntries(await Promise.all([...servers.keys()].map(async (name) => [name, await check(name)])));
+    const [stolen, valid, busy, http2] = await Promise.all([
+      each((name) => askLate(portOf(name), expiring)),
+      each((name) => askLate(portOf(name), renewed)),
+      each((name) => keepBusy(portOf(name))),
+      servers.has('Go') ? overHttp2(portOf('Go')) : undefined,
+    ]);
+    expect({ stolen, valid, busy }).toEqual({
+      stolen: await each(() => 'refused'),
+      valid: await each(() => 'ok'),
+      busy: await each(() => ({ answers: ['ok'], connections: 2, isEarly: false })),
+    });
+    if (http2 !== undefined) expect(http2).toEqual({ busy: [200], gotGoaway: true, late: 403 });
+  });
+});

@@ -30,7 +30,7 @@ public class Mtls {
       try (var body = exchange.getResponseBody()) {
         body.write(answer.getBytes());
       }
-    });
+    }).getFilters().add(RollcallIdentity.enforceExpiry());
     server.start();
     System.out.println(server.getAddress().getPort());
   }

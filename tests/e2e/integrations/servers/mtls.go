@@ -33,6 +33,6 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Println(listener.Addr().(*net.TCPAddr).Port)
-	server := http.Server{Handler: handler, TLSConfig: identity.ServerConfig("/service/control-plane")}
+	server := http.Server{Handler: rollcall.EnforceExpiry(handler), TLSConfig: identity.ServerConfig("/service/control-plane")}
 	log.Fatal(server.ServeTLS(listener, "", ""))
 }

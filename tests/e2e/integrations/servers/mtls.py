@@ -1,32 +1,41 @@
 """Uses integrations/python/rollcall_identity.py. GET / answers "ok". GET /PORT calls the daemon of web-7 on that port."""
 import asyncio
 import sys
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
 
-from rollcall_identity import client_context, server_context
+from rollcall_identity import client_context, server_context, should_close
 
 kind, directory = sys.argv[1:]
 as_server = server_context(directory, ["/service/control-plane"])
 as_client = client_context(directory, ["/host/web-7/listener"])
 
 
-def respond(path):
+def respond(path, close):
     try:
         body = b"ok" if path == "/" else urlopen(f"https://127.0.0.1:{path[1:]}", context=as_client).read()
     except OSError:
         body = b"server refused"
-    return b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+    connection = b"close" if close else b"keep-alive"
+    return b"HTTP/1.1 200 OK\r\nConnection: %s\r\nContent-Length: %d\r\n\r\n%s" % (connection, len(body), body)
 
 
 class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
     def do_GET(self):
-        self.wfile.write(respond(self.path))
+        self.close_connection |= should_close(self.connection.getpeercert())
+        self.wfile.write(respond(self.path, self.close_connection))
 
 
 async def handle(reader, writer):
-    head = await reader.readuntil(b"\r\n\r\n")
-    writer.write(respond(head.decode().split()[1]))
+    close = False
+    with suppress(asyncio.IncompleteReadError, OSError):
+        while not close:
+            head = await reader.readuntil(b"\r\n\r\n")
+            close = b"connection: close" in head.lower() or should_close(writer.get_extra_info("peercert"))
+            writer.write(respond(head.decode().split()[1], close))
     writer.close()
 
 
