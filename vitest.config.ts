@@ -4,14 +4,18 @@ import { defineConfig } from 'vitest/config';
 /** Tests read the packages' sources, so that a stale build can never pass (end-to-end tests bundle them first). */
 const resolve = { conditions: ['rollcall-source'] };
 
-/** These measure time or rates, so none of ours runs beside them. The other end-to-end tests mostly wait, and do so three at a time. */
+/** These measure rates under their own load, so no other test runs beside them. */
 const alone = [
-  'tests/e2e/agent-against-bad-hubs.test.ts',
   'tests/e2e/flood-of-bad-bearers.test.ts',
   'tests/e2e/one-hostile-host.test.ts',
+  'tests/e2e/slow-senders.test.ts',
+];
+
+/** These wait for deadlines, which a busy machine would miss. They are nearly idle, so they run beside each other. */
+const timed = [
+  'tests/e2e/agent-against-bad-hubs.test.ts',
   'tests/e2e/quiet-disk.test.ts',
   'tests/e2e/rotation-windows.test.ts',
-  'tests/e2e/slow-senders.test.ts',
 ];
 
 /** Too slow for `npm test`: most kill or break something at every possible point. Only `npm run test:long` runs them. */
@@ -66,6 +70,7 @@ const e2e = { testTimeout: 120_000, hookTimeout: 60_000, globalSetup: 'scripts/b
 const everyCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } } as const;
 const threeAtATime = { maxWorkers: 3, sequence: { groupOrder: 1 } } as const;
 const twoAtATime = { maxWorkers: 2, sequence: { groupOrder: 3 } } as const;
+const onlyEachOther = { maxWorkers: timed.length, sequence: { groupOrder: 4 } } as const;
 const oneAtATime = { maxWorkers: 1, sequence: { groupOrder: 2 } } as const;
 
 export default defineConfig({
@@ -104,12 +109,13 @@ export default defineConfig({
         test: {
           name: 'e2e',
           include: ['tests/e2e/**/*.test.ts'],
-          exclude: [...alone, ...long, ...longInCi],
+          exclude: [...alone, ...timed, ...long, ...longInCi],
           ...e2e,
           ...threeAtATime,
         },
       },
       { extends: true, test: { name: 'e2e-alone', include: alone, ...e2e, ...oneAtATime } },
+      { extends: true, test: { name: 'e2e-timed', include: timed, ...e2e, ...onlyEachOther } },
       { extends: true, test: { name: 'long-in-ci', include: longInCi, ...e2e, ...threeAtATime } },
       { extends: true, test: { name: 'long', include: long, ...e2e, ...twoAtATime } },
     ],

@@ -8,6 +8,9 @@ export const root: string = join(import.meta.dirname, '..', '..', '..');
 /** End-to-end tests run the build, because that is what ships. */
 export const mainFile: string = join(root, 'packages', 'cli', 'dist', 'bundle', 'main.js');
 
+/** Saves a third of the time that a hub needs to start. */
+const compileCache = join(root, '.bootstrap', 'compile-cache');
+
 export interface Ended {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -54,7 +57,14 @@ export function startChild({
   const stderr = recorder.stream('stderr', name);
   const child = spawn(command[0] ?? '', command.slice(1), {
     stdio: ['pipe', 'pipe', 'pipe'],
-    env: { PATH: process.env['PATH'] ?? '', NO_COLOR: '1', COLUMNS: '120', ...env },
+    env: {
+      PATH: process.env['PATH'] ?? '',
+      NO_COLOR: '1',
+      COLUMNS: '120',
+      // A wrapper may count or break the calls for files, which must not include those of the cache.
+      ...(under.length === 0 ? { NODE_COMPILE_CACHE: compileCache } : {}),
+      ...env,
+    },
   });
   child.stdout.on('data', stdout.push);
   child.stderr.on('data', stderr.push);

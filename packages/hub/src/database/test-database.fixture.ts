@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Kysely } from 'kysely';
+import { Kysely, sql } from 'kysely';
 import { onTestFinished } from 'vitest';
 import { migrate } from './migrate.ts';
 import type { Db, Schema } from './schema.ts';
@@ -41,7 +41,12 @@ async function createOnSqlite(): Promise<TestDatabase> {
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   migrated ??= createMigratedFile(join(dir, 'template.db'));
   writeFileSync(file, await migrated);
-  const open = async () => closeWithTest(await openSqlite(file, { create: false }));
+  const open = async () => {
+    const opened = closeWithTest(await openSqlite(file, { create: false }));
+    // These tests never cut the power, and waiting for the disk is a tenth of their time.
+    await sql`pragma synchronous = off`.execute(opened.db);
+    return opened;
+  };
   const openSecondConnection = async () => {
     const sqlite = new SqliteDatabase(file);
     sqlite.exec('pragma foreign_keys = off');
