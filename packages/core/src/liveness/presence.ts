@@ -32,11 +32,16 @@ export function isHostFresh(host: Presence, nowMs: number): boolean {
   return isFresh(host.seenMonotonic, host.intervalMs, nowMs) || hasWitness(host, nowMs);
 }
 
+/** One lost heartbeat is normal, so a host counts as silent only after two intervals. */
+function silenceMs(intervalMs: number): number {
+  return 2 * intervalMs;
+}
+
 /** Whether the host has missed two heartbeats. This can be long before it stops being fresh. */
 export function hasMissedHeartbeats(host: Presence, nowMs: number): boolean {
   const { seenMonotonic, intervalMs } = host;
   if (seenMonotonic === null || hasWitness(host, nowMs)) return false;
-  return nowMs - seenMonotonic > 2 * intervalMs + limits.heartbeatLateMs;
+  return nowMs - seenMonotonic > silenceMs(intervalMs) + limits.heartbeatLateMs;
 }
 
 /** Whether heartbeats still show something that one showed at `atMs`. A witness stores only changes. */
@@ -70,12 +75,12 @@ export function isAuthFailing(host: Presence, startedMs: number, nowMs: number):
   const { seenMonotonic, refusedMonotonic, intervalMs } = host;
   if (refusedMonotonic === null || nowMs - refusedMonotonic > limits.refusalKeptMs) return false;
   const silentSinceMs = Math.max(seenMonotonic ?? startedMs, witnessedUntilMs(host, nowMs));
-  return refusedMonotonic > silentSinceMs && nowMs - silentSinceMs > 2 * intervalMs;
+  return refusedMonotonic > silentSinceMs && nowMs - silentSinceMs > silenceMs(intervalMs);
 }
 
 /** Before this time, silence changes neither `mustWitness` nor `isAuthFailing` for a host without another witness. */
 export function settledUntilMs({ seenMonotonic, intervalMs }: Presence): number {
-  return seenMonotonic === null ? Number.NEGATIVE_INFINITY : seenMonotonic + 2 * intervalMs;
+  return seenMonotonic === null ? Number.NEGATIVE_INFINITY : seenMonotonic + silenceMs(intervalMs);
 }
 
 /** The latest time at which the witness may have received a heartbeat. */
