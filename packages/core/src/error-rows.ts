@@ -148,6 +148,7 @@ export const rows = {
   hub_time_jumped: [503, 3, 'The hub\'s clock is unconfirmed, and a deadline may already have passed.', 'If the clock is right, run `rollcall hub accept-time`. If it is wrong, correct it.'],
 
   trust_unconfirmed: [503, 3, 'The database may have been restored from a backup. The hub refuses changes until an operator accepts it.', 'Review the differences and accept the database: `rollcall hub accept-restore`.'],
+  trust_record_unwritable: [503, 3, 'The hub cannot write its trust record, so a restore would undo this step unnoticed.', 'Nothing was changed. Check the disk, owner and mode of `trust_record`, then try again. Rotations with --reason leak do not wait for it.'],
 
   // --- Hub: database, registry and secrets
   store_unreadable: [503, 1, 'A database row is damaged, or this hub did not write it.', 'Nothing was changed. Check that the key-encryption key belongs to this database. See `rollcall hub readiness`.'],

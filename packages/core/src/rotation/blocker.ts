@@ -75,6 +75,7 @@ export type BlockerCode =
   | 'replica_missing'
   | 'replica_silent'
   | 'replica_outdated'
+  | 'trust_record_unwritable'
   // Disabling an auth method.
   | 'host_token_denied'
   | 'host_token_unused'

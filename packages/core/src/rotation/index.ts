@@ -110,6 +110,7 @@ export {
 export { isTrustedListener } from './probe-listener.ts';
 export { judgeProbeStatus } from './probe-status.ts';
 export { type HostProblemCode, type HubCheck, type Readiness, type ReadinessProblem, readiness } from './readiness.ts';
+export { advanceNeedsRecord, findRecordBlockers, startNeedsRecord } from './recorded-steps.ts';
 export { mergeRefusedCallers, noteRefusedUse, type RefusedCaller, type RefusedUse } from './refused-callers.ts';
 export {
   hasProven,

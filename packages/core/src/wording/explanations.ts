@@ -121,6 +121,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'This replica of the hub has not applied this phase yet.',
     'If this persists, restart the replica.',
   ],
+  trust_record_unwritable: [
+    'The hub cannot write its trust record{problem}, so a restore would undo the next phase.',
+    'Check the disk, owner and mode of `trust_record`. The hub retries by itself.',
+  ],
 
   host_token_denied: [
     'The hub does not accept host tokens from this host.',

@@ -133,7 +133,7 @@ function checkTrustRecord({ trust: { problem, writeFailure } }: HubData): HubChe
   const code = 'trust_record';
   const next = 'The hub blocks all trust changes until an operator runs `rollcall hub accept-restore`.';
   if (problem !== null) return { code, ok: false, hint: `${trustProblems[problem]} ${next}` };
-  const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, restoring an older database undoes new bans.`;
+  const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, planned rotations wait, and restoring an older database undoes new bans.`;
   return { code, ok: writeFailure === null, hint, isWarning: true };
 }
 

@@ -44,6 +44,11 @@ export interface TrustKeeper extends RefusedValues {
   readonly record: TrustRecord;
   /** Throws `trust_unconfirmed` while there is a problem. */
   assertConfirmed(): void;
+  /**
+   * Rewrites the record, because only a write shows that its disk is full. Updates `writeFailure`. Never call it in a
+   * transaction: it waits for `save`.
+   */
+  testWrite(): Promise<void>;
   /** The hub rejects earlier incarnations of this host. */
   lowestIncarnation(host: string): number;
   refusesOperator(tokenDigest: Uint8Array): boolean;
@@ -135,7 +140,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       if (record.isBehind && record.openReport === undefined) record = { ...record, openReport: encodeHex(random(8)) };
       await readReports(tx);
     });
-    if (record !== written) {
+    if (record !== written || writeFailure !== null) {
       await write();
       if (writeFailure === null && !(await wasKept(deps))) await writeMeta(db, vault, 'trust_record', 'kept');
     }
@@ -173,6 +178,10 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       const { problem } = keeper;
       if (problem !== null) throw new RollcallError('trust_unconfirmed', { because: problem });
     },
+    testWrite: () =>
+      serialized(async () => {
+        if (fileProblem === null) await write();
+      }),
     lowestIncarnation: (host) => record.lowestIncarnations.get(host) ?? 1,
     refuses: (value) => (record.versions.get(digestOf(vault, value))?.refused ?? null) !== null,
     refusesOperator: (tokenDigest) => record.operatorTokens.get(encodeHex(tokenDigest)) === 'revoked',

@@ -1,5 +1,5 @@
 import { disablings, isDisabling } from '@rollcall/core/auth-methods';
-import { AUTHORITY, findReplicaBlockers } from '@rollcall/core/rotation';
+import { AUTHORITY, findRecordBlockers, findReplicaBlockers } from '@rollcall/core/rotation';
 import { MASTER } from '../secrets/secrets.ts';
 import { authMethodKind } from './auth-method-kind.ts';
 import { authorityKind } from './authority-kind.ts';
@@ -10,7 +10,7 @@ import { tokenKind } from './token-kind.ts';
 /** Rotations that are not about a stored secret. */
 export const NAMED_ROTATIONS: readonly string[] = [AUTHORITY, ...disablings];
 
-/** Every kind also waits for the other replicas. */
+/** Every kind also waits for the other replicas, and for the trust record. */
 export function kindOf(secret: string): RotationKind {
   const kind = findKind(secret);
   return {
@@ -20,7 +20,10 @@ export function kindOf(secret: string): RotationKind {
       await hub.replicas.read(db);
       if (!db.isTransaction) await hub.updates.catchUp();
       const view = await kind.view(hub, db, rotation);
-      const waiting = findReplicaBlockers(rotation, hub.replicas.others(), hub.clock.now());
+      const waiting = [
+        ...findRecordBlockers(rotation, hub.trust.writeFailure),
+        ...findReplicaBlockers(rotation, hub.replicas.others(), hub.clock.now()),
+      ];
       return waiting.length === 0 ? view : { ...view, blockers: [...waiting, ...view.blockers] };
     },
   };

@@ -19,6 +19,7 @@ import { NAMED_ROTATIONS } from './kind-of.ts';
 import { storeStart } from './rotation.ts';
 
 export async function startRehearsal(hub: Hub, request: StartRehearsalBody, actor: Actor): Promise<Rotation> {
+  await hub.trust.testWrite();
   const rotation = await transact(hub.db, (tx) => storeRehearsal(hub, tx, request, actor));
   await refresh(hub);
   hub.nudgeRotation();
@@ -74,6 +75,7 @@ export async function startDueRehearsals(hub: Hub, fence?: Fence): Promise<void>
         const schedule = await findDue(hub, tx, secret);
         if (schedule !== undefined) await act(tx, schedule);
       });
+    await hub.trust.testWrite();
     try {
       await ifDue((tx, schedule) => storeRehearsal(hub, tx, { ...schedule, secret }, hubActor));
     } catch (error) {

@@ -5,6 +5,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import {
+  advanceNeedsRecord,
   type Batch,
   decideAdvance,
   decideRollback,
@@ -12,6 +13,7 @@ import {
   isRunning,
   type Phase,
   type Rotation,
+  startNeedsRecord,
 } from '@rollcall/core/rotation';
 import { type Actor, hubActor } from '../audit/audit.ts';
 import type { Fence } from '../database/replicas.ts';
@@ -35,13 +37,19 @@ export interface Started extends Rotation {
 }
 
 export async function startRotation(hub: Hub, input: StartInput, actor: Actor): Promise<Started> {
+  if (startNeedsRecord(input.reason)) await hub.trust.testWrite();
   const started = await transact(hub.db, (tx) => storeStart(hub, tx, input, actor));
   await refresh(hub);
   hub.nudgeRotation();
   return started;
 }
 
+/** Call `trust.testWrite` before the transaction. */
 export async function storeStart(hub: Hub, tx: Tx, input: StartInput, actor: Actor): Promise<Started> {
+  const { writeFailure } = hub.trust;
+  if (writeFailure !== null && startNeedsRecord(input.reason)) {
+    throw new RollcallError('trust_record_unwritable', { system: writeFailure });
+  }
   const latest = (await findRotation(tx, hub.vault, input.secret)) ?? null;
   const { rotation, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
   await hub.clock.save(tx);
@@ -95,8 +103,24 @@ async function forEachSecret(secrets: readonly string[], act: (secret: string) =
  * Takes at most one action: enforces the deadline, switches the next batch, reissues assignments, or ends the phase.
  */
 export async function stepRotation(hub: Hub, secret: string, fence?: Fence): Promise<boolean> {
+  let changed = await storeStep(hub, secret, fence, false);
+  if (changed === 'needs_record') {
+    await hub.trust.testWrite();
+    changed = await storeStep(hub, secret, fence, true);
+  }
+  if (changed === true) await refresh(hub);
+  return changed === true;
+}
+
+/** Asks for a test of the trust record only when the step is due, because a phase can last for days. */
+function storeStep(
+  hub: Hub,
+  secret: string,
+  fence: Fence | undefined,
+  isRecordTested: boolean,
+): Promise<boolean | 'needs_record'> {
   const kind = kindOf(secret);
-  const changed = await transact(hub.db, async (tx) => {
+  return transact(hub.db, async (tx) => {
     const rotation = await findRunning(tx, hub.vault, secret);
     if (rotation === undefined) return false;
     await fence?.(tx);
@@ -113,11 +137,10 @@ export async function stepRotation(hub: Hub, secret: string, fence?: Fence): Pro
     // Safe cast: only shared tokens are rehearsed.
     if (isRehearsal(rotation)) return stepRehearsal(hub, tx, kind, view as TokenView);
     if (!kind.continuesAutomatically(view)) return false;
+    if (advanceNeedsRecord(rotation) && !isRecordTested) return 'needs_record';
     await advance(hub, tx, kind, view, rotation.phase, hubActor);
     return true;
   });
-  if (changed) await refresh(hub);
-  return changed;
 }
 
 /**
@@ -125,6 +148,7 @@ export async function stepRotation(hub: Hub, secret: string, fence?: Fence): Pro
  * saw.
  */
 export async function advanceRotation(hub: Hub, id: string, expected: Phase | undefined, actor: Actor): Promise<void> {
+  if (advanceNeedsRecord(await readRotation(hub, hub.db, id))) await hub.trust.testWrite();
   await act(hub, id, (tx, kind, view) => advance(hub, tx, kind, view, expected ?? view.rotation.phase, actor));
 }
 

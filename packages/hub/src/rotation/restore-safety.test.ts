@@ -1,0 +1,95 @@
+/** A restore must not undo a rotation unnoticed. */
+import { beforeEach, describe, expect, it } from 'vitest';
+import { joinNew, type TestHost } from '../host.fixture.ts';
+import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
+import { findRotation } from '../secrets/rotations.ts';
+import type { StartInput } from './kind.ts';
+import { startRehearsal } from './rehearse.ts';
+import { importToken, OLD_TOKEN, probeHub, rotateSecret } from './rotation.fixture.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
+import { showRotation } from './show-rotation.ts';
+
+let hub: TestHub;
+let host: TestHost;
+beforeEach(async () => {
+  hub = await createTestHub();
+  host = await joinNew(hub, 'web-1');
+  await importToken(hub);
+  await heartbeats();
+});
+
+async function heartbeats(): Promise<void> {
+  for (let round = 0; round < 4; round += 1) {
+    await host.heartbeat(hub);
+    while (await stepRotations(hub));
+  }
+}
+
+/** Excludes the hub as a verifier, which other tests cover. */
+const start = (changes: Partial<StartInput> = {}) =>
+  rotateSecret(hub, { secret: 'fleet', exclude: ['replica:local'], ...changes });
+const advance = () => advanceRotation(hub, 'fleet', undefined, operator);
+const phase = async () => (await findRotation(hub.db, hub.vault, 'fleet'))?.phase;
+const blockers = async () => (await showRotation(hub, 'fleet')).blockers.map(({ who, code }) => `${who} ${code}`);
+
+async function reachObserve(changes: Partial<StartInput>): Promise<void> {
+  await start(changes);
+  await advance();
+  await heartbeats();
+  await advance();
+  expect(await phase()).toBe('observe');
+}
+
+describe('while the trust record cannot be written', () => {
+  it.each([
+    ['rotation of a token', () => start()],
+    ['rotation of the master key', () => rotateSecret(hub)],
+    ['rehearsal', () => startRehearsal(hub, { secret: 'fleet' }, operator)],
+  ])('a %s does not start', async (_what, begin) => {
+    hub.trustStorage.error = 'ENOSPC';
+    expect(await codeOf(begin())).toBe('trust_record_unwritable');
+    hub.trustStorage.error = undefined;
+    expect(await codeOf(begin())).toBe('done');
+  });
+
+  it('an operator cannot disable the old version', async () => {
+    await reachObserve({});
+    await heartbeats();
+    hub.trustStorage.error = 'ENOSPC';
+    expect(await codeOf(advance())).toBe('phase_blocked');
+    expect([await blockers(), await probeHub(hub, OLD_TOKEN)]).toEqual([['hub trust_record_unwritable'], 'accepted']);
+    hub.trustStorage.error = undefined;
+    await advance();
+    expect(await probeHub(hub, OLD_TOKEN)).toBe('refused');
+  });
+
+  it('an automatic rotation waits, and continues by itself', async () => {
+    await start({ auto: 'all' });
+    for (let round = 0; round < 12 && (await phase()) !== 'observe'; round += 1) {
+      await host.heartbeat(hub);
+      await stepRotations(hub);
+    }
+    hub.trustStorage.error = 'ENOSPC';
+    await heartbeats();
+    expect([await phase(), await blockers()]).toEqual(['observe', ['hub trust_record_unwritable']]);
+    hub.trustStorage.error = undefined;
+    await hub.trust.save();
+    await heartbeats();
+    expect(await phase()).toBe('done');
+  });
+
+  it('a rotation after a leak starts, and its deadline disables the old version', async () => {
+    hub.trustStorage.error = 'ENOSPC';
+    await start({ reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS });
+    await hub.wall.advance(HOUR_MS);
+    await stepRotations(hub);
+    expect([await phase(), await probeHub(hub, OLD_TOKEN)]).toEqual(['disable', 'refused']);
+  });
+
+  it('a rollback starts', async () => {
+    await start();
+    hub.trustStorage.error = 'ENOSPC';
+    await rollBackRotation(hub, 'fleet', 'a test', operator);
+    expect(await phase()).toBe('withdrawing');
+  });
+});
