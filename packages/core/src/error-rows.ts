@@ -131,6 +131,7 @@ export const rows = {
   schedule_invalid: [400, 2, 'The schedule is not a cron expression, or never matches.', 'Use five fields in UTC: minute, hour, day, month and weekday. For 09:00 on Mondays: --schedule "0 9 * * 1".'],
   schedule_unknown: [404, 1, 'This secret has no schedule.', 'See `rollcall rotation calendar`.'],
   hosts_without_pin: [409, 3, 'Some hosts have not joined, so the hub cannot send them the new version.', 'Start their agents with a join token, remove the hosts (`rollcall host remove HOST`), or continue without them: --exclude HOST….'],
+  hosts_ahead: [409, 3, 'Some hosts have newer tokens than the hub knows, probably because the database was restored. This would move them back to a version that may have been disabled since.', 'Restore a newer backup if you have one. Otherwise add --overwrite to the start or rollback: requests can fail until all hosts have its tokens. If nothing was restored, suspend these hosts and examine them.'],
   would_strand: [409, 3, 'This would cut off hosts.', 'Wait for them, or continue without them: --exclude NAME….'],
   exclude_unknown: [400, 2, '--exclude names a host or caller that this operation does not affect.', 'See `rollcall host list` and `rollcall secret show`.'],
   window_open: [409, 3, 'The old version is still accepted.', 'Wait for its deadline, set an earlier one with `rollcall rotation set-deadline`, or use `rollcall rotation retire --now`.'],

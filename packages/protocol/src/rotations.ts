@@ -142,6 +142,8 @@ export const startRotationBody = Type.Object({
   /** Shared tokens only: how far to advance automatically, and how many callers switch at a time. */
   auto: Type.Optional(auto),
   batch: Type.Optional(count(1)),
+  /** Shared tokens only: also start if hosts have newer tokens than the hub knows. */
+  overwrite: Type.Optional(Type.Boolean()),
 });
 export type StartRotationBody = Static<typeof startRotationBody>;
 
@@ -151,7 +153,7 @@ export const advanceBody = Type.Object({ from: Type.Optional(phase) });
 export const retireBody = Type.Object({ now: Type.Boolean(), exclude: Type.Array(participant()) });
 
 /** The reason goes into the audit log. */
-export const rollbackBody = Type.Object({ reason: sentence(200) });
+export const rollbackBody = Type.Object({ reason: sentence(200), overwrite: Type.Optional(Type.Boolean()) });
 
 export const pauseBody = Type.Object({ reason: sentence(200) });
 
@@ -179,5 +181,7 @@ export const readinessAnswer = Type.Object({
   pendingPins: count(),
   previousVerifiesUntil: nullable(time()),
   problems: Type.Array(problemRow),
+  /** Hosts that report a later assignment of a shared token than the hub knows. Absent if there are none. */
+  ahead: Type.Optional(Type.Array(Type.Object({ secret: name(), hosts: Type.Array(participant()) }))),
 });
 export type ReadinessAnswer = Static<typeof readinessAnswer>;

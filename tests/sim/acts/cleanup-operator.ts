@@ -39,7 +39,7 @@ export function createCleanupOperator(world: World, tokens: TokenWorld): () => v
       if (running === undefined) continue;
       if (leadsToRefused(world, hub, running))
         ask('token rotation rollback', (asking) =>
-          rotations.rollBack(asking, secret, 'its version is refused', operator),
+          rotations.rollBack(asking, secret, 'its version is refused', operator, { overwrite: true }),
         );
       else if (running.paused_because === null)
         ask('token rotation advance', (asking) => rotations.advance(asking, secret, undefined, operator));

@@ -109,7 +109,11 @@ const acts: readonly TokenAct[] = [
       const auto = dice.pick(['off', 'to_disable', 'to_disable', 'all'] as const);
       const deadlineMs = isLeak ? ends : null;
       const reason = isLeak ? 'leak' : 'planned';
-      return rotations.start(hub, { secret, reason, exclude, deadlineMs, auto, batch: dice.between(1, 3) }, operator);
+      return rotations.start(
+        hub,
+        { secret, reason, exclude, deadlineMs, auto, batch: dice.between(1, 3), overwrite: true },
+        operator,
+      );
     },
   },
   {
@@ -124,7 +128,7 @@ const acts: readonly TokenAct[] = [
   {
     name: 'token rotation rollback',
     weight: ({ running }) => if_(running !== undefined, running?.phase === 'accept' ? 0.8 : 3),
-    perform: ({ secret }, hub) => rotations.rollBack(hub, secret, 'it was too early', operator),
+    perform: ({ secret }, hub) => rotations.rollBack(hub, secret, 'it was too early', operator, { overwrite: true }),
   },
   {
     name: 'token rotation pause',

@@ -4,7 +4,7 @@ import { routes } from '@rollcall/protocol';
 import { formatReturnWarning, formatRotation } from '../output/rotation.ts';
 import { timeOption } from '../time-option.ts';
 import { defineVerb, type Verb, yesOption } from '../verb.ts';
-import { excludeOption, withAttacker, withBlockers } from './rotation-results.ts';
+import { excludeOption, overwriteOption, withAttacker, withBlockers } from './rotation-results.ts';
 
 interface DeadlineOptions {
   readonly until: string;
@@ -56,16 +56,27 @@ export const exclude: Verb = defineVerb<{ readonly reason: string }>({
   },
 });
 
-export const rollback: Verb = defineVerb<{ readonly reason: string; readonly yes?: boolean }>({
+interface RollbackOptions {
+  readonly reason: string;
+  readonly overwrite?: boolean;
+  readonly yes?: boolean;
+}
+
+export const rollback: Verb = defineVerb<RollbackOptions>({
   usage: 'rollback <rotation>',
   summary: 'Return to the old version of a shared token',
   details: 'Possible only before the disable phase.',
   examples: ["rollcall rotation rollback shared-token --reason 'breaks the deploy job'"],
-  options: [{ flags: '--reason <text>', description: 'reason for the audit log', required: true }, yesOption],
+  options: [
+    { flags: '--reason <text>', description: 'reason for the audit log', required: true },
+    overwriteOption,
+    yesOption,
+  ],
   run: async (context, [id = ''], options) => {
     await context.confirm(`Roll ${id} back to its old version? This discards the new version.`, options);
     return withBlockers(context, id, async () => {
-      const body = { reason: options.reason };
+      const { reason, overwrite } = options;
+      const body = { reason, ...(overwrite === undefined ? {} : { overwrite }) };
       const answer = await context.hub().call(routes.rollBackRotation, { params: { id }, body });
       return { json: answer, text: formatRotation(answer, context.view) };
     });

@@ -15,6 +15,11 @@ export const excludeOption: VerbOptions = {
   description: 'continue without these hosts',
 };
 
+export const overwriteOption: VerbOptions = {
+  flags: '--overwrite',
+  description: 'after a restore: replace tokens on hosts that are ahead of the hub',
+};
+
 /** `id` is a rotation id, or a secret name for that secret's newest rotation. */
 export function readRotation(context: Context, id: string | undefined): Promise<RotationStatus> {
   return context.hub().call(routes.showRotation, { params: { id: id ?? 'master' } });

@@ -7,7 +7,7 @@ import { timeOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Result, type VerbOptions } from '../verb.ts';
 import { wholeNumber } from '../whole-number.ts';
-import { excludeOption, withAttacker, withRotationHints } from './rotation-results.ts';
+import { excludeOption, overwriteOption, withAttacker, withRotationHints } from './rotation-results.ts';
 
 export interface StartOptions {
   readonly reason?: 'planned' | 'leak';
@@ -15,6 +15,7 @@ export interface StartOptions {
   readonly deadline?: string;
   readonly auto?: string | true;
   readonly batch?: string;
+  readonly overwrite?: boolean;
 }
 
 export const reasonOption: VerbOptions = {
@@ -49,6 +50,7 @@ export const start = defineVerb<StartOptions>({
     deadlineOption,
     { ...autoOption, description: `for a shared token: ${autoOption.description}` },
     { flags: '--batch <n>', description: 'for a shared token: how many callers switch at a time (default: 1)' },
+    overwriteOption,
   ],
   run: async (context, [name], options) => {
     if (name === 'master' && (options.auto !== undefined || options.batch !== undefined))
@@ -63,7 +65,7 @@ export const start = defineVerb<StartOptions>({
 export async function startRotation(
   context: Context,
   secret: string,
-  { reason, exclude, deadline, auto, batch }: StartOptions,
+  { reason, exclude, deadline, auto, batch, overwrite }: StartOptions,
   send = (body: StartRotationBody): Promise<StartRotationAnswer> => context.hub().call(routes.startRotation, { body }),
 ): Promise<Result> {
   if (deadline !== undefined && reason !== 'leak')
@@ -75,6 +77,7 @@ export async function startRotation(
     ...(deadline === undefined ? {} : { deadline: timeOption('--deadline', deadline, await context.hubTimeMs()) }),
     ...(auto === undefined ? {} : { auto: auto === 'all' ? 'all' : 'to_disable' }),
     ...(batch === undefined ? {} : { batch: wholeNumber('--batch', batch, 1) }),
+    ...(overwrite === undefined ? {} : { overwrite }),
   };
   const status = await withRotationHints(secret, () => send(body));
   const { view } = context;

@@ -34,6 +34,7 @@ export type BlockerCode =
   | 'host_key_missing'
   | 'host_data_damaged'
   | 'host_offline'
+  | 'host_ahead'
   | 'delivery_refused'
   // The host can participate, but has not finished.
   | 'report_missing'

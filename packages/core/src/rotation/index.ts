@@ -54,6 +54,7 @@ export {
 export { coverExclude, type ExcludeNames } from './exclude.ts';
 export { findBlockers } from './find-blockers.ts';
 export { findScanGap, scanDueMs } from './host-scan.ts';
+export { assertMayOverwrite, isAheadOf, type Revision } from './hosts-ahead.ts';
 export {
   acceptHubTime,
   assertTimeTrusted,

@@ -27,6 +27,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
     'Start its agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
   ],
+  host_ahead: [
+    'The host has newer tokens than the hub knows, probably because the database was restored.',
+    'Do not roll back yet. Run `rollcall agent status` on the host. If it sends the new version, finish the rotation: `rollcall rotation set-deadline SECRET --until 0s --exclude HOST`.',
+  ],
   delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
 
   report_missing: ['The host has not reported its listener and token files since the hub started.', wait],

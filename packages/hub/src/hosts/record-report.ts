@@ -3,7 +3,7 @@
 import { decodeHex } from '@rollcall/core/bytes';
 import { deriveHostKeys, tokenFileDigest } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { type HubTime, serviceId } from '@rollcall/core/rotation';
+import { type HubTime, isAheadOf, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { HeartbeatBody, ProbeReport, TokenReport } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../auth/authenticate.ts';
@@ -12,6 +12,7 @@ import type { HostTrust } from '../registry/host-entry.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { noteClaimedVersion } from '../registry/used-versions.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
+import { MASTER } from '../secrets/secrets.ts';
 import { isStrongest } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 
@@ -24,13 +25,14 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
   const { entry } = sender;
   const { id, incarnation } = entry;
   const last = hub.reports.of(id, incarnation);
+  const ahead = findAhead(entry, body);
   // Fast path: most hosts have nothing to report.
-  if (last === emptyReport && isEmpty(body) && !hub.reports.isDamaged(id)) return;
+  if (last === emptyReport && isEmpty(body) && ahead === undefined && !hub.reports.isDamaged(id)) return;
   const services = followServices(hub, entry, last.services, body.services);
   // The witness, or a replica that has crashed, did not store the time of every heartbeat.
   const previousAt =
     entry.witness === null && entry.seenMonotonic !== null ? nullIfNever(entry.lastSeenAt) : time.nowMs;
-  const before = { ...withoutListener(last, previousAt), services };
+  const before = { ...withoutListener(last, previousAt), services, ...(ahead && { ahead }) };
   if (isEmpty(body)) {
     await hub.reports.write(id, incarnation, before);
     return;
@@ -57,6 +59,16 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
 export function recordScan({ scans }: HubMemory, { sender, body: { scan }, time }: ReceivedHeartbeat): void {
   if (scan === undefined || !isStrongest(sender)) return;
   scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });
+}
+
+function findAhead({ assignments }: HostTrust, body: HeartbeatBody): HostReport['ahead'] {
+  let ahead: HostReport['ahead'];
+  for (const { secret, wanted } of assignments) {
+    const held = body.held[secret];
+    if (secret === MASTER || held === undefined || wanted === undefined || !isAheadOf(held, wanted)) continue;
+    ahead = [...(ahead ?? []), { secret, epoch: held.epoch, revision: held.revision }];
+  }
+  return ahead;
 }
 
 function isEmpty({ listener, tokens, probes, tokenFiles, services, refused }: HeartbeatBody): boolean {

@@ -29,6 +29,8 @@ export interface StartInput {
   readonly auto?: Auto;
   /** How many callers switch at a time. */
   readonly batch?: number;
+  /** Shared tokens only: also start if hosts are ahead of the hub. */
+  readonly overwrite?: boolean;
   /** Authority only: the new intermediate and its root, in PEM. */
   readonly chain?: string;
 }

@@ -1,13 +1,17 @@
 /** A restore must not undo a rotation unnoticed. */
+import { copyFileSync, rmSync } from 'node:fs';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { acceptRestore } from '../admin/accept-restore.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
+import { suspendHost } from '../hosts/suspend-host.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { findRotation } from '../secrets/rotations.ts';
+import { setDeadline } from './change-rotation.ts';
 import type { StartInput } from './kind.ts';
 import { startRehearsal } from './rehearse.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from './rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
-import { showRotation } from './show-rotation.ts';
+import { showReadiness, showRotation } from './show-rotation.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -91,5 +95,79 @@ describe('while the trust record cannot be written', () => {
     hub.trustStorage.error = 'ENOSPC';
     await rollBackRotation(hub, 'fleet', 'a test', operator);
     expect(await phase()).toBe('withdrawing');
+  });
+});
+
+describe('after a restore without the trust record', () => {
+  const ahead = async () => (await showReadiness(hub, [])).ahead;
+
+  /** Loses the changes that `act` makes. */
+  async function restoreAfter(act: () => Promise<void>): Promise<void> {
+    hub.tamper(`vacuum into '${hub.file}.backup'`);
+    await act();
+    await heartbeats();
+    expect([await phase(), await ahead()]).toEqual(['done', undefined]);
+    await hub.close();
+    for (const journal of ['-wal', '-shm']) rmSync(`${hub.file}${journal}`, { force: true });
+    copyFileSync(`${hub.file}.backup`, hub.file);
+    hub.trustStorage.bytes = undefined;
+    hub = await hub.restart();
+    await acceptRestore(hub, operator);
+    await heartbeats();
+    expect(await ahead()).toEqual([{ secret: 'fleet', hosts: ['web-1'] }]);
+  }
+
+  async function loseEndOfRotation(): Promise<void> {
+    await start();
+    await restoreAfter(async () => {
+      for (let step = 0; step < 3; step += 1) {
+        await heartbeats();
+        await advance();
+      }
+    });
+  }
+
+  it('a rotation that would move hosts back starts only with a confirmation', async () => {
+    await restoreAfter(async () => {
+      await start({ auto: 'all' });
+      await heartbeats();
+    });
+    hub = await hub.restart();
+    await expect(start()).rejects.toMatchObject({ code: 'hosts_ahead', details: { hosts: ['web-1'] } });
+    await start({ overwrite: true });
+    expect(await ahead()).toBeUndefined();
+  });
+
+  it('a rollback needs a confirmation', async () => {
+    await loseEndOfRotation();
+    expect(await codeOf(rollBackRotation(hub, 'fleet', 'stuck', operator))).toBe('hosts_ahead');
+    expect(await codeOf(rollBackRotation(hub, 'fleet', 'stuck', operator, { overwrite: true }))).toBe('done');
+  });
+
+  it('the blocker names the host, and a deadline finishes the rotation without the old version', async () => {
+    await loseEndOfRotation();
+    await host.heartbeat(hub, { body: { listener: { address: '127.0.0.1:1', open: true } } });
+    expect(await blockers()).toEqual(['web-1 host_ahead']);
+    await setDeadline(hub, 'fleet', { untilMs: hub.clock.now(), exclude: ['web-1'] }, operator);
+    await stepRotations(hub);
+    await host.heartbeat(hub);
+    expect(host.tokens.get('fleet')).toMatchObject({ epoch: 2, send: 2, accept: [{ version: 2 }] });
+    expect([await probeHub(hub, OLD_TOKEN), await ahead()]).toEqual(['refused', undefined]);
+  });
+});
+
+describe('a host that falsely claims to be ahead', () => {
+  beforeEach(async () => {
+    await host.heartbeat(hub, { body: { held: { fleet: { epoch: 99, revision: 1 } } } });
+    expect(await codeOf(start())).toBe('hosts_ahead');
+  });
+
+  it('cannot delay a rotation after a leak', async () => {
+    expect(await codeOf(start({ reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS }))).toBe('done');
+  });
+
+  it('no longer counts once it is suspended', async () => {
+    await suspendHost(hub, 'web-1', operator);
+    expect(await codeOf(start())).toBe('done');
   });
 });

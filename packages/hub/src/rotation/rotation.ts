@@ -6,6 +6,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import {
   advanceNeedsRecord,
+  assertMayOverwrite,
   type Batch,
   decideAdvance,
   decideRollback,
@@ -24,6 +25,7 @@ import { catchUp, refresh } from '../registry/refresh.ts';
 import { findRotation, findRunning, listRunning } from '../secrets/rotations.ts';
 import { listSecretNames } from '../secrets/secrets.ts';
 import { changeDueVersions } from './disabled-versions.ts';
+import { listHostsAhead } from './hosts-ahead.ts';
 import type { ObservedRotation, RotationKind, StartInput } from './kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { stepRehearsal } from './step-rehearsal.ts';
@@ -153,11 +155,20 @@ export async function advanceRotation(hub: Hub, id: string, expected: Phase | un
 }
 
 /** Callers go back to the old version first. Verifiers accept both until then. */
-export async function rollBackRotation(hub: Hub, id: string, reason: string, actor: Actor): Promise<void> {
-  await act(hub, id, (tx, kind, view) => {
+export async function rollBackRotation(
+  hub: Hub,
+  id: string,
+  reason: string,
+  actor: Actor,
+  { overwrite = false } = {},
+): Promise<void> {
+  await act(hub, id, async (tx, kind, view) => {
     const after = decideRollback(view.rotation, hub.clock.now());
+    const overwritten = (await listHostsAhead(hub)).get(after.secret) ?? [];
+    assertMayOverwrite(overwritten, { reason: after.reason, overwrite });
+    const details = overwritten.length === 0 ? {} : { overwritten };
     const action = 'rotation.rolled_back';
-    return enterPhase(hub, tx, { kind, view, after, actor, because: reason, action });
+    return enterPhase(hub, tx, { kind, view, after, actor, because: reason, action, details });
   });
 }
 

@@ -3,6 +3,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import {
+  assertMayOverwrite,
   canaryMs,
   continuesAutomatically,
   decideHandover,
@@ -40,6 +41,7 @@ import {
   writeVersion,
 } from '../secrets/secrets.ts';
 import { newTokenValue, readSecret } from './create-secret.ts';
+import { listHostsAhead } from './hosts-ahead.ts';
 import { issueAssignments } from './issue-assignments.ts';
 import { type RotationKind, type RotationProgress, withoutExcluded } from './kind.ts';
 import { observeParticipants } from './observe-participants.ts';
@@ -73,6 +75,9 @@ export const tokenKind: RotationKind<TokenView> = {
       latest !== null && isRunning(latest) && isRehearsal(latest) && !isRehearsal(input) ? latest : null;
     const before = rehearsal === null ? latest : null;
     const decided = decideTokenStart(before, current.version, highest, request, participants, hub.clock.read());
+    const overwritten = (await listHostsAhead(hub)).get(secret) ?? [];
+    // If the trust record rejects the old version, hosts get only the new one, so none of them moves back.
+    if (!hub.secrets.refused(secret).includes(current.version)) assertMayOverwrite(overwritten, input);
     const rotation = rehearsal === null ? decided : await takeOver(hub, tx, rehearsal, decided);
     const fields = { secret, version: rotation.to, state: 'next', scheme: null, createdAtMs: hub.clock.now() } as const;
     await writeVersion(tx, hub.vault, createVersion(hub.vault, newTokenValue(hub), fields));
@@ -81,7 +86,12 @@ export const tokenKind: RotationKind<TokenView> = {
     return {
       rotation,
       supersedes: rehearsal?.id ?? null,
-      details: { deadline: toTimeOrNull(deadlineMs), auto, batch },
+      details: {
+        deadline: toTimeOrNull(deadlineMs),
+        auto,
+        batch,
+        ...(overwritten.length === 0 ? {} : { overwritten }),
+      },
     };
   },
 

@@ -32,6 +32,7 @@ export interface PhaseChange<View extends ObservedRotation> {
   /** A code, or the reason that an operator gave. */
   readonly because: string;
   readonly action?: string;
+  readonly details?: AuditDetails;
 }
 
 /** Stores the rotation in its new phase, issues the assignments of that phase, and appends the audit record. */
@@ -48,6 +49,7 @@ export async function enterPhase<View extends ObservedRotation>(
   await kind.enter(hub, tx, view, after);
   await hub.clock.save(tx);
   await recordRotation(hub, tx, after, actor, action, {
+    ...change.details,
     out_of: phase,
     because,
     notProven: kind.hostsBehind(view),

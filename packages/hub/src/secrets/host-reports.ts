@@ -2,7 +2,7 @@
  * What each host last reported about its listener, its token files, its services and refused deliveries. Written when it
  * changes.
  */
-import type { Probe } from '@rollcall/core/rotation';
+import type { Probe, Revision } from '@rollcall/core/rotation';
 import { upsertRows } from '../database/batches.ts';
 import type { Db, HostReportsTable } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
@@ -22,6 +22,8 @@ export interface HostReport {
   readonly services: readonly ReportedService[];
   /** Deliveries that the host refused, with the revision that was due. */
   readonly refused: readonly RefusedDelivery[];
+  /** Shared tokens for which the host had a later revision than the hub. Absent if there were none. */
+  readonly ahead?: readonly (Revision & { readonly secret: string })[];
 }
 
 export interface TokenFileReport {

@@ -69,7 +69,7 @@ export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
     return showRotation(hub, name);
   });
   on(routes.rollBackRotation, async ({ name, body, actor }) => {
-    await rollBackRotation(hub, name, body.reason, actor);
+    await rollBackRotation(hub, name, body.reason, actor, body);
     return showRotation(hub, name);
   });
   on(routes.pauseRotation, async ({ name, body, actor }) => {
