@@ -107,7 +107,7 @@ describe('a commit that fails while a token is redeemed', () => {
     const token = fleet().write('patient.token', await fleet().addHost('patient'));
     const agent = fleet().startAgent('patient', '--join', token);
     await fleet().waitUntil('the agent was refused', () =>
-      readLog(agent).some((line) => line['route'] === 'join' && line['code'] === 'internal'),
+      readLog(agent).some((line) => line['route'] === 'join' && line['code'] === 'hub_failed'),
     );
     expect((await fleet().host('patient')).status).toBe('invited');
     store.run('drop trigger fault');

@@ -1,5 +1,6 @@
 /** Builds the response of the status socket: the agent's state, and its problems with hints. Contains no secrets. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
+import { attributeProblem } from '@rollcall/core/liveness';
 import { isDrop } from '@rollcall/core/seal';
 import type { AgentStatusAnswer, HeldToken, ListenerStatus, PinState } from '@rollcall/protocol';
 import type { AgentState, Moment } from './agent-state.ts';
@@ -38,6 +39,23 @@ export function describeAgent(
     audit: describeAudit(state.audit),
     ...(client === undefined ? {} : { certificateExpiresAt: new Date(client.notAfterMs).toISOString() }),
     ...(listener === undefined ? {} : { listener }),
+  };
+}
+
+/** Until the hub has answered, the status blames no file or service for differing from the agent's state. */
+export function withAttributedProblems(status: AgentStatusAnswer): AgentStatusAnswer {
+  const { problems, tokenFiles, services, lastAnswerAt } = status;
+  const attribute = (code: string) => attributeProblem(code, lastAnswerAt !== null);
+  const attributed = <T extends { problem: string | null }>(of: T): T => ({
+    ...of,
+    problem: of.problem === null ? null : attribute(of.problem),
+  });
+  const codes = new Set(problems.map(({ code }) => attribute(code) as ErrorCode));
+  return {
+    ...status,
+    problems: [...codes].map((code) => ({ code, hint: errorTable[code].hint })),
+    ...(tokenFiles && { tokenFiles: tokenFiles.map(attributed) }),
+    ...(services && { services: services.map(attributed) }),
   };
 }
 

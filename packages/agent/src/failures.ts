@@ -10,7 +10,8 @@ import type { AgentRoute, Moment } from './agent-state.ts';
 export function failureOf(route: AgentRoute, answer: TransportAnswer): ErrorCode {
   const { status } = answer;
   if (status === 401) return refusals[route] ?? 'unauthenticated';
-  return statedCode(answer) ?? byStatus[status] ?? (status >= 500 ? 'unavailable' : 'hub_answer_unusable');
+  const code = statedCode(answer) ?? byStatus[status] ?? (status >= 500 ? 'unavailable' : 'hub_answer_unusable');
+  return status >= 500 && !aboutTheHub.has(code) ? 'hub_failed' : code;
 }
 
 /** The delay after `failures` consecutive failures: at least a second, and honoring `Retry-After` up to the cap. */
@@ -36,6 +37,14 @@ const refusals: Readonly<Partial<Record<AgentRoute, ErrorCode>>> = {
   join: 'join_refused',
   certificate: 'certificate_refused',
 };
+
+/** Server errors whose messages name the hub. Any other, such as `disk_full`, would read as a problem of this host. */
+const aboutTheHub: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'unavailable',
+  'unusable_authority',
+  'hub_time_jumped',
+  'trust_unconfirmed',
+]);
 
 const byStatus: Readonly<Record<number, ErrorCode>> = {
   403: 'host_mismatch',

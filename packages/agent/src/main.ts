@@ -36,7 +36,7 @@ import { createTlsTransport } from './adapters/tls-transport.ts';
 import { systemTokenFileStorage } from './adapters/token-file-storage.ts';
 import { createWorkloadSockets } from './adapters/workload-sockets.ts';
 import type { AgentState } from './agent-state.ts';
-import { describeAgent } from './agent-status.ts';
+import { describeAgent, withAttributedProblems } from './agent-status.ts';
 import { findIdentity } from './identities/held-identities.ts';
 import { createInventory } from './inventory.ts';
 import { leaseHolderOf, watchLease } from './lease.ts';
@@ -52,6 +52,7 @@ import { keepCounters, takeKeptCounters } from './state/kept-counters.ts';
 import { loadState, prepareDirectory, type StateDirectory } from './state/load.ts';
 import { createPersist, type Persist } from './state/persist.ts';
 import { createClockSync } from './sync-clock.ts';
+import { isStateConfirmed } from './token-files/is-current.ts';
 import { withTokenFiles } from './token-files/report-token-files.ts';
 import { createTokenFiles, type TokenFiles } from './token-files/run-token-files.ts';
 
@@ -195,8 +196,9 @@ async function serve(at: {
   const local: StatusAgent = {
     describe: () => {
       const around = { tokenFiles: tokenFiles.states(), problems: [...workloads.problems(), ...daemons.problems()] };
-      const status = { ...describeAgent(state, listener.status(), around), lease: lease.read() };
-      return withServices(withTokenFiles(status, around.tokenFiles, state), services.status());
+      const now = new Date(clock.now()).toISOString();
+      const status = { ...describeAgent(state, listener.status(), around), lease: lease.read(), now };
+      return withAttributedProblems(withServices(withTokenFiles(status, around.tokenFiles, state), services.status()));
     },
     reload,
     handle: listener.handle,
@@ -244,6 +246,7 @@ async function serve(at: {
           // Update services before token files, because a program may report a version as soon as it can read it.
           services.update(next);
           tokenFiles.hold(next.durable.assignments);
+          if (isStateConfirmed(next)) tokenFiles.confirm();
           tokenFiles.holdIdentities((identity) => findIdentity(next, identity));
           workloads.update();
           daemons.update();

@@ -9,6 +9,7 @@ export const agentRows = {
   state_too_new: [500, 2, 'A newer version of the agent wrote this state.', 'Start that version or a newer one.'],
   state_locked: [409, 2, 'Another agent uses this state directory.', 'Stop it first. See `rollcall agent status --state DIR`.'],
   state_unwritable: [500, 1, 'The agent cannot write its state. It keeps using its current credentials.', 'Check the disk and the mount of the state directory. The agent retries automatically.', 'retry'],
+  state_unconfirmed: [409, 3, 'A token file or service differs from the agent\'s state, which the hub has not confirmed since the agent started.', 'The agent\'s own state may be outdated, so leave token files and services as they are. Restore the connection to the hub and wait.'],
   disk_full: [507, 1, 'The disk is full. Nothing was changed.', 'Free up disk space or inodes (`df -i`). Rollcall resumes automatically.', 'retry'],
   socket_path_too_long: [400, 2, 'The path of a socket in the state directory is too long for this system.', 'Use a state directory with a shorter path.'],
   identity_missing: [400, 2, 'This host has no identity yet.', 'Start with --join FILE, or with --hub URL --host ID --hub-root-file F --master-file F.'],
@@ -21,6 +22,7 @@ export const agentRows = {
   join_token_used: [409, 1, 'This join token has already been used. The agent keeps the identity from that join.', 'Remove the token from the configuration.'],
   commands_refused: [502, 1, 'The host\'s listener rejects commands from this hub.', 'The host may not have its keys yet. See `rollcall agent status` there.', 'retry'],
   hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and its load.', 'retry'],
+  hub_failed: [502, 1, 'The hub reported a failure of its own, such as a full disk.', 'The problem is on the hub, not on this host. Run `rollcall hub status` on the hub\'s machine, and read the hub\'s log.', 'retry'],
   pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or allow first use for this host.'],
   pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. Approve the key there, or let the host rejoin.'],
   pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
@@ -49,8 +51,9 @@ export const agentRows = {
   workload_socket_failed: [500, 1, 'The agent cannot open a socket of the SPIFFE Workload API.', 'See the agent\'s log for the cause. The socket\'s path must be free, its owner must exist, and other users must not be able to change its directory.', 'retry'],
 
   // --- Token files of an agent
-  token_file_in_the_way: [409, 3, 'Something else exists at the path of a token file. The agent left it unchanged.', 'Move it aside, or use another path. The agent writes the file within a minute.'],
-  token_file_drifted: [409, 3, 'A token file was modified outside the agent. The agent did not overwrite it.', 'Find out what modified it, then remove the link. The agent rewrites the file within a minute.'],
+  token_file_in_the_way: [409, 3, 'Something else exists at the path of a token file. The agent left it unchanged.', 'Move it aside, or use another path. The agent writes the file within seconds.'],
+  token_file_drifted: [409, 3, 'A token file was modified outside the agent. The agent did not overwrite it.', 'Find out what modified it, then remove the link. The agent rewrites the file within seconds.'],
+  token_file_newer: [409, 3, 'A token file has a newer version than the agent\'s state, which may come from a backup. The agent did not overwrite it.', 'Keep the file: it is newer than the agent\'s state. Restore the connection to the hub and wait.'],
   token_file_dropped: [409, 3, 'The token is no longer assigned to this host, so the agent removed its token file.', 'Remove the token file from the configuration, or give the host the token again: `rollcall secret assign NAME HOST` on the hub.'],
   token_file_parent_missing: [500, 1, 'The directory for a token file does not exist.', 'Create it. The agent writes the file within a minute.', 'retry'],
   token_file_parent_unsafe: [500, 2, 'Other users can change a directory in the path of a token file. Nothing was written or removed.', 'Every directory in the path must belong to root or the agent\'s user, and must not be writable by others. `rollcall doctor` names the directory and the fix.'],

@@ -81,6 +81,8 @@ export const limits = {
   tokenFileNameBytes: 200,
   /** How often an agent checks its token files for outside changes. */
   tokenFileCheckMs: 60_000,
+  /** The same while a token file waits for an operator, whose fix may leave programs without a file. */
+  tokenFileBlockedCheckMs: 2_000,
   /** Bounds reads of a file that another user may have replaced. Fits the longest tokens in any format. */
   tokenFileMaxBytes: 262_144, // 256 KiB
   tokenFileReloadTimeoutMs: 10_000,

@@ -55,6 +55,8 @@ export const agentStatusAnswer = Type.Object({
   fingerprint: fingerprint(),
   held: Type.Record(name(), position),
   hubReachable: Type.Boolean(),
+  /** The agent's clock, which the ages in this response are relative to. */
+  now: Type.Optional(time()),
   /** How far this host's clock is ahead of the hub's. Absent if unknown. */
   skewMs: Type.Optional(Type.Integer()),
   problems: Type.Array(Type.Object({ code: word(), hint: sentence() })),

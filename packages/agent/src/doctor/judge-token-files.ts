@@ -36,7 +36,7 @@ function findingOf(problem: string, { name, path, unsafe }: GivenTokenFile, dire
 const remedies: Readonly<Record<string, (path: string) => string>> = {
   token_file_in_the_way: (path) => `mv ${shellWord(path)} ${shellWord(`${path}.before`)}`,
   token_file_drifted: (path) =>
-    `ls -la ${shellWord(`${path}/`)}; rm ${shellWord(path)}  # the agent recreates it within a minute`,
+    `ls -la ${shellWord(`${path}/`)}; rm ${shellWord(path)}  # the agent recreates it within seconds`,
   token_file_parent_missing: (path) => `mkdir -p ${shellWord(parentOf(path))}`,
   token_file_disk_full: (path) => `df ${shellWord(parentOf(path))}`,
 };

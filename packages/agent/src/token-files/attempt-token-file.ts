@@ -53,6 +53,7 @@ export async function attemptTokenFile(
     readonly identity?: HeldIdentity;
     readonly record: TokenFileRecord | undefined;
     readonly mayWrite: boolean;
+    readonly isConfirmed: boolean;
   },
 ): Promise<Attempt | 'later'> {
   const record = at.record?.path === tokenFile.path ? at.record : undefined;
@@ -61,7 +62,7 @@ export async function attemptTokenFile(
   try {
     live = await inspectTokenFile(ports.files, tokenFile.path);
     const wanted = await desiredState(ports, tokenFile, at.held ?? at.identity);
-    const decision = planTokenFile(wanted, record, live);
+    const decision = planTokenFile(wanted, record, live, at.isConfirmed);
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
     if (decision === 'write' && wanted !== undefined) {
@@ -221,6 +222,7 @@ async function stateOf(
   const version = isLive ? written.version : null;
   const status = { name, path, secret, version, revision, live: await readLiveToken(files, path) };
   if (decision === 'drifted') return { ...status, state: 'drifted', problem: 'token_file_drifted' };
+  if (decision === 'newer') return { ...status, state: 'drifted', problem: 'token_file_newer' };
   if (decision === 'in_the_way') return { ...status, state: 'unwritten', problem: 'token_file_in_the_way' };
   if (decision === 'failed' || !isInPlace) return { ...status, state: 'unwritten' };
   return { ...status, state: record?.isReloadDue === true && reload !== undefined ? 'unreloaded' : 'reloaded' };

@@ -31,6 +31,7 @@ async function start(disk: PowerLossDisk, held: Assignment): Promise<Attempt> {
     held,
     record: records.get(tokenFile.name),
     mayWrite: true,
+    isConfirmed: true,
   });
   if (attempt === 'later') throw new Error('the write was unexpectedly deferred');
   return attempt;

@@ -20,6 +20,11 @@ export function isCurrent(agent: AgentState, { secret, state, revision, stamp }:
   return stamp !== undefined && stamp === stampOf(findIdentity(agent, secret)) && !isRenewalFailing;
 }
 
+/** Whether the agent has applied everything that the hub has assigned, so that no token file can be ahead of it. */
+export function isStateConfirmed(agent: AgentState): boolean {
+  return hasCaughtUp(agent) && agent.refused.size === 0;
+}
+
 /** Whether the hub has accepted the agent's latest heartbeat, and no write or request follows from the answer. */
 function hasCaughtUp({ lastAnswer, failures, sentEarly, doing }: AgentState): boolean {
   if (lastAnswer === undefined || failures > 0 || sentEarly) return false;

@@ -1,5 +1,6 @@
 /** Inspects the path of a token file without changing anything. */
 
+import { decodeUtf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { systemCode } from '../state/files-on-disk.ts';
@@ -24,6 +25,8 @@ export type LiveTokenFile =
 export interface LiveContent {
   readonly digest: string;
   readonly looks: string;
+  /** The number in the file `version`, if there is one. */
+  readonly version?: number;
 }
 
 /** Rejects with the system error if the path exists but is unreadable. */
@@ -53,7 +56,8 @@ export async function inspectDirectory(files: TokenFileStorage, directory: strin
     if (bytes === null) return null;
     content.set(name, bytes);
   }
-  return { digest: contentDigest(content), looks: looks.join(' ') };
+  const version = Number(decodeUtf8(content.get('version') ?? new Uint8Array()));
+  return { digest: contentDigest(content), looks: looks.join(' '), ...(version > 0 ? { version } : {}) };
 }
 
 /** Reads the token in `send` as a program would, following the link. Returns `null` if that fails. */

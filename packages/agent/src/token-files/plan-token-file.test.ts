@@ -96,6 +96,23 @@ describe('a token file', () => {
     ['is blocked even before its secret is delivered', undefined, undefined, foreign, 'in_the_way'],
     ['is blocked by a foreign link', wanted, undefined, elsewhere, 'in_the_way'],
   ])('%s', (_what, want, remembered, live, decision) => {
-    expect(planTokenFile(want, remembered, live)).toBe(decision);
+    expect(planTokenFile(want, remembered, live, true)).toBe(decision);
+    expect(planTokenFile(want, remembered, live, false)).toBe(decision);
+  });
+
+  const unknown = (version: number): LiveTokenFile => ({ ...olderTarget, content: { ...content, version } });
+  const beforeRollback: LiveTokenFile = { ...link, content: { ...content, version: 4 } };
+
+  it.each<readonly [string, WantedTokenFile, TokenFileRecord | undefined, LiveTokenFile, string, string]>([
+    ['a later version', wanted, record, unknown(3), 'newer', 'drifted'],
+    ['a later version and no record', wanted, undefined, unknown(3), 'newer', 'write'],
+    ['a later version and another mode', { ...wanted, mode: 0o600 }, record, unknown(3), 'newer', 'write'],
+    ['the same version', wanted, record, unknown(2), 'drifted', 'drifted'],
+    ['an earlier version', wanted, record, unknown(1), 'drifted', 'drifted'],
+    ['a later version that this agent wrote', next, record, beforeRollback, 'write', 'write'],
+    ['a later version that this agent was writing', wanted, writing, unknown(3), 'write', 'write'],
+  ])('with %s, before and after the hub confirms the state', (_what, want, remembered, live, before, after) => {
+    expect(planTokenFile(want, remembered, live, false)).toBe(before);
+    expect(planTokenFile(want, remembered, live, true)).toBe(after);
   });
 });

@@ -39,16 +39,17 @@ export interface TokenFileRecord {
   readonly isReloadDue: boolean;
 }
 
-export type TokenFileDecision = 'nothing' | 'write' | 'remove' | 'drifted' | 'in_the_way';
+export type TokenFileDecision = 'nothing' | 'write' | 'remove' | 'drifted' | 'newer' | 'in_the_way';
 
 /**
  * `record` must belong to this path. `wanted` is `undefined` until the hub delivers the secret, and `dropped` once the
- * hub withdraws it.
+ * hub withdraws it. `isConfirmed`: the hub has confirmed the agent's state since the agent started.
  */
 export function planTokenFile(
   wanted: WantedTokenFile | 'dropped' | undefined,
   record: TokenFileRecord | undefined,
   live: LiveTokenFile,
+  isConfirmed: boolean,
 ): TokenFileDecision {
   const written = record?.written;
   const isKnown = written !== undefined || record?.writing !== undefined;
@@ -58,12 +59,20 @@ export function planTokenFile(
   // A link with our naming scheme but no record is safe to replace: an earlier agent lost its state directory.
   if (live.kind === 'link' && !isKnown && !live.isOurName) return 'in_the_way';
   if (wanted === undefined) return 'nothing';
+  if (!isConfirmed && isNewer(wanted, record, live)) return 'newer';
   // A missing file is not drift. For example, a tmpfs is empty after every boot.
   if (live.kind === 'absent' || written === undefined || record?.writing !== undefined) return 'write';
   if (written.wanted !== wantedKey(wanted)) return 'write';
   if (isAsWritten(written, live)) return 'nothing';
   const { epoch, revision } = wanted.projection;
   return written.epoch === epoch && written.revision === revision ? 'drifted' : 'write';
+}
+
+/** A later version in a directory that the record does not know suggests that the state comes from a backup. */
+function isNewer({ projection }: WantedTokenFile, record: TokenFileRecord | undefined, live: LiveTokenFile): boolean {
+  if (live.kind !== 'link' || live.target === record?.written?.directory || live.target === record?.writing)
+    return false;
+  return (live.content?.version ?? 0) > projection.version;
 }
 
 export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boolean {

@@ -257,10 +257,21 @@ describe('a token file changed outside the agent', () => {
     await running.nextMinute();
     await running.until('web', { state: 'drifted' });
     unlinkSync(place.path);
-    await running.nextMinute();
+    await running.clock.advance(2_000);
     await running.until('web', { state: 'reloaded', version: 1 });
     expect(contentAt(place.path)).toMatchObject({ send: tokenText(1) });
     expect(ours().length).toBeLessThanOrEqual(2);
+  });
+
+  it('to a newer version is kept only until the hub confirms the state', async () => {
+    const first = run([web()], [tokenAssignment({ versions: [2], send: 2, revision: 2 })]);
+    await first.until('web', { state: 'reloaded', version: 2 });
+    await first.stop();
+    unlinkSync(join(place.state, 'tokenFiles.json'));
+    const second = run([web()], [one]);
+    await second.until('web', { problem: 'token_file_newer' });
+    second.tokenFiles.confirm();
+    await second.until('web', { state: 'reloaded', version: 1 });
   });
 });
 

@@ -23,7 +23,7 @@ import { idOf } from './desired-token-file.ts';
 import type { TokenFileRecord } from './plan-token-file.ts';
 import type { Accounts, Processes, TokenFileStorage } from './ports.ts';
 import { type Failure, failureOf, reloadProgram } from './reload-program.ts';
-import { freshMemory, type Memory } from './token-file-memory.ts';
+import { freshMemory, type Memory, nextWakeMs } from './token-file-memory.ts';
 import { loadRecords, saveRecords } from './token-file-record.ts';
 
 export interface TokenFilePorts {
@@ -44,6 +44,8 @@ export type HeldAssignments = ReadonlyMap<string, Assignment>;
 export interface TokenFiles {
   /** Sets the host's assignments, which must already be on disk. */
   readonly hold: (held: HeldAssignments) => void;
+  /** Notes that the hub has confirmed the assignments. Until then, a file with a newer version is not overwritten. */
+  readonly confirm: () => void;
   /** Like `hold`, for certificates. */
   readonly holdIdentities: (find: FindIdentity) => void;
   /** Token files whose programs this host may restart now. Others wait for their turn. */
@@ -69,6 +71,7 @@ export function createTokenFiles(
   let records: ReadonlyMap<string, TokenFileRecord> | undefined;
   let wake: () => void = () => undefined;
   let isDue = true;
+  let isConfirmed = false;
   let turns: readonly string[] = [];
   const running = new Set<Promise<void>>();
   const loaded = createWakeup();
@@ -119,7 +122,7 @@ export function createTokenFiles(
     const { config } = memory;
     const mayWrite = clock.monotonic() >= memory.retryAtMs;
     const identity = findIdentity(config.secret);
-    const at = { held: held.get(config.secret), identity, record: records?.get(config.name), mayWrite };
+    const at = { held: held.get(config.secret), identity, record: records?.get(config.name), mayWrite, isConfirmed };
     const attempted = await attemptTokenFile(attemptPorts, config, at);
     if (attempted === 'later') return;
     const status = typeof identity === 'object' ? { ...attempted.status, stamp: identity.digest } : attempted.status;
@@ -211,22 +214,16 @@ export function createTokenFiles(
     else log.warn(errorTable[status.problem].text, { ...fields, code: status.problem, cause: status.cause });
   }
 
-  function nextWakeMs(): number {
-    const now = clock.monotonic();
-    const retries = memories.flatMap(({ config, status, failures, retryAtMs, reload }) => [
-      ...(failures > 0 ? [retryAtMs] : []),
-      ...(status?.state === 'unreloaded' && reload.runningFor === undefined && !isWaiting(config)
-        ? [reload.retryAtMs]
-        : []),
-    ]);
-    return Math.max(0, Math.min(limits.tokenFileCheckMs, ...retries.map((at) => at - now)));
-  }
-
   return {
     hold: (next) => {
       if (next === held) return;
       held = next;
       for (const memory of memories) memory.retryAtMs = 0;
+      due();
+    },
+    confirm: () => {
+      if (isConfirmed) return;
+      isConfirmed = true;
       due();
     },
     holdIdentities: (find) => {
@@ -270,7 +267,7 @@ export function createTokenFiles(
         await pass(signal).catch((error: unknown) => {
           log.error('updating the token files failed unexpectedly', { cause: causeOf(error) });
         });
-        if (!isDue && !signal.aborted) await sleep(nextWakeMs());
+        if (!isDue && !signal.aborted) await sleep(nextWakeMs(memories, clock.monotonic(), isWaiting));
       }
       await Promise.all(running);
     },
@@ -287,6 +284,7 @@ export function createTokenFiles(
 /** Problems that no retry can fix. */
 const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'token_file_drifted',
+  'token_file_newer',
   'token_file_in_the_way',
   'token_file_dropped',
   'identity_not_assigned',

@@ -1,4 +1,5 @@
-/** In-memory state of one token file. */
+/** In-memory state of token files, and when to check them next. */
+import { limits } from '@rollcall/core/limits';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { TokenFileState } from './attempt-token-file.ts';
 import type { Failure } from './reload-program.ts';
@@ -25,4 +26,23 @@ interface ReloadMemory {
 
 export function freshMemory(config: TokenFileConfig): Memory {
   return { config, isSwept: false, failures: 0, retryAtMs: 0, reload: { failures: 0, retryAtMs: 0 } };
+}
+
+/** The time until the next check or retry. `isWaiting`: the program must wait for its turn to restart. */
+export function nextWakeMs(
+  memories: readonly Memory[],
+  now: number,
+  isWaiting: (config: TokenFileConfig) => boolean,
+): number {
+  const retries = memories.flatMap(({ config, status, failures, retryAtMs, reload }) => [
+    ...(failures > 0 ? [retryAtMs] : []),
+    ...(status?.state === 'unreloaded' && reload.runningFor === undefined && !isWaiting(config)
+      ? [reload.retryAtMs]
+      : []),
+  ]);
+  const isBlocked = memories.some(
+    ({ status }) => status?.state === 'drifted' || status?.problem === 'token_file_in_the_way',
+  );
+  const checkMs = isBlocked ? limits.tokenFileBlockedCheckMs : limits.tokenFileCheckMs;
+  return Math.max(0, Math.min(checkMs, ...retries.map((at) => at - now)));
 }

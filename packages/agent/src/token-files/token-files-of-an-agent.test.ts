@@ -1,5 +1,5 @@
 /** Tests token files in a complete agent, from the delivery to the file, the heartbeat and the status. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
@@ -105,6 +105,43 @@ describe('an agent with a token file', () => {
     start({ tokenFiles });
     await poll(statusOfFiles).toMatchObject([{ current: true }]);
     expect(readFileSync(join(web().path, 'send'), 'utf8')).toBe(tokenText(2));
+  });
+
+  it('keeps a file that is newer than its restored state, and blames a file only after the hub has answered', async () => {
+    const tokenFiles = [web()];
+    const offline = { tokenFiles, hub: ['https://127.0.0.1:1'] };
+    const backup = join(place, 'backup');
+    const sent = () => readFileSync(join(web().path, 'send'), 'utf8');
+    let stop = start({ tokenFiles });
+    await deliver(tokenAssignment());
+    await poll(statusOfFiles).toMatchObject([{ version: 1, current: true }]);
+    await stop();
+    cpSync(options.stateDir, backup, { recursive: true });
+    const newer = tokenAssignment({ versions: [2], send: 2, revision: 2 });
+    hub.wanted = newer;
+    stop = start({ tokenFiles });
+    await poll(statusOfFiles).toMatchObject([{ version: 2, current: true }]);
+    await stop();
+
+    cpSync(backup, options.stateDir, { recursive: true });
+    // A changed mode would otherwise make the agent write its old token.
+    stop = start({ ...offline, tokenFiles: [{ ...web(), mode: 0o400 }] });
+    await poll(statusOfFiles).toMatchObject([{ problem: 'token_file_newer' }]);
+    expect(sent()).toBe(tokenText(2));
+    await stop();
+    hub.wanted = newer;
+    stop = start({ tokenFiles });
+    await poll(statusOfFiles).toMatchObject([{ version: 2, current: true, problem: null }]);
+    await stop();
+
+    writeFileSync(join(web().path, 'send'), 'edited');
+    stop = start(offline);
+    await poll(statusOfFiles).toMatchObject([{ problem: 'state_unconfirmed' }]);
+    const advice = [await readAgentStatus(options.stateDir), await examineAgent({ stateDir: options.stateDir })];
+    expect(JSON.stringify(advice)).not.toContain('token_file_drifted');
+    await stop();
+    start({ tokenFiles });
+    await poll(statusOfFiles).toMatchObject([{ problem: 'token_file_drifted' }]);
   });
 
   it('stops calling a file current when it loses the hub', async () => {

@@ -32,11 +32,12 @@ export const wait = defineVerb<{ readonly state: string; readonly timeout?: stri
     for (;;) {
       const isLastAttempt = io.clock.monotonic() >= endMs;
       try {
-        const tokenFiles = choose((await agent.readAgentStatus(state)).tokenFiles ?? [], names);
+        const { tokenFiles: all = [], lastAnswerAt } = await agent.readAgentStatus(state);
+        const tokenFiles = choose(all, names);
         if (tokenFiles.every(({ current }) => current)) {
           return { json: { current: true, tokenFiles }, text: ['The token files are current.'] };
         }
-        if (isLastAttempt) return timedOut(tokenFiles, view);
+        if (isLastAttempt) return timedOut(tokenFiles, lastAnswerAt, view);
       } catch (error) {
         // The agent may be starting at the same time.
         if (isLastAttempt || !isRollcallError(error, 'agent_not_running')) throw error;
@@ -57,13 +58,13 @@ function choose(tokenFiles: readonly TokenFileStatus[], names: readonly string[]
   return names.length === 0 ? tokenFiles : tokenFiles.filter(({ name }) => names.includes(name));
 }
 
-function timedOut(tokenFiles: readonly TokenFileStatus[], view: View): Result {
+function timedOut(tokenFiles: readonly TokenFileStatus[], lastAnswerAt: string | null, view: View): Result {
   const json = { current: false, tokenFiles };
   const missing = tokenFiles.filter(
     ({ state, version }) => state !== 'reloaded' && state !== 'drifted' && version === null,
   );
   if (missing.length > 0) {
-    const text = formatFields(tokenFileFields(missing, view), view);
+    const text = formatFields(tokenFileFields({ tokenFiles: missing, lastAnswerAt }, view), view);
     return { json, text, exit: 3, failure: new RollcallError('token_file_missing') };
   }
   const names = tokenFiles.flatMap(({ name, current }) => (current ? [] : [name])).join(', ');

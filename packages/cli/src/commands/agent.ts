@@ -12,6 +12,7 @@ import {
 } from '@rollcall/protocol';
 import { readSettings, type SettingOptions, settingOptions } from '../config-source.ts';
 import { loadAgent } from '../optional-package.ts';
+import { byAgentClock } from '../output/agent-view.ts';
 import { leaseFields } from '../output/lease.ts';
 import { formatFields, indented, type View, wrap } from '../output/page.ts';
 import { formatProbesOf, formatServiceProbes, serviceFields } from '../output/services.ts';
@@ -147,7 +148,8 @@ export const agentNoun: Noun = {
   verbs: [start, status, wait, metrics, reload, probe, resetHostKey],
 };
 
-function formatStatus(answer: AgentStatusAnswer, view: View): string[] {
+function formatStatus(answer: AgentStatusAnswer, ownView: View): string[] {
+  const view = byAgentClock(answer, ownView);
   const { style } = view;
   const held = Object.entries(answer.held).map(([secret, at]) => `${secret} revision ${at.epoch}.${at.revision}`);
   const heartbeats = Object.entries(answer.heartbeats).map(([result, n]) => `${n} ${result}`);
@@ -177,8 +179,8 @@ function formatStatus(answer: AgentStatusAnswer, view: View): string[] {
     ...leaseFields(answer.lease, view),
     ...formatSkew(answer.skewMs ?? 0, view),
     ...formatListener(answer.listener, view),
-    ...tokenFileFields(answer.tokenFiles, view),
-    ...serviceFields(answer.services, view),
+    ...tokenFileFields(answer, view),
+    ...serviceFields(answer, view),
   ];
   return [
     style.bold(printable(answer.host)),

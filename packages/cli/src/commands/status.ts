@@ -6,6 +6,7 @@ import { countOf, formatAge } from '@rollcall/core/wording';
 import { type RotationStatus, routes } from '@rollcall/protocol';
 import { describeFailure, failureJson } from '../failure.ts';
 import { loadAgent } from '../optional-package.ts';
+import { byAgentClock } from '../output/agent-view.ts';
 import { formatFields, type View } from '../output/page.ts';
 import { formatReplicas } from '../output/replicas.ts';
 import { formatBrief, isEnded } from '../output/rotation.ts';
@@ -117,7 +118,7 @@ async function readAgent({ io, view }: Context, { state }: StatusOptions): Promi
   const status = await (await loadAgent(io)).readAgentStatus(named || DEFAULT_STATE_DIR);
   const problems = status.problems.map(({ code, hint }) => `${code}: ${hint}`);
   if (!status.hubReachable) problems.unshift('The agent cannot reach its hub.');
-  const summary = `running as ${status.host}, last heartbeat ${formatAge(status.lastAnswerAt, view.nowMs)}`;
+  const summary = `running as ${status.host}, last heartbeat ${formatAge(status.lastAnswerAt, byAgentClock(status, view).nowMs)}`;
   return { json: status, ...withProblems(summary, problems, view) };
 }
 

@@ -1,20 +1,36 @@
 /** Formats an agent's services for `agent status` and `agent probe`. */
 import { printable } from '@rollcall/core/wording';
-import type { AgentProbeAnswer, ServiceStatus } from '@rollcall/protocol';
+import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus } from '@rollcall/protocol';
 import type { View } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 
-export function serviceFields(services: readonly ServiceStatus[] | undefined, view: View): readonly [string, Cell][] {
-  return (services ?? []).map((service) => ['service', serviceCell(service, view)]);
+export function serviceFields(
+  { services = [], lastAnswerAt }: AgentStatusAnswer,
+  view: View,
+): readonly [string, Cell][] {
+  return services.map((service) => ['service', serviceCell(service, lastAnswerAt !== null, view)]);
 }
 
-function serviceCell({ name, secret, url, passed, reports, problem }: ServiceStatus, { style }: View): Cell {
-  const tokens = passed === null ? 'not probed yet' : passed ? 'accepts the right tokens' : 'accepts the WRONG tokens';
+function serviceCell(
+  { name, secret, url, passed, reports, problem }: ServiceStatus,
+  hasHeardFromHub: boolean,
+  { style }: View,
+): Cell {
+  const tokens = describeProbe(passed, hasHeardFromHub);
   const usage = reports === null ? 'no usage yet' : reports ? 'reports its callers' : 'does NOT report its callers';
   const suffix = problem === null ? '' : ` (${problem})`;
   const text = `${printable(name)}: ${secret}, ${tokens}, ${usage}, at ${printable(url)}${suffix}`;
   if (problem !== null) return { text, paint: style.bad };
-  return passed === true && reports === true ? { text, paint: style.good } : { text, paint: style.warn };
+  return hasHeardFromHub && passed === true && reports === true
+    ? { text, paint: style.good }
+    : { text, paint: style.warn };
+}
+
+/** A probe compares the service with the agent's state. Only the hub knows whether that state is right. */
+function describeProbe(passed: boolean | null, hasHeardFromHub: boolean): string {
+  if (passed === null) return 'not probed yet';
+  if (hasHeardFromHub) return passed ? 'accepts the right tokens' : 'accepts the WRONG tokens';
+  return `${passed ? 'matches' : 'differs from'} the agent's unconfirmed state`;
 }
 
 export function formatServiceProbes(

@@ -1,5 +1,5 @@
 /** How `rollcall agent status` shows token files. A problem replaces the file's state. */
-import type { TokenFileStatus } from '@rollcall/protocol';
+import type { AgentStatusAnswer, TokenFileStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { agentStatus } from '../answers.fixture.ts';
 import type { AgentPackage } from '../ports.ts';
@@ -14,9 +14,11 @@ const tokenFile: TokenFileStatus = {
   problem: null,
 };
 
-async function shown(...tokenFiles: readonly TokenFileStatus[]): Promise<string> {
+const shown = (...tokenFiles: TokenFileStatus[]) => shownWith({ tokenFiles });
+
+async function shownWith(status: Partial<AgentStatusAnswer>): Promise<string> {
   const agent = {
-    readAgentStatus: async () => ({ ...agentStatus, tokenFiles: [...tokenFiles] }),
+    readAgentStatus: async () => ({ ...agentStatus, ...status }),
   } as unknown as AgentPackage;
   const parts = { '@rollcall/agent': async () => agent };
   const run = await transcript(['agent', 'status', '--state', '/s'], { parts });
@@ -35,6 +37,21 @@ it('shows each token file of an agent', async () => {
   expect(text).toContain('token file db: fleet, token_file_drifted, at');
   expect(text).toContain('token file api: fleet version 4, written, reload pending, at');
   expect(text).not.toContain('\u001b[2J');
+});
+
+it('calls nothing up to date, right or wrong before the hub has answered', async () => {
+  const service = { name: 'web', secret: 'fleet', url: 'http://127.0.0.1/', reports: true, problem: null };
+  const status = { tokenFiles: [tokenFile], services: [true, false].map((passed) => ({ ...service, passed })) };
+  expect(await shownWith(status)).toMatch(/up to date.*right tokens.*WRONG tokens/);
+  expect(await shownWith({ ...status, lastAnswerAt: null })).toMatch(
+    /not confirmed by the hub yet.*matches the agent's unconfirmed state.*differs from the agent's unconfirmed state/,
+  );
+});
+
+it('measures ages by the clock of the agent', async () => {
+  const lastAnswerAt = '2001-01-01T00:00:00.000Z';
+  expect(await shownWith({ lastAnswerAt, now: '2001-01-01T00:00:07.000Z' })).toContain('last response 7 s ago');
+  expect(await shownWith({ lastAnswerAt })).not.toContain('last response 7 s ago');
 });
 
 it('shows nothing if there are no token files', async () => {

@@ -56,3 +56,4 @@ export {
   type Overload,
   stretchedIntervalMs,
 } from './stretch.ts';
+export { attributeProblem } from './unconfirmed-state.ts';
