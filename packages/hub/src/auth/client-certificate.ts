@@ -6,7 +6,6 @@ import { hash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { isAccepted, judgeClientCertificate } from '@rollcall/core/auth-methods';
-import { equalBytes } from '@rollcall/core/bytes';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
 import type { Readable } from '../database/trust-row.ts';
@@ -48,9 +47,9 @@ export function presentedCertificate(
   const digest = hash('sha256', peer.raw, 'base64url');
   const last = claimedHost === null ? undefined : hub.registry.get(claimedHost)?.certificate;
   if (last?.digest === digest) return keep(socket, last);
-  return findCertificate(hub.db, hub.vault, peer.serialNumber.toLowerCase()).then(
+  return findCertificate(hub.db, hub.vault, { serial: peer.serialNumber.toLowerCase(), der: peer.raw }).then(
     (record) => {
-      if (record?.use !== 'client' || !equalBytes(record.certificate, peer.raw)) return keep(socket, null);
+      if (record?.use !== 'client') return keep(socket, null);
       const { host, incarnation, authority, issued_at: issuedAtMs, not_after: notAfterMs } = record;
       return keep(socket, { digest, host, incarnation, authority, issuedAtMs, notAfterMs });
     },

@@ -1,4 +1,4 @@
-import { createPublicKey } from 'node:crypto';
+import { createPublicKey, X509Certificate } from 'node:crypto';
 import type { IncomingHttpHeaders, RequestListener } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net';
@@ -138,6 +138,26 @@ describe('nothing is sent to', () => {
     const served = await serve(certificatePem, asked);
     await expect(ask(served.address)).rejects.toEqual(refused('listener_untrusted', { reason }));
     expect(served.requests).toEqual([]);
+  });
+
+  it("a forged certificate with the serial of the host's own", async () => {
+    const own = await certificateOf(host, asked);
+    const attacker = newRequest();
+    const { certificatePem } = issueCertificate({
+      authority: hub.authorities.issuing.authority,
+      ...publicOf(attacker),
+      commonName: 'agent-7',
+      uri: listenerId('fleet.example', 'agent-7'),
+      usage: 'serverAuth',
+      nowMs: hub.wall.now(),
+      lifetimeMs: DAY_MS,
+      random: (length) => Buffer.from(new X509Certificate(own).serialNumber.padStart(2 * length, '0'), 'hex'),
+    });
+    expect(new X509Certificate(certificatePem).serialNumber).toBe(new X509Certificate(own).serialNumber);
+    const forged = await serve(certificatePem, attacker);
+    await expect(ask(forged.address)).rejects.toEqual(refused('listener_untrusted', { reason: 'not_on_record' }));
+    expect(forged.requests).toEqual([]);
+    expect((await ask((await serve(own, asked)).address)).status).toBe(200);
   });
 
   it('a listener with the right name, but a certificate of another authority', async () => {

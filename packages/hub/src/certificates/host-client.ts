@@ -66,14 +66,15 @@ export function createHostClient(
       const socket = await connectTls(request.address, clock, timeouts.connectTimeoutMs);
       try {
         const { trustDomain } = hub.authorities.issuing.authority;
+        const chain = presentedChain(socket);
         const { serial } = judgeListenerCertificate({
-          chain: presentedChain(socket),
+          chain,
           bundle: hub.authorities.roots,
           trustDomain,
           host: request.host,
           nowMs: hub.clock.now(),
         });
-        await assertCurrentIncarnation(hub, request.host, serial);
+        await assertCurrentIncarnation(hub, request.host, { serial, der: chain[0] ?? new Uint8Array() });
         return await exchange(socket, request, clock, timeouts.hostAnswerTimeoutMs);
       } finally {
         socket.destroy();
@@ -86,9 +87,13 @@ export function createHostClient(
  * Throws for a certificate of a former incarnation, or one that this hub has not recorded. It may belong to an attacker
  * even if its chain is valid.
  */
-async function assertCurrentIncarnation({ db, vault, trust }: Store, id: string, serial: string): Promise<void> {
+async function assertCurrentIncarnation(
+  { db, vault, trust }: Store,
+  id: string,
+  leaf: { readonly serial: string; readonly der: Uint8Array },
+): Promise<void> {
   const host = await findHost(db, vault, id);
-  const certificate = await findCertificate(db, vault, serial);
+  const certificate = await findCertificate(db, vault, leaf);
   if (certificate === undefined || certificate.host !== id)
     throw new RollcallError('listener_untrusted', { reason: 'not_on_record' });
   if (host?.status !== 'active') throw new RollcallError('listener_untrusted', { reason: 'host_not_active' });

@@ -8,7 +8,6 @@ import { acceptTime } from '../admin/accept-time.ts';
 import { listAudit } from '../audit/audit.ts';
 import { addExisting, attackerBearer, createHostKey, createTestHost, joinNew, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
-import { findCertificate } from '../registry/certificates.ts';
 import { acceptFirstUse } from './accept-first-use.ts';
 import { addHost, rejoinHost } from './add-host.ts';
 import { certify, joinBodyWith, leafOf, newRequest, proofBody } from './certificate.fixture.ts';
@@ -30,6 +29,9 @@ const certified = (body: CertificateBody) => codeOf(certify(hub, body));
 const issued = async () => (await auditOf(hub)).filter((line) => line.startsWith('certificate'));
 const challenge = (id: string) =>
   challengeHost(hub, { host: id, purpose: 'certificate', suite: 'x-wing' }, host.key.public.bytes).challenge;
+
+const recordOf = (serial: string) =>
+  hub.db.selectFrom('certificates').selectAll().where('serial', '=', serial).executeTakeFirst();
 
 describe('a certificate for the owner of the pinned key', () => {
   it('is for a listener, and has the key of the request and the name of the host', async () => {
@@ -58,7 +60,7 @@ describe('a certificate for the owner of the pinned key', () => {
 
   it('is stored with host, incarnation, key and kind of proof, and is audited', async () => {
     const { serial, spkiSha256 } = leafOf(await certify(hub, proofBody(hub, host, asked.csr)));
-    expect(await findCertificate(hub.db, hub.vault, serial)).toMatchObject({
+    expect(await recordOf(serial)).toMatchObject({
       host: 'agent-7',
       incarnation: 1,
       use: 'listener',
@@ -103,10 +105,10 @@ describe('a certificate for the owner of the pinned key', () => {
     const { serial } = leafOf(await certify(hub, proofBody(hub, host, asked.csr)));
     await hub.wall.advance(DAY_MS + limits.endedCertificatesKeptMs - HOUR_MS);
     await certify(hub, proofBody(hub, host, newRequest().csr));
-    expect(await findCertificate(hub.db, hub.vault, serial)).toBeDefined();
+    expect(await recordOf(serial)).toBeDefined();
     await hub.wall.advance(2 * HOUR_MS);
     await certify(hub, proofBody(hub, host, newRequest().csr));
-    expect(await findCertificate(hub.db, hub.vault, serial)).toBeUndefined();
+    expect(await recordOf(serial)).toBeUndefined();
   });
 });
 
@@ -351,7 +353,7 @@ describe('a certificate for a host that joins', () => {
   it('is in the same response, and belongs to the new incarnation', async () => {
     const { token = '' } = await rejoinHost(hub, 'agent-7', undefined, operator);
     const { serial } = leafOf(await joinHost(hub, joinBodyWith(host, token, asked.csr), '192.0.2.1'));
-    expect(await findCertificate(hub.db, hub.vault, serial)).toMatchObject({ incarnation: 2, proof: 'join-token' });
+    expect(await recordOf(serial)).toMatchObject({ incarnation: 2, proof: 'join-token' });
   });
 
   it('is the same if the host repeats the request, but the token is not valid for another request', async () => {
@@ -387,7 +389,7 @@ describe('a certificate for a host that joins', () => {
   it('is deleted with the host', async () => {
     const { serial } = leafOf(await certify(hub, proofBody(hub, host, asked.csr)));
     await removeHost(hub, 'agent-7', operator);
-    expect(await findCertificate(hub.db, hub.vault, serial)).toBeUndefined();
+    expect(await recordOf(serial)).toBeUndefined();
   });
 });
 

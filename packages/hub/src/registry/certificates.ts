@@ -1,5 +1,6 @@
 /** Certificates issued to hosts, with the incarnation of the host and how it proved its identity. */
 
+import { equalBytes } from '@rollcall/core/bytes';
 import { sql } from 'kysely';
 import type { CertificatesTable } from '../database/certificate-tables.ts';
 import { readPages } from '../database/read-pages.ts';
@@ -16,11 +17,19 @@ export async function insertCertificates(tx: Tx, vault: Vault, records: readonly
     .execute();
 }
 
-/** Throws `store_unreadable`. */
-export async function findCertificate(db: Db, vault: Vault, serial: string): Promise<CertificateRecord | undefined> {
+/**
+ * The record of exactly these bytes. A serial alone proves nothing: an attacker with an authority's key can reuse it.
+ * Throws `store_unreadable`.
+ */
+export async function findCertificate(
+  db: Db,
+  vault: Vault,
+  { serial, der }: { readonly serial: string; readonly der: Uint8Array },
+): Promise<CertificateRecord | undefined> {
   // Runs for new connections, where the query builder would cost more than the query.
   const [row] = (await sql<CertificatesTable>`select * from certificates where serial = ${serial}`.execute(db)).rows;
-  return row === undefined ? undefined : openRow<CertificatesTable>(vault, 'certificates', row);
+  const record = row === undefined ? undefined : openRow<CertificatesTable>(vault, 'certificates', row);
+  return record !== undefined && equalBytes(record.certificate, der) ? record : undefined;
 }
 
 /** Unexpired certificates of these hosts and keys, newest first. A damaged row is left out, so the host gets a new one. */
