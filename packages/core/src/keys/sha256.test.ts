@@ -13,6 +13,12 @@ test('SHA-256 of abc (FIPS 180-4)', () => {
 });
 
 describe('HMAC-SHA256', () => {
+  function withReusedBuffers(key: Uint8Array, message: Uint8Array): Uint8Array {
+    const hmac = new HmacSha256(key, message.length + 8);
+    hmac.message.fill(9).set(message);
+    return hmac.mac(message.length);
+  }
+
   const groups = readWycheproof<{ key: string; msg: string; tag: string }>('hmac_sha256_test.json');
 
   // Skipped without the published test vectors, which are not part of this repository.
@@ -20,8 +26,10 @@ describe('HMAC-SHA256', () => {
     let cases = 0;
     for (const { tagSize, tests } of groups ?? []) {
       for (const { key, msg, tag, result, tcId } of tests) {
-        const mac = encodeHex(hmacSha256(unhex(key), unhex(msg)).subarray(0, tagSize / 8));
-        expect(mac === tag ? 'valid' : 'invalid', `case ${tcId}`).toBe(result);
+        for (const hmac of [hmacSha256, withReusedBuffers]) {
+          const mac = encodeHex(hmac(unhex(key), unhex(msg)).subarray(0, tagSize / 8));
+          expect(mac === tag ? 'valid' : 'invalid', `case ${tcId}`).toBe(result);
+        }
         cases += 1;
       }
     }
@@ -36,6 +44,7 @@ describe('HMAC-SHA256', () => {
           .update(concatBytes(...parts))
           .digest();
         expect(encodeHex(hmacSha256(key, ...parts))).toBe(expected.toString('hex'));
+        expect(encodeHex(withReusedBuffers(key, concatBytes(...parts)))).toBe(expected.toString('hex'));
       }),
       { numRuns: 500 },
     );

@@ -1,4 +1,4 @@
-/** SHA-256 and HMAC-SHA256, optimized for short messages. */
+/** SHA-256 and HMAC-SHA256. */
 import { createHmac, hash } from 'node:crypto';
 
 export const SHA256_BYTES = 32;
@@ -14,23 +14,17 @@ export function sha256Hex(bytes: Uint8Array): string {
 
 /** HMAC-SHA256 (RFC 2104) of the concatenated parts. */
 export function hmacSha256(key: Uint8Array, ...parts: readonly Uint8Array[]): Uint8Array {
-  let length = 0;
-  for (const part of parts) length += part.length;
-  if (length > SHORT_MESSAGE_BYTES) return hmacOfLongMessage(key, parts);
-  shortMessages.rekey(key);
-  let at = 0;
-  for (const part of parts) {
-    shortMessages.message.set(part, at);
-    at += part.length;
-  }
-  return shortMessages.mac(length);
+  const hmac = createHmac('sha256', key);
+  for (const part of parts) hmac.update(part);
+  return new Uint8Array(hmac.digest());
 }
 
 const BLOCK_BYTES = 64;
 
 /**
  * HMAC-SHA256 with reused buffers: write a message into `message`, then call `mac`. Its two `hash` calls are much
- * faster than `createHmac`, which creates an OpenSSL context for each MAC.
+ * faster than `createHmac`, which creates an OpenSSL context for each MAC. Only host tokens and rows use it, because the
+ * hub verifies thousands of those each second.
  */
 export class HmacSha256 {
   /** Write the message here. */
@@ -47,10 +41,6 @@ export class HmacSha256 {
     this.#outer = Buffer.alloc(BLOCK_BYTES + SHA256_BYTES);
     this.#mac = Buffer.alloc(SHA256_BYTES);
     this.message = this.#inner.subarray(BLOCK_BYTES);
-    this.rekey(key);
-  }
-
-  rekey(key: Uint8Array): void {
     const block = key.length > BLOCK_BYTES ? sha256(key) : key;
     for (let at = 0; at < BLOCK_BYTES; at += 1) {
       const byte = at < block.length ? (block[at] as number) : 0;
@@ -79,16 +69,4 @@ export class HmacSha256 {
 export function writeLatin1(target: Uint8Array, text: string, at: number): number {
   for (let index = 0; index < text.length; index += 1) target[at + index] = text.charCodeAt(index);
   return text.length;
-}
-
-/** Longer than the inputs of key derivation and of the HPKE key schedule. */
-const SHORT_MESSAGE_BYTES = 512;
-
-/** Shared by all calls of `hmacSha256`. They are synchronous, so they cannot overlap. */
-const shortMessages = new HmacSha256(new Uint8Array(), SHORT_MESSAGE_BYTES);
-
-function hmacOfLongMessage(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
-  const hmac = createHmac('sha256', key);
-  for (const part of parts) hmac.update(part);
-  return new Uint8Array(hmac.digest());
 }
