@@ -30,11 +30,11 @@ import {
   fingerprint,
   generateHostKey,
   HostKeyPair,
+  HubKey,
   openBase,
   openDelivery,
   parseAssignment,
   parseHostPublicKey,
-  restoreHubKey,
   sealChallenge,
   sealDelivery,
   signStatement,
@@ -178,7 +178,7 @@ describe('hub', () => {
       host,
       assignment: parseAssignment(parseJson(payload)),
       recipient: hostKey.public,
-      hubKey: restoreHubKey(unhex(seed), record),
+      hubKey: new HubKey(unhex(seed), record),
       random: () => unhex(ephemeralIkm),
     });
     expect(again).toEqual(envelope);
@@ -189,7 +189,7 @@ describe('hub', () => {
     const { kind, body, epoch, time } = signed;
     const context = { hubRoot: unhex(root), highestSerial: 0 };
     expect(verifyStatement(signed, context)).toMatchObject({ kind, body, epoch, time });
-    expect(signStatement({ kind, body, epoch, time, hubKey: restoreHubKey(unhex(seed), record) })).toEqual(signed);
+    expect(signStatement({ kind, body, epoch, time, hubKey: new HubKey(unhex(seed), record) })).toEqual(signed);
     const text = `rollcall/statement/v1\0${kind}\0${JSON.stringify({ body, epoch, time })}`;
     expect(Buffer.from(text).toString('hex')).toBe(message);
     expectSigned(Buffer.from(signed.hubKey.public, 'base64url'), [unhex(message)], signed.sig);

@@ -5,15 +5,7 @@ import type { JsonValue } from '../json.ts';
 import { ed25519PublicKey } from '../keys/ed25519.ts';
 import { faultOf, refusalOf } from '../refusal.fixture.ts';
 import { seededRandom } from '../testing/seeded-random.ts';
-import {
-  certifyHubKey,
-  createHubKey,
-  createHubRoot,
-  HubKey,
-  HubRoot,
-  restoreHubKey,
-  verifyHubKeyRecord,
-} from './hub-key.ts';
+import { certifyHubKey, createHubKey, createHubRoot, HubKey, HubRoot, verifyHubKeyRecord } from './hub-key.ts';
 
 const random = seededRandom('hub key');
 const root = createHubRoot(random);
@@ -34,7 +26,7 @@ describe('a hub key record', () => {
   test('can be created from the public key alone', () => {
     const seed = random(32);
     const record = certifyHubKey(root, ed25519PublicKey(seed), 3);
-    expect(restoreHubKey(seed, record).serial).toBe(3);
+    expect(new HubKey(seed, record).serial).toBe(3);
     expect(verifyHubKeyRecord(record, root.public, 3).serial).toBe(3);
   });
 
@@ -75,15 +67,15 @@ describe('a hub key record', () => {
 test('root and key are restored from their seeds', () => {
   expect(new HubRoot(root.private.reveal()).public).toEqual(root.public);
   expect(new HubRoot(root.private).public).toEqual(root.public);
-  expect(restoreHubKey(hubKey.private.reveal(), hubKey.record).record).toEqual(hubKey.record);
-  expect(restoreHubKey(hubKey.private, hubKey.record).record).toEqual(hubKey.record);
-  expect(refusalOf(() => restoreHubKey(random(32), hubKey.record))).toBe('malformed_key');
-  expect(faultOf(() => restoreHubKey(random(32), hubKey.record))).toBe('public');
+  expect(new HubKey(hubKey.private.reveal(), hubKey.record).record).toEqual(hubKey.record);
+  expect(new HubKey(hubKey.private, hubKey.record).record).toEqual(hubKey.record);
+  expect(refusalOf(() => new HubKey(random(32), hubKey.record))).toBe('malformed_key');
+  expect(faultOf(() => new HubKey(random(32), hubKey.record))).toBe('public');
 });
 
 test('a key of another kind is refused, by the compiler and at run time', () => {
   // @ts-expect-error a root is not a hub key
-  expect(() => restoreHubKey(root.private, hubKey.record)).toThrow(TypeError);
+  expect(() => new HubKey(root.private, hubKey.record)).toThrow(TypeError);
   // @ts-expect-error a hub key cannot sign its successor
   expect(() => certifyHubKey(hubKey, hubKey.public, 3)).toThrow(TypeError);
   expect(() => certifyHubKey(root, hubKey.public, 0)).toThrow(TypeError);

@@ -35,6 +35,13 @@ export interface VerifiedHubKey {
   readonly serial: number;
 }
 
+interface UnverifiedHubKey {
+  readonly kid: string;
+  readonly public: Uint8Array;
+  readonly serial: number;
+  readonly rootSig: Uint8Array;
+}
+
 /** The hub root key pair. Keep it off the hub's machine. */
 export class HubRoot {
   readonly public: Uint8Array;
@@ -92,10 +99,6 @@ export function createHubKey(random: (n: number) => Uint8Array, root: HubRoot, s
   return new HubKey(seed, certifyHubKey(root, ed25519PublicKey(seed), serial));
 }
 
-export function restoreHubKey(seed: Uint8Array | SecretBytes<'hub-key'>, record: JsonValue): HubKey {
-  return new HubKey(seed, record);
-}
-
 /** Signs a hub key with the root, which needs only the public half. */
 export function certifyHubKey(root: HubRoot, publicKey: Uint8Array, serial: number): HubKeyRecord {
   if (!(root instanceof HubRoot)) throw new TypeError('certifyHubKey: root must be a hub root');
@@ -119,7 +122,7 @@ export function verifyHubKeyRecord(record: JsonValue, root: Uint8Array, minSeria
 }
 
 /** Checks only the syntax, not the signature; throws `malformed_json` or `malformed_key`. */
-export function parseRecord(record: JsonValue | undefined): VerifiedHubKey & { readonly rootSig: Uint8Array } {
+export function parseRecord(record: JsonValue | undefined): UnverifiedHubKey {
   const value = readObject(record, 'hubKey');
   const publicKey = parseEd25519PublicKey(readBytes(readMember(value, 'public'), 'public', ED25519_KEY_BYTES));
   const kid = readText(readMember(value, 'kid'), 'kid', 64);

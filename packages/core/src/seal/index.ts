@@ -43,7 +43,6 @@ export {
   HubKey,
   type HubKeyRecord,
   HubRoot,
-  restoreHubKey,
   type VerifiedHubKey,
   verifyHubKeyRecord,
 } from './hub-key.ts';

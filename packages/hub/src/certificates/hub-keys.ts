@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
 import { parseJson } from '@rollcall/core/json';
 import { ed25519PublicKey, type HubRootFile, SecretBytes } from '@rollcall/core/keys';
-import { type HubKey, type HubKeyRecord, restoreHubKey } from '@rollcall/core/seal';
+import { HubKey, type HubKeyRecord } from '@rollcall/core/seal';
 import type { HubKeysTable } from '../database/certificate-tables.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import { openRow, sealRow } from '../database/trust-row.ts';
@@ -111,7 +111,7 @@ export async function readHubKeys(db: Db, vault: Vault): Promise<HubKeys> {
     const serverKey = new SecretBytes('server', vault.decrypt(place(row.kid, 'server_key'), row.server_key_ciphertext));
     const keys = { seed, serverKey, public: ed25519PublicKey(seed.reveal()), spki: hashSpki(serverKey) };
     if (row.record === null) pendingBySerial.set(row.serial, keys);
-    else current = { ...keys, hubKey: restoreHubKey(seed, parseJson(row.record)) };
+    else current = { ...keys, hubKey: new HubKey(seed, parseJson(row.record)) };
   }
   if (current === undefined) throw new RollcallError('store_unreadable', { table: 'hub_keys', row: '' });
   // An attacker may put back an old pending row, so that the hub announces a TLS key that has leaked since.

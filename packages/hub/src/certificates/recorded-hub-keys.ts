@@ -3,7 +3,7 @@ import { decodeBase64url, encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { parseJson } from '@rollcall/core/json';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { TrustRecord } from '@rollcall/core/pins';
-import { restoreHubKey } from '@rollcall/core/seal';
+import { HubKey } from '@rollcall/core/seal';
 import { appendAudit, hubActor } from '../audit/audit.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
@@ -44,7 +44,7 @@ export async function loadHubKeys(
     seed: new SecretBytes('hub-key', bytesOf(parts[0])),
     serverKey: new SecretBytes('server', bytesOf(parts[1])),
   };
-  const { record } = restoreHubKey(keys.seed, parseJson(bytesOf(parts[2])));
+  const { record } = new HubKey(keys.seed, parseJson(bytesOf(parts[2])));
   await transact(db, async (tx) => {
     // Another replica may have been faster.
     if (!isLost(await readHubKeys(tx, vault))) return;

@@ -13,7 +13,8 @@ import {
 } from '../registry/host-keys.ts';
 import { findHost, type HostRecord, listRegistry, putHosts, readHost, updateHost } from '../registry/hosts.ts';
 import { findJoinToken, insertJoinTokens, revokeJoinTokens, spendJoinToken } from '../registry/join-tokens.ts';
-import { findAssignment, issueRevisions, listAssignments, writeAssignments } from '../secrets/assignments.ts';
+import { findAssignment } from '../secrets/assignments.fixture.ts';
+import { issueRevisions, listAssignments, writeAssignments } from '../secrets/assignments.ts';
 import { findRotation, findRunning, insertRotation, updateRotation } from '../secrets/rotations.ts';
 import {
   createVersion,

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { createTestHost, joinNew, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, operator, type TestHub } from '../hub.fixture.ts';
-import { findAssignment } from '../secrets/assignments.ts';
+import { findAssignment } from '../secrets/assignments.fixture.ts';
 import { addHost } from './add-host.ts';
 import { type Proofs, writeProofs } from './record-proofs.ts';
 import { suspendHost } from './suspend-host.ts';

@@ -68,11 +68,6 @@ export async function deleteInventory(tx: Tx, host: string): Promise<void> {
   await tx.deleteFrom('inventories').where('host', '=', host).execute();
 }
 
-export async function findCeilings(db: Db, vault: Vault, host: string): Promise<HostInventory['ceilings']> {
-  const row = await db.selectFrom('ceilings').selectAll().where('host', '=', host).executeTakeFirst();
-  return row === undefined ? null : openCeilings(vault, row);
-}
-
 export async function listCeilings(db: Db, vault: Vault, filter = everyHost): Promise<Map<string, string>> {
   const query = db.selectFrom('ceilings').selectAll().where(filter('host'));
   return new Map(await readPages(query, ['host'], (row) => [row.host, openCeilings(vault, row)] as const));

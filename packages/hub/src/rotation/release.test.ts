@@ -9,7 +9,7 @@ import { addHost, rejoinHost } from '../hosts/add-host.ts';
 import { evictHost, removeHost } from '../hosts/end-host.ts';
 import { showHost } from '../hosts/show-host.ts';
 import { codeOf, createTestHub, DAY_MS, operator, type TestHub } from '../hub.fixture.ts';
-import { findAssignment } from '../secrets/assignments.ts';
+import { findAssignment } from '../secrets/assignments.fixture.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { excludeRotation } from './change-rotation.ts';
 import { changeParticipants, createSecret } from './create-secret.ts';

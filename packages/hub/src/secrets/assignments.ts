@@ -23,22 +23,6 @@ export interface AssignmentRecord {
   readonly ackedAt: number | null;
 }
 
-/** Throws `store_unreadable` for a damaged row: a forged one could send the host back to an old version. */
-export async function findAssignment(
-  db: Db,
-  vault: Vault,
-  host: string,
-  secret: string,
-): Promise<AssignmentRecord | undefined> {
-  const row = await db
-    .selectFrom('assignments')
-    .selectAll()
-    .where('host', '=', host)
-    .where('secret', '=', secret)
-    .executeTakeFirst();
-  return row === undefined ? undefined : decode(vault, row);
-}
-
 export interface StoredAssignment {
   readonly secret: string;
   readonly assignment: Readable<AssignmentRecord>;
