@@ -62,7 +62,13 @@ const longInCi = [
   'tests/e2e/expired-authority.test.ts',
   'tests/e2e/hub-keys.test.ts',
   'tests/e2e/interoperation/prometheus.test.ts',
+  'tests/e2e/quickstart.test.ts',
   'tests/e2e/recovery.test.ts',
+  'tests/sim/audit-log/scenario.test.ts',
+  'tests/sim/certificates/scenario.test.ts',
+  'tests/sim/leases/scenario.test.ts',
+  'tests/sim/rehearsals/scenario.test.ts',
+  'tests/sim/reverted-hosts/scenario.test.ts',
 ];
 
 const e2e = { testTimeout: 120_000, hookTimeout: 60_000, globalSetup: 'scripts/bundle.ts' } as const;
@@ -102,7 +108,13 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'sim', include: ['tests/sim/**/*.test.ts'], exclude: long, testTimeout: 900_000, ...everyCore },
+        test: {
+          name: 'sim',
+          include: ['tests/sim/**/*.test.ts'],
+          exclude: [...long, ...longInCi],
+          testTimeout: 900_000,
+          ...everyCore,
+        },
       },
       {
         extends: true,
