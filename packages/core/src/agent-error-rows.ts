@@ -23,7 +23,7 @@ export const agentRows = {
   commands_refused: [502, 1, 'The host\'s listener rejects commands from this hub.', 'The host may not have its keys yet. See `rollcall agent status` there.', 'retry'],
   hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and its load.', 'retry'],
   hub_failed: [502, 1, 'The hub reported a failure of its own, such as a full disk.', 'The problem is on the hub, not on this host. Run `rollcall hub status` on the hub\'s machine, and read the hub\'s log.', 'retry'],
-  pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or allow first use for this host.'],
+  pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or see `rollcall pin accept-first-use --help`.'],
   pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. Approve the key there, or let the host rejoin.'],
   pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
   listener_no_credential: [409, 3, 'The listener stays closed, because this host has no key to check callers with.', 'It opens automatically after the first delivery from the hub. See `rollcall agent status`.'],

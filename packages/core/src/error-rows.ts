@@ -88,7 +88,7 @@ export const rows = {
   // --- Pins
   malformed_fingerprint: [400, 2, 'Incomplete fingerprint.', 'Give all 64 lowercase hex digits, as `rollcall agent status` prints them on the host.'],
   fingerprint_mistyped: [409, 3, 'The fingerprint differs slightly from one that the host published.', 'Copy the whole fingerprint from `rollcall agent status` on the host.'],
-  fingerprint_mismatch: [409, 3, 'The pinned key has a different fingerprint.', 'Compare `rollcall pin show` with `rollcall agent status` on the host. If they differ, the pinned key may be an attacker\'s: `rollcall pin approve`.'],
+  fingerprint_mismatch: [409, 3, 'The pinned key has a different fingerprint.', 'Compare `rollcall pin show` with `rollcall agent status` on the host. If they differ, the pinned key may be an attacker\'s. Replace it: `rollcall pin approve HOST --fingerprint FINGERPRINT`.'],
   pin_unchanged: [409, 3, 'This key is already pinned.', 'There is nothing to approve. Confirm a key that was pinned on first use with `rollcall pin confirm`.'],
   pin_unconfirmed: [409, 3, 'The host\'s key was pinned on first use and is not confirmed.', 'Compare the fingerprint on the host, then run `rollcall pin confirm`.'],
   host_key_frozen: [409, 3, 'The host key cannot change, because the host\'s disk was copied or restored.', 'On the hub, `rollcall pin show HOST` lists the next steps.'],
@@ -97,13 +97,13 @@ export const rows = {
   recovery_required: [409, 3, 'The host missed a rotation of the master key and must recover first.', 'The agent does this automatically. If the error stays, check `rollcall pin show HOST` on the hub.'],
   pin_absent: [409, 3, 'The host has no pinned key.', 'It gets one when it joins, by approval, or on first use.'],
   pin_not_pending: [404, 1, 'No such key change is pending for this host.', 'See `rollcall pin list`.'],
-  host_not_joined: [409, 3, 'This host must join first.', 'Create a join token: `rollcall host rejoin`.'],
+  host_not_joined: [409, 3, 'This host must join first.', 'Create a join token with `rollcall host rejoin HOST`, and start the agent with it.'],
   exposure_not_acknowledged: [409, 3, 'More hosts are exposed than you acknowledged.', 'Review `rollcall pin exposure`, then repeat the command with its count.'],
   nothing_eligible: [409, 3, 'No host can be pinned on first use.', 'See the reasons in `rollcall pin exposure`.'],
   window_out_of_bounds: [400, 2, 'The time is too early or too late.', 'Choose a time within the bounds that this error lists.'],
 
   // --- Auth methods
-  no_auth_method_left: [409, 3, 'No accepted auth method could replace this one.', 'Hosts need host-token or mtls, and nothing is stronger than mtls. Allow another method first: `rollcall auth-method allow`. To lock a host out: `rollcall host suspend HOST`.'],
+  no_auth_method_left: [409, 3, 'No accepted auth method could replace this one.', 'Hosts need host-token or mtls, and nothing is stronger than mtls. Allow another method first: `rollcall auth-method allow METHOD --reason TEXT`. To lock a host out: `rollcall host suspend HOST`.'],
   auth_method_in_use: [409, 3, 'These hosts have no other accepted auth method.', 'Disable it in phases: `rollcall disable METHOD`. Or continue without the hosts: --exclude NAME….'],
   auth_method_disabled: [409, 3, 'This auth method is already disabled for the fleet.', 'See why: `rollcall auth-method list`.'],
   auth_method_undecided: [404, 1, 'This host has no override for this auth method.', 'See the rules: `rollcall auth-method list`.'],
@@ -125,7 +125,7 @@ export const rows = {
   phase_blocked: [409, 3, 'The phase cannot end yet.', '`rollcall rotation status` lists each blocker and the fix.'],
   no_rollback: [409, 3, 'The rotation can no longer be rolled back.', 'Rotate to a new version: `rollcall rotation start`.'],
   no_rehearsal: [409, 1, 'Only shared tokens can be rehearsed. Other rotations cannot be undone completely.', 'For the master key, `rollcall host list` shows the hosts that are offline or have no pinned key.'],
-  only_a_rehearsal: [409, 3, 'This is a rehearsal, which only the hub advances.', 'End it early with `rollcall rotation rollback`, or replace it with a real rotation: `rollcall rotation start`.'],
+  only_a_rehearsal: [409, 3, 'This is a rehearsal, which only the hub advances.', 'End it early with `rollcall rotation rollback NAME --reason TEXT`, or replace it with a real rotation: `rollcall rotation start NAME`.'],
   rehearsal_unknown: [404, 1, 'There is no such rehearsal.', 'See `rollcall rotation rehearsals`.'],
   rehearsal_too_long: [400, 2, 'A phase of a rehearsal can last at most 30 days.', 'Choose a shorter --observe or --phase-timeout.'],
   schedule_invalid: [400, 2, 'The schedule is not a cron expression, or never matches.', 'Use five fields in UTC: minute, hour, day, month and weekday. For 09:00 on Mondays: --schedule "0 9 * * 1".'],

@@ -102,7 +102,8 @@ const show = defineVerb({
 const evict = defineVerb<YesOptions & { readonly ban?: boolean }>({
   usage: 'evict <host>',
   summary: 'Revoke all credentials of a host',
-  details: 'Takes effect immediately. The host stays in the registry.',
+  details:
+    'Takes effect immediately, and deletes the pinned key. The host stays in the registry, and needs a new join token to return.',
   examples: ['rollcall host evict agent-7', 'rollcall host evict agent-7 --ban --yes'],
   options: [{ flags: '--ban', description: 'also prevent the host from rejoining' }, yesOption],
   run: async (context, [id], options) => {

@@ -64,8 +64,9 @@ interface RollbackOptions {
 
 export const rollback: Verb = defineVerb<RollbackOptions>({
   usage: 'rollback <rotation>',
-  summary: 'Return to the old version of a shared token',
-  details: 'Possible only before the disable phase.',
+  summary: 'Undo a running rotation',
+  details:
+    'Possible only before the disable phase, and only if the rotation has no deadline. You cannot roll back a rotation of the master key.',
   examples: ["rollcall rotation rollback shared-token --reason 'breaks the deploy job'"],
   options: [
     { flags: '--reason <text>', description: 'reason for the audit log', required: true },

@@ -105,7 +105,7 @@ async function confirmDisable(context: Context, id: string, options: AdvanceOpti
 
 const retire = defineVerb<RetireOptions>({
   usage: 'retire [rotation]',
-  summary: 'Permanently destroy the old version',
+  summary: 'Permanently destroy the old version of the master key',
   details: 'Defaults to the rotation of the master key. Exits 3 and lists the blockers if there are any.',
   examples: ['rollcall rotation retire', 'rollcall rotation retire master --now --exclude agent-9 --yes'],
   options: [

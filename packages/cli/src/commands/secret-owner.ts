@@ -15,7 +15,7 @@ interface OwnerOptions {
 
 export const owner = defineVerb<OwnerOptions>({
   usage: 'owner <secret> [place]',
-  summary: 'Record from where new machines get a secret',
+  summary: 'Record where new machines get a secret from',
   details:
     'If a host comes back with an older version than it had, the hub reports it as reverted and names this place. Without a place, lists the owners.',
   examples: [

@@ -1,6 +1,6 @@
 /**
  * HPKE (RFC 9180) in base mode for single messages, with the KEM of the host key, HKDF-SHA256 and AES-256-GCM. Uses
- * the synchronous functions of node:crypto, which are about ten times faster than WebCrypto.
+ * the synchronous functions of node:crypto, which are several times faster than WebCrypto.
  */
 import { concatBytes, utf8 } from '../bytes.ts';
 import { RollcallError } from '../errors.ts';
