@@ -2,6 +2,7 @@
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { TokenFileStatus } from '@rollcall/protocol';
+import { type StateOptions, stateDirOf, stateOption } from '../agent-state.ts';
 import { loadAgent } from '../optional-package.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { tokenFileFields } from '../output/token-files.ts';
@@ -11,28 +12,24 @@ import { defineVerb, type Result } from '../verb.ts';
 
 const DEFAULT_TIMEOUT = '30s';
 
-export const stateOption = { flags: '--state <dir>', description: 'state directory of the agent', required: true };
-
-export const wait = defineVerb<{ readonly state: string; readonly timeout?: string }>({
+export const wait = defineVerb<StateOptions & { readonly timeout?: string }>({
   usage: 'wait [token-file...]',
   summary: 'Wait until the token files are current',
   details:
     'Run it before a program starts. Defaults to all token files. After the timeout, it exits 0 with a warning if the files exist, so that a host can boot while the hub is down. It exits 3 if a file is missing.',
-  examples: [
-    'rollcall agent wait --state /var/lib/rollcall-agent',
-    'rollcall agent wait web --state /var/lib/rollcall-agent --timeout 1m',
-  ],
+  examples: ['rollcall agent wait', 'rollcall agent wait web --timeout 1m'],
   options: [
     stateOption,
     { flags: '--timeout <duration>', description: `how long to wait (default: ${DEFAULT_TIMEOUT})` },
   ],
-  run: async ({ io, view }, names, { state, timeout = DEFAULT_TIMEOUT }) => {
+  run: async ({ io, view }, names, options) => {
+    const { timeout = DEFAULT_TIMEOUT } = options;
     const endMs = io.clock.monotonic() + durationOption('--timeout', timeout);
     const agent = await loadAgent(io);
     for (;;) {
       const isLastAttempt = io.clock.monotonic() >= endMs;
       try {
-        const { tokenFiles: all = [], lastAnswerAt } = await agent.readAgentStatus(state);
+        const { tokenFiles: all = [], lastAnswerAt } = await agent.readAgentStatus(stateDirOf(io, options));
         const tokenFiles = choose(all, names);
         if (tokenFiles.every(({ current }) => current)) {
           return { json: { current: true, tokenFiles }, text: ['The token files are current.'] };

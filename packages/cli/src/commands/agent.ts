@@ -10,6 +10,7 @@ import {
   agentMetricTable,
   readAgentConfig,
 } from '@rollcall/protocol';
+import { type StateOptions, stateDirOf, stateOption } from '../agent-state.ts';
 import { readSettings, type SettingOptions, settingOptions } from '../config-source.ts';
 import { loadAgent } from '../optional-package.ts';
 import { byAgentClock } from '../output/agent-view.ts';
@@ -21,7 +22,7 @@ import { tokenFileFields } from '../output/token-files.ts';
 import type { AgentPackage } from '../ports.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, yesOption } from '../verb.ts';
-import { stateOption, wait } from './agent-wait.ts';
+import { wait } from './agent-wait.ts';
 
 const start = defineVerb<SettingOptions>({
   usage: 'start',
@@ -51,26 +52,26 @@ const start = defineVerb<SettingOptions>({
   },
 });
 
-const status = defineVerb<{ readonly state: string }>({
+const status = defineVerb<StateOptions>({
   usage: 'status',
   summary: 'Show the agent’s fingerprint, secrets and problems',
-  examples: ['rollcall agent status --state /var/lib/rollcall-agent'],
+  examples: ['rollcall agent status', 'rollcall agent status --state ./agent-1'],
   options: [stateOption],
-  run: async (context, _args, { state }) => {
+  run: async (context, _args, options) => {
     const agent = await loadAgent(context.io);
-    const answer = await agent.readAgentStatus(state);
+    const answer = await agent.readAgentStatus(stateDirOf(context.io, options));
     return { json: answer, text: formatStatus(answer, context.view) };
   },
 });
 
-const metrics = defineVerb<{ readonly state: string }>({
+const metrics = defineVerb<StateOptions>({
   usage: 'metrics',
   summary: 'Print the agent’s metrics for Prometheus',
   details: 'Write the output into the directory of the node exporter’s textfile collector.',
-  examples: ['rollcall agent metrics --state /var/lib/rollcall-agent'],
+  examples: ['rollcall agent metrics'],
   options: [stateOption],
-  run: async (context, _args, { state }) => {
-    const { audit } = await (await loadAgent(context.io)).readAgentStatus(state);
+  run: async (context, _args, options) => {
+    const { audit } = await (await loadAgent(context.io)).readAgentStatus(stateDirOf(context.io, options));
     const values = {
       rollcall_agent_audit_alarm: audit?.alarm ? 1 : 0,
       rollcall_agent_audit_records: audit?.size ?? 0,
@@ -84,14 +85,14 @@ const metrics = defineVerb<{ readonly state: string }>({
   },
 });
 
-const reload = defineVerb<{ readonly state: string }>({
+const reload = defineVerb<StateOptions>({
   usage: 'reload',
   summary: 'Reload the configuration file, if it is valid',
-  examples: ['rollcall agent reload --state /var/lib/rollcall-agent'],
+  examples: ['rollcall agent reload'],
   options: [stateOption],
-  run: async (context, _args, { state }) => {
+  run: async (context, _args, options) => {
     const agent = await loadAgent(context.io);
-    const answer = await agent.reloadAgent(state);
+    const answer = await agent.reloadAgent(stateDirOf(context.io, options));
     const changed = answer.changed.length === 0 ? 'No changes.' : `Reloaded: ${answer.changed.join(', ')}.`;
     const waiting =
       answer.needRestart.length === 0 ? [] : [`Restart the agent to apply: ${answer.needRestart.join(', ')}.`];
@@ -99,15 +100,15 @@ const reload = defineVerb<{ readonly state: string }>({
   },
 });
 
-const probe = defineVerb<{ readonly state: string }>({
+const probe = defineVerb<StateOptions>({
   usage: 'probe',
   summary: 'Test which tokens this host accepts',
   details: 'Probes the agent’s listener and its services. Exits 3 if a probe fails or there is nothing to probe.',
-  examples: ['rollcall agent probe --state /var/lib/rollcall-agent'],
+  examples: ['rollcall agent probe'],
   options: [stateOption],
-  run: async (context, _args, { state }) => {
+  run: async (context, _args, options) => {
     const agent = await loadAgent(context.io);
-    const answer = await agent.probeAgent(state);
+    const answer = await agent.probeAgent(stateDirOf(context.io, options));
     const { services = [] } = answer;
     const result = { json: answer, text: formatProbes(answer, context.view) };
     const probes = [...answer.probes, ...services.flatMap((service) => service.probes)];
@@ -130,7 +131,8 @@ const resetHostKey = defineVerb<{ readonly state: string; readonly yes?: boolean
   summary: 'Generate a new host key',
   details: 'Stop the agent first. An operator must approve the new key on the hub.',
   examples: ['rollcall agent reset-host-key --state /var/lib/rollcall-agent'],
-  options: [stateOption, yesOption],
+  // No default, because this command destroys a key.
+  options: [{ flags: '--state <dir>', description: 'state directory of the agent', required: true }, yesOption],
   run: async (context, _args, { state, yes }) => {
     const agent = await loadAgent(context.io);
     await context.confirm(

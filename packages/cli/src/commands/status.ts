@@ -4,6 +4,7 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { countOf, formatAge } from '@rollcall/core/wording';
 import { type RotationStatus, routes } from '@rollcall/protocol';
+import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../agent-state.ts';
 import { describeFailure, failureJson } from '../failure.ts';
 import { loadAgent } from '../optional-package.ts';
 import { byAgentClock } from '../output/agent-view.ts';
@@ -25,7 +26,6 @@ interface Section {
   readonly lines: readonly Cell[];
 }
 
-const DEFAULT_STATE_DIR = '/var/lib/rollcall-agent';
 const ABSENT: Section = { state: 'absent', lines: ['not found on this machine'] };
 
 export const statusVerb: Verb = defineVerb<StatusOptions>({
@@ -34,10 +34,7 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
   details:
     'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a host that is ahead of the hub, a paused rotation or an agent problem.',
   examples: ['rollcall status', 'rollcall status --dir ./hub --state ./agent-1'],
-  options: [
-    { flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' },
-    { flags: '--state <dir>', description: `state directory of the agent (default: ${DEFAULT_STATE_DIR})` },
-  ],
+  options: [{ flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' }, stateOption],
   run: async (context, _args, options) => {
     const { view } = context;
     const failed = (error: unknown) => errorSection(error, view);
@@ -111,11 +108,11 @@ async function readRotations(context: Context): Promise<Section> {
   };
 }
 
-async function readAgent({ io, view }: Context, { state }: StatusOptions): Promise<Section> {
-  const named = state || io.env['ROLLCALL_STATE'];
+async function readAgent({ io, view }: Context, options: StatusOptions): Promise<Section> {
+  const named = namedStateDir(io, options);
   const isMissing = (error: unknown) => (error as NodeJS.ErrnoException).code === 'ENOENT';
   if (!named && (await io.files.stat(DEFAULT_STATE_DIR).then(() => false, isMissing))) return ABSENT;
-  const status = await (await loadAgent(io)).readAgentStatus(named || DEFAULT_STATE_DIR);
+  const status = await (await loadAgent(io)).readAgentStatus(named ?? DEFAULT_STATE_DIR);
   const problems = status.problems.map(({ code, hint }) => `${code}: ${hint}`);
   if (!status.hubReachable) problems.unshift('The agent cannot reach its hub.');
   const summary = `running as ${status.host}, last heartbeat ${formatAge(status.lastAnswerAt, byAgentClock(status, view).nowMs)}`;
