@@ -90,6 +90,28 @@ describe('rollcall doctor', () => {
     expect(asked).toEqual(expected);
   });
 
+  const packaged = { text: 'dir: /d\nkek_file: /k\ndatabase: postgres://u@h/d\n' };
+  const configured = { dir: '/d', kekFile: '/k', database: 'postgres://u@h/d' };
+
+  it.each([
+    ['--dir /d', packaged, configured],
+    ['--dir /d/', packaged, { ...configured, dir: expect.stringMatching(/^\/d\/?$/) }],
+    ['--dir /d --kek-file /mine', packaged, { ...configured, kekFile: '/mine' }],
+    ['--dir /other', packaged, { dir: '/other' }],
+    ['--dir /d --database postgres://u@other/d', packaged, { dir: '/d', database: 'postgres://u@other/d' }],
+    ['--dir /d --config /hub.yaml', packaged, { dir: '/d', kekFile: '/k' }],
+    ['--dir /d', { error: 'EACCES' }, { dir: '/d' }],
+    ['--dir /d', { text: 'color: red\n' }, { dir: '/d' }],
+  ])('uses the default configuration file only for its own hub: %s with %j', async (line, file, expected) => {
+    const { asked, parts } = setup();
+    const given = { parts, files: { ...files, '/etc/rollcall/hub.yaml': file } };
+    const { exit, stdout } = await transcript(['doctor', ...line.split(' ')], given);
+    expect([exit, asked]).toEqual([0, [expected]]);
+    expect(stdout.includes('configuration /etc/rollcall/hub.yaml')).toBe(
+      'kekFile' in expected && 'database' in expected,
+    );
+  });
+
   it('reports every configuration error, and still checks the paths from the flags', async () => {
     const { asked, parts } = setup();
     const words = ['doctor', '--config', '/bad.yaml', '--dir', '/d', '--database', 'postgres://u@h/d', '--json'];

@@ -1,5 +1,6 @@
 /** `rollcall doctor`: diagnoses a local hub or agent, and suggests a command to fix each finding. */
 
+import { resolve } from 'node:path';
 import { isRollcallError } from '@rollcall/core/errors';
 import { countOf, printable } from '@rollcall/core/wording';
 import {
@@ -27,6 +28,8 @@ interface DoctorOptions {
   readonly config?: string;
 }
 
+const DEFAULT_HUB_CONFIG = '/etc/rollcall/hub.yaml';
+
 /** The hub and agent to check, and the errors in their configuration file. */
 interface Targets {
   readonly hub: HubConfig;
@@ -37,7 +40,7 @@ interface Targets {
 export const doctorVerb: Verb = defineVerb<DoctorOptions>({
   usage: 'doctor',
   summary: 'Diagnose a hub or agent on this machine',
-  details: 'Prints a fix for each finding, but changes nothing. Exits 3 if there are findings.',
+  details: `Prints a fix for each finding, but changes nothing. Uses ${DEFAULT_HUB_CONFIG} if --dir is the directory in that file. Exits 3 if there are findings.`,
   examples: [
     'rollcall doctor --dir /var/lib/rollcall',
     'rollcall doctor --state /var/lib/rollcall-agent',
@@ -50,7 +53,8 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
     { flags: '--state <dir>', description: 'state directory of an agent' },
     { flags: '--config <file>', description: 'configuration file of a hub or agent' },
   ],
-  run: async (context, _args, options) => {
+  run: async (context, _args, given) => {
+    const options = await withDefaultConfig(context, given);
     const targets = await readTargets(context, options);
     const examined: Examination[] = [];
     if (targets.hub.dir !== undefined) {
@@ -70,6 +74,21 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
     };
   },
 });
+
+/** Adds the default configuration file if it describes the hub in --dir. Only that file knows the key and database. */
+async function withDefaultConfig(context: Context, options: DoctorOptions): Promise<DoctorOptions> {
+  const { dir, config, database } = options;
+  // With --database, the password from the file could go to another server.
+  if (dir === undefined || config !== undefined || database !== undefined) return options;
+  try {
+    const configured = readHubConfig(await readConfigSource(context, DEFAULT_HUB_CONFIG), {}, {}).dir;
+    const isSameHub = configured !== undefined && resolve(configured) === resolve(dir);
+    return isSameHub ? { ...options, config: DEFAULT_HUB_CONFIG } : options;
+  } catch (error) {
+    if (isRollcallError(error, 'file_unreadable') || isRollcallError(error, 'config_invalid')) return options;
+    throw error;
+  }
+}
 
 async function readTargets(context: Context, options: DoctorOptions): Promise<Targets> {
   const { dir, kekFile, database, databasePasswordFile, state, config: file } = options;

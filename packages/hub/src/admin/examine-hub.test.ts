@@ -116,11 +116,11 @@ const seeds: readonly Seed[] = [
   {
     code: 'data_dir_missing',
     seed: () => rmSync(dir, { recursive: true }),
-    remedy: /^rollcall hub init --dir \S+hub$/,
+    remedy: /^rollcall doctor --config FILE /,
   },
   { code: 'data_dir_loose_mode', seed: () => chmodSync(dir, 0o750), remedy: /^chmod 700 /, fixes: true },
   { code: 'data_dir_wrong_owner', seed: () => chownSync(dir, 65_534, 0), remedy: /^chown \d+ /, fixes: true },
-  { code: 'kek_missing', seed: () => renameSync(kek(), `${kek()}-gone`), remedy: /--kek-file FILE$/ },
+  { code: 'kek_missing', seed: () => renameSync(kek(), `${kek()}-gone`), remedy: /^rollcall doctor --config FILE / },
   { code: 'kek_loose_mode', seed: () => chmodSync(kek(), 0o644), remedy: /^chmod 600 \S+\.kek$/, fixes: true },
   {
     code: 'kek_in_data_dir',
@@ -140,7 +140,7 @@ const seeds: readonly Seed[] = [
     remedy: /^shred -u \S+offline-root-key/,
     fixes: true,
   },
-  { code: 'database_missing', seed: () => rmSync(join(dir, 'hub.db')), remedy: /^rollcall hub init/ },
+  { code: 'database_missing', seed: () => rmSync(join(dir, 'hub.db')), remedy: /^rollcall doctor --config FILE / },
   {
     code: 'database_loose_mode',
     seed: () => chmodSync(join(dir, 'hub.db'), 0o640),

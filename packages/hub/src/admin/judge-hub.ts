@@ -21,9 +21,14 @@ export function judgeHub(observed: ObservedHub): Finding[] {
   ];
 }
 
+/** The remedy is never `hub init`: a new hub has another root, so every host of a lost hub would reject it. */
+const CHECK_WITH_CONFIG = 'rollcall doctor --config FILE  # the file that the hub starts with';
+const RESTORE_ADVICE =
+  'If the data is lost, restore a backup with `rollcall hub restore`. Run `rollcall hub init` only if this hub never existed, because existing hosts reject a new hub.';
+
 function missingDirectory({ dir }: ObservedHub): Finding {
-  const remedy = `rollcall hub init --dir ${shellWord(dir)}`;
-  return { code: 'data_dir_missing', about: dir, text: 'The directory does not exist.', remedy };
+  const text = `The directory does not exist. If the hub uses another one, pass its configuration file with --config. ${RESTORE_ADVICE}`;
+  return { code: 'data_dir_missing', about: dir, text, remedy: CHECK_WITH_CONFIG };
 }
 
 function judgeDirectory({ dir, directory, directoryUnwritable, uid }: ObservedHub): Finding[] {
@@ -46,8 +51,9 @@ function judgeKek({ dir, kekPath, kek, kekFingerprint, stored, uid }: ObservedHu
   const about = kekPath;
   const word = shellWord(kekPath);
   if (kek.state === 'absent') {
-    const text = 'The key-encryption key is missing. Without it, the hub cannot read its database.';
-    return [{ code: 'kek_missing', about, text, remedy: `rollcall doctor --dir ${shellWord(dir)} --kek-file FILE` }];
+    const text =
+      'The key-encryption key is not at this path. If the hub uses another path, pass its configuration file with --config, or pass --kek-file. If the key is lost, restore your copy of it. No other key can decrypt the database or its backups.';
+    return [{ code: 'kek_missing', about, text, remedy: CHECK_WITH_CONFIG }];
   }
   const expected = stored.state === 'read' ? stored.kekFingerprint : null;
   // systemd reads a key that belongs to root, and passes it to the hub as a credential.
@@ -116,8 +122,8 @@ function judgeDatabase(observed: ObservedHub): Finding[] {
       {
         code: 'database_missing',
         about,
-        text: 'The data directory has no database.',
-        remedy: `rollcall hub init --dir ${shellWord(dir)}`,
+        text: `No hub database was found. If the hub uses another database, such as PostgreSQL, pass its configuration file with --config. ${RESTORE_ADVICE}`,
+        remedy: CHECK_WITH_CONFIG,
       },
     ];
   }
