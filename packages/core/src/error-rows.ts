@@ -165,7 +165,7 @@ export const rows = {
   hub_exists: [409, 2, 'A hub already exists.', 'Start it with `rollcall hub start --dir DIR`, or choose another directory and database.'],
   config_invalid: [400, 2, 'Invalid configuration.', 'Fix these errors. Nothing was started or changed.'],
   config_absent: [409, 2, 'This process has no configuration file to reload.', 'Start it with --config FILE.'],
-  hub_missing: [400, 2, 'No hub was found.', 'Check --dir and --database. Create a hub with `rollcall hub init --dir DIR`, or another replica with `rollcall hub add-replica`.'],
+  hub_missing: [400, 2, 'No hub was found.', 'Pass the hub’s --config, or check --dir and --database. If the data is lost, use `rollcall hub restore`. For another replica, use `rollcall hub add-replica`. Run `rollcall hub init --dir DIR` only if this hub never existed.'],
   listen_failed: [500, 1, 'Cannot listen on the address.', 'Another process may be using it: see `ss -ltnp`.'],
   malformed_address: [400, 2, 'Invalid address.', 'Use HOST:PORT, for example 0.0.0.0:7443 or [::]:7443.'],
   host_unknown: [404, 1, 'No such host.', 'See `rollcall host list`, or add it with `rollcall host add`.'],
@@ -194,6 +194,7 @@ export const rows = {
   operator_unknown: [404, 1, 'No such operator.', 'See `rollcall operator list`.'],
   role_too_low: [403, 1, 'Your role does not allow this.', 'Ask an operator who has the required role.'],
   rotation_not_paused: [409, 3, 'The rotation is not paused.', 'See `rollcall rotation status`.'],
+  rotation_not_running: [409, 3, 'No rotation is running.', 'See `rollcall rotation list`.'],
   rotation_ambiguous: [409, 2, 'Several rotations are running.', 'Name one of them. See `rollcall rotation list`.'],
   rotation_unknown: [404, 1, 'No such rotation.', 'See `rollcall rotation list`.'],
 

@@ -133,7 +133,7 @@ describe('a hub over TCP', () => {
       }),
     );
     const more = ['--hub', url, '--operator-token-file', '/token', '--hub-root-file', '/root'];
-    await transcript(['rotation', 'set-deadline', '--until', '10m', '--yes', ...more], { files });
+    await transcript(['rotation', 'set-deadline', 'master', '--until', '10m', '--yes', ...more], { files });
     expect(bodies).toEqual([{ until: '2027-03-01T00:10:00.000Z', exclude: [] }]);
   });
 });

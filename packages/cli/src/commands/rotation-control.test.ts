@@ -1,6 +1,52 @@
 import { describe, expect, it } from 'vitest';
-import { leaked, switching } from '../answers.fixture.ts';
+import { done, leaked, switching } from '../answers.fixture.ts';
 import { at, transcript } from '../transcript.fixture.ts';
+
+describe.each([
+  ['advance', []],
+  ['pause', []],
+  ['resume', []],
+  ['set-deadline', ['--until', '10m', '--yes']],
+])('rollcall rotation %s without a name', (verb, options) => {
+  const master = switching.rotation;
+  const token = { ...master, id: 'rot-2', secret: 'fleet' };
+  const answers = {
+    showRotation: switching,
+    advanceRotation: switching,
+    pauseRotation: switching,
+    resumeRotation: switching,
+    setDeadline: switching,
+  };
+  const run = (rotations: (typeof master)[], ...name: string[]) =>
+    transcript(['rotation', verb, ...name, ...options, '--json'], {
+      answers: { ...answers, listRotations: { rotations } },
+    });
+
+  it('changes the only running rotation', async () => {
+    const { exit, asked } = await run([done.rotation, token]);
+    expect([exit, asked.at(-1)?.path]).toEqual([0, expect.stringMatching(/^\/v1\/rotations\/fleet\/./)]);
+  });
+
+  it.each([token, { ...token, reason: 'rehearsal' as const }])(
+    'lists the rotations and changes none if a $reason one also runs',
+    async (other) => {
+      expect(await run([master, other])).toMatchObject({
+        exit: 2,
+        asked: [{ route: 'listRotations' }],
+        json: { error: { code: 'rotation_ambiguous', details: { running: ['master', 'fleet'] } } },
+      });
+      expect((await run([master, other], 'master')).exit).toBe(0);
+    },
+  );
+
+  it('changes nothing if no rotation is running', async () => {
+    expect(await run([done.rotation])).toMatchObject({
+      exit: 3,
+      asked: [{ route: 'listRotations' }],
+      json: { error: { code: 'rotation_not_running' } },
+    });
+  });
+});
 
 describe('rollcall rotation pause and resume', () => {
   it('send the reason, or a default', async () => {
@@ -10,7 +56,7 @@ describe('rollcall rotation pause and resume', () => {
       path: '/v1/rotations/master/pause',
       body: { reason: 'deploy freeze' },
     });
-    const bare = await transcript(['rotation', 'pause'], { answers });
+    const bare = await transcript(['rotation', 'pause', 'master'], { answers });
     expect(bare.asked[0]?.body).toEqual({ reason: expect.stringMatching(/./) });
     expect(bare.stdout).toContain('paused');
     expect((await transcript(['rotation', 'resume', 'r-1'], { answers })).asked[0]?.path).toBe(
@@ -20,7 +66,7 @@ describe('rollcall rotation pause and resume', () => {
 
   it('exit 3 and show the status if the rotation is already paused', async () => {
     const refusal = { status: 409, code: 'rotation_paused', title: 'It is paused.' };
-    const run = await transcript(['rotation', 'pause', '--json'], {
+    const run = await transcript(['rotation', 'pause', 'master', '--json'], {
       answers: { pauseRotation: { refusal }, showRotation: leaked },
     });
     expect(run).toMatchObject({
@@ -53,7 +99,7 @@ describe('rollcall rotation exclude', () => {
 });
 
 describe('rollcall rotation set-deadline', () => {
-  const words = ['rotation', 'set-deadline', '--until', '10m', '--exclude', 'agent-9'];
+  const words = ['rotation', 'set-deadline', 'master', '--until', '10m', '--exclude', 'agent-9'];
   const answers = { setDeadline: leaked };
 
   it('asks for confirmation, then shows what an attacker can still do', async () => {

@@ -4,7 +4,13 @@ import { routes } from '@rollcall/protocol';
 import { formatReturnWarning, formatRotation } from '../output/rotation.ts';
 import { timeOption } from '../time-option.ts';
 import { defineVerb, type Verb, yesOption } from '../verb.ts';
-import { excludeOption, overwriteOption, withAttacker, withBlockers } from './rotation-results.ts';
+import {
+  chooseRunningRotation,
+  excludeOption,
+  overwriteOption,
+  withAttacker,
+  withBlockers,
+} from './rotation-results.ts';
 
 interface DeadlineOptions {
   readonly until: string;
@@ -15,27 +21,31 @@ interface DeadlineOptions {
 export const pause: Verb = defineVerb<{ readonly reason?: string }>({
   usage: 'pause [rotation]',
   summary: 'Pause a rotation',
-  details: 'Pausing does not extend the old version’s deadline. Defaults to the rotation of the master key.',
+  details: 'Pausing does not extend the old version’s deadline. Defaults to the only running rotation.',
   examples: ['rollcall rotation pause', "rollcall rotation pause master --reason 'deploy freeze until Monday'"],
   options: [{ flags: '--reason <text>', description: 'reason to show to other operators' }],
-  run: (context, [id], { reason }) =>
-    withBlockers(context, id, async () => {
+  run: async (context, [named], { reason }) => {
+    const id = await chooseRunningRotation(context, named);
+    return withBlockers(context, id, async () => {
       const body = { reason: reason ?? 'Paused by an operator.' };
-      const answer = await context.hub().call(routes.pauseRotation, { params: { id: id ?? 'master' }, body });
+      const answer = await context.hub().call(routes.pauseRotation, { params: { id }, body });
       return { json: answer, text: formatRotation(answer, context.view) };
-    }),
+    });
+  },
 });
 
 export const resume: Verb = defineVerb({
   usage: 'resume [rotation]',
   summary: 'Resume a paused rotation',
-  details: 'Defaults to the rotation of the master key.',
+  details: 'Defaults to the only running rotation.',
   examples: ['rollcall rotation resume'],
-  run: (context, [id]) =>
-    withBlockers(context, id, async () => {
-      const answer = await context.hub().call(routes.resumeRotation, { params: { id: id ?? 'master' } });
+  run: async (context, [named]) => {
+    const id = await chooseRunningRotation(context, named);
+    return withBlockers(context, id, async () => {
+      const answer = await context.hub().call(routes.resumeRotation, { params: { id } });
       return { json: answer, text: formatRotation(answer, context.view) };
-    }),
+    });
+  },
 });
 
 export const exclude: Verb = defineVerb<{ readonly reason: string }>({
@@ -87,7 +97,7 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
 export const setDeadline: Verb = defineVerb<DeadlineOptions>({
   usage: 'set-deadline [rotation]',
   summary: 'Set an earlier deadline for the old version',
-  details: 'Callers that have not switched by then are locked out. Defaults to the rotation of the master key.',
+  details: 'Callers that have not switched by then are locked out. Defaults to the only running rotation.',
   examples: [
     'rollcall rotation set-deadline --until 10m',
     'rollcall rotation set-deadline master --until 2h --exclude agent-9',
@@ -97,18 +107,18 @@ export const setDeadline: Verb = defineVerb<DeadlineOptions>({
     excludeOption,
     yesOption,
   ],
-  run: async (context, [id], options) => {
-    const target = id ?? 'master';
+  run: async (context, [named], options) => {
     const exclude = (options.exclude ?? []).map(parseExcluded);
     const until = timeOption('--until', options.until, await context.hubTimeMs());
+    const id = await chooseRunningRotation(context, named);
     const excluded = exclude.length === 0 ? '' : ` This locks out ${exclude.join(', ')}.`;
     await context.confirm(
-      `Stop accepting the old version of ${target} at ${until}? This cannot be undone.${excluded}`,
+      `Stop accepting the old version of ${id} at ${until}? This cannot be undone.${excluded}`,
       options,
     );
     return withBlockers(context, id, async () => {
       const body = { until, exclude };
-      const answer = await context.hub().call(routes.setDeadline, { params: { id: target }, body });
+      const answer = await context.hub().call(routes.setDeadline, { params: { id }, body });
       return withAttacker(context, answer, formatRotation(answer, context.view));
     });
   },

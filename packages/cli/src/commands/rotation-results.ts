@@ -21,8 +21,8 @@ export const overwriteOption: VerbOptions = {
 };
 
 /** `id` is a rotation id, or a secret name for that secret's newest rotation. */
-export function readRotation(context: Context, id: string | undefined): Promise<RotationStatus> {
-  return context.hub().call(routes.showRotation, { params: { id: id ?? 'master' } });
+export function readRotation(context: Context, id: string): Promise<RotationStatus> {
+  return context.hub().call(routes.showRotation, { params: { id: id } });
 }
 
 /**
@@ -43,8 +43,24 @@ export async function chooseRotation(context: Context, verb: string, id: string 
   throw new RollcallError('rotation_ambiguous', { running: secrets, hint: `Specify one: ${commands.join(', ')}` });
 }
 
+/**
+ * Picks the rotation for a command that changes one: `id` if given, else the only running rotation or rehearsal.
+ * Throws `rotation_not_running` or `rotation_ambiguous`.
+ */
+export async function chooseRunningRotation(context: Context, id: string | undefined): Promise<string> {
+  if (id !== undefined) return id;
+  const { rotations } = await context.hub().call(routes.listRotations);
+  const running = rotations.filter(({ phase }) => !isEnded(phase)).map(({ secret }) => secret);
+  const [only] = running;
+  if (only === undefined) throw new RollcallError('rotation_not_running');
+  if (running.length === 1) return only;
+  // The hint has no command to paste, because that command would lack the user's options, such as --from.
+  const names = running.slice(0, limits.namesInSentence).join(', ');
+  throw new RollcallError('rotation_ambiguous', { running, hint: `Repeat the command with one name: ${names}` });
+}
+
 /** Runs `act`, and adds the rotation's name to the commands in any error hint. */
-export async function withRotationHints<T>(id: string | undefined, act: () => Promise<T>): Promise<T> {
+export async function withRotationHints<T>(id: string, act: () => Promise<T>): Promise<T> {
   try {
     return await act();
   } catch (error) {
@@ -53,22 +69,15 @@ export async function withRotationHints<T>(id: string | undefined, act: () => Pr
 }
 
 /** Adds the rotation's name to the commands in a hint. Without it, a pasted command could act on another rotation. */
-export function nameRotationInHint(error: RollcallError, id: string | undefined): RollcallError {
+export function nameRotationInHint(error: RollcallError, id: string): RollcallError {
   const { hint } = describeFailure(error);
-  const named = hint.replaceAll(
-    /`rollcall rotation (status|resume|set-deadline)`/g,
-    `\`rollcall rotation $1 ${id ?? 'master'}\``,
-  );
+  const named = hint.replaceAll(/`rollcall rotation (status|resume|set-deadline)`/g, `\`rollcall rotation $1 ${id}\``);
   if (named === hint) return error;
   return new RollcallError(error.code, { ...error.details, hint: named }, { cause: error.cause });
 }
 
 /** If `act` fails with exit code 3, adds the rotation's status and blockers to the output. */
-export async function withBlockers(
-  context: Context,
-  id: string | undefined,
-  act: () => Promise<Result>,
-): Promise<Result> {
+export async function withBlockers(context: Context, id: string, act: () => Promise<Result>): Promise<Result> {
   try {
     return await withRotationHints(id, act);
   } catch (error) {

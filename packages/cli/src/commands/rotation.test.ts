@@ -303,11 +303,11 @@ describe('rollcall rotation advance', () => {
       details: { blockers: [LONG_ID] },
     };
     const answers = { advanceRotation: { refusal }, showRotation: switching };
-    const run = await transcript(['rotation', 'advance'], { answers });
+    const run = await transcript(['rotation', 'advance', 'master'], { answers });
     expect(run.exit).toBe(3);
     expect(run.stdout).toContain(`  ${LONG_ID}\n    The hub is waiting for a heartbeat`);
     expect(run.stderr).toContain('phase_blocked: Evidence is missing.');
-    const json = await transcript(['rotation', 'advance', '--json'], { answers });
+    const json = await transcript(['rotation', 'advance', 'master', '--json'], { answers });
     expect(json).toMatchObject({
       exit: 3,
       json: { error: { code: 'phase_blocked', details: { blockers: [LONG_ID] } }, blockers: switching.blockers },
@@ -327,7 +327,13 @@ describe('rollcall rotation advance', () => {
       code: 'rotation_paused',
       hint: 'See why with `rollcall rotation status`, then `rollcall rotation resume` or `rollcall rotation set-deadline`.',
     };
-    const answers = { advanceRotation: { refusal }, startRotation: { refusal }, showRotation: switching };
+    const listRotations = { rotations: [switching.rotation] };
+    const answers = {
+      advanceRotation: { refusal },
+      startRotation: { refusal },
+      showRotation: switching,
+      listRotations,
+    };
     const command = (verb: string) => `\`rollcall rotation ${verb} ${named}\``;
     const run = await transcript(['rotation', ...words, '--json'], { answers });
     const hint = `See why with ${command('status')}, then ${command('resume')} or ${command('set-deadline')}.`;
@@ -343,7 +349,7 @@ describe('rollcall rotation advance', () => {
 
   it('reports only the error if the status cannot be read', async () => {
     const refusal = { status: 409, code: 'rotation_moved_on', title: 'It moved on.' };
-    const run = await transcript(['rotation', 'advance', '--json'], {
+    const run = await transcript(['rotation', 'advance', 'master', '--json'], {
       answers: { advanceRotation: { refusal }, showRotation: 'drop' },
     });
     expect(run).toMatchObject({ exit: 3, json: { error: { code: 'rotation_moved_on' } } });

@@ -9,7 +9,14 @@ import { type Context, defineVerb, type Noun, yesOption } from '../verb.ts';
 import { hasReached, watchRotation } from '../watch-rotation.ts';
 import { exclude, pause, resume, rollback, setDeadline } from './rotation-control.ts';
 import { calendar, rehearsals, rehearse, unschedule } from './rotation-rehearse.ts';
-import { chooseRotation, excludeOption, readRotation, withBlockers, withRotationHints } from './rotation-results.ts';
+import {
+  chooseRotation,
+  chooseRunningRotation,
+  excludeOption,
+  readRotation,
+  withBlockers,
+  withRotationHints,
+} from './rotation-results.ts';
 import { start } from './rotation-start.ts';
 
 interface WatchOptions {
@@ -69,7 +76,7 @@ interface AdvanceOptions {
 const advance = defineVerb<AdvanceOptions>({
   usage: 'advance [rotation]',
   summary: 'Move a rotation to its next phase',
-  details: 'Defaults to the rotation of the master key. Exits 3 and lists the blockers if there are any.',
+  details: 'Defaults to the only running rotation. Exits 3 and lists the blockers if there are any.',
   examples: ['rollcall rotation advance', 'rollcall rotation advance shared-token --from switch'],
   options: [
     {
@@ -79,14 +86,15 @@ const advance = defineVerb<AdvanceOptions>({
     },
     yesOption,
   ],
-  run: async (context, [id], options) => {
+  run: async (context, [named], options) => {
+    const id = await chooseRunningRotation(context, named);
     const { from } = options;
     // The master key is never sent, so it has no callers.
-    const hasCallers = id !== undefined && id !== 'master';
+    const hasCallers = id !== 'master';
     if (hasCallers && (from === undefined || from === 'observe')) await confirmDisable(context, id, options);
     const body = from === undefined ? {} : { from };
     return withBlockers(context, id, async () => {
-      const answer = await context.hub().call(routes.advanceRotation, { params: { id: id ?? 'master' }, body });
+      const answer = await context.hub().call(routes.advanceRotation, { params: { id }, body });
       return { json: answer, text: formatRotation(answer, context.view) };
     });
   },
@@ -106,21 +114,20 @@ async function confirmDisable(context: Context, id: string, options: AdvanceOpti
 const retire = defineVerb<RetireOptions>({
   usage: 'retire [rotation]',
   summary: 'Permanently destroy the old version of the master key',
-  details: 'Defaults to the rotation of the master key. Exits 3 and lists the blockers if there are any.',
+  details: 'The name is optional. Exits 3 and lists the blockers if there are any.',
   examples: ['rollcall rotation retire', 'rollcall rotation retire master --now --exclude agent-9 --yes'],
   options: [
     { flags: '--now', description: 'retire before the deadline, unless that locks out a host' },
     excludeOption,
     yesOption,
   ],
-  run: async (context, [id], options) => {
+  run: async (context, [id = 'master'], options) => {
     const { now = false, exclude = [] } = options;
     const body = { now, exclude: exclude.map(parseExcluded) };
-    const target = id ?? 'master';
     const effect = now ? 'This locks out callers that still send it.' : 'This destroys its value.';
-    await context.confirm(`Retire the old version of ${target}? ${effect}`, options);
+    await context.confirm(`Retire the old version of ${id}? ${effect}`, options);
     return withBlockers(context, id, async () => {
-      const answer = await context.hub().call(routes.retireRotation, { params: { id: target }, body });
+      const answer = await context.hub().call(routes.retireRotation, { params: { id }, body });
       return {
         json: answer,
         text: [
