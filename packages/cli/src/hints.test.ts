@@ -1,7 +1,8 @@
-/** Checks that every command mentioned in a hint or message exists. */
+/** Checks that every command mentioned in a hint or message exists, and that hints print its required parts. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorTable } from '@rollcall/core/errors';
+import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { commandTree } from './completion/command-tree.ts';
 import { createProgram } from './program.ts';
@@ -19,7 +20,8 @@ function namedIn(text: string): string[] {
 }
 
 const io = { ...({} as Parameters<typeof createProgram>[0]), version: '0.1.0' };
-const tree = commandTree(createProgram(io, async () => undefined));
+const program = createProgram(io, async () => undefined);
+const tree = commandTree(program);
 const known = new Set(tree.map(({ path }) => path.trim()));
 /** Commands without subcommands, so the next word is an argument: `completion bash`. */
 const leaves = new Set(tree.filter(({ commands }) => commands.length === 0).map(({ path }) => path.trim()));
@@ -37,6 +39,27 @@ it('every command that the source mentions exists', () => {
 it('detects a command that does not exist', () => {
   expect(namedIn('See `rollcall host list`; then `rollcall hub fly --now`.')).toEqual(['host list', 'hub fly']);
   expect(['host list', 'hub fly'].map(isKnown)).toEqual([true, false]);
+});
+
+/** The required arguments and options that a command line lacks. */
+function missingFrom(words: readonly string[], command: Command = program): string[] {
+  const next = command.commands.find((each) => each.name() === words[0]);
+  if (next !== undefined) return missingFrom(words.slice(1), next);
+  if (words.includes('--help')) return [];
+  const given = words.findIndex((word) => word.startsWith('--'));
+  const args = command.registeredArguments.slice(given === -1 ? words.length : given);
+  const options = command.options.filter(({ mandatory, long = '' }) => mandatory && !words.includes(long));
+  return [...args.filter(({ required }) => required).map((arg) => arg.name()), ...options.map(({ flags }) => flags)];
+}
+
+it('every command in the hint of an error has its required arguments and options', () => {
+  expect(missingFrom(['rotation', 'exclude', 'fleet'])).toEqual(['host', '--reason <text>']);
+  const lines = Object.entries(errorTable).flatMap(([code, { hint }]) =>
+    [...hint.matchAll(/`rollcall ([^`]+)`/g)].flatMap(([, line = '']) =>
+      missingFrom(line.split(' ')).map((part) => `${code}: ${line} lacks ${part}`),
+    ),
+  );
+  expect(lines).toEqual([]);
 });
 
 it('the hub_unreachable hint does not suggest starting a hub, because agents show it too', () => {
