@@ -44,6 +44,8 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
   it('excludes a host that blocks the rotation', async () => {
     const { fleet, page } = dashboard();
     await page.getByText('Ready to continue').waitFor();
+    const warning = page.locator('.notice', { hasText: 'Data may be incomplete' });
+    expect(await warning.count()).toBe(0);
     await fleet.ask('POST', '/v1/hosts/web-2/suspend');
     await advanceTo(fleet, 'observe');
     await page.getByText('The host is suspended.').waitFor();
@@ -51,6 +53,7 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
     await act(page, 'Exclude', 'in repair');
     await page.getByText('Ready to continue').waitFor();
     expect((await readRotation(fleet)).rotation.excluded).toEqual(['web-2']);
+    expect(await warning.count()).toBe(1);
   });
 
   it('does not disable the old version if someone has excluded another host meanwhile', async () => {

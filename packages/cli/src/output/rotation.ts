@@ -2,7 +2,16 @@
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
 import { AUTHORITY, isRehearsal, keepFairly, type Phase, phases } from '@rollcall/core/rotation';
-import { countOf, formatAge, formatClock, formatInstant, formatSpan, nameOf, printable } from '@rollcall/core/wording';
+import {
+  countOf,
+  describeUsageGap,
+  formatAge,
+  formatClock,
+  formatInstant,
+  formatSpan,
+  nameOf,
+  printable,
+} from '@rollcall/core/wording';
 import { networkOf, type RotationRow, type RotationStatus } from '@rollcall/protocol';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatProblems } from './problems.ts';
@@ -27,7 +36,9 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
     ...(isEnded(rotation.phase) ? [] : [['progress', formatProgress(status)] as const]),
     [isDisabling(rotation) ? 'auth method' : 'old version', formatWindow(status, view)],
     // The hub drops usage counts when a rotation ends, so showing zero would be misleading.
-    ...(isEnded(rotation.phase) ? [] : [...formatUses(status, view), ...formatCallersBehind(status, view)]),
+    ...(isEnded(rotation.phase)
+      ? []
+      : [...formatUses(status, view), ...formatUsageGap(status, view), ...formatCallersBehind(status, view)]),
     ...formatCutOff(status, view),
     ...(asleep.length === 0 ? [] : [['asleep', `${formatNames(asleep)} (will update on return)`] as const]),
     ...rotation.excluded
@@ -112,6 +123,11 @@ function formatUses({ rotation, oldUses, callersBehind }: RotationStatus, view: 
     [what, `${countOf(count, 'time')}, last ${formatAge(lastAt, view.nowMs)}`],
     ...formatSources(sources, view).map((line) => ['', line] as const),
   ];
+}
+
+function formatUsageGap(status: RotationStatus, { style }: View): (readonly [string, Cell])[] {
+  const gap = describeUsageGap(status);
+  return gap === null ? [] : [['', { text: gap.toLowerCase(), paint: style.warn }]];
 }
 
 /** Lists programs that the disable phase would lock out. The quiet window misses jobs that run rarely. */

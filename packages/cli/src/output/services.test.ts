@@ -86,6 +86,14 @@ describe('the status of a rotation with services', () => {
     ]);
   });
 
+  it('says that the usage is incomplete while a service is offline', () => {
+    const blockers = [{ who: 'web-1/api', code: 'host_offline', since: at(-60) }];
+    expect(formatRotation({ ...observing, blockers }, view).join('\n')).toMatch(
+      /old usage .*\n +no data from 1 verifier\n/,
+    );
+    expect(formatRotation(observing, view).join('\n')).not.toContain('no data');
+  });
+
   it('omits services that have no problems', () => {
     const text = formatRotation(observing, view).join('\n');
     expect(text).not.toContain('not switched');

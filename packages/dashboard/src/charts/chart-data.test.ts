@@ -1,18 +1,29 @@
 import { expect, it } from 'vitest';
 import { certificateData, oldVersionData } from './chart-data.ts';
 
+const points = [{}, { fleet: 0.5 }, { fleet: 0, master: 3 }, { master: 3 }].map((oldUses, at) => ({
+  at: new Date(10_000 * at).toISOString(),
+  accepted: 0,
+  refused: 0,
+  authMethods: {},
+  oldUses,
+}));
+
 it('shows uses per minute, and only while the hub recorded them', () => {
-  const points = [{}, { fleet: 0.5 }, { fleet: 0, master: 3 }, { master: 3 }].map((oldUses, at) => ({
-    at: new Date(10_000 * at).toISOString(),
-    accepted: 0,
-    refused: 0,
-    authMethods: {},
-    oldUses,
-  }));
-  expect(oldVersionData(points, 'fleet')).toMatchObject({ domain: [10_000, 20_000], series: [{ values: [30, 0] }] });
-  expect(oldVersionData(points, 'fleet').zone?.label).toBe('No use seen for 10 s');
-  expect(oldVersionData(points, 'master').zone).toBeUndefined();
-  expect(oldVersionData(points, 'constructor').columns).toEqual([]);
+  expect(oldVersionData(points, 'fleet', null)).toMatchObject({
+    domain: [10_000, 20_000],
+    series: [{ values: [30, 0] }],
+  });
+  expect(oldVersionData(points, 'constructor', null).columns).toEqual([]);
+});
+
+it('shows a warning instead of a zero while data is missing', () => {
+  const label = 'No data from 4 verifiers';
+  expect(oldVersionData(points, 'fleet', label)).toMatchObject({ zone: { label }, series: [{ figure: 'unknown' }] });
+  expect(oldVersionData(points, 'master', label).series[0]?.figure).toBe('≥ 180');
+  const complete = oldVersionData(points, 'fleet', null);
+  expect(complete.series[0]?.figure).toBe('0');
+  expect(complete.zone).toBeUndefined();
 });
 
 it('counts certificates in the last quarter of their lifetime as overdue', () => {

@@ -23,12 +23,11 @@ export interface ChartData {
   readonly ticks: (width: number) => readonly Tick[];
   /** From the bottom of a stack to its top. */
   readonly series: readonly Series[];
-  /** A shaded and labeled range of `x`. */
+  /** A range of `x` that is shaded and labeled as a warning. */
   readonly zone?: {
     readonly from: number;
     readonly to: number;
     readonly label: string;
-    readonly color: 'good' | 'warn';
   };
 }
 
@@ -50,16 +49,19 @@ export function authMethodData(points: readonly HistoryPoint[]): ChartData {
   ]);
 }
 
-/** Leaves out the time in which the hub recorded no uses, because a zero there would be a guess. */
-export function oldVersionData(points: readonly HistoryPoint[], secret: string): ChartData {
+/**
+ * Leaves out the time in which the hub recorded no uses, because a zero there would be a guess. Never marks a period as
+ * unused, because the history does not say which verifiers reported. `gap`: see `describeUsageGap`.
+ */
+export function oldVersionData(points: readonly HistoryPoint[], secret: string, gap: string | null): ChartData {
   const recorded = points.filter(({ oldUses }) => Object.hasOwn(oldUses, secret));
   const data = overTime('lines', recorded, [
     [{ label: 'Old version', color: 'warn', texture: 'solid' }, ({ oldUses }) => 60 * (oldUses[secret] ?? 0)],
   ]);
-  const [first, to] = data.domain;
-  const from = data.columns[recorded.findLastIndex(({ oldUses }) => oldUses[secret] !== 0)]?.x ?? first;
-  if (from === to) return data;
-  return { ...data, zone: { from, to, label: `No use seen for ${formatDuration(to - from)}`, color: 'good' } };
+  if (gap === null) return data;
+  const [from, to] = data.domain;
+  const series = data.series.map((one) => ({ ...one, figure: one.figure === '0' ? 'unknown' : `≥ ${one.figure}` }));
+  return { ...data, series, zone: { from, to, label: gap } };
 }
 
 function overTime(
@@ -101,7 +103,7 @@ export function certificateData({ lifetimeMs, expired, expiring }: FleetTotals['
     columnHeading: 'Time left',
     domain: [-stepMs, lifetimeMs],
     ticks: (width) => durationTicks(lifetimeMs, width),
-    zone: { from: 0, to: overdue * stepMs, label: 'Overdue', color: 'warn' },
+    zone: { from: 0, to: overdue * stepMs, label: 'Overdue' },
     series: [
       between(0, 0, { label: 'Expired', color: 'bad', texture: 'stripes' }),
       between(1, overdue, { label: 'Overdue', color: 'warn', texture: 'dots' }),

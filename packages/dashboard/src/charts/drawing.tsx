@@ -73,9 +73,9 @@ export function Drawing({ data, width, cursor }: { data: ChartData; width: numbe
   );
 }
 
-function Zone({ from, to, label, color }: NonNullable<ChartData['zone']>) {
+function Zone({ from, to, label }: NonNullable<ChartData['zone']>) {
   return (
-    <g class={`chart-zone chart-${color}`}>
+    <g class="chart-zone chart-warn">
       <rect x={from} y={TOP} width={to - from} height={BOTTOM - TOP} />
       <text x={to - 4} y={TOP + 15} text-anchor="end">
         {label}

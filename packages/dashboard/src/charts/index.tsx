@@ -1,5 +1,6 @@
 /** The charts. Each is a card that fetches its own data. Load this module on demand. */
-import type { HistoryAnswer } from '@rollcall/protocol';
+import { describeUsageGap } from '@rollcall/core/wording';
+import type { HistoryAnswer, RotationStatus } from '@rollcall/protocol';
 import { useState } from 'preact/hooks';
 import { type Query, useQuery } from '../api/use-query.ts';
 import { useNowMs } from '../app/live.tsx';
@@ -27,8 +28,8 @@ export function AuthMethodChart() {
   return <ChartCard title="Hosts by auth method" control={control} {...content} />;
 }
 
-/** `since`: when the rotation started. */
-export function OldVersionChart({ secret, since }: { readonly secret: string; readonly since: string }) {
+export function OldVersionChart({ status }: { readonly status: RotationStatus }) {
+  const { secret, startedAt: since } = status.rotation;
   const sinceMs = Date.parse(since);
   // The history knows only the secret, so the chart must end where the secret's next rotation begins.
   const later = useQuery('listRotations', 'audit').data?.rotations.findLast(
@@ -41,6 +42,7 @@ export function OldVersionChart({ secret, since }: { readonly secret: string; re
     const data = oldVersionData(
       points.filter(({ at }) => isDuring(at)),
       secret,
+      describeUsageGap(status),
     );
     const from = Date.parse(startedAt) > sinceMs ? 'the hub' : 'the rotation';
     return {

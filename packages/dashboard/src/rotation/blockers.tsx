@@ -15,7 +15,7 @@ const LISTED_NAMES = 6;
 
 interface Props {
   readonly problem: BlockerGroup;
-  readonly rotation: RotationRow;
+  readonly status: RotationStatus;
 }
 
 interface ListProps {
@@ -27,7 +27,7 @@ interface ListProps {
 }
 
 export function Blockers({ status, most, rest }: ListProps) {
-  const { rotation, blockers } = status;
+  const { blockers } = status;
   const groups = groupBlockers(blockers).slice(0, most);
   const total = blockers.reduce((sum, { unlisted = 0 }) => sum + 1 + unlisted, 0);
   const more = groups.reduce((left, { count }) => left - count, total);
@@ -35,7 +35,7 @@ export function Blockers({ status, most, rest }: ListProps) {
     <ul class="notices">
       {groups.map((problem) => (
         <li key={[problem.code, problem.names[0], problem.address, problem.place].join()}>
-          <Blocker problem={problem} rotation={rotation} />
+          <Blocker problem={problem} status={status} />
         </li>
       ))}
       {more > 0 && (
@@ -47,15 +47,16 @@ export function Blockers({ status, most, rest }: ListProps) {
   );
 }
 
-function Blocker({ problem, rotation }: Props) {
+function Blocker({ problem, status }: Props) {
+  const { rotation } = status;
   const nowMs = useNowMs();
   const [sentence = '', fix = ''] = templatesOf(problem);
   const fill = (part: string) => fillIn(fillInHost(part, problem, rotation), problem, rotation.secret, nowMs);
   return (
     <Notice
       tone={needsOperator(problem) ? 'warn' : 'busy'}
-      title={<Names problem={problem} rotation={rotation} />}
-      action={<Remedy problem={problem} rotation={rotation} />}
+      title={<Names problem={problem} status={status} />}
+      action={<Remedy problem={problem} status={status} />}
     >
       <p>
         <Prose text={sentence} fill={fill} />
@@ -74,7 +75,7 @@ function fillInHost(template: string, { names: [who = '', ...others] }: Problem,
   return template.replaceAll(/HOST(?:\/NAME)?/g, (word) => (word === 'HOST' ? (host ?? word) : who));
 }
 
-function Names({ problem: { names, count }, rotation }: Props) {
+function Names({ problem: { names, count }, status: { rotation } }: Props) {
   return (
     <>
       {names.slice(0, LISTED_NAMES).map((who, at, shown) => {
@@ -95,7 +96,8 @@ function Names({ problem: { names, count }, rotation }: Props) {
 }
 
 /** The button for a fix that needs no work on a host. */
-function Remedy({ problem, rotation }: Props) {
+function Remedy({ problem, status }: Props) {
+  const { rotation } = status;
   const { code, names } = problem;
   const only = names.length === 1 ? names[0] : undefined;
   switch (code) {
@@ -103,12 +105,12 @@ function Remedy({ problem, rotation }: Props) {
     case 'host_not_joined':
     case 'service_missing':
     case 'usage_unreported':
-      return <ActionButton action={exclude(rotation, names)} />;
+      return <ActionButton action={exclude(status, names)} />;
     case 'host_suspended':
       return (
         <>
           {only !== undefined && <ActionButton action={resumeHost(only)} />}
-          <ActionButton action={exclude(rotation, names)} />
+          <ActionButton action={exclude(status, names)} />
         </>
       );
     case 'copy_found':

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { groupBlockers, hostOf } from './group-blockers.ts';
+import { callersAt, groupBlockers, hostOf } from './group-blockers.ts';
 
 const since = '2026-11-29T12:00:00Z';
 
@@ -30,4 +30,13 @@ it('adds unlisted blockers only to a group whose facts they share', () => {
     { who: 'c', code: 'host_offline', since, at: since, unlisted: 7 },
   ]);
   expect(groups.map(({ names, count }) => `${names.join()} ${count}`)).toEqual(['c 1', 'a,b 100']);
+});
+
+it.each([
+  ['h2/api', ['h2/api']],
+  ['h2', ['h2', 'h2/api']],
+  ['h3', []],
+])('finds the callers that an exclusion of %s affects', (who, expected) => {
+  const callers = ['h2', 'h2/api', 'h20/api'].map((verifier) => ({ verifier }));
+  expect(callersAt([who], callers).map(({ verifier }) => verifier)).toEqual(expected);
 });

@@ -57,3 +57,11 @@ export function hostOf(who: string, secret: string): string | undefined {
   const isOther = [secret, 'registry', 'hub'].includes(who) || /:|^\d+\.\d+\.\d+\.\d+$/.test(who);
   return isOther ? undefined : who.split('/')[0];
 }
+
+/** The callers that were seen at one of `names`. A host includes its services. */
+export function callersAt<T extends { readonly verifier: string }>(
+  names: readonly string[],
+  callers: readonly T[],
+): T[] {
+  return callers.filter(({ verifier }) => names.some((who) => verifier === who || verifier.startsWith(`${who}/`)));
+}

@@ -1,9 +1,10 @@
-import { nameOf } from '@rollcall/core/wording';
+import { describeUsageGap, nameOf } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
 import { Card } from '../ui/card.tsx';
 import { Empty } from '../ui/empty.tsx';
 import { counted } from '../ui/format.ts';
+import { Notice } from '../ui/notice.tsx';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 import { Caller, keyOfCaller, type Source } from './caller.tsx';
@@ -17,9 +18,19 @@ export function OldVersionUsers({ status }: { readonly status: RotationStatus })
   // Only for a shared token does the hub know which version each caller sent last.
   const isToken = kindOf(rotation) === 'token';
   const listed = isToken ? callersBehind : oldUses.sources;
+  const gap = describeUsageGap(status);
   const total = <span class="muted">{counted(oldUses.count, 'request')} since the start</span>;
   return (
     <Card title={isToken ? `Who still uses ${old}` : `Who has used ${old}`} aside={total}>
+      {gap !== null && (
+        <ul class="notices">
+          <li>
+            <Notice tone="warn" title={gap}>
+              Callers may still use {old} at verifiers that are offline or do not report usage.
+            </Notice>
+          </li>
+        </ul>
+      )}
       {listed.length === 0 ? (
         <Empty title="No known caller" text="A job that runs rarely appears here only after it has run." />
       ) : (

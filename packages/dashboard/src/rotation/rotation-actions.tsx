@@ -7,7 +7,7 @@ import { Notice } from '../ui/notice.tsx';
 import { Untrusted } from '../ui/prose.tsx';
 import { CallerList, keyOfCaller } from './caller.tsx';
 import { oldOf, type Step, titleOf } from './describe-rotation.ts';
-import { fewBlockers } from './group-blockers.ts';
+import { callersAt, fewBlockers } from './group-blockers.ts';
 
 export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
   const { rotation, progress, callersBehind } = status;
@@ -100,7 +100,9 @@ export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBa
   };
 }
 
-export function exclude(rotation: RotationRow, names: readonly string[]): Action<'excludeRotation'> {
+export function exclude(status: RotationStatus, names: readonly string[]): Action<'excludeRotation'> {
+  const { rotation, callersBehind } = status;
+  const callers = callersAt(names, callersBehind);
   return {
     label: 'Exclude',
     question: `Continue ${titleOf(rotation)} without these?`,
@@ -108,6 +110,11 @@ export function exclude(rotation: RotationRow, names: readonly string[]): Action
       <>
         <p>The rotation stops waiting for them. They may be locked out when {oldOf(rotation)} is disabled.</p>
         <Notice tone="warn" title={listed(names.map(nameOf))} />
+        {callers.length > 0 && (
+          <Notice tone="bad" title={`These callers last sent ${oldOf(rotation)} there, and may still use it:`}>
+            <CallerList callers={callers} />
+          </Notice>
+        )}
       </>
     ),
     isDangerous: true,

@@ -137,9 +137,7 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
       {kindOf(rotation) !== 'authority' && (
         <div class="halves">
           <OldVersionUsers status={status} />
-          <WithCharts>
-            {({ OldVersionChart }) => <OldVersionChart secret={rotation.secret} since={rotation.startedAt} />}
-          </WithCharts>
+          <WithCharts>{({ OldVersionChart }) => <OldVersionChart status={status} />}</WithCharts>
         </div>
       )}
     </>

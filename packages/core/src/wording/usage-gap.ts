@@ -1,0 +1,42 @@
+/** Says when the count of old uses is incomplete, so that a zero does not look like proof. */
+import type { BlockerCode } from '../rotation/index.ts';
+import { countOf } from './phrases.ts';
+
+interface Status {
+  /** Only the rotation of a shared token has `terms`. In the others, hosts do not count uses. */
+  readonly rotation: { readonly terms?: unknown; readonly excluded: readonly string[] };
+  readonly blockers: readonly { readonly who: string; readonly code: string; readonly unlisted?: number }[];
+}
+
+/** These name a verifier that does not report its uses. */
+const UNREPORTED: ReadonlySet<string> = new Set<BlockerCode>(['service_missing', 'usage_unknown', 'usage_unreported']);
+
+/** These name a host that sends no reports, or one of its services. The host itself may only be a caller. */
+const SILENT: ReadonlySet<string> = new Set<BlockerCode>(['host_offline', 'host_suspended']);
+
+/** These can take the place of a blocker about missing reports. */
+const UNCERTAIN: ReadonlySet<string> = new Set<BlockerCode>([
+  'delivery_refused',
+  'host_ahead',
+  'host_data_damaged',
+  'host_key_missing',
+  'host_not_joined',
+  'listener_closed',
+  'replica_silent',
+  'report_missing',
+  'service_not_probed',
+]);
+
+/** `null`: the status shows no gap right now. There may have been one earlier. */
+export function describeUsageGap({ rotation, blockers }: Status): string | null {
+  if (rotation.terms === undefined) return null;
+  const missing = blockers.filter(({ who, code }) => UNREPORTED.has(code) || (SILENT.has(code) && who.includes('/')));
+  if (missing.length > 0) {
+    const verifiers = countOf(new Set(missing.map(({ who }) => who)).size, 'verifier');
+    return `No data from ${missing.some(({ unlisted }) => unlisted !== undefined) ? 'at least ' : ''}${verifiers}`;
+  }
+  // An excluded verifier has no blockers, whether it reports or not.
+  const isUncertain =
+    rotation.excluded.length > 0 || blockers.some(({ code }) => SILENT.has(code) || UNCERTAIN.has(code));
+  return isUncertain ? 'Data may be incomplete' : null;
+}
