@@ -1,7 +1,7 @@
 /** `rollcall audit`: reads the audit log. */
 
 import { limits } from '@rollcall/core/limits';
-import { fingerprintStart, formatClock } from '@rollcall/core/wording';
+import { describeOutcome, fingerprintStart, formatClock } from '@rollcall/core/wording';
 import { type AuditQuery, type AuditRecord, routes } from '@rollcall/protocol';
 import type { HubClient } from '../client.ts';
 import { indented, type View } from '../output/page.ts';
@@ -115,7 +115,7 @@ function formatRecords(records: readonly AuditRecord[], view: View): string[] {
         `${record.actor.id}${record.actor.verified ? '' : '?'}`,
         record.action,
         record.target,
-        record.outcome,
+        describeOutcome(record),
       ],
       below: details.length === 0 ? [] : indented(details.join(' '), view, 6).map(view.style.dim),
     };

@@ -10,6 +10,13 @@ export function formatSpan(ms: number): string {
   return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} d`;
 }
 
+/** `6 ms ahead` or `2 d behind`. `skewMs` is positive if the host's clock is ahead of the hub's. */
+export function formatSkew(skewMs: number): string {
+  if (skewMs === 0) return '0 ms';
+  const sizeMs = Math.abs(skewMs);
+  return `${sizeMs < 1_000 ? `${sizeMs} ms` : formatSpan(sizeMs)} ${skewMs > 0 ? 'ahead' : 'behind'}`;
+}
+
 /** `3 s ago` or `in 6 d`, and `never` for `null`. */
 export function formatAge(time: string | null, nowMs: number): string {
   if (time === null) return 'never';

@@ -1,4 +1,4 @@
-import { fingerprintStart } from '@rollcall/core/wording';
+import { describeOutcome, fingerprintStart } from '@rollcall/core/wording';
 import type { AuditRecord } from '@rollcall/protocol';
 import { Badge } from '../ui/badge.tsx';
 import { Empty } from '../ui/empty.tsx';
@@ -18,7 +18,8 @@ export function AuditTable({ records }: { readonly records: readonly AuditRecord
           'Time (UTC)': ({ at }) => <time dateTime={at}>{formatUtc(Date.parse(at))}</time>,
           Action: ({ action, outcome }) => (
             <>
-              <strong>{action}</strong> {outcome !== 'done' && <Badge tone="bad">{outcome}</Badge>}
+              <strong>{action}</strong>{' '}
+              {outcome !== 'done' && <Badge tone="bad">{describeOutcome({ action, outcome })}</Badge>}
             </>
           ),
           Target: ({ target }) => <Untrusted text={target} />,
