@@ -163,6 +163,16 @@ const refusedRequest = Type.Object({
 });
 export type RefusedRequest = Static<typeof refusedRequest>;
 
+/** What a host last reported about one of its token files. The host chooses the names and the code, the hub the texts. */
+const tokenFileProblem = Type.Object({
+  name: name(),
+  secret: name(),
+  code: word(),
+  message: sentence(),
+  hint: sentence(),
+});
+export type TokenFileProblem = Static<typeof tokenFileProblem>;
+
 export const showHostAnswer = Type.Object({
   host: hostRow,
   seenFrom: nullable(networkAddress()),
@@ -178,6 +188,8 @@ export const showHostAnswer = Type.Object({
   /** The effective auth method rules for this host. */
   authMethods: Type.Array(authMethodRow),
   refused: Type.Array(Type.Object({ secret: name(), reason: word() })),
+  /** Older hubs omit this field. */
+  tokenFileProblems: Type.Optional(Type.Array(tokenFileProblem)),
   /** Absent if the host has not reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** What the responding replica has refused since it started, newest first. Older hubs omit this field. */

@@ -19,6 +19,7 @@ export const attentionReasons = [
   'pending_key',
   'recovery_needs_approval',
   'refuses_delivery',
+  'token_file_problem',
   'unusable_key',
   'renewal_overdue',
   'clock_unsynchronized',

@@ -1,6 +1,7 @@
 /** Hosts, callers and links control text that the dashboard shows. The tests build on each other. */
 import type { Page } from 'playwright-core';
 import { describe, expect, it } from 'vitest';
+import { joinRawHost } from '../harness/raw-host.ts';
 import { chromiumPath, download, enter, findBarriers, goTo, openDialog, press } from './browser.ts';
 import { advanceTo, callWithOldToken, joinWithToken, leaveCopy, SECRET } from './dashboard-fleet.ts';
 import { useDashboard } from './use-dashboard.ts';
@@ -76,5 +77,20 @@ describe.skipIf(chromiumPath === undefined)('hostile text (needs chromium on the
     const csv = await download(page.getByRole('button', { name: 'Export CSV' }));
     expect(csv).toContain(";'=cmd|calc");
     expect(csv).not.toMatch(/(?:^|[,;])"?[=+@-]|\u202e/m);
+  });
+
+  it('stays out of the commands in the hint for a token file', async () => {
+    const { fleet, page } = dashboard();
+    const host = await joinRawHost(fleet, 'web-2');
+    const file = { name: 'reboot', secret: 'evict', version: null, revision: null, digest: null };
+    await host.heartbeat({ body: { tokenFiles: [{ ...file, state: 'unwritten', problem: 'token_file_dropped' }] } });
+
+    await goTo(page, 'Fleet');
+    await page.getByText('Token file problem:').waitFor();
+    await page.goto(new URL('#/hosts/web-2', page.url()).href);
+    await page.getByText('The token is no longer assigned to this host').waitFor();
+    await page.getByText('Token file reboot').waitFor();
+    await page.getByText('rollcall secret assign NAME web-2').waitFor();
+    await expectHarmless(page);
   });
 });

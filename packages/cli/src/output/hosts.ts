@@ -91,6 +91,9 @@ export function formatHost(answer: ShowHostAnswer, view: View): string[] {
     ...answer.refused.flatMap(({ secret, reason }) =>
       indented(`The host rejected ${secret}: ${reason}`, view, 2).map(style.bad),
     ),
+    ...(answer.tokenFileProblems ?? []).flatMap(({ name, message, hint }) =>
+      indented(`Token file ${name}: ${message} ${hint}`, view, 2).map(style.bad),
+    ),
     ...formatReverted(answer.reverted, view),
     ...formatUnreadable(host.id, answer.unreadable, view),
   ];

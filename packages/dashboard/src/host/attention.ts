@@ -21,8 +21,8 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
   cloned: {
     tone: 'bad',
     label: 'Cloned',
-    meaning: 'Two machines send heartbeats with the same identity.',
-    fix: 'Find the copy and stop its agent. If the copy is not yours, evict the host.',
+    meaning: 'Two machines send heartbeats with the same identity. Both keep access and receive secrets until you act.',
+    fix: 'Find the copy, stop its agent and delete its state directory. If the copy is not yours, evict the host and rotate its shared tokens.',
   },
   copied_disk: {
     tone: 'bad',
@@ -58,6 +58,12 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'warn',
     label: 'Delivery rejected',
     meaning: 'The host rejected a secret that the hub sent.',
+    fix: askAgent,
+  },
+  token_file_problem: {
+    tone: 'warn',
+    label: 'Token file problem',
+    meaning: 'The agent cannot update a token file, or reload the program that reads it.',
     fix: askAgent,
   },
   unusable_key: { tone: 'warn', label: 'Invalid key', meaning: 'The host published an invalid key.', fix: askAgent },

@@ -1,9 +1,9 @@
+import { formatSkew } from '@rollcall/core/wording';
 import type { ShowHostAnswer, ShowPinAnswer, TrustSource } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
 import { Facts } from '../ui/facts.tsx';
-import { formatNumber } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 import { attentions } from './attention.ts';
@@ -28,7 +28,7 @@ export function Connection({ answer: { host, seenFrom, agentVersion, addedAt } }
           'Seen from': seenFrom && <Untrusted text={seenFrom} />,
           Address: <Untrusted text={host.address ?? 'None (outbound-only)'} />,
           Agent: agentVersion,
-          'Clock skew': skewMs !== null && `${formatNumber(skewMs)} ms`,
+          'Clock skew': skewMs !== null && formatSkew(skewMs),
           Lease: lease && `${lease.state}, fencing number ${lease.fencingNumber}`,
           Capacity: pairs(inventory?.capacity),
           Ceilings: pairs(host.ceilings),
@@ -63,7 +63,7 @@ export function Identity({ answer, keys: { pin, approved, rotatesAt } }: Props &
   );
 }
 
-export function Secrets({ answer: { assignments, refused } }: Props) {
+export function Secrets({ answer: { assignments, refused, tokenFileProblems = [] } }: Props) {
   if (assignments.length === 0) return null;
   return (
     <Card title="Secrets">
@@ -78,6 +78,9 @@ export function Secrets({ answer: { assignments, refused } }: Props) {
           Delivery: ({ secret, wanted, acked }) => {
             const reason = refused.find((refusal) => refusal.secret === secret)?.reason;
             if (reason !== undefined) return <Badge tone="bad">Rejected: {reason}</Badge>;
+            if (tokenFileProblems.some((problem) => problem.secret === secret)) {
+              return <Badge tone="warn">{attentions.token_file_problem.label}</Badge>;
+            }
             const isApplied = acked?.epoch === wanted.epoch && acked.revision === wanted.revision;
             return (
               <Badge tone={isApplied ? 'good' : 'busy'} isPlain>

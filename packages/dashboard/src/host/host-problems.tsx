@@ -21,7 +21,7 @@ export function HostProblems({ answer, keys }: { readonly answer: ShowHostAnswer
         );
       })}
       {attentionReasons
-        .filter((reason) => reason !== 'reverted' && flags.includes(reason))
+        .filter((reason) => reason !== 'reverted' && reason !== 'token_file_problem' && flags.includes(reason))
         .map((reason) => {
           const { tone, meaning, fix } = attentions[reason];
           return (
@@ -30,6 +30,14 @@ export function HostProblems({ answer, keys }: { readonly answer: ShowHostAnswer
             </Notice>
           );
         })}
+      {answer.tokenFileProblems?.map(({ name, secret, code, message, hint }) => (
+        <Notice key={name} tone={attentions.token_file_problem.tone} title={<Prose text={message} />}>
+          <Prose text={hint} fill={fill} />
+          <p class="muted">
+            <Untrusted text={`Token file ${name} · secret ${secret} · ${code}`} />
+          </p>
+        </Notice>
+      ))}
       {(status === 'invited' || status === 'evicted') && (
         <Notice tone="neutral" title="The host needs a join token.">
           <Prose text="Start its agent with one. To create a new token, run `rollcall host rejoin HOST`." fill={fill} />

@@ -22,6 +22,7 @@ import { isOverCeiling, showInventory } from './inventory.ts';
 import { toHostTokenRow } from './issue-host-token.ts';
 import { hasOverdueRenewal } from './overdue-renewal.ts';
 import { listUnreadableRows } from './repair-rows.ts';
+import { hasTokenFileProblem, listTokenFileProblems } from './token-file-problems.ts';
 
 /** One page of the registry: hosts whose ids come after `after`. `fresh` selects the active, fresh hosts, or the others. */
 export async function listHosts(hub: Hub, after = '', fresh?: boolean): Promise<ListHostsAnswer> {
@@ -60,6 +61,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
       toAuthMethodRow(authMethod, registry.fleetAuthMethods, entry.authMethods),
     ),
     refused: refusedBy(hub, entry).map(({ secret, reason }) => ({ secret, reason })),
+    tokenFileProblems: listTokenFileProblems(hub, entry),
     refusedRequests: entry.refusals.map(({ atMs, ...refusal }) => ({ ...refusal, at: toTime(atMs) })),
     ...(reverted.length === 0 ? {} : { reverted }),
     unreadable: await listUnreadableRows(hub, db, id),
@@ -143,6 +145,7 @@ export const hostFlags = {
   cloned: (_, entry) => entry.cloneAlertedAt !== null,
   reverted: (hub, entry) => reversionsOf(hub, entry).length > 0,
   refuses_delivery: (hub, entry) => refusedBy(hub, entry).length > 0,
+  token_file_problem: hasTokenFileProblem,
 } satisfies Record<string, Check>;
 
 function flagsOf(hub: Hub, entry: HostEntry): string[] {

@@ -7,6 +7,7 @@ import type {
   RotationStatus,
   routes,
   ShowHostAnswer,
+  TokenFileReport,
 } from '@rollcall/protocol';
 import type { FastifyInstance } from 'fastify';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -96,6 +97,28 @@ describe('GET /v1/fleet', () => {
     }
     const { certificates } = (await read<FleetAnswer>('/v1/fleet')).totals;
     expect([certificates.expired, certificates.expiring.indexOf(1)]).toEqual([expired, step]);
+  });
+
+  it.each([
+    [{ state: 'unwritten', problem: 'token_file_disk_full' }, 'The disk for a token file is full.', 'Free some space.'],
+    [{ state: 'unreloaded', problem: 'token_file_reload_failed' }, 'could not reload', 'by hand'],
+    [{ state: 'unwritten', problem: 'constructor' }, 'a problem with a token file', 'rollcall agent status'],
+  ] as const)('a host whose token file is %j needs attention until it recovers', async (failure, message, hint) => {
+    const file = { name: 'nginx', secret: 'fleet', version: 1, revision: 1, digest: null };
+    const report = async (status: Pick<TokenFileReport, 'state' | 'problem'>) => {
+      await web.heartbeat(hub, { body: { tokenFiles: [{ ...file, ...status }] } });
+      const { hosts } = await read<FleetAnswer>('/v1/fleet?attention=token_file_problem');
+      return [hosts.map(({ id }) => id), (await read<ShowHostAnswer>('/v1/hosts/Web-1')).tokenFileProblems];
+    };
+    const texts = { message: expect.stringContaining(message), hint: expect.stringContaining(hint) };
+    expect(await report(failure)).toEqual([
+      ['Web-1'],
+      [{ name: 'nginx', secret: 'fleet', code: failure.problem, ...texts }],
+    ]);
+    expect(await report({ state: 'unwritten' })).toEqual([[], []]);
+    expect(await report({ state: 'unreloaded' })).toEqual([[], []]);
+    expect(await report({ state: 'unreloaded', problem: 'token_file_restart_waiting' })).toEqual([[], []]);
+    expect(await report({ state: 'reloaded' })).toEqual([[], []]);
   });
 
   it('rejects an unknown filter value', async () => {
