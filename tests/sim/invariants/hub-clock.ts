@@ -7,7 +7,9 @@ import type { World } from '../world.ts';
 import { hostsHaveTimeToSwitch } from './hub-clock-time-to-switch.ts';
 import { assertThat, type Check } from './invariant.ts';
 
-const lastReading = new WeakMap<Hub, number>();
+const lastReading = new WeakMap<Hub, { readonly nowMs: number; readonly epoch: number }>();
+/** The epoch that the last `hub accept-time` begins if it sets the time back. Other replicas follow it once. */
+const rewoundEpoch = new WeakMap<World, number>();
 /** Hubs that have just committed `hub accept-time`. */
 const accepting = new WeakSet<Hub>();
 /** The epoch in which a hub stored an earlier time and moved its deadlines. That time applies from the next epoch. */
@@ -24,15 +26,20 @@ const hubTimeNeverGoesBack: Check = {
       () => `hub time began at ${nowMs}, before the stored floor`,
     );
   },
-  onStep: (_world, hub) => {
-    const nowMs = hub.clock.now();
-    const isBack = nowMs < (lastReading.get(hub) ?? 0);
-    assertThat(!isBack || accepting.delete(hub), 'hub clock', () => `hub time went back to ${nowMs}`);
-    lastReading.set(hub, nowMs);
+  onStep: (world, hub) => {
+    const [nowMs, { epoch }] = [hub.clock.now(), hub];
+    const last = lastReading.get(hub) ?? { nowMs, epoch };
+    const isFollowing = epoch > last.epoch && epoch === rewoundEpoch.get(world);
+    const isAllowed = nowMs >= last.nowMs || accepting.delete(hub) || isFollowing;
+    assertThat(isAllowed, 'hub clock', () => `hub time went back to ${nowMs}`);
+    lastReading.set(hub, { nowMs, epoch });
   },
-  onCommit: ({ hub: { hub } }, before, after, by) => {
+  onCommit: (world, before, after, by) => {
+    const { hub } = world.hub;
     const isAccepted = by?.name === `operator: ${ACCEPT_TIME}`;
     if (isAccepted && hub !== undefined) accepting.add(hub);
+    if (hub !== undefined && isAccepted && after.timesAccepted > before.timesAccepted)
+      rewoundEpoch.set(world, hub.epoch + 1);
     const isBack = after.clockFloorMs < before.clockFloorMs;
     if (isBack && hub !== undefined && after.timesAccepted > before.timesAccepted) settingBack.set(hub, hub.epoch);
     assertThat(!isBack || isAccepted, 'hub clock', () => `the floor of hub time went back to ${after.clockFloorMs}`);
