@@ -22,7 +22,7 @@ export const overwriteOption: VerbOptions = {
 
 /** `id` is a rotation id, or a secret name for that secret's newest rotation. */
 export function readRotation(context: Context, id: string): Promise<RotationStatus> {
-  return context.hub().call(routes.showRotation, { params: { id: id } });
+  return context.hub().call(routes.showRotation, { params: { id } });
 }
 
 /**
@@ -71,7 +71,7 @@ export async function withRotationHints<T>(id: string, act: () => Promise<T>): P
 /** Adds the rotation's name to the commands in a hint. Without it, a pasted command could act on another rotation. */
 export function nameRotationInHint(error: RollcallError, id: string): RollcallError {
   const { hint } = describeFailure(error);
-  const named = hint.replaceAll(/`rollcall rotation (status|resume|set-deadline)`/g, `\`rollcall rotation $1 ${id}\``);
+  const named = hint.replaceAll(/`rollcall rotation (?:status|resume|set-deadline)(?=`| --)/g, `$& ${id}`);
   if (named === hint) return error;
   return new RollcallError(error.code, { ...error.details, hint: named }, { cause: error.cause });
 }
