@@ -11,7 +11,7 @@ const alone = [
   'tests/e2e/slow-senders.test.ts',
 ];
 
-/** These wait for deadlines, which a busy machine would miss. They are nearly idle, so they run beside each other. */
+/** These wait for deadlines, which a busy machine would miss. They are nearly idle, so they can run together. */
 const timed = [
   'tests/e2e/agent-against-bad-hubs.test.ts',
   'tests/e2e/quiet-disk.test.ts',
