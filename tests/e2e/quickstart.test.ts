@@ -83,11 +83,19 @@ it('rotates the token of a fleet in Python and Perl, and finds the forgotten job
   );
 
   // The old token is disabled only after both are repaired.
-  const refused = await world.run({
+  const refusedAdvance = {
     ...(steps[advance] as Block),
     steps: [{ ...(steps[advance] as Block).steps[0], exit: 3, isWaitedFor: false }],
-  } as Block);
-  expect(refused).toContain('nightly-report');
+  } as Block;
+  // A blocker names the latest caller. That can be a daemon, until the verifier reports the daemon's new version.
+  await waitUntil(
+    'the refusal names the nightly job',
+    async () => {
+      shown = await world.run(refusedAdvance);
+      return shown.includes('nightly-report');
+    },
+    { withinMs: 30_000, story: () => shown },
+  );
   nightly.repair();
   // The agent may have reported the first check after the rotation began, so that curl also counts as a caller.
   await verifyIntegration(readFileSync(join(world.dir, 'control/fleet-token/send'), 'utf8'), 2);
@@ -177,13 +185,13 @@ function startTraffic() {
     }
   };
   const ended = loop();
-  return {
-    stop: async () => {
-      isStopping = true;
-      await ended;
-      return { accepted, refusals };
-    },
+  const stop = async () => {
+    isStopping = true;
+    await ended;
+    return { accepted, refusals };
   };
+  onTestFinished(async () => void (await stop()));
+  return { stop };
 }
 
 function startJob(userAgent: string) {
