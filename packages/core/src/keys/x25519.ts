@@ -1,6 +1,5 @@
 /** X25519 with raw keys. */
 import { createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from 'node:crypto';
-import { encodeBase64url } from '../bytes.ts';
 import { RollcallError } from '../errors.ts';
 import { isBelowPrime } from './field25519.ts';
 
@@ -13,7 +12,7 @@ export function importX25519Private(bytes: Uint8Array): KeyObject {
 
 /** Call `assertX25519Public` first. */
 export function importX25519Public(bytes: Uint8Array): KeyObject {
-  return createPublicKey({ key: { kty: 'OKP', crv: 'X25519', x: encodeBase64url(bytes) }, format: 'jwk' });
+  return createPublicKey({ key: bytes, format: 'raw-public', asymmetricKeyType: 'x25519' });
 }
 
 export function x25519PublicKey(privateKey: KeyObject): Uint8Array {

@@ -9,7 +9,7 @@ import { refusalOf } from '../refusal.fixture.ts';
 import { seededRandom } from '../testing/seeded-random.ts';
 import { encryptAes256Gcm } from './aes-256-gcm.ts';
 import { dhkem } from './dhkem.ts';
-import { generateHostKey, HostKeyPair, type HostPublicKey } from './host-key.ts';
+import { generateHostKey, HostKeyPair, HostPublicKey } from './host-key.ts';
 import { keySchedules, openBase, sealBase } from './hpke.ts';
 
 interface HpkeVector {
@@ -195,26 +195,13 @@ describe.each(['x-wing', 'x25519'] as const)('encryption with %s', (name) => {
     expect(new Set(sealed.map(({ ct }) => encodeHex(ct))).size).toBe(50);
   });
 
-  test('accepts a raw public key like a parsed one', () => {
-    const input = {
-      info: new Uint8Array(),
-      aad: new Uint8Array(),
-      plaintext: Uint8Array.of(1),
-      random: () => new Uint8Array(32).fill(5),
-    };
-    const sealed = sealBase({ recipient: pair.public.bytes, ...input });
-    expect(openBase({ hostKey: pair, ...input, ...sealed })).toEqual(input.plaintext);
-    // X-Wing also uses OpenSSL's randomness, so two of its messages never match.
-    if (name === 'x25519') expect(sealed).toEqual(sealBase({ recipient: pair.public, ...input }));
-  });
-
   test.each<[string, Uint8Array, string]>([
     ['of low order', new Uint8Array(32), 'malformed_key'],
     ['that is not canonical', unhex(`ee${'ff'.repeat(30)}7f`), 'malformed_key'],
     ['of another length', new Uint8Array(33), 'malformed_key'],
   ])('refuses a recipient key and an encapsulated key %s', (_, key, code) => {
     const rest = { info: new Uint8Array(), aad: new Uint8Array() };
-    expect(refusalOf(() => sealBase({ recipient: key, ...rest, plaintext: new Uint8Array(), random }))).toBe(code);
+    expect(refusalOf(() => new HostPublicKey(key))).toBe(code);
     expect(refusalOf(() => openBase({ hostKey: pair, enc: key, ...rest, ct: new Uint8Array(16) }))).toBe('open_failed');
   });
 

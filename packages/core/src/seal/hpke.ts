@@ -10,8 +10,7 @@ import { HostKeyPair, type HostKeySuite, HostPublicKey, kems } from './host-key.
 import { createLabeledKdf } from './labeled-kdf.ts';
 
 export interface SealBaseInput {
-  /** Raw bytes are validated like a published key. */
-  readonly recipient: HostPublicKey | Uint8Array;
+  readonly recipient: HostPublicKey;
   readonly info: Uint8Array;
   readonly aad: Uint8Array;
   readonly plaintext: Uint8Array;
@@ -27,9 +26,9 @@ export interface OpenBaseInput {
   readonly ct: Uint8Array;
 }
 
-/** Encrypts one message (Seal, RFC 9180 §6.1). Throws `malformed_key` for an unusable recipient key. */
+/** Encrypts one message (Seal, RFC 9180 §6.1). */
 export function sealBase(input: SealBaseInput): { enc: Uint8Array; ct: Uint8Array } {
-  const recipient = input.recipient instanceof Uint8Array ? new HostPublicKey(input.recipient) : input.recipient;
+  const { recipient } = input;
   if (!(recipient instanceof HostPublicKey)) throw new TypeError('sealBase: recipient must be a host key');
   const { enc, sharedSecret } = recipient.encapsulate(input.random);
   const { key, nonce } = keySchedules[recipient.suite](sharedSecret, input.info);
