@@ -42,6 +42,7 @@ export async function createFleet(dir: string, size: number) {
   const ports = {
     vault,
     random,
+    generateKeyPair: generateP256KeyPair,
     clock: createSystemClock(),
     log: createLog('silent'),
     nudgeRotation: () => undefined,

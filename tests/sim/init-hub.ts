@@ -3,9 +3,10 @@
 import { SecretBytes } from '@rollcall/core/keys';
 import type { HubRoot } from '@rollcall/core/seal';
 import { createInitialData, createVault, migrate, storeInitialData } from '@rollcall/hub/parts';
-import { createKeyPair, encodeRootFile } from '@rollcall/x509';
+import { encodeRootFile } from '@rollcall/x509';
 import { createDice } from './engine/dice.ts';
 import { useRepeatableEncapsulation } from './engine/encapsulation.ts';
+import { createKeyPair } from './engine/key-pair.ts';
 import { START_MS } from './engine/machine-clock.ts';
 import { Scheduler } from './engine/scheduler.ts';
 import { useRepeatableSignatures } from './engine/signatures.ts';

@@ -1,11 +1,11 @@
 /** For tests: a control plane and real daemons in one process, connected by mTLS. The test controls hub and clock. */
-import { randomBytes } from 'node:crypto';
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { createAuthority, createKeyPair, encodeCertificatePem, issueCertificate } from '@rollcall/x509';
+import { createAuthority, encodeCertificatePem, issueCertificate } from '@rollcall/x509';
 import { onTestFinished } from 'vitest';
 import { Identity } from '../../../integrations/typescript/identity.ts';
 import { Rollcall } from '../../../integrations/typescript/rollcall.ts';
@@ -26,7 +26,7 @@ export type TestPlane = Awaited<ReturnType<typeof startPlane>>;
 
 const TOKEN = 'token-of-users';
 const base = { commonName: 'test', random: randomBytes, nowMs: Date.now() };
-const generateKeyPair = () => createKeyPair(randomBytes);
+const generateKeyPair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const authority = createAuthority({ ...base, trustDomain: 'test', generateKeyPair, lifetimeMs: 864_000_000 });
 
 export async function startPlane() {

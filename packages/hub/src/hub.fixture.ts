@@ -104,7 +104,7 @@ export async function createTestHub({
   const root = createHubRoot(random);
   await transact(db, async (tx) => {
     const { private: seed, record } = createHubKey(random, root, 1);
-    await putHubKeys(tx, vault, { seed, serverKey: createServerKey(random) }, record);
+    await putHubKeys(tx, vault, { seed, serverKey: createServerKey(generateP256KeyPair) }, record);
     await writeMeta(tx, vault, 'hub_root', encodeBase64url(root.public));
     await writeMeta(tx, vault, 'clock', encodeHubTime(NO_FLOOR));
     await writeMeta(tx, vault, 'epoch', '1');
@@ -174,6 +174,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
     vault,
     clock,
     random,
+    generateKeyPair: generateP256KeyPair,
     log,
     replicas,
     trust,

@@ -5,6 +5,7 @@ import type { ConnectionShares } from '@rollcall/core/liveness';
 import type { RecoveryPolicy } from '@rollcall/core/pins';
 import type { Log, Random } from '@rollcall/core/ports';
 import type { HubKey } from '@rollcall/core/seal';
+import type { KeyPairPort } from '@rollcall/x509';
 import type { Challenges } from './auth/challenges.ts';
 import type { LiveHubKeys } from './certificates/hub-keys.ts';
 import type { LiveAuthorities } from './certificates/live-authorities.ts';
@@ -115,6 +116,7 @@ export interface HubSigning {
 /** External dependencies and configuration. */
 export interface HubPorts {
   readonly random: Random;
+  readonly generateKeyPair: KeyPairPort;
   readonly log: Log;
   readonly ask: AskVerifier;
   readonly settings: Settings;

@@ -180,6 +180,7 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
       vault,
       clock,
       random: systemRandom,
+      generateKeyPair: generateP256KeyPair,
       log,
       trustStorage: createTrustStorage(paths.trustRecord),
       nudgeRotation: () => jobs?.nudge(),

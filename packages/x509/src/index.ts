@@ -14,7 +14,6 @@ export { type CertificateRequest, type IssuedCertificate, issueCertificate } fro
 export { commonNameOf, dnsNamesOf, judgeHostCertificate, profileOf } from './judge-host.ts';
 export { type HubUntrustedReason, type JudgedHub, judgeHubCertificate, judgeHubSpki } from './judge-hub.ts';
 export { type JudgedListener, judgeListenerCertificate } from './judge-listener.ts';
-export { createKeyPair } from './key-pair.ts';
 export { type ParsedCertificate, parseCertificate, spkiSha256 } from './parse-certificate.ts';
 export { decodePem, encodeCertificatePem, encodePem } from './pem.ts';
 export { encodeKeyStore, encodeTrustStore } from './pkcs12.ts';

@@ -1,6 +1,5 @@
-import { seededRandom } from '@rollcall/core/testing';
 import { describe, expect, it } from 'vitest';
-import { createCertificateRequest, verifyCertificateRequest } from './certificate-request.ts';
+import { verifyCertificateRequest } from './certificate-request.ts';
 import { usageOids } from './extensions.ts';
 import {
   asIssuer,
@@ -15,7 +14,6 @@ import {
   trustDomain,
 } from './forge.fixture.ts';
 import { createRoot, encodeRootFile, judgeIntermediate, parseRootFile, signIntermediate } from './intermediate.ts';
-import { createKeyPair } from './key-pair.ts';
 import { parseCertificate } from './parse-certificate.ts';
 import { encodePem } from './pem.ts';
 import { basicConstraints, extendedKeyUsage, keyUsage, subjectAltName } from './sign-certificate.ts';
@@ -90,15 +88,6 @@ it.each([
   expect(() => parseRootFile(text)).toThrow(refusal('root_file_invalid', reason));
   expect(parseRootFile(encodeRootFile(root).replaceAll('\n', '\r\n')).certificateDer).toEqual(root.certificateDer);
 });
-
-it.each([seededRandom('key'), (n: number) => new Uint8Array(n).fill(255)])(
-  'creates a working key pair: %#',
-  (source) => {
-    const { privateKey, publicKey } = createKeyPair(source);
-    expect(verifyCertificateRequest(createCertificateRequest(privateKey, 'a')).spkiDer).toEqual(spkiOf(publicKey));
-    expect(spkiOf(createKeyPair(random).publicKey)).not.toEqual(spkiOf(publicKey));
-  },
-);
 
 it('refuses a deeply nested certificate request', () => {
   let der = Uint8Array.of(5, 0);

@@ -2,9 +2,10 @@
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { changeIdentity, decideAuthMethodRule, requestAuthority, signOffline } from '@rollcall/hub/parts';
-import { createKeyPair, decodePem } from '@rollcall/x509';
+import { decodePem } from '@rollcall/x509';
 import { type Act, if_, operator, registered } from '../acts/operator.ts';
 import * as rotations from '../acts/rotations.ts';
+import { createKeyPair } from '../engine/key-pair.ts';
 import type { World } from '../world.ts';
 import { type CertificateLedger, HOST_TOKENS, SERVICE } from './ledger.ts';
 

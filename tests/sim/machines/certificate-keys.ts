@@ -1,8 +1,9 @@
 /** Keys for the certificates of hosts, drawn from the seed. */
 import type { AgentState } from '@rollcall/agent';
 import { SecretBytes } from '@rollcall/core/keys';
-import { createCertificateRequest, createKeyPair } from '@rollcall/x509';
+import { createCertificateRequest } from '@rollcall/x509';
 import type { Dice } from '../engine/dice.ts';
+import { createKeyPair } from '../engine/key-pair.ts';
 
 export function createRequest(dice: Dice, host: string) {
   const { privateKey } = createKeyPair(dice.bytes);

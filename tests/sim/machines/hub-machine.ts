@@ -13,6 +13,7 @@ import {
   type Vault,
 } from '@rollcall/hub/parts';
 import type { Dice } from '../engine/dice.ts';
+import { createKeyPair } from '../engine/key-pair.ts';
 import type { MachineClock } from '../engine/machine-clock.ts';
 import type { Scheduler } from '../engine/scheduler.ts';
 import type { DatabaseServer, Sqlite } from './database-server.ts';
@@ -146,7 +147,8 @@ export class HubMachine {
     const ask = this.#parts.ask(() => hub);
     const { trustStorage } = this;
     const nudgeRotation = () => this.#jobs?.nudge();
-    const ports = { vault, clock, random: dice.bytes, log, nudgeRotation, ask, trustStorage };
+    const generateKeyPair = () => createKeyPair(dice.bytes);
+    const ports = { vault, clock, random: dice.bytes, generateKeyPair, log, nudgeRotation, ask, trustStorage };
     const options = { ...settings, listen: '127.0.0.1:7443', replicaName: this.name };
     const { hub, certificate } = await assembleHub(db, options, ports);
     this.#endpoint = createHeartbeatEndpoint(hub, () => () => true);

@@ -37,7 +37,7 @@ export function createInitialData(options: {
   const root = createHubRoot(random);
   const hubKey = createHubKey(random, root, 1);
   const authority = createFirstAuthority({ trustDomain, generateKeyPair, random, nowMs });
-  const serverKey = createServerKey(random);
+  const serverKey = createServerKey(generateKeyPair);
   const spki = hashSpki(serverKey);
   const trust: HubRootFile = {
     trustDomain,

@@ -28,7 +28,7 @@ export function showHubKeys(hub: Hub): HubKeysAnswer {
 
 /** Replaces earlier pending keys, which may have leaked together with the current ones. */
 export async function createHubKeys(hub: Hub, actor: Actor): Promise<HubKeysAnswer> {
-  const keys = { seed: new SecretBytes('hub-key', hub.random(32)), serverKey: createServerKey(hub.random) };
+  const keys = { seed: new SecretBytes('hub-key', hub.random(32)), serverKey: createServerKey(hub.generateKeyPair) };
   const stored = await transact(hub.db, async (tx) => {
     await putHubKeys(tx, hub.vault, keys, null);
     return recordChange(hub, tx, { actor, action: 'hub.keys_created' });

@@ -1,12 +1,11 @@
 /** The key of the hub's TLS listeners. Hosts and operators identify it by the hash of its public half. */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import { SecretBytes } from '@rollcall/core/keys';
-import type { Random } from '@rollcall/core/ports';
-import { createKeyPair } from '@rollcall/x509';
+import type { KeyPairPort } from '@rollcall/x509';
 
 /** Returns PKCS #8 DER. */
-export function createServerKey(random: Random): SecretBytes<'server'> {
-  return new SecretBytes('server', createKeyPair(random).privateKey.export({ format: 'der', type: 'pkcs8' }));
+export function createServerKey(generateKeyPair: KeyPairPort): SecretBytes<'server'> {
+  return new SecretBytes('server', generateKeyPair().privateKey.export({ format: 'der', type: 'pkcs8' }));
 }
 
 export function importServerKey(key: SecretBytes<'server'>): KeyObject {

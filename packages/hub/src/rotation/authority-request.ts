@@ -4,14 +4,7 @@ import { createPrivateKey, createPublicKey, hash } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { AuthorityRequest } from '@rollcall/protocol';
-import {
-  createCertificateRequest,
-  createKeyPair,
-  decodePem,
-  encodePem,
-  exportSpki,
-  judgeIntermediate,
-} from '@rollcall/x509';
+import { createCertificateRequest, decodePem, encodePem, exportSpki, judgeIntermediate } from '@rollcall/x509';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { deleteMeta, findMeta, writeMeta } from '../database/meta.ts';
 import type { Tx } from '../database/schema.ts';
@@ -22,7 +15,7 @@ const place = { table: 'meta', row: 'authority_request', column: 'value' } as co
 
 /** Replaces an earlier request, whose key may have leaked with the current one. */
 export async function requestAuthority(hub: Hub, actor: Actor): Promise<AuthorityRequest> {
-  const { privateKey, publicKey } = createKeyPair(hub.random);
+  const { privateKey, publicKey } = hub.generateKeyPair();
   const key = hash('sha256', exportSpki(publicKey), 'hex');
   const ciphertext = hub.vault.encrypt(place, privateKey.export({ format: 'der', type: 'pkcs8' }));
   await transact(hub.db, async (tx) => {

@@ -6,6 +6,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { shareConnections } from '@rollcall/core/liveness';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import { isWildcard, type ListenAddress, parseListenAddress } from '@rollcall/protocol';
+import type { KeyPairPort } from '@rollcall/x509';
 import type { TrustStorage } from '../adapters/files.ts';
 import { resumeTime } from '../admin/accept-time.ts';
 import { followReplicas } from '../admin/sync-replica.ts';
@@ -60,6 +61,7 @@ export interface HubPorts {
   /** The clock of the machine, from which the hub derives its own. */
   readonly clock: Clock;
   readonly random: Random;
+  readonly generateKeyPair: KeyPairPort;
   readonly log: Log;
   /** Runs the job for rotations now. */
   readonly nudgeRotation: () => void;
@@ -74,7 +76,7 @@ export interface HubPorts {
 export async function assembleHub(
   db: Db,
   options: AssembleOptions,
-  { vault, clock: machineClock, random, log, nudgeRotation, ask, openFiles, trustStorage }: HubPorts,
+  { vault, clock: machineClock, random, generateKeyPair, log, nudgeRotation, ask, openFiles, trustStorage }: HubPorts,
 ): Promise<{ hub: Hub; certificate: ServerCertificate }> {
   const clock = await createHubClock(db, vault, machineClock);
   const { replicaName: name, isExclusive } = options;
@@ -110,6 +112,7 @@ export async function assembleHub(
     vault,
     clock,
     random,
+    generateKeyPair,
     log,
     replicas,
     trust,

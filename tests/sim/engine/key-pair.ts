@@ -1,7 +1,7 @@
-/** A P-256 key pair from the injected random source, for code that also runs in the simulator. */
+/** P-256 key pairs from the seed. The product lets OpenSSL generate them, which a run could not repeat. */
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import type { Random } from '@rollcall/core/ports';
-import type { KeyPairPort } from './create-authority.ts';
+import type { KeyPairPort } from '@rollcall/x509';
 
 const ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
 
