@@ -61,6 +61,7 @@ export {
   type RecordedVersion,
   recordEnabled,
   recordResumed,
+  recordSessions,
   recordTrust,
   type TrustRecord,
   type TrustSeen,

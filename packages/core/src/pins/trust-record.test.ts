@@ -6,6 +6,7 @@ import {
   lowestIncarnation,
   recordEnabled,
   recordResumed,
+  recordSessions,
   recordTrust,
   type TrustSeen,
 } from './trust-record.ts';
@@ -92,4 +93,15 @@ describe('the trust record', () => {
   it('has no entry for a host in its first incarnation', () => {
     expect(recordTrust(emptyTrustRecord, seen({ hosts: [host('active', 1)] })).lowestIncarnations.size).toBe(0);
   });
+});
+
+it.each<[string, string[], number, boolean | undefined]>([
+  ['stays in the database', ['a', 'ab'], 9, false],
+  ['has left the database', ['ab', 'b'], 9, true],
+  ['has left and is put back', ['a', '', 'a'], 9, true],
+  ['has ended and expired', ['a', ''], 10, undefined],
+])('records a session that %s', (_what, reads, nowMs, hasEnded) => {
+  const rowsOf = (digests: string) => [...digests].map((digest) => ({ digest, expiresAtMs: 10 }));
+  const record = reads.reduce((before, digests) => recordSessions(before, rowsOf(digests), nowMs), emptyTrustRecord);
+  expect(record.sessions?.find(({ digest }) => digest === 'a')?.hasEnded).toBe(hasEnded);
 });

@@ -29,6 +29,8 @@ export interface TrustRecord extends RecordedCredentials {
   readonly suspended: ReadonlySet<string>;
   /** Operator tokens by their keyed digest. `revoked` is final. */
   readonly operatorTokens: ReadonlyMap<string, 'valid' | 'revoked'>;
+  /** Dashboard links and sessions that have not expired. They are never part of a report, because a restore ends all. */
+  readonly sessions?: readonly RecordedSession[];
   /** Versions of secrets by the keyed digest of their values. After a restore, a number can get another value. */
   readonly versions: ReadonlyMap<string, RecordedVersion>;
   /** The highest serial of a hub key that was activated. Absent before the first rotation. */
@@ -45,6 +47,13 @@ export interface TrustRecord extends RecordedCredentials {
   readonly openReport?: string | undefined;
   /** The ids of the accepted reports that this record includes. */
   readonly reports?: readonly string[];
+}
+
+export interface RecordedSession {
+  readonly digest: string;
+  readonly expiresAtMs: number;
+  /** Final. */
+  readonly hasEnded: boolean;
 }
 
 export interface RecordedVersion {
@@ -117,6 +126,20 @@ function recordOperatorTokens(
   for (const digest of before.keys()) tokens.set(digest, 'revoked');
   for (const digest of present) tokens.set(digest, before.get(digest) ?? 'valid');
   return tokens;
+}
+
+/** A link or session has ended once it has left the database. It is forgotten when it expires. */
+export function recordSessions(
+  record: TrustRecord,
+  present: readonly Omit<RecordedSession, 'hasEnded'>[],
+  nowMs: number,
+): TrustRecord {
+  const added = new Map(present.map((session) => [session.digest, { ...session, hasEnded: false }]));
+  const known = (record.sessions ?? []).map((session) => {
+    const isPresent = added.delete(session.digest);
+    return { ...session, hasEnded: session.hasEnded || !isPresent };
+  });
+  return { ...record, sessions: [...known, ...added.values()].filter(({ expiresAtMs }) => expiresAtMs > nowMs) };
 }
 
 /** What brings a host of a restored database in line with the record; `null`: nothing. */

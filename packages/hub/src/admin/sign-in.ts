@@ -13,6 +13,7 @@ import {
   type SessionRecord,
   type SessionSecret,
 } from '../auth/sessions.ts';
+import { noteChange } from '../database/changes.ts';
 import type { Tx } from '../database/schema.ts';
 import type { SessionsTable } from '../database/session-table.ts';
 import { transact } from '../database/transaction.ts';
@@ -43,7 +44,7 @@ export async function createLink(
   hub.trust.assertConfirmed();
   const code = createSecret(hub);
   const expiresAtMs = hub.clock.now() + limits.signInLinkMs;
-  await transact(hub.db, async (tx) => {
+  await changeSessions(hub, async (tx) => {
     await tx.deleteFrom('sessions').where('expires_at', '<=', hub.clock.now()).execute();
     await insert(hub, tx, {
       digest: digestSecret(hub.vault, ['link', code]),
@@ -55,6 +56,8 @@ export async function createLink(
       epoch: await readEpoch(tx, hub.vault),
       expires_at: expiresAtMs,
     });
+    // The trust record must see the link now, to notice when it is used.
+    await noteChange(tx);
     await record(hub, tx, 'session.link_created', creator, { ...details, role });
   });
   return { code, expiresAt: toTime(expiresAtMs) };
@@ -69,7 +72,7 @@ export async function signIn(hub: Hub, code: string, from: string, held?: Sessio
   const current = held && (await findSession(hub, hub.db, held));
   if (current !== undefined && current.name !== offered.name) throw new RollcallError('already_signed_in');
   const [cookie, csrfToken] = [createSecret(hub), createSecret(hub)];
-  return revoke(hub, async (tx) => {
+  return changeSessions(hub, async (tx) => {
     const link = await findSession(hub, tx, ['link', code]);
     if (link === undefined) throw new RollcallError('sign_in_refused');
     await tx.deleteFrom('sessions').where('digest', '=', link.digest).execute();
@@ -87,7 +90,7 @@ export async function signIn(hub: Hub, code: string, from: string, held?: Sessio
 }
 
 export function signOut(hub: Hub, session: SessionRecord): Promise<{ ended: number }> {
-  return revoke(hub, async (tx) => {
+  return changeSessions(hub, async (tx) => {
     const rows = await tx.deleteFrom('sessions').where('digest', '=', session.digest).returning('kind').execute();
     if (rows.length > 0) await record(hub, tx, 'session.signed_out', operatorOfSession(session), {});
     return { ended: rows.length };
@@ -96,7 +99,7 @@ export function signOut(hub: Hub, session: SessionRecord): Promise<{ ended: numb
 
 /** Ends the sessions and links of `name`, or with `*` of everyone. */
 export function endSessions(hub: Hub, name: string, actor: Actor): Promise<{ ended: number }> {
-  return revoke(hub, async (tx) => {
+  return changeSessions(hub, async (tx) => {
     const all = tx.deleteFrom('sessions').returning('expires_at');
     const rows = await (name === '*' ? all : all.where('name', '=', name)).execute();
     const at = hub.clock.now();
@@ -106,8 +109,8 @@ export function endSessions(hub: Hub, name: string, actor: Actor): Promise<{ end
   });
 }
 
-/** Updates the trust record before the response, so that the hub notices a restore that brings the deleted row back. */
-async function revoke<T>(hub: Hub, write: (tx: Tx) => Promise<T>): Promise<T> {
+/** Updates the trust record before the response, so that the hub refuses a deleted row that is put back. */
+async function changeSessions<T>(hub: Hub, write: (tx: Tx) => Promise<T>): Promise<T> {
   const result = await transact(hub.db, write);
   await refresh(hub);
   return result;

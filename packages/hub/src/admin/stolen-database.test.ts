@@ -19,7 +19,7 @@ import { isUnreadable } from '../registry/registry.ts';
 import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
 import { readRotation, viewRotation } from '../rotation/view.ts';
-import { createLink, signIn } from './sign-in.ts';
+import { createLink, endSessions, signIn, signOut } from './sign-in.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -197,4 +197,35 @@ it('a copy of the table `sessions` contains no code, cookie or CSRF token', asyn
   }
   for (const { digest } of rows) expect(await codeOf(signIn(hub, digest, '127.0.0.1'))).toBe('sign_in_refused');
   expect(await codeOf(signIn(hub, code, '127.0.0.1'))).toBe('done');
+});
+
+describe('an old row that is put back', () => {
+  const viewer = { ...operator, role: 'viewer' } as const;
+
+  async function copySessions(): Promise<() => Promise<unknown>> {
+    const rows = await hub.db.selectFrom('sessions').selectAll().execute();
+    return () => hub.db.insertInto('sessions').values(rows).execute();
+  }
+
+  it.each(['signed out', 'revoked'])('revives no session that was %s, on any replica', async (how) => {
+    const other = await hub.replica('b');
+    const { session, cookie, csrfToken } = await signIn(hub, (await createLink(hub, viewer)).code, '127.0.0.1');
+    const find = (at: TestHub) => findSession(at, at.db, ['session', cookie, csrfToken]);
+    await other.trust.save();
+    expect([await find(hub), await find(other)]).toEqual([session, session]);
+    const putBack = await copySessions();
+    await (how === 'revoked' ? endSessions(hub, '*', operator) : signOut(hub, session));
+    await other.trust.save();
+    await putBack();
+    expect([await find(hub), await find(other)]).toEqual([undefined, undefined]);
+    expect(await find(await hub.restart())).toBeUndefined();
+  });
+
+  it('revives no used link', async () => {
+    const { code } = await createLink(hub, viewer);
+    const putBack = await copySessions();
+    expect(await codeOf(signIn(hub, code, '127.0.0.1'))).toBe('done');
+    await putBack();
+    expect(await codeOf(signIn(hub, code, '127.0.0.1'))).toBe('sign_in_refused');
+  });
 });

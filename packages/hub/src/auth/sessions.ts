@@ -29,7 +29,7 @@ export async function findSession(
   if (trust.problem !== null) return undefined;
   const digest = digestSecret(vault, secret);
   const row = await db.selectFrom('sessions').selectAll().where('digest', '=', digest).executeTakeFirst();
-  if (row === undefined) return undefined;
+  if (row === undefined || trust.refusesSession(digest)) return undefined;
   const session = openRow<SessionsTable>(vault, 'sessions', row);
   if (session.expires_at <= clock.now() || session.epoch !== (await readEpoch(db, vault))) return undefined;
   const { token_digest } = session;

@@ -3,7 +3,7 @@
  * lookup.
  */
 import { sql } from 'kysely';
-import type { Db } from './schema.ts';
+import type { Db, Tx } from './schema.ts';
 
 /** Used instead of a host id for changes that concern every host, such as a new master key version. */
 export const EVERY_HOST = '';
@@ -17,6 +17,16 @@ export interface Change {
 /** Oldest first. */
 export async function listChanges(db: Db, after: number): Promise<Change[]> {
   return db.selectFrom('changes').selectAll().where('version', '>', after).orderBy('version').execute();
+}
+
+/** For a change that no trigger notes. */
+export async function noteChange(tx: Tx): Promise<void> {
+  const change = { host: EVERY_HOST, version: (await readLastChange(tx)) + 1 };
+  await tx
+    .insertInto('changes')
+    .values(change)
+    .onConflict((c) => c.column('host').doUpdateSet(change))
+    .execute();
 }
 
 /** The version of the newest change, or of the newest change of `host`; 0: none. */

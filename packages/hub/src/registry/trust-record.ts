@@ -1,6 +1,6 @@
 /**
  * The trust record is a file outside the database. It contains the number of the last change, the hosts, operators,
- * versions and tokens that the hub rejects, and the keys that have replaced others.
+ * sessions, versions and tokens that the hub rejects, and the keys that have replaced others.
  * With it, the hub detects that its database was restored from an older copy, and still
  * rejects hosts that were banned since. Every change is committed first, then recorded before the operator gets an
  * answer; after a crash, the next start records it. So the record is never ahead of its database.
@@ -28,7 +28,7 @@ import type { Vault } from '../database/vault.ts';
 import type { RefusedValues } from '../secrets/refused-values.ts';
 import { liftBan, listLiftedBans } from './lifted-bans.ts';
 import { decodeTrustRecord, encodeTrustRecord } from './trust-record-file.ts';
-import { hasLostAudit, readAuditMark, readSeen } from './trust-seen.ts';
+import { hasLostAudit, readAuditMark, readSeen, withSessions } from './trust-seen.ts';
 
 /**
  * `behind`: the database is older than the record. `missing`: the database expects a record, but there is none.
@@ -52,6 +52,8 @@ export interface TrustKeeper extends RefusedValues {
   /** The hub rejects earlier incarnations of this host. */
   lowestIncarnation(host: string): number;
   refusesOperator(tokenDigest: Uint8Array): boolean;
+  /** Also for a link. */
+  refusesSession(digest: string): boolean;
   /** Records the latest changes and exchanges reports with other replicas. Rejects only if the database fails. */
   save(): Promise<void>;
   /** Ignores keys that are not newer than the recorded ones. */
@@ -102,7 +104,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
 
   const withChanges = async (tx: Tx, before: TrustRecord, after: number): Promise<TrustRecord> => {
     const lifted = (await listLiftedBans(tx, vault, before.changes)).reduce(liftBan, before);
-    const recorded = recordTrust(lifted, await readSeen({ db: tx, vault }, after));
+    const from = { db: tx, vault };
+    const recorded = await withSessions(from, recordTrust(lifted, await readSeen(from, after)));
     return { ...recorded, lastAudit: await readAuditMark(tx), auditTree: await readTree(tx, vault) };
   };
 
@@ -185,6 +188,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     lowestIncarnation: (host) => record.lowestIncarnations.get(host) ?? 1,
     refuses: (value) => (record.versions.get(digestOf(vault, value))?.refused ?? null) !== null,
     refusesOperator: (tokenDigest) => record.operatorTokens.get(encodeHex(tokenDigest)) === 'revoked',
+    refusesSession: (digest) => record.sessions?.some((one) => one.digest === digest && one.hasEnded) === true,
     save: () => serialized(save),
     readLiftedBans: async (tx) => {
       if (record.isBehind) return;

@@ -1,12 +1,13 @@
 /** Reads from the database what the trust record keeps. */
 import { hash } from 'node:crypto';
 import { encodeHex } from '@rollcall/core/bytes';
-import type { TrustRecord, TrustSeen } from '@rollcall/core/pins';
+import { recordSessions, type TrustRecord, type TrustSeen } from '@rollcall/core/pins';
 import { AUTHORITY, endOfVersion, isEnabled, isWindowOpen, type Rotation, secretKind } from '@rollcall/core/rotation';
 import { EVERY_HOST, listChanges } from '../database/changes.ts';
 import { NO_FLOOR, readStoredTime } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
-import { awaitOrUnreadable } from '../database/trust-row.ts';
+import type { SessionsTable } from '../database/session-table.ts';
+import { awaitOrUnreadable, readOrUnreadable, verifyRow } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
 import { keyIdOf, listAuthorities } from '../secrets/authorities.ts';
 import { findRotation } from '../secrets/rotations.ts';
@@ -25,9 +26,7 @@ export async function readSeen(deps: Deps, after: number): Promise<TrustSeen> {
   const scopes = changes.map(({ host }) => host);
   const ids = scopes.filter((host) => host !== EVERY_HOST);
   const rows = await listHostsIgnoringCase(db, vault, ids);
-  // A deadline counts only once that time is stored. Until then, the next start may move the deadline.
-  const storedMs = await awaitOrUnreadable(readStoredTime(db, vault));
-  const endedByMs = storedMs === 'unreadable' ? NO_FLOOR : storedMs;
+  const endedByMs = await readPassedTime(deps);
   // These rows need no MAC check, because the record can only reject a token.
   const operators = await db.selectFrom('operators').select('token_digest').execute();
   return {
@@ -37,6 +36,21 @@ export async function readSeen(deps: Deps, after: number): Promise<TrustSeen> {
     operatorTokens: operators.map(({ token_digest }) => encodeHex(token_digest)),
     versions: changes.some(({ host }) => host === EVERY_HOST) ? await readVersions(deps, endedByMs) : [],
   };
+}
+
+/** A deadline counts only once that time is stored. Until then, the next start may move the deadline. */
+async function readPassedTime({ db, vault }: Deps): Promise<number> {
+  const storedMs = await awaitOrUnreadable(readStoredTime(db, vault));
+  return storedMs === 'unreadable' ? NO_FLOOR : storedMs;
+}
+
+/** Skips damaged rows, because a forged expiry would make the record forget a session early. */
+export async function withSessions(deps: Deps, record: TrustRecord): Promise<TrustRecord> {
+  const rows = await deps.db.selectFrom('sessions').selectAll().execute();
+  const present = rows
+    .filter((row) => readOrUnreadable(() => verifyRow<SessionsTable>(deps.vault, 'sessions', row)) !== 'unreadable')
+    .map(({ digest, expires_at }) => ({ digest, expiresAtMs: expires_at }));
+  return recordSessions(record, present, await readPassedTime(deps));
 }
 
 /** Lists all versions and why each is rejected at `nowMs`, if it is. Skips secrets with damaged rows. */
