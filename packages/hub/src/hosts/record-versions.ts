@@ -1,4 +1,5 @@
 /** Records which versions an authenticated host uses, to notice when it reverts. */
+import { isHostFresh } from '@rollcall/core/liveness';
 import type { VersionUse } from '@rollcall/core/rotation';
 import type { HubMemory } from '../hub.ts';
 import { noteUsedVersion, usedVersionOf } from '../registry/used-versions.ts';
@@ -16,15 +17,19 @@ export function recordVersions(hub: HubMemory, heartbeat: ReceivedHeartbeat): vo
   const isLate = current?.instance === body.instance && body.seq < current.seq;
   if (isLate || !isStrongest(sender)) return;
 
+  // Anyone with the old master key can derive the old host token, but has neither a certificate nor the instance id.
+  const verified = !isMasterBehind || sender.authMethod === 'mtls' || current?.instance === body.instance;
+  const isOnline = verified || isHostFresh(entry, time.monotonicMs);
   const useOf = (secret: string, used: number): VersionUse => {
-    return { secret, version: used, verified: true, isTokenOnly: false, address, incarnation, atMs: time.nowMs };
+    return { secret, version: used, verified, isTokenOnly: false, address, incarnation, atMs: time.nowMs };
   };
   // The host's row already has its master key version, so a record begins only when the host falls behind.
   if (version !== null && (isMasterBehind || usedVersionOf(entry, MASTER)?.reversion)) {
     const reversion = usedVersionOf(entry, MASTER)?.reversion ?? null;
     const before = { secret: MASTER, had: entry.provenVersion ?? version, isHadVerified: true, reversion };
-    noteUsedVersion(hub.secrets, entry, useOf(MASTER, version), true, before);
+    noteUsedVersion(hub.secrets, entry, useOf(MASTER, version), isOnline, before);
   }
+  if (!verified) return;
   for (const { secret, version: sent } of tokens) {
     const file = findOverwritten(hub, heartbeat, secret, sent);
     const use = useOf(secret, file?.version ?? sent);

@@ -98,6 +98,30 @@ describe('a reverted host', () => {
     await heartbeats();
   });
 
+  it('is not reported for another sender with the old master key, and only unverified once the host is offline', async () => {
+    const forged = { bearer: host.bearer(), body: { instance: 'A'.repeat(host.instance.length) } };
+    await rotateSecret(hub);
+    await heartbeats();
+    await host.heartbeat(hub, forged);
+    expect(await reverted()).toBeUndefined();
+    await hub.wall.advance(10 * MINUTE_MS);
+    await host.heartbeat(hub, forged);
+    expect(await reverted()).toMatchObject([{ secret: 'master', version: 1, had: 2, verified: false }]);
+    await heartbeats();
+  });
+
+  it('is neither reported nor repaired by the shared token of a sender with the old master key', async () => {
+    const forged = { bearer: host.bearer(), body: { instance: 'A'.repeat(host.instance.length) } };
+    await rotateUntil('observe');
+    await rotateSecret(hub);
+    await heartbeats();
+    await host.heartbeat(hub, { ...forged, tokens: [OLD_TOKEN] });
+    expect(await reverted()).toBeUndefined();
+    await host.heartbeat(hub, { tokens: [OLD_TOKEN] });
+    await host.heartbeat(hub, { ...forged, tokens: [] });
+    expect(await reverted()).toMatchObject([{ secret: 'fleet', verified: true }]);
+  });
+
   it.each(['token_file_drifted', 'token_file_in_the_way'])('is noticed by a token file: %s', async (problem) => {
     await rotateUntil('done');
     const key = deriveHostKey(hub.secrets.read('master', 1).value.reveal(), 'heartbeat', 'web-7', 1);
