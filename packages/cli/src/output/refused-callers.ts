@@ -1,6 +1,7 @@
 /** Callers that were refused because they still send a disabled version of a shared token. */
 
 import { limits } from '@rollcall/core/limits';
+import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatClock, printable } from '@rollcall/core/wording';
 import type { RefusedCallerRow } from '@rollcall/protocol';
 import { indented, type View } from './page.ts';
@@ -17,7 +18,7 @@ export function formatRefusedCallers(
   return [
     '',
     view.style.warn('These callers still send a disabled version:'),
-    ...callers.slice(0, limits.outputListRows).flatMap((caller) => indented(describe(caller), view, 2)),
+    ...keepFairly(callers, limits.outputListRows, reporterOf).flatMap((caller) => indented(describe(caller), view, 2)),
     ...(more > 0 ? [`  … and ${more} more (see --json)`] : []),
     'Give them the current version. Until then, you can re-enable the old one:',
     `  rollcall secret enable ${printable(secret)} --version ${first.version} --for 24h`,

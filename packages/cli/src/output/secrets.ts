@@ -1,5 +1,6 @@
 /** Secrets and their versions, without values. */
 import { limits } from '@rollcall/core/limits';
+import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import { formatFields, type View } from './page.ts';
@@ -42,11 +43,11 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
 
 function formatRecentCallers({ recentCallers = [] }: SecretRow, view: View): string[] {
   if (recentCallers.length === 0) return [];
-  const rows = recentCallers
-    .slice(0, limits.outputListRows)
-    .map(({ userAgent, address, verifier, version, lastAt }) => ({
+  const rows = keepFairly(recentCallers, limits.outputListRows, reporterOf).map(
+    ({ userAgent, address, verifier, version, lastAt }) => ({
       cells: [userAgent || '-', address, verifier, String(version), formatAge(lastAt, view.nowMs)],
-    }));
+    }),
+  );
   const columns = [
     { title: 'CALLER', elastic: 16 },
     { title: 'ADDRESS' },

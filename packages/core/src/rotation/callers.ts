@@ -41,6 +41,6 @@ export function latestCallers(uses: readonly Caller[], most: number): readonly C
 }
 
 /** The host of the verifier. */
-function reporterOf({ verifier }: Caller): string {
+export function reporterOf({ verifier }: Pick<Caller, 'verifier'>): string {
   return verifier.replace(/\/.*/, '');
 }

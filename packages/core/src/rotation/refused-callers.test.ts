@@ -31,3 +31,20 @@ describe('a refused caller', () => {
     expect(callers.map(({ userAgent }) => userAgent)).toContain('nightly-report/1');
   });
 });
+
+it('a host that invents callers in many networks displaces no caller that another host has refused', () => {
+  const bounds = { most: 4, networkOf: (address: string) => address };
+  const refuse = (verifier: string, address: string) => ({
+    verifier,
+    address,
+    userAgent: '',
+    host: null,
+    count: 1,
+    atMs: 0,
+  });
+  const invented = Array.from({ length: 9 }, (_, n) => refuse(`bad/api-${n}`, `10.${n}`));
+  const callers = [refuse('web-1/api', '192.1'), refuse('web-1/api', '192.2'), ...invented].reduce<
+    ReturnType<typeof noteRefusedUse>
+  >((before, one) => noteRefusedUse(before, one, bounds), []);
+  expect(callers.map(({ address }) => address)).toEqual(['10.8', '10.7', '192.2', '192.1']);
+});

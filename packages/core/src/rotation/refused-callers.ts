@@ -1,4 +1,5 @@
 /** Callers that were refused because they still send a disabled version of a shared token. */
+import { reporterOf } from './callers.ts';
 import type { SourceLimits } from './evidence.ts';
 import { keepFairly } from './keep-fairly.ts';
 
@@ -29,7 +30,7 @@ export function noteRefusedUse(
 export function mergeRefusedCallers(
   callers: readonly RefusedCaller[],
   added: readonly RefusedCaller[],
-  { most, networkOf }: SourceLimits,
+  limits: SourceLimits,
 ): readonly RefusedCaller[] {
   const newest = added.map((caller) => {
     const before = callers.find((other) => isSame(other, caller));
@@ -37,7 +38,24 @@ export function mergeRefusedCallers(
     return { ...caller, count, firstMs: before?.firstMs ?? caller.firstMs };
   });
   const others = callers.filter((other) => !added.some((caller) => isSame(other, caller)));
-  return keepFairly([...newest, ...others], most, ({ address }) => networkOf(address));
+  return keepCallers([...newest, ...others], limits);
+}
+
+/** A host can invent addresses in any network, so it gets more than half of the room only if no other host needs it. */
+function keepCallers(callers: readonly RefusedCaller[], { most, networkOf }: SourceLimits): readonly RefusedCaller[] {
+  if (callers.length <= most) return callers;
+  const keep = (some: readonly RefusedCaller[], room: number) =>
+    keepFairly(some, room, (one) => networkOf(one.address));
+  const byReporter = Map.groupBy(callers, reporterOf);
+  const kept = new Set(
+    [...byReporter.values()].flatMap((own) =>
+      keep(own, Math.max(Math.ceil(most / 2), most - (callers.length - own.length))),
+    ),
+  );
+  return keep(
+    callers.filter((caller) => kept.has(caller)),
+    most,
+  );
 }
 
 function isSame(a: RefusedCaller, b: Omit<RefusedUse, 'atMs'>): boolean {
