@@ -19,6 +19,7 @@ import {
   everyVerifierAcceptsBoth,
   everyVerifierQuiet,
   everyVerifierRefusesRetiring,
+  noCallerAtSilentVerifier,
 } from './token-requirements.ts';
 
 type Table<T extends RegisteredHost> = Partial<Record<Phase, readonly RequirementFactory<T>[]>>;
@@ -37,10 +38,22 @@ const ofToken: Table<Participant> = {
   planned: [everyCallerReturned, everyTokenFileReloaded],
   accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded],
   switch: [everyCallerSwitched],
-  observe: [everyCallerSwitched, everyVerifierQuiet, everyTokenFileCurrent, everyHostSearched],
+  observe: [
+    everyCallerSwitched,
+    everyVerifierQuiet,
+    everyTokenFileCurrent,
+    everyHostSearched,
+    noCallerAtSilentVerifier,
+  ],
   disable: [everyVerifierRefusesRetiring, everyTokenFileReloaded],
   // A rollback disables the new version, so it has the same requirements.
-  reverting: [everyCallerSwitched, everyVerifierQuiet, everyTokenFileCurrent, everyHostSearched],
+  reverting: [
+    everyCallerSwitched,
+    everyVerifierQuiet,
+    everyTokenFileCurrent,
+    everyHostSearched,
+    noCallerAtSilentVerifier,
+  ],
   withdrawing: [everyVerifierRefusesRetiring, everyTokenFileReloaded],
 };
 

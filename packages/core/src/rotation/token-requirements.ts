@@ -3,7 +3,7 @@
 import type { Reason } from './blocker.ts';
 import { callerKey } from './callers.ts';
 import type { Requirement } from './check-requirements.ts';
-import { endOfQuiet, wasQuiet } from './evidence.ts';
+import { type Evidence, endOfQuiet, wasQuiet } from './evidence.ts';
 import { reasonOf } from './host-reason.ts';
 import { findCopy, findScanGap, scanDueMs } from './host-scan.ts';
 import type { EvidencePolicy, Observations } from './observations.ts';
@@ -52,7 +52,7 @@ export function everyVerifierQuiet(
 ): Requirement<Participant> {
   const version = retiringVersion(rotation);
   return everyVerifier(rotation, (participant) => {
-    const { evidence, callersBehind, problem, reportsUsage = true } = participant;
+    const { evidence, problem, reportsUsage = true } = participant;
     if (problem !== undefined) return reasonOf(participant, { code: 'service_not_probed', problem });
     if (!reportsUsage) return reasonOf(participant, { code: 'usage_unreported' });
     // An unknown count is not zero.
@@ -61,14 +61,45 @@ export function everyVerifierQuiet(
     }
     if (wasQuiet(evidence, quietWindowMs)) return null;
     const until = endOfQuiet(evidence, quietWindowMs);
-    // Callers that have switched since need no fix. `everyCallerSwitched` names verified hosts that have not.
-    const newest = evidence.sources.find(
-      (source) => source.proven !== true && (callersBehind?.has(callerKey(source)) ?? true),
-    );
-    if (newest === undefined) return { code: 'quiet_window', ...until };
-    const { address, userAgent, atMs } = newest;
-    return { code: 'old_version_used', version, address, userAgent, atMs, ...until };
+    return findOldCaller(participant, evidence, version, until) ?? { code: 'quiet_window', ...until };
   });
+}
+
+/** Keeps naming the last caller of the retiring version while `everyVerifierQuiet` reports another problem. */
+export function noCallerAtSilentVerifier(
+  rotation: Rotation,
+  observations: Observations,
+  policy: EvidencePolicy,
+  nowMs: number,
+): Requirement<Participant> {
+  const quiet = everyVerifierQuiet(rotation, observations, policy, nowMs);
+  return {
+    // A service that reports no uses would never clear the blocker.
+    appliesTo: (participant) => quiet.appliesTo(participant) && participant.reportsUsage !== false,
+    findMissing: (participant) => {
+      const { evidence } = participant;
+      if (evidence === null || wasQuiet(evidence, policy.quietWindowMs)) return null;
+      // The end of the quiet window is unknown until the verifier reports again.
+      const caller = findOldCaller(participant, evidence, retiringVersion(rotation), {});
+      if (caller === null) return null;
+      const reported = quiet.findMissing(participant);
+      return reported === null || reported.code === caller.code ? null : caller;
+    },
+    ifNoneApplies: null,
+  };
+}
+
+/** Callers that have switched since need no fix. `everyCallerSwitched` names verified hosts that have not. */
+function findOldCaller(
+  { callersBehind }: Participant,
+  { sources }: Evidence,
+  version: number,
+  until: Pick<Reason, 'untilMs'>,
+): Reason | null {
+  const newest = sources.find((source) => source.proven !== true && (callersBehind?.has(callerKey(source)) ?? true));
+  if (newest === undefined) return null;
+  const { address, userAgent, atMs } = newest;
+  return { code: 'old_version_used', version, address, userAgent, atMs, ...until };
 }
 
 /**

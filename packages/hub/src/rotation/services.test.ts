@@ -184,6 +184,16 @@ describe('a service', () => {
     expect(await blockers()).toBe('web-1/api host_offline');
   });
 
+  it('still names the caller of the old version when its host is offline', async () => {
+    await reachObserve();
+    await rounds(1, () => [api({ usage: usage({ 1: 1 }, ['10.0.4.7']) })]);
+    expect(await blockers()).toContain('web-1/api old_version_used');
+    await hub.wall.advance(2 * WINDOW_MS);
+    const found = (await showRotation(hub, 'fleet')).blockers.filter(({ who }) => who === 'web-1/api');
+    expect(found).toMatchObject([{ code: 'host_offline' }, { code: 'old_version_used', address: '10.0.4.7' }]);
+    expect(found[1]).not.toHaveProperty('until');
+  });
+
   it.each([
     ['by its name', 'web-1/api'],
     ['with its host', 'web-1'],
@@ -276,6 +286,19 @@ describe('callers outside a rotation', () => {
     await hub.wall.advance(heartbeatMs);
     await report(cron, [api({ usage: usage({}, ['10.0.4.7']) })]);
     expect((await recent()).map(({ verifier }) => verifier)).toEqual(['cron-1/api', 'web-1/api']);
+  });
+
+  it('are not displaced by callers that another host invents', async () => {
+    await sees('10.0.4.7', '10.0.4.8');
+    for (let round = 0; round < 30; round += 1) {
+      await hub.wall.advance(1_000);
+      const invented = Array.from({ length: 10 }, (_, n) => `10.${round}.${n}.1`);
+      await report(cron, [api({ usage: usage({}, invented) })]);
+    }
+    await hub.recentCallers.flush();
+    const callers = await recent();
+    expect(callers).toHaveLength(limits.recentCallers);
+    expect(callers.filter(({ verifier }) => verifier === 'web-1/api')).toHaveLength(2);
   });
 
   it('are written by a job, at most once in an interval', async () => {
