@@ -1,7 +1,8 @@
-/** Checks that every command mentioned in a hint or message exists, and that hints print its required parts. */
+/** Checks that every command mentioned in a hint or message exists, and that hints and fixes print it completely. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorTable } from '@rollcall/core/errors';
+import { describeReverted, explanations, templatesOf } from '@rollcall/core/wording';
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { commandTree } from './completion/command-tree.ts';
@@ -41,25 +42,57 @@ it('detects a command that does not exist', () => {
   expect(['host list', 'hub fly'].map(isKnown)).toEqual([true, false]);
 });
 
-/** The required arguments and options that a command line lacks. */
-function missingFrom(words: readonly string[], command: Command = program): string[] {
+/** What the parser would reject in a command line: unknown words, and missing arguments and options. */
+function faultsOf(words: readonly string[], command: Command = program): string[] {
   const next = command.commands.find((each) => each.name() === words[0]);
-  if (next !== undefined) return missingFrom(words.slice(1), next);
-  if (words.includes('--help')) return [];
+  if (next !== undefined) return faultsOf(words.slice(1), next);
+  if (words.includes('--help') || (command === program && words[0] === '--version')) return [];
+  if (command.commands.length > 0) return ['lacks a known subcommand'];
   const given = words.findIndex((word) => word.startsWith('--'));
   const args = command.registeredArguments.slice(given === -1 ? words.length : given);
-  const options = command.options.filter(({ mandatory, long = '' }) => mandatory && !words.includes(long));
-  return [...args.filter(({ required }) => required).map((arg) => arg.name()), ...options.map(({ flags }) => flags)];
+  const options = [...command.options, ...program.options];
+  return [
+    ...args.filter(({ required }) => required).map((arg) => `lacks ${arg.name()}`),
+    ...options.filter(({ mandatory, long = '' }) => mandatory && !words.includes(long)).map((it) => `lacks ${it.long}`),
+    ...words.flatMap((word, at) => {
+      if (!word.startsWith('--')) return [];
+      const option = options.find(({ long }) => long === word);
+      if (option === undefined) return [`has no option ${word}`];
+      return option.required && (words[at + 1] ?? '--').startsWith('--') ? [`lacks the value of ${word}`] : [];
+    }),
+  ];
 }
 
-it('every command in the hint of an error has its required arguments and options', () => {
-  expect(missingFrom(['rotation', 'exclude', 'fleet'])).toEqual(['host', '--reason <text>']);
-  const lines = Object.entries(errorTable).flatMap(([code, { hint }]) =>
-    [...hint.matchAll(/`rollcall ([^`]+)`/g)].flatMap(([, line = '']) =>
-      missingFrom(line.split(' ')).map((part) => `${code}: ${line} lacks ${part}`),
-    ),
+function faultsIn(text: string): string[] {
+  return [...text.matchAll(/`rollcall ([^`]+)`/g)].flatMap(([, line = '']) =>
+    faultsOf(line.split(' ')).map((fault) => `${line} ${fault}`),
   );
-  expect(lines).toEqual([]);
+}
+
+it.each([
+  ['rotation exclude fleet web-1 --reason gone', []],
+  ['rotation exclude fleet', ['lacks host', 'lacks --reason']],
+  ['rotation exclude fleet web-1 --reason', ['lacks the value of --reason']],
+  ['host list --fast', ['has no option --fast']],
+  ['hub fly', ['lacks a known subcommand']],
+  ['hub', ['lacks a known subcommand']],
+])('detects the faults of `%s`', (line, faults) => {
+  expect(faultsOf(line.split(' '))).toEqual(faults);
+});
+
+it('every command in the hint of an error is complete', () => {
+  expect(Object.values(errorTable).flatMap(({ hint }) => faultsIn(hint))).toEqual([]);
+});
+
+it.each(['web-1', 'web-1/api'])('every command in the explanation of a blocker of %s is complete', (name) => {
+  const texts = Object.keys(explanations).flatMap((code) => templatesOf({ code, names: [name] }));
+  expect(texts.flatMap(namedIn).length).toBeGreaterThan(30);
+  expect(texts.flatMap(faultsIn)).toEqual([]);
+});
+
+it('the command in the fix for a reverted host is complete', () => {
+  const reverted = { host: 'web-1', secret: 'fleet', version: 1, had: 2, verified: true, address: '', owners: [] };
+  expect(faultsIn(describeReverted(reverted).fix)).toEqual([]);
 });
 
 it('the hub_unreachable hint does not suggest starting a hub, because agents show it too', () => {

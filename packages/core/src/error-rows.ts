@@ -56,7 +56,7 @@ export const rows = {
   unusable_authority: [503, 3, 'The certificate authority cannot issue certificates right now.', 'Its certificate expires too soon, is not valid yet, was revoked, or belongs to another key. Run `rollcall doctor` on the hub.'],
   authority_chain_invalid: [400, 2, 'The hub cannot use this intermediate and root.', 'Sign the output of the latest `rollcall authority request` with `rollcall authority sign REQUEST`, on a machine with a correct clock.'],
   authority_not_requested: [409, 1, 'An authority rotation needs a signed request.', 'Run `rollcall authority request`, then `rollcall authority sign REQUEST`, then `rollcall authority rotate CHAIN`.'],
-  new_root_required: [409, 1, 'A key under this root has leaked, and works as long as hosts trust the root.', 'Sign the request again with `rollcall authority sign REQUEST --new-root`.'],
+  new_root_required: [409, 1, 'A key under this root has leaked, and works as long as hosts trust the root.', 'Sign the request again with `rollcall authority sign REQUEST --new-root FILE --trust-domain NAME`.'],
   root_file_invalid: [400, 2, 'The file does not contain the key and certificate of a CA root.', 'Use the .ca.pem file that was written when you created the hub. If that file is lost, create another root with --new-root.'],
   listener_unreachable: [503, 1, 'The host\'s listener is unreachable.', 'Check that its agent listens at the address in `rollcall host show HOST`.', 'retry'],
   listener_timeout: [504, 1, 'The host\'s listener timed out.', 'Check the network to the host, and its load.', 'retry'],

@@ -21,7 +21,7 @@ export function describeReverted(reverted: Reverted): { readonly fact: string; r
     fact: `${host} reverted to ${secret} version ${version}${where} (it had ${had}).${doubt}`,
     fix:
       owners.length === 0
-        ? `No owner is declared for this host. Find the source of the old value, and record it with \`rollcall secret owner\`.`
+        ? `No owner is declared for this host. Find the source of the old value, and record it with \`rollcall secret owner ${secret} PLACE --kind KIND\`.`
         : `The value comes from ${places}. Update it there.`,
   };
 }

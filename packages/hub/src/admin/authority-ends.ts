@@ -21,7 +21,17 @@ export function checkAuthorityEnds({ rootMs, intermediateMs }: AuthorityEnds, no
     return { code: `${name}_lifetime`, ok: endsAtMs - nowMs > noticeMs, hint, isWarning: true };
   };
   return [
-    check('root', rootMs, limits.rootNoticeMs, 'rollcall authority sign --new-root'),
-    check('intermediate', intermediateMs, limits.intermediateNoticeMs, 'rollcall authority sign'),
+    check(
+      'root',
+      rootMs,
+      limits.rootNoticeMs,
+      'rollcall authority sign request.pem --new-root FILE --trust-domain NAME',
+    ),
+    check(
+      'intermediate',
+      intermediateMs,
+      limits.intermediateNoticeMs,
+      'rollcall authority sign request.pem --root FILE',
+    ),
   ];
 }
