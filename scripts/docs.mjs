@@ -1,15 +1,16 @@
 #!/usr/bin/env node
 /** Writes the generated documents: `npm run docs`. */
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runnerImport } from 'vite';
 
 const root = join(import.meta.dirname, '..');
 
 const { errorTable } = await load('packages/core/src/errors.ts');
-const { renderErrors } = await load('scripts/render-errors.ts');
-writeFileSync(join(root, 'docs/reference/errors.md'), renderErrors(errorTable));
+const { errorSources, renderErrors } = await load('scripts/render-errors.ts');
+const errorSource = errorSources.map((path) => readFileSync(join(root, path), 'utf8')).join('');
+writeFileSync(join(root, 'docs/reference/errors.md'), renderErrors(errorTable, errorSource));
 
 const { agentMetricTable, metricTable } = await load('packages/protocol/src/metrics.ts');
 const { renderMetrics } = await load('scripts/render-metrics.ts');

@@ -8,11 +8,19 @@ interface ErrorRow {
   readonly retryable: boolean;
 }
 
-export function renderErrors(table: Readonly<Record<string, ErrorRow>>): string {
-  const rows = Object.entries(table).map(
-    ([code, { status, exit, text, hint, retryable }]) =>
-      `| ${[`\`${code}\``, status, exit, retryable ? 'yes' : 'no', cell(text), cell(hint)].join(' | ')} |`,
-  );
+/** The files that define the errors, relative to the repository. */
+export const errorSources: readonly string[] = [
+  'packages/core/src/error-rows.ts',
+  'packages/core/src/agent-error-rows.ts',
+];
+
+/** In `source`, a comment such as `// --- Hosts` begins a section. Text after a period is not part of the title. */
+export function renderErrors(table: Readonly<Record<string, ErrorRow>>, source: string): string {
+  const lines = [...source.matchAll(/^ {2}(?:\/\/ --- ([^.\n]+)|(\w+):)/gm)].flatMap(([, title, code = '']) => {
+    if (title !== undefined) return ['', `## ${title}`, '', ...HEAD];
+    const row = table[code];
+    return row === undefined ? [] : [renderRow(code, row)];
+  });
   return [
     '# Errors',
     '',
@@ -20,12 +28,15 @@ export function renderErrors(table: Readonly<Record<string, ErrorRow>>): string 
     '',
     'Every error has a code. Over HTTP it comes with the status. A command exits with 1 if it failed, with 2 if its arguments or its',
     'configuration are wrong, and with 3 if something else must happen first. "Again" says whether the same request may succeed later.',
-    '',
-    '| code | status | exit | again | text | what to do |',
-    '|---|---|---|---|---|---|',
-    ...rows,
+    ...lines,
     '',
   ].join('\n');
+}
+
+const HEAD = ['| code | status | exit | again | text | what to do |', '|---|---|---|---|---|---|'];
+
+function renderRow(code: string, { status, exit, text, hint, retryable }: ErrorRow): string {
+  return `| ${[`\`${code}\``, status, exit, retryable ? 'yes' : 'no', cell(text), cell(hint)].join(' | ')} |`;
 }
 
 /** A vertical bar would end the cell. */

@@ -2,6 +2,7 @@
 // biome-ignore format: one row, one line
 export const agentRows = {
   // --- Agent: state, startup and hub connection. A detail named `hint` replaces the hint of the row.
+  agent_not_running: [503, 1, 'No agent runs with this state directory.', 'Start it: `rollcall agent start --state DIR`.', 'retry'],
   state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`.'],
   state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`.'],
   state_unreadable: [500, 1, 'The agent cannot read its state. Nothing was changed.', 'Fix the problem shown under `cause`. Do not delete the file: it holds this host\'s identity.'],
@@ -26,6 +27,8 @@ export const agentRows = {
   pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or see `rollcall pin accept-first-use --help`.'],
   pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. Approve the key there, or let the host rejoin.'],
   pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
+
+  // --- Agent: listener and services
   listener_no_credential: [409, 3, 'The listener stays closed, because this host has no key to check callers with.', 'It opens automatically after the first delivery from the hub. See `rollcall agent status`.'],
   listener_no_certificate: [409, 3, 'The listener stays closed, because it has no certificate.', 'It opens automatically once the hub issues one. See `rollcall agent status`.'],
   listener_certificate_expired: [409, 3, 'The listener stays closed, because its certificate has expired or is not valid yet.', 'The agent requests a new one automatically. Check that it can connect to the hub.'],
@@ -42,7 +45,6 @@ export const agentRows = {
   service_log_unreadable: [500, 1, 'The agent cannot read the access log of a service.', 'Check access_log in the agent configuration, and that the agent may read the file.', 'retry'],
   service_log_malformed: [400, 2, 'A service\'s access log has lines in an unexpected format.', 'Use the log format in docs/guides/connect-a-service.md.'],
   usage_version_unknown: [422, 2, 'The usage report names a version that this host does not have.', 'Report only the versions listed in tokens.json. The whole report was discarded.'],
-  agent_not_running: [503, 1, 'No agent runs with this state directory.', 'Start it: `rollcall agent start --state DIR`.', 'retry'],
 
   // --- Service identities
   malformed_identity: [400, 2, 'Invalid service identity.', 'Use /service/NAME, where NAME has 1 to 55 characters of a-z 0-9 -.'],
@@ -50,7 +52,7 @@ export const agentRows = {
   identity_not_assigned: [403, 3, 'The service identity is not assigned to this host.', 'Assign it on the hub with `rollcall identity assign IDENTITY HOST`, or remove it from the agent configuration.'],
   workload_socket_failed: [500, 1, 'The agent cannot open a socket of the SPIFFE Workload API.', 'See the agent\'s log for the cause. The socket\'s path must be free, its owner must exist, and other users must not be able to change its directory.', 'retry'],
 
-  // --- Token files of an agent
+  // --- Agent: token files
   token_file_in_the_way: [409, 3, 'Something else exists at the path of a token file. The agent left it unchanged.', 'Move it aside, or use another path. The agent writes the file within seconds.'],
   token_file_drifted: [409, 3, 'A token file was modified outside the agent. The agent did not overwrite it.', 'Find out what modified it, then remove the link. The agent rewrites the file within seconds.'],
   token_file_newer: [409, 3, 'A token file has a newer version than the agent\'s state, which may come from a backup. The agent did not overwrite it.', 'Keep the file: it is newer than the agent\'s state. Restore the connection to the hub and wait.'],

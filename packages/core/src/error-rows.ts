@@ -13,7 +13,7 @@ export const rows = {
   unavailable: [503, 1, 'The hub cannot answer this safely right now.', 'Nothing was changed. Try again, and see `rollcall hub status`.', 'retry'],
   internal: [500, 1, 'Internal error.', 'Search the process log for the request id.', 'retry'],
 
-  // --- Values
+  // --- Invalid values
   malformed_json: [400, 2, 'Invalid JSON.', 'Send one document without duplicate keys. Numbers must be integers below 2^53.'],
   malformed_host_id: [400, 2, 'Invalid host id.', 'Use 1 to 128 characters of A-Z a-z 0-9 . _ -, starting and ending with a letter or digit.'],
   malformed_host_pattern: [400, 2, 'Invalid host pattern.', 'Use host ids and ranges: web-[1-40],db-[01-12]. At most 10,000 hosts.'],
@@ -28,7 +28,7 @@ export const rows = {
   byte_order_mark: [400, 2, 'The file starts with a UTF-8 byte-order mark.', 'Save it as plain UTF-8 without the mark.'],
   weak_secret: [400, 2, 'The value is too short for a secret.', 'A master key needs at least 32 bytes: `openssl rand -base64 48`.'],
 
-  // --- Seal
+  // --- Deliveries and hub keys
   open_failed: [400, 1, 'Decryption failed.', 'The data is for another recipient or version, or was changed.'],
   bad_signature: [400, 1, 'The signature is invalid.', 'The data was changed, or another key signed it.'],
   hub_key_not_pending: [409, 1, 'The hub has no pending keys.', 'Create them: `rollcall hub-key request`.'],
@@ -119,6 +119,10 @@ export const rows = {
   no_participant: [409, 3, 'No host or caller has this token.', 'Assign it first: `rollcall secret assign NAME HOST…`, or caller:NAME for a caller that is not a host.'],
   deadline_missing: [400, 2, 'After a leak, the old version needs a deadline.', 'Set one with --deadline TIME.'],
   rotation_running: [409, 3, 'A rotation of this secret is already running.', 'See what it waits for: `rollcall rotation status`. Finish it or roll it back first.'],
+  rotation_not_paused: [409, 3, 'The rotation is not paused.', 'See `rollcall rotation status`.'],
+  rotation_not_running: [409, 3, 'No rotation is running.', 'See `rollcall rotation list`.'],
+  rotation_ambiguous: [409, 2, 'Several rotations are running.', 'Name one of them. See `rollcall rotation list`.'],
+  rotation_unknown: [404, 1, 'No such rotation.', 'See `rollcall rotation list`.'],
   rotation_moved_on: [409, 3, 'The rotation is not in that phase.', 'It may have advanced automatically, or another operator may have advanced it. See `rollcall rotation status`.'],
   phase_not_reached: [409, 3, 'The rotation has not reached that phase yet.', 'See its current phase with `rollcall rotation status`.'],
   rotation_paused: [409, 3, 'The rotation is paused.', 'See why with `rollcall rotation status`, then run `rollcall rotation resume`.'],
@@ -151,7 +155,7 @@ export const rows = {
   trust_unconfirmed: [503, 3, 'The database may have been restored from a backup. The hub refuses changes until an operator accepts it.', 'Review the differences and accept the database: `rollcall hub accept-restore`.'],
   trust_record_unwritable: [503, 3, 'The hub cannot write its trust record, so a restore would undo this step unnoticed.', 'Nothing was changed. Check the disk, owner and mode of `trust_record`, then try again. Rotations with --reason leak do not wait for it.'],
 
-  // --- Hub: database, registry and secrets
+  // --- Hub: database and startup
   store_unreadable: [503, 1, 'A database row is damaged, or this hub did not write it.', 'Nothing was changed. Check that the key-encryption key belongs to this database. See `rollcall hub readiness`.'],
   database_unreadable: [500, 1, 'The database cannot be opened.', 'Check the path, owner and mode of the database file.'],
   database_password_loose_mode: [500, 2, 'Other users can read the database password file.', 'Run chmod 600 FILE.'],
@@ -168,6 +172,8 @@ export const rows = {
   hub_missing: [400, 2, 'No hub was found.', 'Pass the hub’s --config, or check --dir and --database. If the data is lost, use `rollcall hub restore FILE`. For another replica, use `rollcall hub add-replica`. Run `rollcall hub init --dir DIR` only if this hub never existed.'],
   listen_failed: [500, 1, 'Cannot listen on the address.', 'Another process may be using it: see `ss -ltnp`.'],
   malformed_address: [400, 2, 'Invalid address.', 'Use HOST:PORT, for example 0.0.0.0:7443 or [::]:7443.'],
+
+  // --- Hosts
   host_unknown: [404, 1, 'No such host.', 'See `rollcall host list`, or add it with `rollcall host add NAME`.'],
   host_exists: [409, 1, 'A host with this id already exists. Ids must differ in more than letter case.', 'Choose another id, or run `rollcall host rejoin HOST` for the existing host.'],
   hosts_joined: [409, 1, 'All of these hosts have already joined.', 'To let one join again, run `rollcall host rejoin HOST`.'],
@@ -179,6 +185,8 @@ export const rows = {
   inventory_invalid: [400, 2, 'Invalid inventory.', 'Send at most 4 KiB of JSON such as {"capacity":{"slots":4},"attributes":{"zone":"a"}}.'],
   host_not_banned: [409, 3, 'The host is not banned.', 'An evicted host that is not banned can join again: `rollcall host rejoin HOST`.'],
   host_evicted: [409, 1, 'The host is already evicted.', 'Let it join again with `rollcall host rejoin HOST`, or remove it with `rollcall host remove HOST`.'],
+
+  // --- Secrets
   master_missing: [409, 3, 'There is no master key yet.', 'Import the key that your hosts already have: `rollcall secret import master --file F`.'],
   secret_value_known: [409, 1, 'Another secret has, or had, this value.', 'Import the value once, and assign that secret to every host and caller that uses it.'],
   held_secrets_full: [409, 1, 'A host would have more shared tokens than fit in one request.', 'Unassign one first (`rollcall secret unassign NAME HOST`), or assign this one to fewer hosts.'],
@@ -190,13 +198,11 @@ export const rows = {
   master_not_searched: [409, 1, 'Only shared tokens can be searched for.', 'The master key is not sent to hosts, so they cannot recognize it.'],
   secret_received: [409, 3, 'Hosts may have received this secret, so it cannot be deleted.', 'Run `rollcall secret unassign NAME HOST`, wait for every host to confirm with a heartbeat, then delete the secret. Or replace the value: `rollcall rotation start NAME`.'],
   secret_unknown: [404, 1, 'No such secret.', 'See `rollcall secret list`.'],
+
+  // --- Operators
   operator_exists: [409, 1, 'An operator with this name already exists.', 'Choose another name, or run `rollcall operator rotate-token NAME` for this one.'],
   operator_unknown: [404, 1, 'No such operator.', 'See `rollcall operator list`.'],
   role_too_low: [403, 1, 'Your role does not allow this.', 'Ask an operator who has the required role.'],
-  rotation_not_paused: [409, 3, 'The rotation is not paused.', 'See `rollcall rotation status`.'],
-  rotation_not_running: [409, 3, 'No rotation is running.', 'See `rollcall rotation list`.'],
-  rotation_ambiguous: [409, 2, 'Several rotations are running.', 'Name one of them. See `rollcall rotation list`.'],
-  rotation_unknown: [404, 1, 'No such rotation.', 'See `rollcall rotation list`.'],
 
   // --- Dashboard
   dashboard_off: [409, 2, 'This hub does not serve the dashboard.', 'Set `dashboard: 127.0.0.1:7446` in its configuration file, or start it with --dashboard.'],
@@ -208,7 +214,7 @@ export const rows = {
   oidc_no_role: [403, 1, 'Your account has no role in Rollcall.', 'Ask an admin to add one of your groups to oidc_roles.'],
   file_loose_mode: [500, 2, 'Other users can read a file that contains a secret.', 'Run `chmod 600` on the file.'],
 
-  // --- The audit log
+  // --- Audit log
   audit_checkpoint_invalid: [400, 1, 'The audit checkpoint is damaged, or no accepted hub key signed it.', 'Use the hub-root file of this hub, from before any later rotation of its keys.'],
   audit_checkpoint_unavailable: [503, 1, 'The hub has no audit checkpoint right now.', 'Try again. After a restore, run `rollcall hub accept-restore` first.', 'retry'],
   audit_export_invalid: [400, 1, 'The export does not match its audit checkpoint.', 'Export the log again. If that fails too, the records in the database were changed or lost.'],
