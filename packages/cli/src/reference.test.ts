@@ -1,8 +1,10 @@
 /** Checks the documentation against the command tree. tests/e2e/docs.test.ts runs the commands in `sh` blocks. */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { type Route, routes } from '@rollcall/protocol';
 import type { Command, Option } from 'commander';
 import { expect, it } from 'vitest';
+import { commandRoutes, describeRole } from './command-roles.ts';
 import { describeProgram, renderCommands } from './reference.ts';
 
 const root = join(import.meta.dirname, '../../..');
@@ -10,6 +12,24 @@ const program = describeProgram();
 
 it('docs/reference/commands.md is up to date (fix: npm run docs)', () => {
   expect(read('docs/reference/commands.md')).toBe(renderCommands());
+});
+
+it.each([
+  ['host list', '`viewer`'],
+  ['secret scan', '`operator`'],
+  ['secret verifier', '`viewer` to list, `admin` to change'],
+  ['release sign', 'none; it works on this machine'],
+])('names the role of %s', (command, role) => {
+  expect(describeRole(command)).toBe(role);
+});
+
+it('the roles cover every route that commands call and a viewer may not', () => {
+  const source = globSync('packages/cli/src/commands/*.ts', { cwd: root, exclude: ['**/*.test.ts'] }).map(read);
+  const listed: readonly string[] = Object.values(commandRoutes).flat();
+  const missing = Object.entries<Route>(routes)
+    .filter(([name, { auth }]) => auth !== 'viewer' && !listed.includes(name))
+    .filter(([name]) => source.some((text) => new RegExp(`\\broutes\\.${name}\\b`).test(text)));
+  expect(missing.map(([name]) => name)).toEqual([]);
 });
 
 it('every command on every page exists, with its options', () => {

@@ -1,5 +1,6 @@
 /** Generates docs/reference/commands.md from the same definitions as `--help`. */
 import type { Command } from 'commander';
+import { describeRole } from './command-roles.ts';
 import type { Io } from './ports.ts';
 import { createProgram } from './program.ts';
 
@@ -7,6 +8,9 @@ import { createProgram } from './program.ts';
 export function describeProgram(): Command {
   return createProgram({ version: 'VERSION' } as Io, async () => undefined);
 }
+
+const ROLES = `Each command names the lowest role that may run it. From lowest to highest, the roles are \`viewer\`, \`control-plane\`, \`operator\`
+and \`admin\`. Anyone who can open the hub's operator socket is an \`admin\`.`;
 
 export function renderCommands(): string {
   const program = describeProgram();
@@ -16,6 +20,7 @@ export function renderCommands(): string {
     'Every command prints its part of this page with `--help`. These options work with all commands:',
     ...renderOptions(program),
     extraHelp(program).replaceAll(/\b[A-Z]+_[A-Z_]+\b/g, '`$&`'),
+    ROLES,
     ...program.commands.flatMap((command) => renderCommand(command, ['rollcall', command.name()])),
   ].join('\n\n')}\n`;
 }
@@ -26,7 +31,8 @@ function renderCommand(command: Command, path: readonly string[]): readonly stri
   if (command.commands.length > 0)
     return [...head, ...command.commands.flatMap((each) => renderCommand(each, [...path, each.name()]))];
   const usage = `Usage: ${name} ${command.usage()}`;
-  return [...head, ['```text', usage, '', extraHelp(command), '```'].join('\n'), ...renderOptions(command)];
+  const role = `Role: ${describeRole(path.slice(1).join(' '))}.`;
+  return [...head, role, ['```text', usage, '', extraHelp(command), '```'].join('\n'), ...renderOptions(command)];
 }
 
 function renderOptions({ options }: Command): readonly string[] {
