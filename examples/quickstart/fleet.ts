@@ -54,13 +54,13 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
     async startHub() {
       // Shorter than the defaults, so that the example ends within a minute.
       const start = ['hub', 'start', '--dir', 'hub', '--heartbeat', '300ms', '--quiet-window', '4s'];
-      terminal.show(`$ rollcall ${start.join(' ')} &`);
+      terminal.say(`$ rollcall ${start.join(' ')} &`);
       terminal.startRollcall('hub', ...start, '--metrics', '127.0.0.1:0', '--dashboard', '127.0.0.1:0');
       await terminal.until('the hub answers', async () => (await terminal.run('hub', 'status')).exit === 0);
     },
 
     async startMachines() {
-      terminal.show('$ rollcall agent start --config agent.yaml --join join-token &    (on each machine)');
+      terminal.say('$ rollcall agent start --config agent.yaml --join join-token &  # each machine');
       for (const machine of machines) {
         mkdirSync(join(dir, machine));
         writeFileSync(join(dir, machine, 'agent.yaml'), agentConfig(join(dir, machine), ports.get(machine)));

@@ -38,8 +38,8 @@ try {
 
 async function rotateToken(): Promise<void> {
   say(
-    'A control plane and three hosts call each other all the time. All of them use one',
-    'token, which is in node.env. Rollcall replaces it without interrupting them.',
+    'A control plane and three hosts call each other all the time. They all use',
+    'the token in node.env. Rollcall replaces it without interrupting them.',
   );
   await type('hub', 'init', '--dir', 'hub', '--listen', fleet.hubAddress);
   await fleet.startHub();
@@ -49,7 +49,7 @@ async function rotateToken(): Promise<void> {
 
   await type('rotation', 'start', 'fleet-token', '--auto');
   await until('all programs send the new token', async () => (await terminal.phase('fleet-token')) === 'observe');
-  say('Every service now sends the new token. But two copies of the old one', 'are left, in two forgotten jobs:');
+  say('Every host now sends the new token. But two copies of the old one', 'are left, in two forgotten jobs:');
   await until('the hub finds both copies', async () => {
     const { stdout } = await terminal.run('rotation', 'status', 'fleet-token');
     return stdout.includes('nightly-report') && stdout.includes('quarterly-audit');
@@ -57,8 +57,8 @@ async function rotateToken(): Promise<void> {
   await type('rotation', 'status', 'fleet-token');
 
   say(
-    'Both jobs now read the file that the agent keeps up to date. The old token must be',
-    'unused for the quiet window, which is 4 s here and 50 h by default:',
+    'Both jobs now read the file that the agent keeps up to date. The old token',
+    'must be unused for the quiet window, which is 4 s here and 50 h by default:',
   );
   fleet.repairJobs();
   await type('secret', 'scan', 'fleet-token');
@@ -66,7 +66,7 @@ async function rotateToken(): Promise<void> {
     const { exit } = await terminal.run('rotation', 'advance', 'fleet-token', '--from', 'observe', '--yes');
     return exit === 0;
   });
-  terminal.show('$ rollcall rotation advance fleet-token --from observe --yes');
+  say('$ rollcall rotation advance fleet-token --from observe --yes');
   await until('the old token is disabled', async () => (await terminal.phase('fleet-token')) === 'done');
   const answers = await fleet.ask(fleet.oldToken, 'check/1');
   if (answers.some((status) => status !== 401)) throw new Error(`the old token got ${answers.join(', ')}`);
@@ -90,7 +90,7 @@ async function attack(): Promise<void> {
 
 async function stayUp(): Promise<void> {
   const { stdout: link } = await terminal.run('dashboard');
-  say('Open the dashboard. This link works once, and `rollcall dashboard` prints another:', `  ${link.trim()}`);
+  say('This link opens the dashboard once. `rollcall dashboard` prints another:', `  ${link.trim()}`);
   say(
     'The fleet keeps running until Ctrl-C. In another terminal, from this directory:',
     '  export PATH="$PWD/node_modules/.bin:$PATH"',

@@ -48,13 +48,12 @@ export class Terminal {
 
   /** Shows a command and what it prints. `>` and a file name at the end redirect the output, as in a shell. */
   type = async (...words: readonly string[]): Promise<CommandResult> => {
-    this.show(`$ rollcall ${words.map((word) => (/[[ ]/.test(word) ? `'${word}'` : word)).join(' ')}`);
+    this.say(`$ rollcall ${words.map((word) => (/[[ ]/.test(word) ? `'${word}'` : word)).join(' ')}`);
     const [args, file] = words.at(-2) === '>' ? [words.slice(0, -2), words.at(-1)] : [words, undefined];
     const ran = await this.run(...args);
     if (file !== undefined) writeFileSync(join(this.#dir, file), ran.stdout, { mode: 0o600 });
     const shown = file === undefined ? ran.text : '';
-    for (const line of shown.trimEnd().split('\n'))
-      if (line !== '') this.show(`  ${line.replaceAll(`${this.#dir}/`, '')}`);
+    for (const line of shown.trimEnd().split('\n')) if (line !== '') this.show(line.replaceAll(`${this.#dir}/`, ''));
     if (ran.exit !== 0 && ran.exit !== 3) throw new Error(`the command exited with ${ran.exit}: ${ran.text}`);
     return ran;
   };

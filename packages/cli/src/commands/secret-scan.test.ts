@@ -73,6 +73,13 @@ describe('rollcall secret scan', () => {
     expect(JSON.stringify(run.json)).toContain(code);
   });
 
+  it('sums up protected processes in one line', async () => {
+    const init = { place: '/proc/1/environ', reason: 'protected_process', dismissed: null } as const;
+    const { stdout } = await scan(answer([{ unread: 40, skipped: [init] }]));
+    expect(stdout).toContain('Skipped processes that the agent may not read on: web-1');
+    expect(stdout).not.toContain('/proc');
+  });
+
   it('names what was skipped', async () => {
     const { stdout } = await scan(answer([{ unread: 5, skipped: [root, image] }]));
     expect(stdout).toMatch(/web-1 +unreadable +\/root\nweb-1 +too large +\/srv\/disk.img\nweb-1 +and 3 more/);

@@ -78,16 +78,22 @@ function notesOn(hosts: ScanAnswer['hosts']): string[] {
     [named(({ isPending, isOnline }) => isPending && !isOnline), 'Not searched (offline):'],
     [named(({ isPending, isOnline }) => isPending && isOnline), 'Not searched yet:'],
     [named(({ isComplete }) => !isComplete), 'Partly searched (timed out):'],
+    [named(skippedOnlyProcesses), 'Skipped processes that the agent may not read on:'],
     [named(({ more }) => more > 0), 'These hosts have more copies than shown; scan again after fixing the ones above:'],
   ];
   return notes.filter(([names]) => names !== '').map(([names, text]) => `${text} ${names}`);
+}
+
+/** Agents list protected processes last. They block nothing, and every agent that is not root has some. */
+function skippedOnlyProcesses({ skipped }: ScanAnswer['hosts'][number]): boolean {
+  return skipped[0]?.reason === 'protected_process';
 }
 
 const SHOWN_HOSTS = 5;
 
 /** Most hosts skip something, so only a few are shown, starting with those that block a rotation. */
 function formatSkipped({ secret, hosts }: ScanAnswer, view: View): string[] {
-  const affected = hosts.filter(({ unread }) => unread > 0);
+  const affected = hosts.filter((host) => host.unread > 0 && !skippedOnlyProcesses(host));
   if (affected.length === 0) return [];
   const blocking = affected.filter((host) => findScanGap(host) !== null);
   const shown = [...new Set([...blocking, ...affected])].slice(0, SHOWN_HOSTS);
