@@ -31,7 +31,7 @@ const list = defineVerb<ListOptions>({
   examples: [
     'rollcall audit list --last 20',
     'rollcall audit list --action pin --since 24h',
-    'rollcall audit list --target shared-token',
+    'rollcall audit list --target fleet-token',
     'rollcall audit list --target agent-7 --outcome refused --json',
   ],
   options: [

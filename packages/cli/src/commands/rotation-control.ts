@@ -77,7 +77,7 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
   summary: 'Undo a running rotation',
   details:
     'Possible only before the disable phase, and only if the rotation has no deadline. You cannot roll back a rotation of the master key.',
-  examples: ["rollcall rotation rollback shared-token --reason 'breaks the deploy job'"],
+  examples: ["rollcall rotation rollback fleet-token --reason 'breaks the deploy job'"],
   options: [
     { flags: '--reason <text>', description: 'reason for the audit log', required: true },
     overwriteOption,

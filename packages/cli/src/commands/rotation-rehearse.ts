@@ -21,8 +21,8 @@ export const rehearse: Verb = defineVerb<RehearseOptions>({
   details:
     'For shared tokens. The hub continues if you interrupt this command. Exits 3 unless the rehearsal completes without findings.',
   examples: [
-    'rollcall rotation rehearse shared-token --observe 30m',
-    "rollcall rotation rehearse shared-token --schedule '0 9 1 * *'",
+    'rollcall rotation rehearse fleet-token --observe 30m',
+    "rollcall rotation rehearse fleet-token --schedule '0 9 1 * *'",
   ],
   options: [
     { flags: '--schedule <cron>', description: 'rehearse at these times (five fields, UTC) instead of now' },
@@ -66,7 +66,7 @@ export const rehearsals: Verb = defineVerb({
   usage: 'rehearsals [rehearsal]',
   summary: 'List rehearsals, or show the report of one',
   details: 'Takes a rehearsal id or a secret name. A report exits 3 unless the rehearsal completed without findings.',
-  examples: ['rollcall rotation rehearsals', 'rollcall rotation rehearsals shared-token'],
+  examples: ['rollcall rotation rehearsals', 'rollcall rotation rehearsals fleet-token'],
   run: async (context, [id]) => {
     if (id !== undefined) return toReport(context, await context.hub().call(routes.showRehearsal, { params: { id } }));
     const answer = await context.hub().call(routes.listRehearsals);
@@ -85,7 +85,7 @@ export const unschedule: Verb = defineVerb({
   usage: 'unschedule <secret>',
   summary: 'Remove a schedule of rehearsals',
   details: 'A running rehearsal continues.',
-  examples: ['rollcall rotation unschedule shared-token'],
+  examples: ['rollcall rotation unschedule fleet-token'],
   run: async (context, [name]) =>
     toCalendar(context, await context.hub().call(routes.removeSchedule, { params: { name: parseSecretName(name) } })),
 });

@@ -42,7 +42,7 @@ export const start = defineVerb<StartOptions>({
     'rollcall rotation start master',
     'rollcall rotation start master --exclude agent-9 agent-12',
     'rollcall rotation start master --reason leak --deadline 2h',
-    'rollcall rotation start shared-token --auto --batch 10',
+    'rollcall rotation start fleet-token --auto --batch 10',
   ],
   options: [
     reasonOption,

@@ -77,7 +77,7 @@ const advance = defineVerb<AdvanceOptions>({
   usage: 'advance [rotation]',
   summary: 'Move a rotation to its next phase',
   details: 'Defaults to the only running rotation. Exits 3 and lists the blockers if there are any.',
-  examples: ['rollcall rotation advance', 'rollcall rotation advance shared-token --from switch'],
+  examples: ['rollcall rotation advance', 'rollcall rotation advance fleet-token --from switch'],
   options: [
     {
       flags: '--from <phase>',

@@ -19,10 +19,10 @@ export const owner = defineVerb<OwnerOptions>({
   details:
     'If a host comes back with an older version than it had, the hub reports it as reverted and names this place. Without a place, lists the owners.',
   examples: [
-    'rollcall secret owner shared-token terraform/web/user-data.yaml \\',
+    'rollcall secret owner fleet-token terraform/web/user-data.yaml \\',
     "    --kind cloud-init --hosts 'web-*'",
-    'rollcall secret owner shared-token',
-    'rollcall secret owner shared-token terraform/web/user-data.yaml --remove',
+    'rollcall secret owner fleet-token',
+    'rollcall secret owner fleet-token terraform/web/user-data.yaml --remove',
   ],
   options: [
     { flags: '--kind <kind>', description: 'what the place is', choices: ownerKinds },

@@ -14,7 +14,7 @@ export const scan = defineVerb<{ readonly repo?: string }>({
   usage: 'scan <secret>',
   summary: 'Find copies of a shared token',
   details: 'Searches all hosts, or a local repository. Exits 3 if it finds copies or the search is incomplete.',
-  examples: ['rollcall secret scan shared-token', 'rollcall secret scan shared-token --repo ./infrastructure'],
+  examples: ['rollcall secret scan fleet-token', 'rollcall secret scan fleet-token --repo ./infrastructure'],
   options: [{ flags: '--repo <dir>', description: 'search this local directory instead of the hosts' }],
   run: (context, [text], { repo }) => {
     const name = parseSecretName(text);
@@ -27,8 +27,8 @@ export const dismiss = defineVerb<{ readonly reason: string }>({
   summary: 'Mark a copy of a shared token as unused',
   details: 'A dismissed copy does not block rotations.',
   examples: [
-    'rollcall secret dismiss api web-1:/root/notes.txt --reason "old notes"',
-    'rollcall secret dismiss api web-1:812 --reason "ends tonight"   (a process)',
+    'rollcall secret dismiss fleet-token web-1:/root/notes.txt --reason "unused"',
+    'rollcall secret dismiss fleet-token web-1:812 --reason "unused"   (a process)',
   ],
   options: [{ flags: '--reason <text>', description: 'reason for the audit log', required: true }],
   run: async (context, [text, copy = ''], { reason }) => {

@@ -16,10 +16,10 @@ export const verifier = defineVerb<VerifierOptions>({
   summary: 'Manage verifiers that run without an agent',
   details: 'The hub probes these programs to learn which versions of a shared token they accept.',
   examples: [
-    'rollcall secret verifier add shared-token billing \\',
+    'rollcall secret verifier add fleet-token billing \\',
     '    --url https://billing.example/nodes',
-    'rollcall secret verifier list shared-token',
-    'rollcall secret verifier remove shared-token billing',
+    'rollcall secret verifier list fleet-token',
+    'rollcall secret verifier remove fleet-token billing',
   ],
   options: [
     { flags: '--url <url>', description: 'with add: URL without side effects that returns 200 only for a valid token' },

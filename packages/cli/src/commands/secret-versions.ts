@@ -25,7 +25,7 @@ const versionOption: VerbOptions = {
 export const enable = defineVerb<VersionOptions & { readonly for: string }>({
   usage: 'enable <secret>',
   summary: 'Temporarily accept a disabled version again',
-  examples: ['rollcall secret enable shared-token --version 1 --for 24h'],
+  examples: ['rollcall secret enable fleet-token --version 1 --for 24h'],
   options: [
     versionOption,
     { flags: '--for <duration>', description: 'how long to accept the version, up to 30d', required: true },
@@ -51,7 +51,7 @@ export const enable = defineVerb<VersionOptions & { readonly for: string }>({
 export const disable = defineVerb<VersionOptions>({
   usage: 'disable <secret>',
   summary: 'Disable a temporarily enabled version',
-  examples: ['rollcall secret disable shared-token --version 1'],
+  examples: ['rollcall secret disable fleet-token --version 1'],
   options: [versionOption],
   run: async (context, [name], options) => {
     const secret = parseSecretName(name);
@@ -65,7 +65,7 @@ export const destroy = defineVerb<VersionOptions & YesOptions>({
   usage: 'destroy <secret>',
   summary: 'Permanently destroy a disabled version',
   details: 'Otherwise the hub destroys it after 30 days.',
-  examples: ['rollcall secret destroy shared-token --version 1 --yes'],
+  examples: ['rollcall secret destroy fleet-token --version 1 --yes'],
   options: [versionOption, yesOption],
   run: async (context, [name], options) => {
     const secret = parseSecretName(name);
@@ -79,7 +79,7 @@ export const destroy = defineVerb<VersionOptions & YesOptions>({
 export const deleteSecret = defineVerb<YesOptions>({
   usage: 'delete <secret>',
   summary: 'Delete a secret that no host has',
-  examples: ['rollcall secret delete shared-token --yes'],
+  examples: ['rollcall secret delete fleet-token --yes'],
   options: [yesOption],
   run: async (context, [name], options) => {
     const secret = parseSecretName(name);

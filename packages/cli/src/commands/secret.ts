@@ -35,7 +35,7 @@ const create = defineVerb<ParticipantsOptions>({
   usage: 'create <name>',
   summary: 'Create a secret with a random value',
   details: 'The hub generates the value and never displays it.',
-  examples: ['rollcall secret create master', 'rollcall secret create shared-token --used-by all caller:deploy'],
+  examples: ['rollcall secret create master', 'rollcall secret create fleet-token --used-by all caller:deploy'],
   options: [participantsOption],
   run: async (context, [name], { usedBy }) => {
     const body = { name: parseSecretName(name), ...readParticipants(name, usedBy) };
@@ -52,8 +52,8 @@ const importSecret = defineVerb<ImportOptions>({
     'rollcall secret import master --file - < /root/fleet-secret',
     'rollcall secret import master --file /root/fleet-secret --scheme hmac-sha256 \\',
     '    --info heartbeat=node-heartbeat --info command=node-command',
-    'rollcall secret import shared-token --file /etc/fleet/token',
-    'rollcall secret import shared-token --env-file /etc/app/node.env \\',
+    'rollcall secret import fleet-token --file /etc/fleet/token',
+    'rollcall secret import fleet-token --env-file /etc/app/node.env \\',
     '    --variable NODE_TOKEN',
   ],
   options: [
@@ -110,10 +110,7 @@ const assign = defineVerb({
   usage: 'assign <secret> <host...>',
   summary: 'Assign a shared token to hosts or callers',
   details: 'Hosts receive the token with their next heartbeat.',
-  examples: [
-    'rollcall secret assign shared-token agent-7',
-    'rollcall secret assign shared-token caller:nightly-backup',
-  ],
+  examples: ['rollcall secret assign fleet-token agent-7', 'rollcall secret assign fleet-token caller:nightly-backup'],
   run: (context, [name, ...usedBy]) => changeParticipants(context, name, { add: usedBy.map(parseParticipant) }),
 });
 
@@ -121,7 +118,7 @@ const unassign = defineVerb({
   usage: 'unassign <secret> <host...>',
   summary: 'Remove a shared token from hosts or callers',
   details: 'Hosts delete the token after their next heartbeat.',
-  examples: ['rollcall secret unassign shared-token agent-7'],
+  examples: ['rollcall secret unassign fleet-token agent-7'],
   run: (context, [name, ...usedBy]) => changeParticipants(context, name, { remove: usedBy.map(parseParticipant) }),
 });
 
