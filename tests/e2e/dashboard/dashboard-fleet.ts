@@ -9,7 +9,7 @@ import { createFleet, type Fleet, freePort } from '../harness/fleet.ts';
 import { joinRawHost, random } from '../harness/raw-host.ts';
 import { createRecorder } from '../harness/recorder.ts';
 
-export const SECRET = 'api-token';
+export const SECRET = 'fleet-token';
 const OLD_TOKEN = 'what-the-fleet-has-always-had';
 
 export async function createDashboardFleet(quietWindow: string): Promise<Fleet> {
