@@ -41,6 +41,7 @@ const long = [
   'tests/e2e/sandbox-cloud/control-plane.test.ts',
   'tests/e2e/sandbox-cloud/faults.test.ts',
   'tests/e2e/sandbox-cloud/rotations.test.ts',
+  'tests/e2e/sender.test.ts',
   'tests/e2e/service-identities.test.ts',
   'tests/e2e/slow-guides.test.ts',
   'tests/e2e/site.test.ts',

@@ -52,12 +52,13 @@ join: /etc/rollcall/join-token
 #    # reload_unit: web.service  # Unit for `systemctl reload`.
 #    # reload_command: [/usr/sbin/web, --reload]  # Command to run, without a shell.
 #    # reload_haproxy_socket: /run/haproxy/admin.sock  # Stats socket of HAProxy, with level admin. The agent changes the map of the running HAProxy.
-#    # restart_unit: web.service  # For a program that cannot reload: unit for `systemctl restart`, on one host at a time. Needs probe_url.
-#    # restart_command: [/usr/local/bin/restart-web]  # Command that restarts the program, on one host at a time. Needs probe_url.
+#    # restart_unit: web.service  # For a program that cannot reload: unit for `systemctl restart`. Needs probe_url (one host restarts at a time) or send_only.
+#    # restart_command: [/usr/local/bin/restart-web]  # Command that restarts the program. Needs probe_url (one host restarts at a time) or send_only.
 #    # drain_command: [/usr/local/bin/drain-web]  # Command to run before restart_unit or restart_command, for example to stop new requests.
 #    # reload_timeout: 10s  # The agent aborts a reload that takes longer; 10s by default.
 #    variable: NODE_TOKEN  # Name of the variable in the file env; NODE_TOKEN by default.
 #    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format.
+#    # send_only: true  # For a program that sends the token and never checks it. The agent writes only the token to send, and reloads or restarts the program only when that token changes.
 #    probe_url: http://127.0.0.1:8080/nodes  # For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts.
 #    probe_user: www-data  # Recommended with an http probe_url on this host: name or id of the user that listens there. Root and the user of the agent are always trusted; by default, so is every system account.
 #    # probe_identity_path: /etc/rollcall/tls  # If probe_url is served with a certificate from Rollcall: the path of that token file. The agent then checks the SPIFFE id instead of the host name.

@@ -33,6 +33,8 @@ export const fileNames = [
 ] as const;
 export type FileName = (typeof fileNames)[number];
 
+export const senderFileNames: ReadonlySet<FileName> = new Set(['send', 'version', 'env']);
+
 export const identityFileNames = [
   'cert.pem',
   'key.pem',

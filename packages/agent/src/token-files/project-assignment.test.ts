@@ -53,6 +53,16 @@ describe('the content of a token directory', () => {
     expect(files['nginx.map']).toBe(`~^(?i:bearer)\\x20+${tokenText(3)}$ 3;\n`);
   });
 
+  it('has only the token to send for a sender, and changes only with that token', () => {
+    const sender = { ...plain, sendOnly: true } as const;
+    const files = { send: tokenText(3), version: '3', env: `NODE_TOKEN=${tokenText(3)}\n` };
+    expect(texts(tokenAssignment({ versions: [3, 4], send: 3 }), sender)).toEqual(files);
+    expect(texts({ ...tokenAssignment({ versions: [3] }), refuse }, sender)).toEqual(files);
+    const fill = (text: string) => () => projectAssignment(tokenAssignment(), sender, { name: 'conf', text });
+    expect(fill('{{send}}')).not.toThrow();
+    expect(fill('{{accept}}')).toThrow(expect.objectContaining({ code: 'token_file_template_unusable' }));
+  });
+
   it('has a digest of names and bytes', () => {
     const { content, digest } = projectAssignment(tokenAssignment({ versions: [3, 4] }), plain);
     expect(contentDigest(new Map([...content].reverse()))).toBe(digest);

@@ -5,7 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment, AssignmentValue, MasterValue } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { formatFiles, type VersionedToken } from './file-formats.ts';
+import { formatFiles, senderFileNames, type VersionedToken } from './file-formats.ts';
 import { fillTemplate } from './fill-template.ts';
 
 /** By file name. */
@@ -30,7 +30,7 @@ export interface FilledTemplate {
 /** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
 export function projectAssignment(
   { secret, epoch, revision, accept, refuse = [], send }: Assignment,
-  { purpose, variable, service }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service'>,
+  { purpose, variable, service, sendOnly }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly'>,
   template?: FilledTemplate,
 ): Projection {
   const own = accept.find(({ version }) => version === send);
@@ -45,7 +45,12 @@ export function projectAssignment(
     variable,
     ...(service === undefined ? {} : { service }),
   });
-  const content = new Map<string, Uint8Array>(files);
+  // A sender's content changes only with the token to send. A verifier that was declared as a sender by mistake finds
+  // no accepted tokens, so it fails when it is set up instead of during a rotation.
+  const content = new Map<string, Uint8Array>([...files].filter(([name]) => !sendOnly || senderFileNames.has(name)));
+  if (sendOnly && template?.text.includes('{{accept}}')) {
+    throw new RollcallError('token_file_template_unusable', { cause: '{{accept}} cannot be combined with send_only' });
+  }
   if (template !== undefined) content.set(template.name, utf8(fillTemplate(template.text, [...tokens])));
   return { secret, epoch, revision, version: send, content, digest: contentDigest(content) };
 }

@@ -23,7 +23,7 @@ import { idOf } from './desired-token-file.ts';
 import type { TokenFileRecord } from './plan-token-file.ts';
 import type { Accounts, Processes, TokenFileStorage } from './ports.ts';
 import { type Failure, failureOf, reloadProgram } from './reload-program.ts';
-import { freshMemory, type Memory, nextWakeMs } from './token-file-memory.ts';
+import { freshMemory, type Memory, needsTurn, nextWakeMs } from './token-file-memory.ts';
 import { loadRecords, saveRecords } from './token-file-record.ts';
 
 export interface TokenFilePorts {
@@ -101,7 +101,7 @@ export function createTokenFiles(
   };
   const attemptPorts = { files, accounts, random: ports.random, uid: ports.processes.self.uid, remember };
 
-  const isWaiting = ({ name, reload }: TokenFileConfig) => reload?.restart !== undefined && !turns.includes(name);
+  const isWaiting = (config: TokenFileConfig) => needsTurn(config) && !turns.includes(config.name);
 
   async function pass(signal: AbortSignal): Promise<void> {
     try {

@@ -28,6 +28,11 @@ export function freshMemory(config: TokenFileConfig): Memory {
   return { config, isSwept: false, failures: 0, retryAtMs: 0, reload: { failures: 0, retryAtMs: 0 } };
 }
 
+/** A verifier restarts on one host at a time. A sender restarts as soon as the hub has switched its host. */
+export function needsTurn({ reload, sendOnly }: TokenFileConfig): boolean {
+  return reload?.restart !== undefined && sendOnly !== true;
+}
+
 /** The time until the next check or retry. `isWaiting`: the program must wait for its turn to restart. */
 export function nextWakeMs(
   memories: readonly Memory[],

@@ -42,7 +42,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   disable_unconfirmed: ['The host has not confirmed yet that it rejects the old version.', wait],
   release_unconfirmed: ['This token was unassigned from the host, but the host may still use it.', wait],
-  token_file_outdated: ['The token file {tokenFile} does not contain {version} yet{problem}.', askAgent],
+  token_file_outdated: ['The program of the token file {tokenFile} does not have {version} yet{problem}.', askAgent],
   token_file_not_reloaded: [
     'The host has not confirmed the update of the token file {tokenFile} yet{problem}.',
     askAgent,

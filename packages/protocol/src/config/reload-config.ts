@@ -10,7 +10,7 @@ export type TokenFileReload = { readonly restart?: Restart } & (
   | { readonly by: 'haproxy'; readonly socket: string; readonly timeoutMs: number }
 );
 
-/** The program reads the token only when it starts, so one host restarts it at a time. */
+/** The program reads the token only when it starts, so the agent restarts it. */
 export interface Restart {
   /** Runs before the restart, for example to take the host out of a load balancer. */
   readonly drain?: readonly string[];
@@ -70,14 +70,15 @@ export const reloadTable = {
   restartUnit: {
     key: 'restart_unit',
     kind: unit,
-    about: 'For a program that cannot reload: unit for `systemctl restart`, on one host at a time. Needs probe_url.',
+    about:
+      'For a program that cannot reload: unit for `systemctl restart`. Needs probe_url (one host restarts at a time) or send_only.',
     example: 'web.service',
     isAlternative: true,
   },
   restartCommand: {
     key: 'restart_command',
     kind: command,
-    about: 'Command that restarts the program, on one host at a time. Needs probe_url.',
+    about: 'Command that restarts the program. Needs probe_url (one host restarts at a time) or send_only.',
     example: '[/usr/local/bin/restart-web]',
     isAlternative: true,
   },
@@ -109,7 +110,7 @@ const reloadKeys = [
 ] as const;
 
 export function problemsOfReload(
-  item: Readonly<Partial<Record<ReloadRow | 'probeUrl', unknown>>>,
+  item: Readonly<Partial<Record<ReloadRow | 'probeUrl' | 'sendOnly', unknown>>>,
 ): readonly { readonly name: ReloadRow; readonly problem: string }[] {
   const ways = reloadKeys.filter((way) => item[way] !== undefined);
   const [, second] = ways;
@@ -134,10 +135,10 @@ export function problemsOfReload(
         ]
       : []),
     ...(['restartUnit', 'restartCommand'] as const)
-      .filter((way) => item[way] !== undefined && item.probeUrl === undefined)
+      .filter((way) => item[way] !== undefined && item.probeUrl === undefined && item.sendOnly !== true)
       .map((way) => ({
         name: way,
-        problem: 'requires probe_url: the next host waits until this one passes its probe',
+        problem: 'requires probe_url if the program checks the token, or send_only: true if it only sends the token',
       })),
     ...(item.drainCommand !== undefined && item.restartUnit === undefined && item.restartCommand === undefined
       ? [{ name: 'drainCommand', problem: 'requires restart_unit or restart_command' } as const]

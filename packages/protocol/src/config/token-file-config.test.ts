@@ -88,6 +88,16 @@ describe('token files of an agent', () => {
     expect(faults(() => read(restart.replace(/.*probe_url.*\n/, '')))).toEqual([
       expect.stringContaining('token_files.restart_unit: requires probe_url'),
     ]);
+    const sender = `${web}    restart_unit: web.service\n    send_only: true\n`;
+    expect(read(sender)?.[0]).toMatchObject({ sendOnly: true, reload: { by: 'unit', restart: {} } });
+    expect(faults(() => read(sender.replace('true', 'false')))).toEqual([
+      expect.stringContaining('requires probe_url'),
+    ]);
+    for (const verifier of [probed, `${web}    reload_haproxy_socket: /run/haproxy/admin.sock\n`]) {
+      expect(faults(() => read(`${verifier}    send_only: true\n`))).toEqual([
+        expect.stringContaining('cannot be combined with send_only'),
+      ]);
+    }
     const user = `${probed}    probe_user: api\n`;
     expect(read(user)?.[0]?.service?.probeUser).toBe('api');
     expect(faults(() => read(user.replace('http:', 'https:')))).toEqual([expect.stringContaining('probe_user')]);

@@ -26,6 +26,8 @@ export interface TokenFileConfig {
   readonly template?: string;
   /** Set if the program that reads the file verifies the token in incoming requests. */
   readonly service?: ServiceConfig;
+  /** The program checks no tokens, so the directory has only the token to send. */
+  readonly sendOnly?: true;
 }
 
 /** The host's own server certificate. */
@@ -72,6 +74,11 @@ const template: ConfigKind<string> = {
 const variable: ConfigKind<string> = {
   parse: (value) => (typeof value === 'string' && /^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(value) ? value : undefined),
   accepts: 'must be the name of a variable: letters, digits and _, not starting with a digit',
+};
+
+const trueOrFalse: ConfigKind<boolean> = {
+  parse: (value) => (typeof value === 'boolean' ? value : undefined),
+  accepts: 'must be true or false',
 };
 
 const itemTable = {
@@ -128,6 +135,14 @@ const itemTable = {
     example: '/etc/web/tokens.conf.tmpl',
     isAlternative: true,
   },
+  sendOnly: {
+    key: 'send_only',
+    kind: trueOrFalse,
+    about:
+      'For a program that sends the token and never checks it. The agent writes only the token to send, and reloads or restarts the program only when that token changes.',
+    example: 'true',
+    isAlternative: true,
+  },
   ...serviceTable,
 } as const;
 
@@ -141,7 +156,11 @@ const tokenOnly = [
   'restartUnit',
   'restartCommand',
   'reloadHaproxySocket',
+  'sendOnly',
 ] as const;
+
+/** Only a program that checks tokens has a use for these. */
+const verifierOnly = ['probeUrl', 'reloadHaproxySocket'] as const;
 
 export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
@@ -156,6 +175,12 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
         ? []
         : [{ name: 'secret', problem: 'purpose is required for master and not allowed for other secrets' } as const]),
       ...problemsOfService(item),
+      ...verifierOnly
+        .filter((name) => item.sendOnly === true && item[name] !== undefined)
+        .map((name) => ({
+          name,
+          problem: 'cannot be combined with send_only: it is for a program that checks tokens',
+        })),
     ];
   },
   build: ({
@@ -169,6 +194,7 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
     group,
     variable,
     template,
+    sendOnly,
     ...rest
   }) => {
     const reload = reloadOf(rest);
@@ -185,6 +211,7 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
       variable: variable ?? 'NODE_TOKEN',
       ...(template === undefined ? {} : { template }),
       ...(service === undefined ? {} : { service }),
+      ...(sendOnly === true ? { sendOnly } : {}),
     };
   },
   problemsOfAll: (tokenFiles) =>
