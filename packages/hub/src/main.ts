@@ -5,6 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { RecoveryPolicy } from '@rollcall/core/pins';
 import { type DashboardConfig, type Examination, parseListenAddress, version } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import { freeBytes } from '@rollcall/protocol/adapters/file-info';
 import { createLog, type LogLevel } from '@rollcall/protocol/adapters/log';
 import { generateP256KeyPair, systemRandom } from '@rollcall/protocol/adapters/random';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
@@ -234,7 +235,12 @@ async function listen(
   certificate: ServerCertificate,
   { options, operatorSocket, checkpoints }: { options: RunOptions; operatorSocket: string; checkpoints: Checkpoints },
 ) {
-  const checks = createSelfChecks(hub, { areJobsAlive: jobs.areAlive, certificate, checkpoints });
+  const checks = createSelfChecks(hub, {
+    areJobsAlive: jobs.areAlive,
+    certificate,
+    checkpoints,
+    freeBytes: () => (options.database === undefined ? freeBytes(options.dir) : null),
+  });
   const fleetAt = parseListenAddress(options.listen ?? (await readMeta(hub.db, hub.vault, 'listen')));
   const metricsAt = parseListenAddress(options.metrics ?? `127.0.0.1:${fleetAt.port === 0 ? 0 : fleetAt.port + 1}`);
   const { tls } = certificate;

@@ -51,6 +51,7 @@ export const metricTable = {
     labels: {
       check: [
         'database',
+        'disk_space',
         'secret_store',
         'pin_store',
         'weak_secrets',

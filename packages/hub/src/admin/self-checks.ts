@@ -24,6 +24,8 @@ export function createSelfChecks(
   observed: {
     /** Absent in a hub without a data directory. */
     readonly checkpoints?: Pick<Checkpoints, 'failure'>;
+    /** Free space on the disk of the SQLite database; `null` if it is unknown, as with PostgreSQL. */
+    readonly freeBytes?: () => number | null;
     readonly areJobsAlive: () => boolean;
     readonly certificate: Pick<ServerCertificate, 'hasEnded' | 'isLate'>;
   },
@@ -34,6 +36,7 @@ export function createSelfChecks(
     const [hosts, authMethods] = await checkHosts(hub);
     return [
       database,
+      checkDiskSpace(observed.freeBytes?.() ?? null),
       hosts,
       await checkSecrets(hub),
       {
@@ -94,6 +97,12 @@ async function checkDatabase(hub: HubData): Promise<HubCheck> {
       ? 'The database disk is full. Free some space.'
       : `The hub cannot write to the database (${code}). Check the disk, owner and mode of its file, or the PostgreSQL server.`;
   return { code: 'database', ok: code === null, hint };
+}
+
+/** A write can succeed on a full disk, because SQLite reuses its files. The hub stays ready until writes fail. */
+function checkDiskSpace(freeBytes: number | null): HubCheck {
+  const hint = `The disk of the database has less than ${limits.hubDiskFreeBytes / 1_048_576} MiB left. When it is full, joins, renewals and rotations fail. Free some space.`;
+  return { code: 'disk_space', ok: freeBytes === null || freeBytes >= limits.hubDiskFreeBytes, hint, isWarning: true };
 }
 
 /**
