@@ -27,7 +27,11 @@ it('reports a copied state directory as a clone once, and keeps the registry sta
     return found.length > 0 && found;
   });
   expect(record).toMatchObject({ target: 'agent-1', outcome: 'refused' });
-  expect(record?.details).toMatchObject({ instance: expect.any(String), addressNow: '127.0.0.1' });
+  expect(record?.details).toMatchObject({
+    instance: expect.any(String),
+    startedFirst: '127.0.0.1',
+    startedLater: '127.0.0.1',
+  });
   expect(await fleet().host('agent-1')).toMatchObject({ flags: ['cloned'] });
 
   // Either machine may be the real one, so the hub serves both. The registry follows only one.

@@ -22,7 +22,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'bad',
     label: 'Cloned',
     meaning: 'Two machines send heartbeats with the same identity. Both keep access and receive secrets until you act.',
-    fix: 'Find the copy, stop its agent and delete its state directory. If the copy is not yours, evict the host and rotate its shared tokens.',
+    fix: 'The record `host.cloned` under History has both addresses. The copy is usually `startedLater` or `outdated`, but check both machines. Stop the agent of the copy and delete its state directory. If the copy is not yours, evict the host and rotate its shared tokens.',
   },
   copied_disk: {
     tone: 'bad',

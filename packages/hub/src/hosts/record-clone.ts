@@ -11,15 +11,19 @@ export async function recordClone(
   { sender, body, from, time }: ReceivedHeartbeat,
 ): Promise<void> {
   const { entry } = sender;
-  const other = entry.behind?.address ?? entry.address;
+  // The registry follows the agent that started last, so a heartbeat that reveals a clone comes from the earlier one.
+  // An agent with an outdated master key version is never followed, so the order of the starts is unknown then.
+  const addresses =
+    entry.behind === null
+      ? { startedFirst: from, startedLater: entry.address }
+      : { upToDate: from, outdated: entry.behind.address };
   entry.behind = null;
   const now = hub.clock.monotonic();
   if (entry.cloneAlertedAt !== null && now - entry.cloneAlertedAt < limits.cloneAlertMs) return;
   entry.cloneAlertedAt = now;
   hub.log.warn('two agent instances alternate under the same host identity', {
     host: entry.id,
-    addressBefore: other,
-    addressNow: from,
+    ...addresses,
   });
   await transact(hub.db, (tx) =>
     appendAudit(tx, {
@@ -28,7 +32,7 @@ export async function recordClone(
       action: 'host.cloned',
       target: entry.id,
       outcome: 'refused',
-      details: { instance: body.instance, addressBefore: other, addressNow: from },
+      details: { instance: body.instance, ...addresses },
     }),
   );
 }
