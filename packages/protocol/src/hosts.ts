@@ -182,6 +182,8 @@ export const showHostAnswer = Type.Object({
   assignments: Type.Array(assignmentRow),
   /** Tokens that the host has yet to delete. Older hubs omit this field. */
   released: Type.Optional(Type.Array(releasedRow)),
+  /** Whether an eviction must be followed by a rotation of the master key. Older hubs omit this field. */
+  knowsMaster: Type.Optional(Type.Boolean()),
   identities: Type.Optional(Type.Array(serviceIdentity())),
   /** Valid host tokens. */
   tokens: Type.Array(hostTokenRow),

@@ -3,13 +3,21 @@ import { expect, it } from 'vitest';
 import { findIssues } from './issues.ts';
 
 const time = '2026-11-29T12:00:00Z';
-const fleetWith = (attention: object) => ({ time, hosts: [], totals: { attention } }) as unknown as FleetAnswer;
+const fleetWith = (attention: object) =>
+  ({ time, hosts: [], totals: { attention, liveness: { fresh: 10 } } }) as unknown as FleetAnswer;
 const hubWith = (ok: boolean) => ({ checks: [{ name: 'clock', ok, detail: '' }] }) as HubStatusAnswer;
 
 it('finds nothing in a healthy fleet, and otherwise the most urgent first', () => {
   expect(findIssues(fleetWith({}), hubWith(true), [])).toEqual([]);
   const issues = findIssues(fleetWith({ any: 3, stale: 2, cloned: 1 }), hubWith(false), []);
   expect(issues.map(({ id, tone }) => `${tone} ${id}`)).toEqual(['bad clock', 'bad cloned', 'warn stale']);
+});
+
+it.each([
+  [10, 'warn'],
+  [11, 'bad'],
+])('judges %i offline hosts beside 10 that are online', (stale, tone) => {
+  expect(findIssues(fleetWith({ stale }), hubWith(true), [])).toMatchObject([{ id: 'stale', tone }]);
 });
 
 it.each([

@@ -74,6 +74,10 @@ function hostIssues({ totals, hosts: rows }: FleetAnswer): Issue[] {
         : { label: 'Show hosts', href: links.fleet({ state: reason }) };
     const isFew = count === hosts.length && count <= NAMED_HOSTS;
     const title = isFew ? `${label}:` : `${label}: ${counted(count, 'host')}`;
-    return { id: reason, tone, title, text: meaning, hosts: isFew ? hosts : [], link };
+    // Like the alert RollcallMostHostsSilent: the cause is then probably the hub or the network.
+    const isOutage =
+      reason === 'stale' && count > (totals.liveness['fresh'] ?? 0) + (totals.liveness['unconfirmed'] ?? 0);
+    const text = isOutage ? 'Most hosts are offline. Check that they can reach the hub.' : meaning;
+    return { id: reason, tone: isOutage ? 'bad' : tone, title, text, hosts: isFew ? hosts : [], link };
   });
 }

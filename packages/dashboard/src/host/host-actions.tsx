@@ -1,7 +1,7 @@
 import type { ShowHostAnswer } from '@rollcall/protocol';
 import type { Action } from '../actions/action.ts';
 import { Notice } from '../ui/notice.tsx';
-import { Untrusted } from '../ui/prose.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
 
 export function suspendHost(host: string): Action<'suspendHost'> {
   return {
@@ -26,7 +26,7 @@ export function resumeHost(host: string): Action<'resumeHost'> {
   };
 }
 
-export function evictHost({ host: { id }, assignments }: ShowHostAnswer): Action<'evictHost'> {
+export function evictHost({ host: { id }, assignments, knowsMaster }: ShowHostAnswer): Action<'evictHost'> {
   const shared = assignments.map(({ secret }) => secret).filter((secret) => secret !== 'master');
   return {
     label: 'Evict',
@@ -34,6 +34,12 @@ export function evictHost({ host: { id }, assignments }: ShowHostAnswer): Action
     effects: (
       <>
         <p>This revokes the pin, keys and tokens of {id} at once. The host needs a new join token to come back.</p>
+        {knowsMaster === true && (
+          <Notice tone="warn" title="The host knows the master key.">
+            <Prose text="It can derive credentials for any host until you run `rollcall rotation start master --reason leak`." />
+          </Notice>
+        )}
+        {knowsMaster === false && <p>The host does not know the master key, so you need not rotate it.</p>}
         {shared.length > 0 && (
           <Notice tone="warn" title={`The host knows ${shared.join(', ')}.`}>
             Shared tokens stay valid until you rotate them.

@@ -15,9 +15,11 @@ import { keysInState } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { type HostEntry, isUnreadable, statusOf } from '../registry/registry.ts';
+import { heldSecrets } from '../rotation/known-master.ts';
 import { toAuthMethodRow } from '../rotation/show-auth-methods.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
+import { listMasterVersions } from '../secrets/master-versions.ts';
 import { isOverCeiling, showInventory } from './inventory.ts';
 import { toHostTokenRow } from './issue-host-token.ts';
 import { hasOverdueRenewal } from './overdue-renewal.ts';
@@ -48,6 +50,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
   if (entry === undefined) throw new RollcallError('host_unknown', { host: id });
   const assignments = entry.assignments.flatMap(({ wanted }) => wanted ?? []);
   const reverted = await listReverted(hub, db, [entry]);
+  const masterVersions = await awaitOrUnreadable(listMasterVersions(db, hub.vault));
   return {
     host: toRow(hub, entry),
     seenFrom: entry.address,
@@ -55,6 +58,11 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
     addedAt: host === 'unreadable' ? null : toTime(host.added_at),
     assignments: assignments.filter((assignment) => !isDrop(assignment)).map(toAssignmentRow),
     released: assignments.filter((assignment) => isDrop(assignment) && !isProven(assignment)).map(toPositions),
+    // With a damaged row, assume the worst.
+    knowsMaster:
+      host === 'unreadable' ||
+      masterVersions === 'unreadable' ||
+      heldSecrets(host, masterVersions, hub.clock.now()).length > 0,
     identities: [...entry.identities],
     tokens: host === 'unreadable' ? [] : entry.hostTokens.map(toHostTokenRow),
     authMethods: authMethods.map((authMethod) =>

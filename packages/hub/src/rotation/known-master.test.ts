@@ -4,6 +4,7 @@ import { joinNew } from '../host.fixture.ts';
 import { addHost } from '../hosts/add-host.ts';
 import { evictHost, removeHost } from '../hosts/end-host.ts';
 import { importHosts } from '../hosts/import-hosts.ts';
+import { showHost } from '../hosts/show-host.ts';
 import { createTestHub, DAY_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { createSecret } from './create-secret.ts';
 import { retireRotation } from './retire.ts';
@@ -21,6 +22,8 @@ describe('a host that existed before Rollcall', () => {
     await importHosts(hub, { dryRun: false, hosts: [{ host: 'old-2', existing: true }] }, operator);
     await joinNew(hub, 'agent-1');
     expect(await holding(hub)).toBe(2);
+    expect((await showHost(hub, 'old-1')).knowsMaster).toBe(true);
+    expect((await showHost(hub, 'agent-1')).knowsMaster).toBe(false);
     expect(await evict(hub, 'old-1')).toEqual(['master']);
     expect((await removeHost(hub, 'old-2', operator)).heldSecrets).toEqual(['master']);
     // Control: a host that joined has only its own keys, which end with its incarnation.
