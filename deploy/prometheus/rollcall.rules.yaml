@@ -255,18 +255,20 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: The clock of a host is more than 4 minutes off.
-          description: "`rollcall host list` marks these hosts with `clock_unsynchronized`."
+          summary: "Hosts whose clock is more than 4 minutes from the hub's: {{ $value }}."
+          description: "`rollcall host list` marks these hosts with `clock_unsynchronized`. Suspect the hub's clock only if it marks most hosts."
           runbook: docs/runbooks/RollcallHostClockUnsynchronized.md
 
       - alert: RollcallClocksWrong
-        # Skew is self-reported. The 99th percentile ignores a few outliers.
-        expr: histogram_quantile(0.99, sum by (job, le) (rate(rollcall_clock_skew_seconds_bucket[15m]))) > 60
+        # Skew is self-reported. In a fleet of fewer than 100 hosts, one host is enough. The alert above covers larger differences.
+        expr: |-
+          histogram_quantile(0.99, sum by (job, le) (rate(rollcall_clock_skew_seconds_bucket[15m]))) > 60
+          unless on (job) max_over_time(rollcall_hosts_clock_unsynchronized[15m]) > 0
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: Host clocks differ from the hub's clock by more than a minute.
-          description: "`rollcall host list --json` has `skewMs` for each host."
+          summary: The clock of at least one host is more than a minute from the hub's.
+          description: "`rollcall host list --json` has `skewMs` for each host. Suspect the hub's clock only if most hosts differ."
           runbook: docs/runbooks/RollcallClocksWrong.md
 
   - name: rollcall-rotation

@@ -405,7 +405,13 @@ export const alertCases: readonly AlertCase[] = [
     alert: 'RollcallHostClockUnsynchronized',
     labels: { severity: 'ticket' },
     at: '20m',
-    fires: { when: 'the clock of a host stays wrong', series: { rollcall_hosts_clock_unsynchronized: '1x60' } },
+    fires: {
+      when: 'the clock of one of three hosts stays wrong',
+      series: {
+        rollcall_hosts_clock_unsynchronized: '1x60',
+        'rollcall_clock_skew_seconds_bucket{le="60"}': '0+400x60',
+      },
+    },
     silent: { when: 'its sync command corrects it', series: { rollcall_hosts_clock_unsynchronized: '1x9 0x60' } },
   },
   {
