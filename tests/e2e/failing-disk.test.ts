@@ -117,6 +117,11 @@ describe.skipIf(!canMount)('a hub whose disk is full', () => {
     unmount(hubDir());
   });
 
+  it('warns about the small disk while writes still succeed', async () => {
+    const { checks } = await fleet().ask<HubStatusAnswer>('GET', '/v1/status');
+    expect(checks.filter(({ ok }) => !ok)).toMatchObject([{ name: 'disk_space' }]);
+  });
+
   it('reports it, is not ready, serves heartbeats, and recovers once space is free', async () => {
     const filler = join(hubDir(), 'filler');
     const addHost = (id: string) => fleet().askRaw('POST', '/v1/hosts', { host: id });
