@@ -20,6 +20,7 @@ const timed = [
 
 /** Too slow for `npm test`: most kill or break something at every possible point. Only `npm run test:long` runs them. */
 const long = [
+  'tests/e2e/adopt-tokens.test.ts',
   'tests/e2e/backup-faults.test.ts',
   'tests/e2e/backup.test.ts',
   'tests/e2e/every-file-call.test.ts',

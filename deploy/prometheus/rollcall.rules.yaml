@@ -301,6 +301,15 @@ groups:
           description: "`rollcall secret show {{ $labels.secret }}` names them, and the place that has the old value."
           runbook: docs/runbooks/RollcallHostReverted.md
 
+      - alert: RollcallHostsAhead
+        expr: max by (job, secret) (rollcall_hosts_ahead) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Hosts have newer tokens of {{ $labels.secret }} than the hub: {{ $value }}."
+          description: "The database was probably restored. `rollcall secret show {{ $labels.secret }}` names the hosts."
+          runbook: docs/runbooks/RollcallHostsAhead.md
+
       - alert: RollcallRotationHeldUp
         # Compares the lowest counts, so that a long rollout stays silent and a flapping host does not hide a stuck one.
         expr: |-

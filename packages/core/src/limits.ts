@@ -33,6 +33,10 @@ export const limits = {
   disabledVersionKeptMs: 2_592_000_000, // 30 d
   /** The longest time for which `secret enable` accepts a disabled version. */
   enabledVersionMaxMs: 2_592_000_000, // 30 d
+  /** How long `secret adopt` accepts the second version of a host. */
+  adoptedVersionEnabledMs: 86_400_000, // 1 d
+  /** The most version numbers that the hub skips for a host that claims to be ahead. */
+  lostVersions: 1_000,
   /** How many refused callers the hub tracks per disabled version. */
   refusedCallers: 100,
   /** How long a refused caller counts for the alert. */

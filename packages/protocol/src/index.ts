@@ -1,5 +1,6 @@
 /** Schemas and types of the messages between hub, agent and operator. */
 export * from './agent-listener.ts';
+export * from './agent-metrics.ts';
 export * from './agent-status.ts';
 export * from './audit.ts';
 export * from './auth-methods.ts';

@@ -130,6 +130,11 @@ export const metricTable = {
     help: 'Hosts that use an older version of a secret than they had; `rollcall secret show` names them. If verified is false, a caller only claimed the name of the host.',
     labels: { secret, verified: ['true', 'false'] },
   },
+  rollcall_hosts_ahead: {
+    type: 'gauge',
+    help: 'Hosts that report newer tokens than the hub knows, as after a restore; `rollcall secret show` names them.',
+    labels: { secret: [anySecret] },
+  },
   rollcall_hosts_auth_failing: {
     type: 'gauge',
     help: 'Active hosts without a recent heartbeat, in whose name the hub refuses heartbeats.',
@@ -284,17 +289,3 @@ export const metricTable = {
 } as const satisfies Readonly<Record<`rollcall_${string}`, MetricRow>>;
 
 export type MetricName = keyof typeof metricTable;
-
-/** What `rollcall agent metrics` prints. They do not pass through the hub, which could hide an alarm. */
-export const agentMetricTable = {
-  rollcall_agent_audit_alarm: {
-    type: 'gauge',
-    help: '1 if the audit log of the hub was rewritten or truncated, or the hub withholds the proof.',
-    labels: {},
-  },
-  rollcall_agent_audit_records: {
-    type: 'gauge',
-    help: 'Records in the newest audit checkpoint that this host has verified.',
-    labels: {},
-  },
-} as const satisfies Readonly<Record<`rollcall_agent_${string}`, MetricRow>>;

@@ -78,7 +78,11 @@ export const rotationStatus = Type.Object({
   /** Nothing blocks the phase, and the hub is about to start the next one without an operator. */
   advancesAutomatically: Type.Optional(Type.Boolean()),
   progress: Type.Object({ accepting: count(), switched: count(), proven: count(), total: count() }),
+  /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
+  ahead: Type.Optional(Type.Array(hostId())),
   oldUses: Type.Object({
+    /** The hub has no data for a part of the rotation, for example because it crashed. */
+    hasGap: Type.Optional(Type.Boolean()),
     lastAt: nullable(time()),
     /** Recorded requests (not distinct callers) since the rotation started. */
     count: count(),
@@ -181,7 +185,5 @@ export const readinessAnswer = Type.Object({
   pendingPins: count(),
   previousVerifiesUntil: nullable(time()),
   problems: Type.Array(problemRow),
-  /** Hosts that report a later assignment of a shared token than the hub knows. Absent if there are none. */
-  ahead: Type.Optional(Type.Array(Type.Object({ secret: name(), hosts: Type.Array(participant()) }))),
 });
 export type ReadinessAnswer = Static<typeof readinessAnswer>;

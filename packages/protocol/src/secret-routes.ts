@@ -2,6 +2,7 @@
 import { listOwnersAnswer, ownersBody } from './owners.ts';
 import { get, nothing, post } from './route.ts';
 import {
+  adoptTokensBody,
   createSecretBody,
   deleteSecretAnswer,
   dismissBody,
@@ -85,6 +86,14 @@ export const secretRoutes = {
     'operator',
     'Destroy a disabled version now',
     versionBody,
+    secretRow,
+  ),
+  adoptTokens: post(
+    'operator',
+    '/v1/secrets/:name/adopt',
+    'admin',
+    'After a restore, take over the tokens that hosts use',
+    adoptTokensBody,
     secretRow,
   ),
   deleteSecret: post(

@@ -60,6 +60,8 @@ export const secretRow = Type.Object({
   usedBy: Type.Optional(Type.Array(participant())),
   /** The value is short enough to guess. */
   weak: Type.Optional(Type.Boolean()),
+  /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
+  ahead: Type.Optional(Type.Array(hostId())),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
@@ -93,6 +95,16 @@ export const createSecretBody = Type.Object({
 export type CreateSecretBody = Static<typeof createSecretBody>;
 
 export const enableVersionBody = Type.Object({ version: count(1), forMs: count(1) });
+
+/** The fields of a host's `tokens.json`. */
+export const adoptTokensBody = Type.Object({
+  send: count(1),
+  accept: Type.Array(Type.Object({ version: count(1), token: secretIn(limits.importedTokenMaxCharacters) }), {
+    minItems: 1,
+    maxItems: limits.acceptedVersions,
+  }),
+});
+export type AdoptTokensBody = Static<typeof adoptTokensBody>;
 
 export const versionBody = Type.Object({ version: count(1) });
 

@@ -46,6 +46,7 @@ export const healthy: SeriesByName = {
   'rollcall_delivery_refusals_total{reason="disk_full"}': '0x1500',
   'rollcall_rotation_blockers{secret="master"}': '0x1500',
   'rollcall_refused_callers{secret="fleet"}': '0x1500',
+  'rollcall_hosts_ahead{secret="fleet"}': '0x1500',
   'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x1500',
   'rollcall_rotation_would_cut_off{secret="master"}': '0x1500',
   'rollcall_rotation_phase{secret="master",phase="observe"}': '0x1500',
@@ -459,6 +460,13 @@ export const alertCases: readonly AlertCase[] = [
       when: 'the host has just come back',
       series: { 'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x37 1x2 0x20' },
     },
+  },
+  {
+    alert: 'RollcallHostsAhead',
+    labels: { severity: 'ticket', secret: 'fleet' },
+    at: '40m',
+    fires: { when: 'a restore lost a rotation', series: { 'rollcall_hosts_ahead{secret="fleet"}': '0x29 3x60' } },
+    silent: { when: 'the tokens were adopted', series: { 'rollcall_hosts_ahead{secret="fleet"}': '0x29 3x2 0x20' } },
   },
   {
     alert: 'RollcallRotationHeldUp',

@@ -167,7 +167,7 @@ function formatRestore({ problem, recorded, found, hosts, operators, versions, l
     ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
     ...versions.map(
       ({ secret, version }) =>
-        `  ${secret} version ${version} was later revoked. Rotate ${secret}, or roll back the rotation that introduced this version.`,
+        `  ${secret} version ${version} was later revoked. Adopt a lost shared token with \`rollcall secret adopt\`. Otherwise rotate ${secret}, or roll back the rotation that introduced this version.`,
     ),
   ];
 }

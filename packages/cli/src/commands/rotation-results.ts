@@ -17,7 +17,7 @@ export const excludeOption: VerbOptions = {
 
 export const overwriteOption: VerbOptions = {
   flags: '--overwrite',
-  description: 'after a restore: replace tokens on hosts that are ahead of the hub',
+  description: 'last resort after a restore: move hosts that are ahead of the hub back',
 };
 
 /** `id` is a rotation id, or a secret name for that secret's newest rotation. */

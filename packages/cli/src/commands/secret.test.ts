@@ -8,6 +8,15 @@ const value = 'correct-horse-battery-staple-0123456789';
 const encoded = encodeBase64url(new TextEncoder().encode(value));
 const words = ['secret', 'import', 'master', '--file'];
 
+it('adopts only the tokens.json of the named secret, and sends only its tokens', async () => {
+  const tokens = { send: 2, accept: [{ version: 2, token: value }] };
+  const given = { answers: { adoptTokens: secret }, stdin: JSON.stringify({ secret: 'api', ...tokens, disabled: [] }) };
+  const adopt = (name: string) => transcript(['secret', 'adopt', name, '--file', '-'], given);
+  expect(await adopt('other')).toMatchObject({ exit: 2, asked: [] });
+  const { exit, asked, stdout } = await adopt('api');
+  expect([exit, asked[0]?.body, stdout]).toEqual([0, tokens, 'Version 2 of api is current.\n']);
+});
+
 describe('rollcall secret import', () => {
   it.each([value, `${value}\n`, `${value}\r\n`, `${value} \t\n`])('trims trailing whitespace: %j', async (text) => {
     const { asked, exit } = await transcript([...words, '-'], { answers, stdin: text });

@@ -8,6 +8,7 @@ import { formatSecret, formatSecrets } from '../output/secrets.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Result } from '../verb.ts';
 import { withRotationHints } from './rotation-results.ts';
+import { adopt } from './secret-adopt.ts';
 import { owner } from './secret-owner.ts';
 import { dismiss, scan } from './secret-scan.ts';
 import { verifier } from './secret-verifier.ts';
@@ -128,6 +129,7 @@ export const secretNoun: Noun = {
   verbs: [
     create,
     importSecret,
+    adopt,
     list,
     show,
     versions,

@@ -18,7 +18,6 @@ const withAgent = (readAgentStatus: AgentPackage['readAgentStatus']): Given => (
 const healthy = withAgent(async () => ({ ...agentStatus, host: 'web-1', hubReachable: true, problems: [] }));
 const stopped = withAgent(() => Promise.reject(new RollcallError('agent_not_running')));
 const noSocket = { send: () => Promise.reject(systemError('ENOENT')) };
-const ahead = [{ secret: 'api', hosts: ['web-1'] }];
 const noHub = { ...noSocket, env: { ROLLCALL_HUB: '' } };
 
 it('shows the hub, the running rotations and the agent', async () => {
@@ -41,7 +40,6 @@ it.each<[string, number, Given, object]>([
   ['an agent problem', 3, withAgent(async () => agentStatus), { agent: { state: 'attention' } }],
   ['a failed check', 3, { answers: { ...answers, hubStatus } }, { hub: { state: 'attention' } }],
   ['a pending key', 3, { answers: { ...answers, readiness: notReady } }, { hub: { pendingPins: 1 } }],
-  ['a host that is ahead', 3, { answers: { ...answers, readiness: { ...ready, ahead } } }, { hub: { ahead } }],
   ['a paused rotation', 3, { answers: { ...answers, showRotation: leaked } }, { rotations: { state: 'attention' } }],
 ])('with %s exits %d', async (_what, exit, given, json) => {
   expect(await transcript(['status', '--json'], { answers, ...given })).toMatchObject({ exit, json });

@@ -1,7 +1,6 @@
 /** `rollcall status`: the hub, its running rotations and the local agent on one page. */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { limits } from '@rollcall/core/limits';
 import { countOf, formatAge } from '@rollcall/core/wording';
 import { type RotationStatus, routes } from '@rollcall/protocol';
 import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../agent-state.ts';
@@ -32,7 +31,7 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
   usage: 'status',
   summary: 'Summarize the hub, running rotations and the local agent',
   details:
-    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a host that is ahead of the hub, a paused rotation or an agent problem.',
+    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation or an agent problem.',
   examples: ['rollcall status', 'rollcall status --dir ./hub --state ./agent-1'],
   options: [{ flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' }, stateOption],
   run: async (context, _args, options) => {
@@ -64,27 +63,20 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
 
 async function readHub({ hub, view }: Context): Promise<Section> {
   const status = await hub().call(routes.hubStatus);
-  const { examined, pendingPins, ahead } = await hub().call(routes.readiness);
+  const { examined, pendingPins } = await hub().call(routes.readiness);
   const problems = [
     ...status.checks.filter(({ ok }) => !ok).map(({ name, detail }) => `${name}: ${detail}`),
     ...(pendingPins === 0 ? [] : [`${countOf(pendingPins, 'pending key change')}: \`rollcall pin list\``]),
-    ...(ahead ?? []).map(describeAhead),
   ];
   const summary = `running on ${status.fleetAddress}, version ${status.version}, ${countOf(examined, 'host')}`;
   const { state, lines } = withProblems(summary, problems, view);
   // Every replica is behind for a moment after each change, so only silence needs attention.
   const isAnySilent = status.replicas?.some((replica) => replica.state === 'silent') === true;
   return {
-    json: { ...status, hosts: examined, pendingPins, ...(ahead && { ahead }) },
+    json: { ...status, hosts: examined, pendingPins },
     state: isAnySilent ? 'attention' : state,
     lines: [...lines, ...formatReplicas(status, view)],
   };
-}
-
-function describeAhead({ secret, hosts }: { readonly secret: string; readonly hosts: readonly string[] }): string {
-  const names =
-    hosts.slice(0, limits.namesInSentence).join(', ') + (hosts.length > limits.namesInSentence ? ', …' : '');
-  return `The hub is behind ${countOf(hosts.length, 'host')} for ${secret} (${names}), probably because its database was restored. It may accept a disabled version and reject the newest. Restore a newer backup, finish the running rotation, or run \`rollcall rotation start ${secret} --overwrite\`.`;
 }
 
 /** Most hosts run no hub, so a missing default socket is not an error. A missing hub that the user named is one. */

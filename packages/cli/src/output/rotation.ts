@@ -13,6 +13,7 @@ import {
   printable,
 } from '@rollcall/core/wording';
 import { networkOf, type RotationRow, type RotationStatus } from '@rollcall/protocol';
+import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatProblems } from './problems.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
@@ -55,6 +56,7 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
   return [
     style.bold(`${titleOf(rotation)}: ${resultOf(status)}`),
     ...formatFields(fields, view),
+    ...formatHostsAhead(rotation.secret, status.ahead, view),
     ...formatBlocked(status, view),
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
@@ -118,6 +120,7 @@ function formatUses({ rotation, oldUses, callersBehind }: RotationStatus, view: 
   const isService = ({ verifier = '' }: Source) => verifier.includes('/');
   const sources = oldUses.sources.filter((source) => !isService(source) && !isBehind(source));
   const what = isDisabling(rotation) ? 'usage' : 'old usage';
+  if (count === 0 && oldUses.hasGap === true) return [[what, 'none recorded']];
   if (count === 0) return [[what, isDisabling(rotation) ? 'none since counting began' : 'none since the start']];
   return [
     [what, `${countOf(count, 'time')}, last ${formatAge(lastAt, view.nowMs)}`],
@@ -246,7 +249,8 @@ function formatPhase(rotation: RotationRow): string {
   return order.includes(phase) ? order.map((each) => (each === phase ? `[${each}]` : each)).join(' → ') : `[${phase}]`;
 }
 
-function formatWindow({ rotation, verifyUntil }: RotationStatus, view: View): string {
+function formatWindow({ rotation, verifyUntil, ahead }: RotationStatus, view: View): string {
+  if (ahead !== undefined && isOldAccepted(rotation)) return `${rotation.from} may be rejected by hosts that are ahead`;
   if (isDisabling(rotation)) return formatAcceptance(rotation, verifyUntil, view);
   if (isRehearsal(rotation)) return `${rotation.from} stays accepted`;
   // A token's old version can be disabled before its deadline.

@@ -3,6 +3,7 @@ import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
+import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatReverted } from './reverted.ts';
@@ -35,6 +36,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
   return [
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
+    ...formatHostsAhead(secret.name, secret.ahead, view),
     ...formatReverted(secret.reverted, view),
     ...formatRecentCallers(secret, view),
     ...formatRefusedCallers(secret.name, secret.refusedCallers, view),

@@ -86,6 +86,20 @@ describe('the status of a rotation with services', () => {
     ]);
   });
 
+  it('does not claim that there was no usage if the hub lost its data', () => {
+    const oldUses = { lastAt: null, count: 0, sources: [], hasGap: true };
+    expect(formatRotation({ ...observing, oldUses }, view).join('\n')).toMatch(
+      /old usage +none recorded\n +no data for a part/,
+    );
+  });
+
+  it('does not claim that the old version is accepted while hosts are ahead', () => {
+    expect(formatRotation(observing, view).join('\n')).toContain('1 is accepted');
+    const text = formatRotation({ ...observing, ahead: ['web-1'] }, view).join('\n');
+    expect(text).not.toContain('is accepted');
+    expect(text).toContain('rollcall secret adopt fleet-token --file tokens.json');
+  });
+
   it('says that the usage is incomplete while a service is offline', () => {
     const blockers = [{ who: 'web-1/api', code: 'host_offline', since: at(-60) }];
     expect(formatRotation({ ...observing, blockers }, view).join('\n')).toMatch(

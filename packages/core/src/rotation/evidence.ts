@@ -1,4 +1,5 @@
 /** Evidence from verifiers about a retiring version: whether it is still in use, and by which callers. */
+import { limits as bounds } from '../limits.ts';
 import type { Reason } from './blocker.ts';
 import { keepFairly } from './keep-fairly.ts';
 
@@ -51,6 +52,11 @@ export function quietSinceMs(evidence: Evidence, excluded: readonly string[] = [
   if (excluded.length === 0) return Math.max(fromMs, lastUseMs ?? fromMs);
   const others = sources.filter(({ host }) => host === null || !excluded.includes(host));
   return Math.max(fromMs, forgottenMs ?? fromMs, ...others.map(({ atMs }) => atMs));
+}
+
+/** Whether the hub's own recording misses a part of the time since `sinceMs`. It may start a moment late. */
+export function hasGapSince(evidence: Evidence | null, sinceMs: number): boolean {
+  return evidence !== null && evidence.fromMs > sinceMs + bounds.freshMinMs;
 }
 
 /** False if a time is unreadable. */

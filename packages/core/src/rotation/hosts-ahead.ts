@@ -3,6 +3,7 @@
  * claim, so it never changes what the hub accepts.
  */
 import { RollcallError } from '../errors.ts';
+import { limits } from '../limits.ts';
 import type { RotationReason } from './phases.ts';
 
 export interface Revision {
@@ -12,6 +13,11 @@ export interface Revision {
 
 export function isAheadOf(held: Revision, issued: Revision): boolean {
   return held.epoch > issued.epoch || (held.epoch === issued.epoch && held.revision > issued.revision);
+}
+
+/** An upper bound for the versions that only the host knows, because each new version comes with a new revision. */
+export function countLostVersions(held: Revision, issued: Revision): number {
+  return Math.min(Math.max(held.revision - issued.revision, 0), limits.lostVersions);
 }
 
 /**

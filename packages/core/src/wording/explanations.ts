@@ -29,7 +29,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   host_ahead: [
     'The host has newer tokens than the hub knows, probably because the database was restored.',
-    'Do not roll back yet. Run `rollcall agent status` on the host. If it sends the new version, finish the rotation: `rollcall rotation set-deadline SECRET --until 0s --exclude HOST`.',
+    'Do not roll back. Copy tokens.json from the host, and give it to the hub: `rollcall secret adopt SECRET --file tokens.json`.',
   ],
   delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
 

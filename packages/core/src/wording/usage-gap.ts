@@ -5,6 +5,7 @@ import { countOf } from './phrases.ts';
 interface Status {
   /** Only the rotation of a shared token has `terms`. In the others, hosts do not count uses. */
   readonly rotation: { readonly terms?: unknown; readonly excluded: readonly string[] };
+  readonly oldUses?: { readonly hasGap?: boolean };
   readonly blockers: readonly { readonly who: string; readonly code: string; readonly unlisted?: number }[];
 }
 
@@ -27,9 +28,10 @@ const UNCERTAIN: ReadonlySet<string> = new Set<BlockerCode>([
   'service_not_probed',
 ]);
 
-/** `null`: the status shows no gap right now. There may have been one earlier. */
-export function describeUsageGap({ rotation, blockers }: Status): string | null {
-  if (rotation.terms === undefined) return null;
+/** `null`: the status shows no gap. A verifier on a host may have had one earlier. */
+export function describeUsageGap({ rotation, blockers, oldUses }: Status): string | null {
+  const earlier = oldUses?.hasGap === true ? 'No data for a part of the rotation' : null;
+  if (rotation.terms === undefined) return earlier;
   const missing = blockers.filter(({ who, code }) => UNREPORTED.has(code) || (SILENT.has(code) && who.includes('/')));
   if (missing.length > 0) {
     const verifiers = countOf(new Set(missing.map(({ who }) => who)).size, 'verifier');
@@ -38,5 +40,5 @@ export function describeUsageGap({ rotation, blockers }: Status): string | null 
   // An excluded verifier has no blockers, whether it reports or not.
   const isUncertain =
     rotation.excluded.length > 0 || blockers.some(({ code }) => SILENT.has(code) || UNCERTAIN.has(code));
-  return isUncertain ? 'Data may be incomplete' : null;
+  return earlier ?? (isUncertain ? 'Data may be incomplete' : null);
 }

@@ -14,7 +14,6 @@ import type { HostEntry } from '../registry/host-entry.ts';
 import { statusOf } from '../registry/registry.ts';
 import { hostsDeadlineWouldCutOff } from '../rotation/cut-off.ts';
 import type { ObservedRotation } from '../rotation/kind.ts';
-import { reversionsOf } from '../rotation/show-reverted.ts';
 import { viewRegistry, viewRotation } from '../rotation/view.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
@@ -24,6 +23,7 @@ import { rehearsalValues } from './rehearsal-values.ts';
 import type { Jobs } from './run-jobs.ts';
 import type { SelfChecks } from './self-checks.ts';
 import { listReplicas } from './sync-replica.ts';
+import { aheadValues, revertedValues } from './version-values.ts';
 
 /** Values that are not part of `Hub`. */
 export interface MetricSources {
@@ -126,6 +126,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     rollcall_hosts_clock_unsynchronized: [{ value: hub.clock.read().aheadMs === 0 ? hosts.unsynchronized : 0 }],
     rollcall_hosts_auth_failing: [{ value: hosts.authFailing }],
     rollcall_hosts_reverted: revertedValues(hub, reverted),
+    rollcall_hosts_ahead: await aheadValues(hub),
     rollcall_hosts_over_ceiling: [{ value: hosts.overCeiling }],
     rollcall_hosts_fresh: [{ value: hosts.fresh }],
     rollcall_hosts_renewal_overdue: [{ value: overdue.length }],
@@ -165,16 +166,6 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     rollcall_rotation_would_cut_off: ofRotations((view) => hostsDeadlineWouldCutOff(view, hub.clock.now())),
     rollcall_master_version_verify_until_seconds: [{ value: (sweep.previousVerifiesUntilMs ?? 0) / 1_000 }],
   };
-}
-
-function revertedValues(hub: Hub, hosts: readonly HostEntry[]): readonly Sample[] {
-  const all = hosts.flatMap((entry) => reversionsOf(hub, entry));
-  return [MASTER, ...hub.secrets.tokens()].flatMap((secret) =>
-    [true, false].map((verified) => ({
-      labels: { secret, verified: String(verified) },
-      value: all.filter((used) => used.secret === secret && used.reversion?.verified === verified).length,
-    })),
-  );
 }
 
 interface HostCounts {
@@ -250,6 +241,7 @@ const unreadableRegistry = {
   rollcall_hosts: [],
   rollcall_hosts_auth_failing: [],
   rollcall_hosts_reverted: [],
+  rollcall_hosts_ahead: [],
   rollcall_hosts_over_ceiling: [],
   rollcall_hosts_fresh: [],
   rollcall_hosts_clock_unsynchronized: [],

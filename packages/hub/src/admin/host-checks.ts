@@ -5,6 +5,7 @@ import { listNames } from '../http/list-names.ts';
 import type { HubData, HubMemory } from '../hub.ts';
 import { type HostEntry, waitingRecovery } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
+import { listHostsAhead } from '../rotation/hosts-ahead.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 
 /** Reads only the cache, because overdue renewals matter most while the database is down. */
@@ -28,7 +29,16 @@ export async function checkHosts(hub: HubData & HubMemory) {
   const check = (name: string, hosts: readonly string[], fact: string, next = 'See `rollcall pin show HOST`.') =>
     hosts.length === 0 ? [] : [{ name, ok: false, detail: `${fact} ${listNames(hosts)}. ${next}` }];
   const askAgent = 'Run `rollcall agent status` there to see the cause.';
+  const ahead = await listHostsAhead(hub);
+  const adopt =
+    'If the database was restored, run `rollcall secret adopt NAME --file tokens.json` with the file of one of these hosts.';
   return [
+    ...check(
+      'hosts_ahead',
+      [...new Set([...ahead.values()].flat())],
+      `The hub lacks the newest tokens of ${listNames([...ahead.keys()])} on`,
+      adopt,
+    ),
     ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),
     ...check('copied_disks', frozen, 'The disks of these hosts were copied or restored:'),
     ...check('host_certificates', overdue, 'Certificate renewal is overdue on', askAgent),

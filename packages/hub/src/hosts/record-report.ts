@@ -1,7 +1,6 @@
 /** Records an agent's report on its listener, token files, services and their callers. */
 
 import { decodeHex } from '@rollcall/core/bytes';
-import { deriveHostKeys, tokenFileDigest } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type HubTime, isAheadOf, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
@@ -11,6 +10,7 @@ import type { Hub, HubMemory, HubPorts } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { noteClaimedVersion } from '../registry/used-versions.ts';
+import { fileDigestOf } from '../rotation/hosts-ahead.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { isStrongest } from './follow-instance.ts';
@@ -25,7 +25,7 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
   const { entry } = sender;
   const { id, incarnation } = entry;
   const last = hub.reports.of(id, incarnation);
-  const ahead = findAhead(entry, body);
+  const ahead = findAhead(sender, body);
   // Fast path: most hosts have nothing to report.
   if (last === emptyReport && isEmpty(body) && ahead === undefined && !hub.reports.isDamaged(id)) return;
   const services = followServices(hub, entry, last.services, body.services);
@@ -61,12 +61,15 @@ export function recordScan({ scans }: HubMemory, { sender, body: { scan }, time 
   scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });
 }
 
-function findAhead({ assignments }: HostTrust, body: HeartbeatBody): HostReport['ahead'] {
+function findAhead({ entry, version: master }: AuthenticatedHost, body: HeartbeatBody): HostReport['ahead'] {
   let ahead: HostReport['ahead'];
-  for (const { secret, wanted } of assignments) {
+  for (const { secret, wanted } of entry.assignments) {
     const held = body.held[secret];
     if (secret === MASTER || held === undefined || wanted === undefined || !isAheadOf(held, wanted)) continue;
-    ahead = [...(ahead ?? []), { secret, epoch: held.epoch, revision: held.revision }];
+    const { version = null, digest = null } =
+      body.tokenFiles?.find((file) => file.secret === secret && file.state === 'reloaded') ?? {};
+    const file = version === null || digest === null || master === null ? {} : { file: { version, digest, master } };
+    ahead = [...(ahead ?? []), { secret, epoch: held.epoch, revision: held.revision, ...file }];
   }
   return ahead;
 }
@@ -182,15 +185,11 @@ export function versionIn(
 ): number | null {
   const reported = digest === null ? undefined : decodeHex(digest);
   if (reported === undefined || sender.version === null) return null;
-  const { heartbeat: key } = deriveHostKeys(
-    hub.secrets.masterKey(sender.version),
-    sender.entry.id,
-    sender.incarnation,
-    ['heartbeat'],
-  );
-  if (key === undefined) return null;
-  const isSame = (version: number) =>
-    Buffer.from(tokenFileDigest(key, secret, hub.secrets.read(secret, version).value.reveal())).equals(reported);
+  const host = { id: sender.entry.id, incarnation: sender.incarnation, master: sender.version };
+  const isSame = (version: number) => {
+    const expected = fileDigestOf(hub, host, secret, hub.secrets.read(secret, version).value.reveal());
+    return expected !== undefined && Buffer.from(expected).equals(reported);
+  };
   return candidates.find(isSame) ?? null;
 }
 

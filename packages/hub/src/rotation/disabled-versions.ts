@@ -34,7 +34,7 @@ import {
   writeVersion,
 } from '../secrets/secrets.ts';
 import { readSecret } from './create-secret.ts';
-import { issueAssignments } from './issue-assignments.ts';
+import { type IssueOptions, issueAssignments } from './issue-assignments.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { showSecret } from './show-secret.ts';
 import { assignableHostsOf } from './token-kind.ts';
@@ -125,7 +125,7 @@ async function destroy(hub: Hub, tx: Tx, version: VersionRecord, actor: Actor, b
 }
 
 /** Reissues assignments to all hosts, and records whether any accepted version is weak. */
-async function propagate(hub: Hub, tx: Tx, secret: string): Promise<void> {
+export async function propagate(hub: Hub, tx: Tx, secret: string, options?: IssueOptions): Promise<void> {
   const accepted = (await listVersions(tx, hub.vault, secret)).filter(
     (version) => version.state === 'current' || isEnabled(version, hub.clock.now()),
   );
@@ -136,7 +136,7 @@ async function propagate(hub: Hub, tx: Tx, secret: string): Promise<void> {
   await writeSecret(tx, hub.vault, { ...(await readSecret(hub, tx, secret)), weak });
   const participants: Participant[] = [];
   await observeParticipants(hub, tx, secret, null, (participant) => participants.push(participant));
-  await issueAssignments(hub, tx, secret, assignableHostsOf(participants));
+  await issueAssignments(hub, tx, secret, assignableHostsOf(participants), options);
 }
 
 async function readVersions({ vault }: Pick<Hub, 'vault'>, db: Db, secret: string): Promise<readonly VersionRecord[]> {

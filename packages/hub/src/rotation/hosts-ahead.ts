@@ -1,24 +1,36 @@
 /** Finds hosts that have applied a later assignment of a shared token than the hub knows, as after a restore. */
-import { isAheadOf } from '@rollcall/core/rotation';
-import type { HubData, HubMemory } from '../hub.ts';
+import { deriveHostKeys, tokenFileDigest } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
+import { countLostVersions, isAheadOf } from '@rollcall/core/rotation';
+import type { Tx } from '../database/schema.ts';
+import type { Hub } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
+import type { AheadReport } from '../secrets/host-reports.ts';
+import { createVersion, destroyVersion, listVersions } from '../secrets/secrets.ts';
+import type { AuditDetails } from './kind.ts';
+
+export type AheadHub = Pick<Hub, 'clock' | 'registry' | 'reports'>;
 
 /** Compares again, because the hub may have issued or loaded a later assignment since the host's report. */
-export function secretsAhead({ reports }: HubMemory, { id, status, incarnation, assignments }: HostTrust): string[] {
+export function reportsAhead(
+  { reports }: Pick<Hub, 'reports'>,
+  { id, status, incarnation, assignments }: HostTrust,
+): (AheadReport & { readonly lostVersions: number })[] {
   if (status !== 'active') return [];
   const { ahead = [] } = reports.of(id, incarnation);
   return ahead.flatMap((held) => {
     const wanted = assignments.find(({ secret }) => secret === held.secret)?.wanted;
-    return wanted !== undefined && isAheadOf(held, wanted) ? [held.secret] : [];
+    if (wanted === undefined || !isAheadOf(held, wanted)) return [];
+    return [{ ...held, lostVersions: countLostVersions(held, wanted) }];
   });
 }
 
 /** The sorted hosts by secret. */
-export async function listHostsAhead(hub: HubData & HubMemory): Promise<ReadonlyMap<string, string[]>> {
+export async function listHostsAhead(hub: AheadHub): Promise<ReadonlyMap<string, string[]>> {
   const bySecret = new Map<string, string[]>();
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
-    for (const secret of secretsAhead(hub, entry)) {
+    for (const { secret } of reportsAhead(hub, entry)) {
       const hosts = bySecret.get(secret) ?? [];
       hosts.push(entry.id);
       bySecret.set(secret, hosts);
@@ -26,4 +38,45 @@ export async function listHostsAhead(hub: HubData & HubMemory): Promise<Readonly
   });
   for (const hosts of bySecret.values()) hosts.sort();
   return bySecret;
+}
+
+export async function showHostsAhead(hub: AheadHub, secret: string): Promise<{ ahead?: string[] }> {
+  const ahead = (await listHostsAhead(hub)).get(secret);
+  return ahead === undefined ? {} : { ahead };
+}
+
+/** For the audit record of a step that replaces the assignments of these hosts. */
+export function describeAhead(hosts: readonly string[]): AuditDetails {
+  return hosts.length === 0
+    ? {}
+    : { hostsAhead: hosts.length, firstHostsAhead: hosts.slice(0, limits.namesInSentence) };
+}
+
+/**
+ * Stores a destroyed version above every number that hosts may know, so that no later version reuses one. Call before
+ * issuing assignments, because the hosts are then no longer ahead.
+ */
+export async function reserveLostNumbers(hub: Hub, tx: Tx, secret: string, adopted: readonly number[] = []) {
+  let lost = 0;
+  await inSlices(hub.clock, hub.registry.cached(), (entry) => {
+    for (const report of reportsAhead(hub, entry)) {
+      if (report.secret === secret) lost = Math.max(lost, report.lostVersions);
+    }
+  });
+  if (lost === 0) return;
+  const version = Math.max(...(await listVersions(tx, hub.vault, secret)).map((stored) => stored.version)) + lost;
+  if (adopted.some((number) => number >= version)) return;
+  const fields = { secret, version, state: 'destroyed', scheme: null, createdAtMs: hub.clock.now() } as const;
+  await destroyVersion(tx, hub.vault, createVersion(hub.vault, hub.random(32), fields));
+}
+
+/** The digest that this host reports for a token file with `value`. `master`: the master key version that it sends. */
+export function fileDigestOf(
+  { secrets }: Pick<Hub, 'secrets'>,
+  { id, incarnation, master }: { readonly id: string; readonly incarnation: number; readonly master: number },
+  secret: string,
+  value: Uint8Array,
+): Uint8Array | undefined {
+  const { heartbeat: key } = deriveHostKeys(secrets.masterKey(master), id, incarnation, ['heartbeat']);
+  return key && tokenFileDigest(key, secret, value);
 }

@@ -7,6 +7,7 @@ import {
   canaryMs,
   decideDeadline,
   decideStart,
+  hasGapSince,
   hasProven,
   hostsBehind,
   isEvicted,
@@ -126,7 +127,8 @@ async function replaceVersions(
 function describeProgress(view: RotationView, hub: HubMemory): RotationProgress {
   const { rotation, hosts } = view;
   const participants = withoutExcluded(hosts, rotation).filter((host) => !isEvicted(host));
-  const { uses, lastUseMs, sources } = hub.evidence.watch(MASTER, rotation.from);
+  const evidence = hub.evidence.watch(MASTER, rotation.from);
+  const { uses, lastUseMs, sources } = evidence;
   return {
     progress: {
       // The only verifier of the master key is this hub, which accepts both versions from the start.
@@ -136,6 +138,7 @@ function describeProgress(view: RotationView, hub: HubMemory): RotationProgress 
       total: participants.length,
     },
     oldUses: {
+      ...(hasGapSince(evidence, rotation.startedAtMs) && { hasGap: true }),
       lastAt: toTimeOrNull(lastUseMs),
       count: uses,
       sources: sources.map(({ host, address, atMs }) => ({ host, proven: true, address, at: toTime(atMs) })),

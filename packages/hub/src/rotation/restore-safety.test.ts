@@ -2,6 +2,7 @@
 import { copyFileSync, rmSync } from 'node:fs';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { acceptRestore } from '../admin/accept-restore.ts';
+import { checkHosts } from '../admin/host-checks.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
@@ -11,7 +12,8 @@ import type { StartInput } from './kind.ts';
 import { startRehearsal } from './rehearse.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from './rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
-import { showReadiness, showRotation } from './show-rotation.ts';
+import { showRotation } from './show-rotation.ts';
+import { showSecret } from './show-secret.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -99,7 +101,7 @@ describe('while the trust record cannot be written', () => {
 });
 
 describe('after a restore without the trust record', () => {
-  const ahead = async () => (await showReadiness(hub, [])).ahead;
+  const ahead = async () => (await showSecret(hub, hub.db, 'fleet')).ahead;
 
   /** Loses the changes that `act` makes. */
   async function restoreAfter(act: () => Promise<void>): Promise<void> {
@@ -114,7 +116,8 @@ describe('after a restore without the trust record', () => {
     hub = await hub.restart();
     await acceptRestore(hub, operator);
     await heartbeats();
-    expect(await ahead()).toEqual([{ secret: 'fleet', hosts: ['web-1'] }]);
+    expect(await ahead()).toEqual(['web-1']);
+    expect(await checkHosts(hub)).toMatchObject([{ name: 'hosts_ahead', ok: false }]);
   }
 
   async function loseEndOfRotation(): Promise<void> {
@@ -135,13 +138,26 @@ describe('after a restore without the trust record', () => {
     hub = await hub.restart();
     await expect(start()).rejects.toMatchObject({ code: 'hosts_ahead', details: { hosts: ['web-1'] } });
     await start({ overwrite: true });
+    // The host knows version 2 with another value.
+    expect((await showRotation(hub, 'fleet')).rotation.to).toBeGreaterThan(2);
     expect(await ahead()).toBeUndefined();
+  });
+
+  it('the restored rotation does not switch a host that is ahead', async () => {
+    await loseEndOfRotation();
+    const held = host.tokens.get('fleet');
+    await advance();
+    await heartbeats();
+    expect([await phase(), await blockers()]).toEqual(['switch', ['web-1 host_ahead']]);
+    expect(host.tokens.get('fleet')).toEqual(held);
   });
 
   it('a rollback needs a confirmation', async () => {
     await loseEndOfRotation();
+    expect((await showRotation(hub, 'fleet')).ahead).toEqual(['web-1']);
     expect(await codeOf(rollBackRotation(hub, 'fleet', 'stuck', operator))).toBe('hosts_ahead');
     expect(await codeOf(rollBackRotation(hub, 'fleet', 'stuck', operator, { overwrite: true }))).toBe('done');
+    expect((await showRotation(hub, 'fleet')).ahead).toBeUndefined();
   });
 
   it('the blocker names the host, and a deadline finishes the rotation without the old version', async () => {
@@ -156,6 +172,19 @@ describe('after a restore without the trust record', () => {
   });
 });
 
+it('says that usage data is missing after a crash', async () => {
+  await start();
+  const hasGap = async () => (await showRotation(hub, 'fleet')).oldUses.hasGap;
+  expect(await hasGap()).toBeUndefined();
+  await hub.wall.advance(HOUR_MS);
+  await hub.evidence.close();
+  hub = await hub.restart();
+  expect(await hasGap()).toBeUndefined();
+  // Without `evidence.close`, a restart is a crash.
+  hub = await hub.restart();
+  expect(await hasGap()).toBe(true);
+});
+
 describe('a host that falsely claims to be ahead', () => {
   beforeEach(async () => {
     await host.heartbeat(hub, { body: { held: { fleet: { epoch: 99, revision: 1 } } } });
@@ -164,6 +193,12 @@ describe('a host that falsely claims to be ahead', () => {
 
   it('cannot delay a rotation after a leak', async () => {
     expect(await codeOf(start({ reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS }))).toBe('done');
+  });
+
+  it('is named in the audit record', async () => {
+    await start({ overwrite: true });
+    const records = await hub.db.selectFrom('audit').selectAll().where('action', '=', 'rotation.started').execute();
+    expect(JSON.parse(records[0]?.details ?? '')).toMatchObject({ hostsAhead: 1, firstHostsAhead: ['web-1'] });
   });
 
   it('no longer counts once it is suspended', async () => {

@@ -25,7 +25,7 @@ import { catchUp, refresh } from '../registry/refresh.ts';
 import { findRotation, findRunning, listRunning } from '../secrets/rotations.ts';
 import { listSecretNames } from '../secrets/secrets.ts';
 import { changeDueVersions } from './disabled-versions.ts';
-import { listHostsAhead } from './hosts-ahead.ts';
+import { describeAhead, listHostsAhead, reserveLostNumbers } from './hosts-ahead.ts';
 import type { ObservedRotation, RotationKind, StartInput } from './kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { stepRehearsal } from './step-rehearsal.ts';
@@ -164,9 +164,10 @@ export async function rollBackRotation(
 ): Promise<void> {
   await act(hub, id, async (tx, kind, view) => {
     const after = decideRollback(view.rotation, hub.clock.now());
-    const overwritten = (await listHostsAhead(hub)).get(after.secret) ?? [];
-    assertMayOverwrite(overwritten, { reason: after.reason, overwrite });
-    const details = overwritten.length === 0 ? {} : { overwritten };
+    const ahead = (await listHostsAhead(hub)).get(after.secret) ?? [];
+    assertMayOverwrite(ahead, { reason: after.reason, overwrite });
+    await reserveLostNumbers(hub, tx, after.secret);
+    const details = describeAhead(ahead);
     const action = 'rotation.rolled_back';
     return enterPhase(hub, tx, { kind, view, after, actor, because: reason, action, details });
   });

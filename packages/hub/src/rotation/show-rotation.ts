@@ -8,7 +8,7 @@ import { inSlices } from '../registry/in-slices.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { hostsDeadlineWouldCutOff } from './cut-off.ts';
-import { listHostsAhead } from './hosts-ahead.ts';
+import { showHostsAhead } from './hosts-ahead.ts';
 import { kindOf } from './kind-of.ts';
 import { showReverted } from './show-reverted.ts';
 import { readRotation, viewRegistry } from './view.ts';
@@ -24,6 +24,7 @@ export async function showRotation(hub: Hub, id: string, perKind = Number.POSITI
     advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
     ...kind.describeProgress(view, hub),
     ...(await showReverted(hub, hub.db, rotation.secret)),
+    ...(await showHostsAhead(hub, rotation.secret)),
     verifyUntil: toTimeOrNull(kind.deadline(view)),
     cutOff: await readCutOff(hub, hub.db, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
@@ -61,10 +62,8 @@ export async function showReadiness(hub: HubData & HubMemory, checks: readonly H
   const running = (await findRunning(hub.db, hub.vault, MASTER)) ?? null;
   const { sweep } = await viewRegistry(hub, hub.db, running);
   const { previousVerifiesUntilMs, problems, ...counts } = readiness(sweep, checks);
-  const ahead = [...(await listHostsAhead(hub))].map(([secret, hosts]) => ({ secret, hosts }));
   return {
     ...counts,
-    ...(ahead.length === 0 ? {} : { ahead }),
     previousVerifiesUntil: toTimeOrNull(previousVerifiesUntilMs),
     problems: problems.map((problem) => ({ ...problem, hosts: [...problem.hosts] })),
   };

@@ -9,9 +9,10 @@ import type { Hub } from '../hub.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
+import { type AheadHub, showHostsAhead } from './hosts-ahead.ts';
 import { type RevertedHub, showReverted } from './show-reverted.ts';
 
-type SecretHub = RevertedHub & Pick<Hub, 'clock' | 'recentCallers' | 'refused'>;
+type SecretHub = RevertedHub & AheadHub & Pick<Hub, 'clock' | 'recentCallers' | 'refused'>;
 
 /** Includes reverted hosts, and the accepted and refused callers of a shared token. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
@@ -20,6 +21,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   const recent = await hub.recentCallers.of(db, name);
   return {
     ...row,
+    ...(await showHostsAhead(hub, name)),
     recentCallers: recent.map(({ atMs, ...caller }) => ({ ...caller, lastAt: toTime(atMs) })),
     refusedCallers: row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version)),
   };

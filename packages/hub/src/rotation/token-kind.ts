@@ -11,6 +11,7 @@ import {
   decideTokenStart,
   endOfVersion,
   hasEveryoneSwitched,
+  hasGapSince,
   hostsBehind,
   isAssignable,
   isDisableDue,
@@ -41,7 +42,7 @@ import {
   writeVersion,
 } from '../secrets/secrets.ts';
 import { newTokenValue, readSecret } from './create-secret.ts';
-import { listHostsAhead } from './hosts-ahead.ts';
+import { describeAhead, listHostsAhead, reserveLostNumbers } from './hosts-ahead.ts';
 import { issueAssignments } from './issue-assignments.ts';
 import { type RotationKind, type RotationProgress, withoutExcluded } from './kind.ts';
 import { observeParticipants } from './observe-participants.ts';
@@ -55,6 +56,7 @@ export const tokenKind: RotationKind<TokenView> = {
   async start(hub, tx, latest, input) {
     const { secret, deadlineMs, auto = 'off', batch = limits.tokenBatch } = input;
     await readSecret(hub, tx, secret);
+    await reserveLostNumbers(hub, tx, secret);
     const versions = await listVersions(tx, hub.vault, secret);
     const current = versions.find(({ state }) => state === 'current');
     if (current === undefined) throw new RollcallError('store_unreadable', { table: 'secret_versions', row: secret });
@@ -75,9 +77,9 @@ export const tokenKind: RotationKind<TokenView> = {
       latest !== null && isRunning(latest) && isRehearsal(latest) && !isRehearsal(input) ? latest : null;
     const before = rehearsal === null ? latest : null;
     const decided = decideTokenStart(before, current.version, highest, request, participants, hub.clock.read());
-    const overwritten = (await listHostsAhead(hub)).get(secret) ?? [];
+    const ahead = (await listHostsAhead(hub)).get(secret) ?? [];
     // If the trust record rejects the old version, hosts get only the new one, so none of them moves back.
-    if (!hub.secrets.refused(secret).includes(current.version)) assertMayOverwrite(overwritten, input);
+    if (!hub.secrets.refused(secret).includes(current.version)) assertMayOverwrite(ahead, input);
     const rotation = rehearsal === null ? decided : await takeOver(hub, tx, rehearsal, decided);
     const fields = { secret, version: rotation.to, state: 'next', scheme: null, createdAtMs: hub.clock.now() } as const;
     await writeVersion(tx, hub.vault, createVersion(hub.vault, newTokenValue(hub), fields));
@@ -86,12 +88,7 @@ export const tokenKind: RotationKind<TokenView> = {
     return {
       rotation,
       supersedes: rehearsal?.id ?? null,
-      details: {
-        deadline: toTimeOrNull(deadlineMs),
-        auto,
-        batch,
-        ...(overwritten.length === 0 ? {} : { overwritten }),
-      },
+      details: { deadline: toTimeOrNull(deadlineMs), auto, batch, ...describeAhead(ahead) },
     };
   },
 
@@ -122,7 +119,10 @@ export const tokenKind: RotationKind<TokenView> = {
     // A deadline locks out hosts that have not switched. Switch all hosts together after the canary, even if one
     // refuses.
     const canaryIsOver = nowMs - rotation.phaseStartedAtMs >= canaryMs(heartbeatMs);
-    return planBatch(rotation, callers, deadlineMs === null ? { batch } : { batch: 'everyone', canaryIsOver });
+    if (deadlineMs !== null) return planBatch(rotation, callers, { batch: 'everyone', canaryIsOver });
+    // A host that is ahead would lose its newer tokens.
+    const switchable = callers.filter(({ isAhead, switched }) => switched || isAhead !== true);
+    return planBatch(rotation, switchable, { batch });
   },
 
   continuesAutomatically: ({ rotation, blockers, participants, callersBehind }) =>
@@ -206,7 +206,7 @@ async function endHandover({ vault, clock }: Hub, tx: Tx, { secret }: Rotation):
 }
 
 /** Keeps one version in use and disables the other, or destroys it after a leak. */
-async function endVersions(hub: Hub, tx: Tx, rotation: Rotation): Promise<void> {
+export async function endVersions(hub: Hub, tx: Tx, rotation: Rotation): Promise<void> {
   const { secret, to } = rotation;
   const [kept, ended] = [stayingVersion(rotation), retiringVersion(rotation)];
   const versions = await listVersions(tx, hub.vault, secret);
@@ -246,6 +246,9 @@ function describeProgress(view: TokenView, hub: HubMemory): RotationProgress {
   );
   const newestFirst = sources.sort((a, b) => b.atMs - a.atMs);
   const newest = keepFairly(newestFirst, limits.oldUseSources, ({ address }) => networkOf(address));
+  const own = participants.find(({ kind }) => kind === 'replica')?.evidence ?? null;
+  // A rollback records another version, and starts later.
+  const hasGap = retiringVersion(rotation) === rotation.from && hasGapSince(own, rotation.startedAtMs);
   return {
     progress: {
       // Later phases start only after every verifier accepted both versions, except excluded ones.
@@ -256,6 +259,7 @@ function describeProgress(view: TokenView, hub: HubMemory): RotationProgress {
       total: callers.length,
     },
     oldUses: {
+      ...(hasGap && { hasGap }),
       lastAt: newest[0] === undefined ? null : toTime(newest[0].atMs),
       count: Math.max(
         usesOf(participants),

@@ -23,7 +23,13 @@ export interface HostReport {
   /** Deliveries that the host refused, with the revision that was due. */
   readonly refused: readonly RefusedDelivery[];
   /** Shared tokens for which the host had a later revision than the hub. Absent if there were none. */
-  readonly ahead?: readonly (Revision & { readonly secret: string })[];
+  readonly ahead?: readonly AheadReport[];
+}
+
+export interface AheadReport extends Revision {
+  readonly secret: string;
+  /** What a token file has. The digest is keyed with the host's key of the master key version `master`. */
+  readonly file?: { readonly version: number; readonly digest: string; readonly master: number };
 }
 
 export interface TokenFileReport {

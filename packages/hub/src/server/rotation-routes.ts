@@ -3,6 +3,7 @@ import { limits } from '@rollcall/core/limits';
 import { parseInstant } from '@rollcall/core/time';
 import { routes } from '@rollcall/protocol';
 import type { Hub } from '../hub.ts';
+import { adoptTokens } from '../rotation/adopt-tokens.ts';
 import { changeOwners, showOwners } from '../rotation/change-owners.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from '../rotation/change-rotation.ts';
 import { changeVerifiers, showVerifiers } from '../rotation/change-verifiers.ts';
@@ -36,6 +37,7 @@ export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.enableVersion, async ({ name, body, actor }) => enableVersion(hub, name, body, actor));
   on(routes.disableVersion, async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor));
   on(routes.destroyVersion, async ({ name, body, actor }) => destroyDisabledVersion(hub, name, body.version, actor));
+  on(routes.adoptTokens, async ({ name, body, actor }) => adoptTokens(hub, name, body, actor));
   on(routes.deleteSecret, async ({ name, actor }) => deleteSecret(hub, name, actor));
 
   on(routes.listRehearsals, async () => ({ rehearsals: await showRehearsals(hub, limits.listedRehearsals) }));

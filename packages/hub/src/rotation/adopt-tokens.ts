@@ -1,0 +1,144 @@
+/** `secret adopt`: after a restore, the hub takes over the versions of a shared token that hosts use now. */
+import { decodeHex, encodeHex, utf8 } from '@rollcall/core/bytes';
+import { RollcallError } from '@rollcall/core/errors';
+import { limits } from '@rollcall/core/limits';
+import {
+  type AheadSender,
+  assertMayAdopt,
+  isRehearsal,
+  isRunning,
+  type OfferedVersion,
+  type Rotation,
+} from '@rollcall/core/rotation';
+import { createTokenVerifier } from '@rollcall/core/verify';
+import type { AdoptTokensBody, SecretRow } from '@rollcall/protocol';
+import { type Actor, appendAudit } from '../audit/audit.ts';
+import type { Tx } from '../database/schema.ts';
+import { transact } from '../database/transaction.ts';
+import type { Hub } from '../hub.ts';
+import { inSlices } from '../registry/in-slices.ts';
+import { writeLiftedBan } from '../registry/lifted-bans.ts';
+import { refresh } from '../registry/refresh.ts';
+import { listRotationsOf } from '../secrets/rotations.ts';
+import {
+  createVersion,
+  disableVersion,
+  findSecretByDigest,
+  listVersions,
+  MASTER,
+  type VersionRecord,
+  writeVersion,
+} from '../secrets/secrets.ts';
+import { readSecret } from './create-secret.ts';
+import { propagate } from './disabled-versions.ts';
+import { fileDigestOf, reportsAhead, reserveLostNumbers } from './hosts-ahead.ts';
+import { showSecret } from './show-secret.ts';
+import { supersedeRehearsal } from './step-rehearsal.ts';
+import { endVersions } from './token-kind.ts';
+import { recordRotation, storeRotation } from './write.ts';
+
+/** The version that the host sends becomes current. If the host accepts a second one, that is enabled for a while. */
+export async function adoptTokens(hub: Hub, secret: string, body: AdoptTokensBody, actor: Actor): Promise<SecretRow> {
+  const { send } = body;
+  const offered = readOffered(hub, secret, body);
+  const second = offered.find(({ version }) => version !== send);
+  await transact(hub.db, async (tx) => {
+    await readSecret(hub, tx, secret);
+    const before = await listVersions(tx, hub.vault, secret);
+    const rotations = await listRotationsOf(tx, hub.vault, secret);
+    const compared = offered.map((version) => ({ version: version.version, stored: compare(hub, version, before) }));
+    assertMayAdopt(send, compared, await listSenders(hub, secret, offered), rotations);
+    await reserveLostNumbers(
+      hub,
+      tx,
+      secret,
+      offered.map(({ version }) => version),
+    );
+    const running = rotations.find(isRunning);
+    if (running !== undefined) await endRotation(hub, tx, running, send, actor);
+    await storeVersions(hub, tx, secret, offered, send);
+    await hub.clock.save(tx);
+    await appendAudit(tx, {
+      at: hub.clock.now(),
+      actor,
+      action: 'secret.adopted',
+      target: secret,
+      outcome: 'done',
+      details: { version: send, enabled: second?.version ?? null },
+    });
+    // A host stays ahead until it gets a new revision, even if its versions do not change.
+    await propagate(hub, tx, secret, { always: true });
+    if (second !== undefined)
+      await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(second.digest) });
+  });
+  await refresh(hub);
+  return showSecret(hub, hub.db, secret);
+}
+
+function readOffered({ vault, clock }: Hub, secret: string, { send, accept }: AdoptTokensBody): VersionRecord[] {
+  const [current, next] = accept.map(({ version, token }) => ({ version, value: token.trim() }));
+  const numbers = accept.map(({ version }) => version);
+  if (secret === MASTER || current === undefined || !numbers.includes(send) || current.version === next?.version) {
+    throw new RollcallError('malformed_request');
+  }
+  // Throws if the hub could not verify these tokens later.
+  createTokenVerifier({ current, ...(next === undefined ? {} : { next }), weak: true });
+  const fields = { secret, state: 'current', scheme: null, createdAtMs: clock.now() } as const;
+  return accept.map(({ version, token }) => createVersion(vault, utf8(token.trim()), { ...fields, version }));
+}
+
+function compare({ trust }: Hub, offered: VersionRecord, versions: readonly VersionRecord[]): OfferedVersion['stored'] {
+  const digest = encodeHex(offered.digest);
+  const stored = versions.find(({ version }) => version === offered.version);
+  if (stored !== undefined && encodeHex(stored.digest) !== digest) return 'other_value';
+  const states = [stored?.state, trust.record.versions.get(digest)?.refused];
+  if (states.includes('destroyed')) return 'destroyed';
+  if (states.includes('disabled')) return 'disabled';
+  return stored === undefined ? 'unknown' : 'accepted';
+}
+
+async function listSenders(hub: Hub, secret: string, offered: readonly VersionRecord[]): Promise<AheadSender[]> {
+  const senders: AheadSender[] = [];
+  await inSlices(hub.clock, hub.registry.cached(), (entry) => {
+    const file = reportsAhead(hub, entry).find((report) => report.secret === secret)?.file;
+    if (file === undefined || !hub.secrets.accepts(MASTER).includes(file.master)) return;
+    const value = offered.find(({ version }) => version === file.version)?.value?.reveal();
+    const expected =
+      value && fileDigestOf(hub, { id: entry.id, incarnation: entry.incarnation, master: file.master }, secret, value);
+    const isSame = expected !== undefined && Buffer.from(expected).equals(decodeHex(file.digest) ?? new Uint8Array());
+    senders.push({ host: entry.id, sends: isSame ? file.version : null });
+  });
+  return senders;
+}
+
+/** Ends the rotation that was running at the time of the backup. */
+async function endRotation(hub: Hub, tx: Tx, running: Rotation, send: number, actor: Actor): Promise<void> {
+  await hub.callers.forget(tx, running.secret);
+  if (isRehearsal(running)) return endVersions(hub, tx, await supersedeRehearsal(hub, tx, running));
+  const phase = send === running.from ? 'rolled_back' : 'done';
+  const ended: Rotation = { ...running, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
+  await storeRotation(hub, tx, ended, running.phase);
+  await endVersions(hub, tx, ended);
+  await recordRotation(hub, tx, ended, actor, 'rotation.advanced', { out_of: running.phase, because: 'adopted' });
+}
+
+async function storeVersions(hub: Hub, tx: Tx, secret: string, offered: readonly VersionRecord[], send: number) {
+  const nowMs = hub.clock.now();
+  const versions = await listVersions(tx, hub.vault, secret);
+  for (const version of versions) {
+    if (version.state === 'current' || version.enabledUntilMs !== null)
+      await disableVersion(tx, hub.vault, version, nowMs);
+  }
+  for (const version of offered) {
+    const digest = encodeHex(version.digest);
+    const stored = versions.find((candidate) => encodeHex(candidate.digest) === digest);
+    const knownAs = stored?.version === version.version ? undefined : await findSecretByDigest(tx, version.digest);
+    if (knownAs !== undefined) throw new RollcallError('secret_value_known', { secret: knownAs });
+    const current = { ...version, createdAtMs: stored?.createdAtMs ?? nowMs };
+    if (version.version === send) await writeVersion(tx, hub.vault, current);
+    else {
+      const enabledUntilMs = nowMs + limits.adoptedVersionEnabledMs;
+      await writeVersion(tx, hub.vault, { ...current, state: 'disabled', disabledAtMs: nowMs, enabledUntilMs });
+    }
+  }
+}
