@@ -18,7 +18,7 @@ import type { Hub } from '../hub.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { followInstance, isStrongest } from './follow-instance.ts';
 import { recordInventory } from './inventory.ts';
-import { judgeHostKey, knownPin } from './judge-host-key.ts';
+import { judgeHostKey, pinForIgnored } from './judge-host-key.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 import { recordClone } from './record-clone.ts';
 import { noteOldVersions, recordDeclaredLiveness, recordLiveness } from './record-liveness.ts';
@@ -134,10 +134,10 @@ async function recordHeartbeat(hub: Hub, heartbeat: ReceivedHeartbeat): Promise<
   const isFormer = () => sender.incarnation !== entry.incarnation;
   if (isFormer()) {
     hub.counts.add('instances', 'former_incarnation');
-    return { pin: knownPin(entry) };
+    return { pin: pinForIgnored(hub, entry) };
   }
   const instance = followInstance(hub, heartbeat);
-  if (instance.kind === 'replay') return { pin: knownPin(entry) };
+  if (instance.kind === 'replay') return { pin: pinForIgnored(hub, entry) };
   if (instance.kind === 'clone') await recordClone(hub, heartbeat);
 
   // Accept keys and proofs from every instance, or an attacker sending heartbeats in parallel could keep the host from

@@ -12,8 +12,16 @@ export async function judgeHostKey(hub: Hub, heartbeat: ReceivedHeartbeat): Prom
   const pin = judgeAgain(heartbeat) ?? (await publishHostKey(hub, entry, { host: entry.id, body, from }));
   if (entry.publishing === null) entry.withoutKeyAt = time.nowMs;
   if (pin.state !== 'pinned' || hub.trust.problem !== null) return pin;
-  const answer: PinAnswer = isNewKeyDue(heartbeat) ? { ...pin, rotate: true } : pin;
-  // Not `rotate`: an agent of release 0.1.0 would answer it with another X25519 key, again and again.
+  return withNextSuite(entry, isNewKeyDue(heartbeat) ? { ...pin, rotate: true } : pin);
+}
+
+/** The answer to a heartbeat that the hub does not record, such as a replay. */
+export function pinForIgnored(hub: Hub, entry: HostEntry): PinAnswer {
+  return hub.trust.problem === null ? withNextSuite(entry, knownPin(entry)) : knownPin(entry);
+}
+
+/** Not `rotate`: an agent of release 0.1.0 would answer that with another X25519 key, again and again. */
+function withNextSuite(entry: HostEntry, answer: PinAnswer): PinAnswer {
   return entry.pinSuite === 'x25519' && entry.keyRotationDueMs !== null ? { ...answer, nextSuite: 'x-wing' } : answer;
 }
 
@@ -41,7 +49,7 @@ function judgeAgain({ sender: { entry }, body, from, time }: ReceivedHeartbeat):
   return entry.publication.answer;
 }
 
-export function knownPin(entry: HostEntry): PinAnswer {
+function knownPin(entry: HostEntry): PinAnswer {
   if (entry.pinState === 'unreadable') throw new RollcallError('unavailable', { because: 'pin_unreadable' });
   return entry.pinState === 'pinned' ? { state: 'pinned', fingerprint: entry.pinFingerprint } : { state: 'none' };
 }

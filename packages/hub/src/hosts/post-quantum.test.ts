@@ -39,6 +39,14 @@ it('an X25519 pin gets deliveries, and the hub offers X-Wing until the host has 
   expect([await suiteOf(old), after.deliveries[0]?.enc.length]).toEqual(['x-wing', 1_494]);
 });
 
+it('names the suite in the answer to a replayed heartbeat too, because an agent may rotate its key after any answer', async () => {
+  const same = { body: { seq: 100 } };
+  const [first, replayed] = [await old.heartbeat(hub, same), await old.heartbeat(hub, same)];
+  expect([first.pin.nextSuite, replayed.pin.nextSuite]).toEqual(['x-wing', 'x-wing']);
+  await host.heartbeat(hub, same);
+  expect((await host.heartbeat(hub, same)).pin.nextSuite).toBeUndefined();
+});
+
 describe('an X-Wing pin does not go back', () => {
   it('by a key rotation', async () => {
     expect(await codeOf(prove(hub, host, { next: oldKey() }))).toBe('host_key_downgrade');
