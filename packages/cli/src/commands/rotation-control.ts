@@ -97,7 +97,8 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
 export const setDeadline: Verb = defineVerb<DeadlineOptions>({
   usage: 'set-deadline [rotation]',
   summary: 'Set an earlier deadline for the old version',
-  details: 'Callers that have not switched by then are locked out. Defaults to the only running rotation.',
+  details:
+    'Callers that have not switched by then are locked out. From now on, the rotation advances as with --auto. Defaults to the only running rotation.',
   examples: [
     'rollcall rotation set-deadline --until 10m',
     'rollcall rotation set-deadline master --until 2h --exclude agent-9',

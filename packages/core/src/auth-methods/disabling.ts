@@ -15,6 +15,7 @@ import {
   shortenDeadline,
   type TokenDeadlineRequest,
   type TokenStartRequest,
+  withDeadline,
 } from '../rotation/token-start.ts';
 import { type AuthMethodPolicy, ruleOf } from './policy.ts';
 import { type AuthMethodHost, hostsNeeding, isAffected, replacementsOf } from './standing.ts';
@@ -96,7 +97,7 @@ export function decideDisabling(
     excluded: coverExclude({ exclude, excluded: [] }, [], participants, 'would_strand'),
     pausedBecause: null,
     canary: null,
-    terms: { auto, batch: 1, deadlineMs: readDeadline(request, time) },
+    terms: withDeadline({ auto, batch: 1 }, readDeadline(request, time)),
   };
 }
 

@@ -11,7 +11,7 @@ import type { HubTime } from './hub-time.ts';
 import { isRunning, phases, type Rotation } from './phases.ts';
 import type { RegisteredHost } from './registry.ts';
 import { isHalfOver } from './shortest-deadline.ts';
-import { oldTokenVerifies, readDeadline, type TokenStartRequest } from './token-start.ts';
+import { oldTokenVerifies, readDeadline, type TokenStartRequest, withDeadline } from './token-start.ts';
 
 /** The name of such a rotation. No secret can have this name. */
 export const AUTHORITY = 'authority';
@@ -67,12 +67,7 @@ export function decideAuthorityStart(
     excluded: coverExclude({ exclude, excluded: [] }, [], hosts, 'would_strand'),
     pausedBecause: null,
     canary: null,
-    // A rotation that waited for an operator until its deadline would invalidate all certificates at once.
-    terms: {
-      auto: reason === 'leak' && auto === 'off' ? 'to_disable' : auto,
-      batch: 1,
-      deadlineMs: readDeadline(request, time),
-    },
+    terms: withDeadline({ auto, batch: 1 }, readDeadline(request, time)),
   };
 }
 

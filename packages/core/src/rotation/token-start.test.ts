@@ -37,6 +37,14 @@ function start(
   return decideTokenStart(latest, 3, 5, { ...wish, ...changes }, participants, time);
 }
 
+it.each([
+  ['off', null, 'off'],
+  ['off', now + 5_000, 'to_disable'],
+  ['all', now + 5_000, 'all'],
+] as const)('with auto %s and the deadline %s, a rotation advances with %s', (auto, deadlineMs, then) => {
+  expect(start({ auto, deadlineMs }).terms.auto).toBe(then);
+});
+
 const pinless = participant('b', { pin: 'none' });
 
 describe('starting the rotation of a token', () => {
@@ -212,7 +220,7 @@ describe('the deadline of the old version', () => {
       [...participants, participant('c', behind)],
       now,
     );
-    expect(changed).toEqual({ ...rotation, terms: { auto: 'off', batch: 1, deadlineMs: now + 5 } });
+    expect(changed).toEqual({ ...rotation, terms: { auto: 'to_disable', batch: 1, deadlineMs: now + 5 } });
   });
 
   it('needs --exclude for callers that have not switched, and is never in the past', () => {

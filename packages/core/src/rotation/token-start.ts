@@ -11,6 +11,8 @@ import { isEvicted } from './registry.ts';
 import { assertReal } from './rehearsal.ts';
 import { assertTimeToSwitch, shortestDeadlineMs } from './shortest-deadline.ts';
 
+type Terms = Rotation['terms'];
+
 export interface TokenStartRequest {
   readonly id: string;
   readonly secret: string;
@@ -60,8 +62,13 @@ export function decideTokenStart(
     excluded: coverExclude({ exclude: request.exclude, excluded: [] }, waitedFor, ids, 'hosts_without_pin'),
     pausedBecause: null,
     canary: null,
-    terms: { auto: request.auto, batch: request.batch, deadlineMs },
+    terms: withDeadline(request, deadlineMs),
   };
+}
+
+/** A rotation with a deadline never waits for an operator, because the deadline would then cut off every host at once. */
+export function withDeadline({ auto, batch }: Pick<Terms, 'auto' | 'batch'>, deadlineMs: number | null): Terms {
+  return { auto: deadlineMs !== null && auto === 'off' ? 'to_disable' : auto, batch, deadlineMs };
 }
 
 /**
@@ -127,7 +134,7 @@ export function shortenDeadline(
   }
   assertTimeToSwitch({ untilMs, heartbeatMs, excluded: [...exclude, ...before] }, stranded, nowMs);
   const excluded = coverExclude({ exclude, excluded: before }, stranded, participants, 'would_strand');
-  return { ...rotation, excluded, terms: { ...terms, deadlineMs } };
+  return { ...rotation, excluded, terms: withDeadline(terms, deadlineMs) };
 }
 
 /**

@@ -251,7 +251,7 @@ describe('while it runs', () => {
     expect(await codeOf(start({ reason: 'leak' }))).toBe('deadline_missing');
     await start({ reason: 'leak', deadlineMs: hub.wall.now() + HOUR_MS });
     await step();
-    expect([await phase(), await useSharedToken('web-2')]).toEqual(['accept', 'done']);
+    expect([await phase(), await useSharedToken('web-2')]).toEqual(['switch', 'done']);
     await hub.wall.advance(HOUR_MS);
     await step();
     expect([await phase(), await useSharedToken('web-2')]).toEqual(['done', 'unauthenticated']);

@@ -56,7 +56,7 @@ export const authMethodKind: RotationKind<DisablingView> = {
     };
     const rotation = decideDisabling(latest, request, await observeAuthMethods(hub, tx), hub.clock.read());
     await insertRotation(tx, hub.vault, rotation);
-    return { rotation, details: { deadline: toTimeOrNull(deadlineMs), auto } };
+    return { rotation, details: { deadline: toTimeOrNull(deadlineMs), auto: rotation.terms.auto } };
   },
 
   observe: probeDisabling,

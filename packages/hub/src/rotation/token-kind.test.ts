@@ -209,13 +209,13 @@ describe('a shared token', () => {
     const refusal = { refused: [{ secret: 'fleet', reason: 'disk_full' }] };
     const toSwitch = async () => {
       await heartbeatAll();
-      await advanceRotation(hub, 'fleet', 'accept', operator);
+      await jobs();
       for (let round = 0; round < 4; round += 1) {
         for (const host of fleet) await host.heartbeat(hub, host === refusing ? { body: refusal, lost: true } : {});
         await jobs();
       }
     };
-    await start();
+    await start({ auto: 'to_disable' });
     await toSwitch();
     // Control: without a deadline, a refusal pauses the rotation.
     expect((await findRotation(hub.db, hub.vault, 'fleet'))?.pausedBecause).toEqual({
@@ -451,7 +451,7 @@ describe('a shared token', () => {
     await setDeadline(hub, 'fleet', { untilMs, exclude: ['a', 'b', 'caller:deploy'] }, operator);
     await hub.wall.advance(HOUR_MS - 1);
     await jobs();
-    expect([await accepts(OLD_TOKEN), await phase()]).toEqual([true, 'accept']);
+    expect([await accepts(OLD_TOKEN), await phase()]).toEqual([true, 'switch']);
     await hub.wall.advance(1);
     expect(await accepts(OLD_TOKEN)).toBe(false);
     await jobs();

@@ -88,7 +88,7 @@ export const tokenKind: RotationKind<TokenView> = {
     return {
       rotation,
       supersedes: rehearsal?.id ?? null,
-      details: { deadline: toTimeOrNull(deadlineMs), auto, batch, ...describeAhead(ahead) },
+      details: { deadline: toTimeOrNull(deadlineMs), auto: rotation.terms.auto, batch, ...describeAhead(ahead) },
     };
   },
 
