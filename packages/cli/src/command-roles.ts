@@ -43,6 +43,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'auth-method reset': ['clearAuthMethod'],
   'secret create': ['createSecret'],
   'secret import': ['createSecret'],
+  'secret adopt': ['adoptTokens'],
   'secret list': ['listSecrets'],
   'secret show': ['showSecret'],
   'secret versions': ['showSecret'],

@@ -3,24 +3,20 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { AgentPackage, HubPackage, Io } from './ports.ts';
 
 export function loadHub(io: Io): Promise<HubPackage> {
-  return load(io, '@rollcall/hub', io.parts['@rollcall/hub']);
+  return load('@rollcall/hub', io.parts['@rollcall/hub']);
 }
 
 export function loadAgent(io: Io): Promise<AgentPackage> {
-  return load(io, '@rollcall/agent', io.parts['@rollcall/agent']);
+  return load('@rollcall/agent', io.parts['@rollcall/agent']);
 }
 
-/** The package, or `package_missing` with the command that installs it. */
-async function load<T>(io: Io, name: string, part: () => Promise<T>): Promise<T> {
+/** Throws `package_missing` if the package is not installed. */
+async function load<T>(name: string, part: () => Promise<T>): Promise<T> {
   try {
     return await part();
   } catch (error) {
     if (!isMissing(error, name)) throw error;
-    throw new RollcallError(
-      'package_missing',
-      { package: name, hint: `npm install ${name}@${io.version}` },
-      { cause: error },
-    );
+    throw new RollcallError('package_missing', { package: name }, { cause: error });
   }
 }
 

@@ -47,7 +47,7 @@ export const metricTable = {
   },
   rollcall_check_ok: {
     type: 'gauge',
-    help: '1 if this check of the hub passes, else 0. /readyz uses the same checks.',
+    help: '1 if this check of the hub passes, else 0. Checks that only warn do not affect /readyz.',
     labels: {
       check: [
         'database',

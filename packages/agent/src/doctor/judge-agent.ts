@@ -76,7 +76,7 @@ function judgeSlots({ directory, slots, uid, identity }: ObservedAgent): Finding
       code: 'state_too_new',
       about: path,
       text: 'A newer version of the agent wrote this file.',
-      remedy: 'npm install @rollcall/cli@latest @rollcall/agent@latest',
+      remedy: 'rollcall --version  # then install a newer package: docs/operations/upgrade.md',
     })),
     ...(torn.length > 0 && whole
       ? torn.map(({ path }) => ({

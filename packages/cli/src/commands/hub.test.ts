@@ -132,7 +132,7 @@ describe('rollcall hub start', () => {
     const missing = await transcript(['hub', 'start', '--dir', '/d', '--json']);
     expect(missing).toMatchObject({
       exit: 2,
-      json: { error: { code: 'package_missing', hint: 'npm install @rollcall/hub@0.1.0' } },
+      json: { error: { code: 'package_missing', hint: expect.stringContaining('install.md') } },
     });
     const broken = Object.assign(new Error("Cannot find package 'fastify' imported from @rollcall/hub"), {
       code: 'ERR_MODULE_NOT_FOUND',

@@ -206,7 +206,7 @@ function formatCreated(created: InitResult, options: InitOptions, view: View): s
     '',
     view.style.warn('Move the root key and the CA root to offline storage now.'),
     ...wrap(
-      'Anyone with these files can set up a hub that all hosts trust. The running hub needs neither. You need the CA root once a year for `rollcall authority`, and the root key only for `rollcall hub-key`.',
+      'Anyone with these files can set up a hub that all hosts trust. The running hub needs neither. You need the CA root once a year for `rollcall authority`, and the root key for `rollcall hub-key` and `rollcall audit sign-reset`.',
       view.width,
     ),
     '',

@@ -155,12 +155,12 @@ const seeds: readonly Seed[] = [
   {
     code: 'schema_newer',
     seed: () => sql(`update schema_version set version = ${schemaVersion + 1}, compatible_with = null`),
-    remedy: /^npm install @rollcall/,
+    remedy: /^rollcall --version .*upgrade\.md$/,
   },
   {
     code: 'schema_older',
     seed: () => sql(`update schema_version set version = ${schemaVersion - 1}`),
-    remedy: /^cp -a \S+ \S+\.before-upgrade$/,
+    remedy: /^df -h \S+$/,
   },
   {
     code: 'rows_unreadable',

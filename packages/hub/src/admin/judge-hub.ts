@@ -151,22 +151,15 @@ function judgeDatabase(observed: ObservedHub): Finding[] {
   return [...privacy, ...judgeSchema(observed, about, stored), ...judgeContents(observed, about, stored)];
 }
 
-function judgeSchema(
-  { dir, databaseUrl }: ObservedHub,
-  about: string,
-  { schema, knownSchema }: StoredState,
-): Finding[] {
+function judgeSchema({ dir }: ObservedHub, about: string, { schema, knownSchema }: StoredState): Finding[] {
   if (schema > knownSchema) {
     const text = `A newer version of Rollcall wrote this database: it has schema ${schema}, and this version supports ${knownSchema}.`;
-    return [{ code: 'schema_newer', about, text, remedy: 'npm install @rollcall/cli@latest @rollcall/hub@latest' }];
+    const remedy = 'rollcall --version  # then install a newer package: docs/operations/upgrade.md';
+    return [{ code: 'schema_newer', about, text, remedy }];
   }
   if (schema === knownSchema) return [];
-  const text = `The next start upgrades this database from schema ${schema} to ${knownSchema}, which cannot be undone. Back it up first.`;
-  const remedy =
-    databaseUrl === null
-      ? `cp -a ${shellWord(dir)} ${shellWord(`${dir}.before-upgrade`)}`
-      : `pg_dump ${shellWord(databaseUrl)} > before-upgrade.sql`;
-  return [{ code: 'schema_older', about, text, remedy }];
+  const text = `The next start upgrades this database from schema ${schema} to ${knownSchema}. It first writes a backup to the data directory, which needs room for it.`;
+  return [{ code: 'schema_older', about, text, remedy: `df -h ${shellWord(dir)}` }];
 }
 
 function judgeContents({ nowMs, hubRoot, running }: ObservedHub, about: string, { contents }: StoredState): Finding[] {

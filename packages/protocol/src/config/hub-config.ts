@@ -45,7 +45,7 @@ export const hubConfigTable = {
     kind: path,
     isLive: false,
     about:
-      'File that lets the hub detect a database restored from backup. Never back up or restore this file. If you restore the whole data directory, keep this file elsewhere.',
+      'File that lets the hub detect a database restored from backup. Never restore an old copy. Put it on a volume that survives the loss of the machine.',
     example: '/var/lib/rollcall-trust/trust-record.json',
   },
   listen: {
@@ -69,7 +69,7 @@ export const hubConfigTable = {
     key: 'metrics',
     kind: address,
     isLive: false,
-    about: 'Address for Prometheus; loopback by default.',
+    about: 'Address for Prometheus. Defaults to loopback, on the port after that of listen.',
     example: '127.0.0.1:7444',
   },
   operators: {
