@@ -13,7 +13,7 @@ kek_file: /etc/rollcall/kek
 # File with the password for the database, mode 0600. The hub reads it for each new connection. Variable: ROLLCALL_DATABASE_PASSWORD_FILE.
 #database_password_file: /etc/rollcall/database-password
 
-# File that lets the hub detect a database restored from backup. Never back up or restore this file. If you restore the whole data directory, keep this file elsewhere. Variable: ROLLCALL_TRUST_RECORD.
+# File that lets the hub detect a database restored from backup. Never restore an old copy. Put it on a volume that survives the loss of the machine. Variable: ROLLCALL_TRUST_RECORD.
 #trust_record: /var/lib/rollcall-trust/trust-record.json
 
 # Address for hosts. Join tokens contain this address, or the one from `hub init` if this is 0.0.0.0 or [::]. Variable: ROLLCALL_LISTEN.
@@ -22,7 +22,7 @@ listen: 0.0.0.0:7443
 # URLs of all replicas or load balancers, separated by commas. Join tokens contain them, and running agents learn them. Reloaded on SIGHUP. Variable: ROLLCALL_ADVERTISE_URLS.
 #advertise_urls: https://hub-a.example.org:7443,https://hub-b.example.org:7443
 
-# Address for Prometheus; loopback by default. Variable: ROLLCALL_METRICS.
+# Address for Prometheus. Defaults to loopback, on the port after that of listen. Variable: ROLLCALL_METRICS.
 #metrics: 127.0.0.1:7444
 
 # Address for operators with tokens. By default operators can only use the socket in the data directory. Variable: ROLLCALL_OPERATORS.
