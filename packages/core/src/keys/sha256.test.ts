@@ -65,6 +65,12 @@ describe('HMAC-SHA256', () => {
   });
 });
 
+test.each([9, -1, 1.5, Number.NaN])('HmacSha256 with a buffer of 8 bytes refuses the length %d', (length) => {
+  const hmac = new HmacSha256(new Uint8Array(3), 8);
+  expect(() => hmac.mac(length)).toThrow(RangeError);
+  expect(hmac.mac(8)).toHaveLength(32);
+});
+
 describe('HKDF-SHA256', () => {
   const groups = readWycheproof<{ ikm: string; salt: string; info: string; size: number; okm: string }>(
     'hkdf_sha256_test.json',

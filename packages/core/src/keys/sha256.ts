@@ -57,6 +57,8 @@ export class HmacSha256 {
 
   /** Like `mac`, but writes the MAC to the start of `target`. */
   macInto(target: Buffer, messageBytes: number): void {
+    if (!Number.isInteger(messageBytes) || messageBytes < 0 || messageBytes > this.message.length)
+      throw new RangeError('HmacSha256: the length is outside the message buffer');
     // A digest as a latin1 string is faster than as a new Buffer, and leaves less garbage.
     this.#views[messageBytes] ??= this.#inner.subarray(0, BLOCK_BYTES + messageBytes);
     const inner = hash('sha256', this.#views[messageBytes], 'binary');
