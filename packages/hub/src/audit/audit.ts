@@ -13,6 +13,8 @@ export interface Actor {
   readonly authMethod: string;
   /** Whether the hub has verified `id`. If not, the actor only claims it. */
   readonly verified: boolean;
+  /** Throws `unauthenticated` if the operator token or session of the request has been revoked since. */
+  readonly assertStillAccepted?: (db: Db) => Promise<void>;
 }
 
 /** The actor of changes that the hub makes without an operator. */
@@ -39,9 +41,13 @@ export function appendAudit(tx: Tx, entry: AuditEntry): Promise<void> {
   return appendAudits(tx, [entry]);
 }
 
-/** Appends the records in this order. */
+/**
+ * Appends the records in this order. Every change has a record in its transaction, so checking the actor here means that
+ * no change commits after the revocation of its operator. Record a change before it revokes its own actor.
+ */
 export async function appendAudits(tx: Tx, entries: readonly AuditEntry[]): Promise<void> {
   if (entries.length === 0) return;
+  for (const actor of new Set(entries.map((entry) => entry.actor))) await actor.assertStillAccepted?.(tx);
   const vault = vaults.get(tx);
   const tree = vault && (await readTree(tx, vault));
   // The tree remembers the numbers of deleted records.

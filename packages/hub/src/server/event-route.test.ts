@@ -47,6 +47,16 @@ it('streams events and comments until the token is revoked', async () => {
   await eventually(() => stream.response.destroyed).toBe(true);
 });
 
+it('sends no event after the token is revoked', async () => {
+  const stream = await open();
+  await expect.poll(() => stream.text).toContain('synced');
+  await removeOperator(hub, 'plane', operator);
+  await addHost(hub, { host: 'a' }, operator);
+  await hub.wall.advance(limits.eventPollMs);
+  await expect.poll(() => stream.response.destroyed).toBe(true);
+  expect(stream.text).not.toContain('"id":"a"');
+});
+
 it('streams the topics that the dashboard must fetch again', async () => {
   expect((await open('wrong', '/v1/changes')).status).toBe(401);
   const stream = await open(token, '/v1/changes');

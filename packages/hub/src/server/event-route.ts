@@ -57,7 +57,7 @@ export function registerEventRoute(
   });
 
   app.get(path, { config: { auth }, exposeHeadRoute: false }, async (request, reply) => {
-    const { id } = await identify(request, auth);
+    const { id, assertStillAccepted } = await identify(request, auth);
     const open = [...streams.values()].filter((operator) => operator === id).length;
     if (open >= limits.eventStreamsPerOperator) throw tooMany(limits.eventKeepAliveMs);
     const response = reply.hijack().raw;
@@ -72,7 +72,7 @@ export function registerEventRoute(
     const stream = { response, signal: ended.signal };
     try {
       await Promise.race([
-        sendEvents(hub, stream, source, pauseMs),
+        sendEvents(hub, stream, source, pauseMs, () => assertStillAccepted?.(hub.db)),
         keepAlive(hub, stream, () => identify(request, auth)),
       ]);
     } catch (error) {
@@ -96,11 +96,13 @@ async function sendEvents(
   { response, signal }: Stream,
   { watch }: Source,
   pauseMs: () => number,
+  assertAccepted: () => Promise<void> | undefined,
 ): Promise<void> {
   const changes = watch();
   while (!signal.aborted) {
     for await (const events of changes()) {
       const text = events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join('');
+      if (text !== '') await assertAccepted();
       if (text !== '' && !response.write(text)) await once(response, 'drain', { signal });
       // Lets heartbeats run between batches.
       await hub.clock.sleep(0);

@@ -35,7 +35,17 @@ export function identifyByToken(hub: OperatorSource): Identify {
       return value === undefined ? undefined : operator;
     });
     assertRole(role, needed);
-    return { id: name, kind: 'operator', authMethod: 'operator-token', verified: true, role, tokenDigest };
+    return {
+      id: name,
+      kind: 'operator',
+      authMethod: 'operator-token',
+      verified: true,
+      role,
+      tokenDigest,
+      assertStillAccepted: async (db) => {
+        if (!(await findOperatorByToken(hub, db, tokenDigest))) throw new RollcallError('unauthenticated');
+      },
+    };
   };
 }
 

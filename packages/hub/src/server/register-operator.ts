@@ -52,6 +52,8 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
         name: call.params['id'] ?? call.params['name'] ?? '',
       });
     const change = async (call: Call<typeof route>) => {
+      // The sender decides how long the body takes. `appendAudits` checks once more, under the write lock.
+      await actors.get(call.request)?.assertStillAccepted?.(hub.db);
       try {
         return await answer(call);
       } finally {

@@ -48,7 +48,12 @@ export function createSessionAuth(hub: Hub): SessionAuth {
       const session = await authenticate(request);
       assertRole(session.role, needed);
       if (!allowed.has(`${request.method} ${request.routeOptions.url}`)) throw new RollcallError('session_not_allowed');
-      return operatorOfSession(session);
+      return {
+        ...operatorOfSession(session),
+        assertStillAccepted: async (db) => {
+          if (!(await findSession(hub, db, secretOf(request)))) throw new RollcallError('unauthenticated');
+        },
+      };
     },
   };
 }
