@@ -54,11 +54,15 @@ export const addHostBody = Type.Object({
 export type AddHostBody = Static<typeof addHostBody>;
 
 /** Contains a join token with its expiry, a host token (which never expires), or neither for an imported host. */
+/** Other hosts that need a new join token, because they shared one with this host. Absent if there are none. */
+const revokedJoinTokens = Type.Optional(Type.Array(hostId()));
+
 export const addHostAnswer = Type.Object({
   host: hostId(),
   incarnation: count(1),
   token: Type.Optional(shownOnce()),
   expiresAt: Type.Optional(time()),
+  revokedJoinTokens,
 });
 export type AddHostAnswer = Static<typeof addHostAnswer>;
 
@@ -187,6 +191,8 @@ export const showHostAnswer = Type.Object({
   identities: Type.Optional(Type.Array(serviceIdentity())),
   /** Valid host tokens. */
   tokens: Type.Array(hostTokenRow),
+  /** A join token that is neither used nor expired. Version 0.1.0 did not store the issuer. */
+  joinToken: Type.Optional(Type.Object({ issuedBy: nullable(sentence(100)), expiresAt: time() })),
   /** The effective auth method rules for this host. */
   authMethods: Type.Array(authMethodRow),
   refused: Type.Array(Type.Object({ secret: name(), reason: word() })),
@@ -243,5 +249,6 @@ export const hostChangeAnswer = Type.Object({
   heldSecrets: Type.Array(name()),
   /** Until when other programs accept a listener or service certificate of the host. */
   certificatesUntil: Type.Optional(time()),
+  revokedJoinTokens,
 });
 export type HostChangeAnswer = Static<typeof hostChangeAnswer>;

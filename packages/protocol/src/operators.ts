@@ -1,6 +1,6 @@
 /** Operators over TCP: a name, a role, and a token that is shown once. */
 import { type Static, Type } from 'typebox';
-import { name, shownOnce, time } from './text-kinds.ts';
+import { hostId, name, shownOnce, time } from './text-kinds.ts';
 
 /** Each role includes the permissions of the roles before it. */
 export const operatorRoles = ['viewer', 'control-plane', 'operator', 'admin'] as const;
@@ -15,10 +15,23 @@ export const operatorRole = Type.Union([
 
 export const addOperatorBody = Type.Object({ name: name(), role: operatorRole });
 
-export const operatorToken = Type.Object({ name: name(), role: operatorRole, token: shownOnce() });
+export const operatorToken = Type.Object({
+  name: name(),
+  role: operatorRole,
+  token: shownOnce(),
+  /** Hosts that can still join with a join token of this operator. Absent if there are none. */
+  unusedJoinTokens: Type.Optional(Type.Array(hostId())),
+});
 export type OperatorToken = Static<typeof operatorToken>;
 
 export const operatorRow = Type.Object({ name: name(), role: operatorRole, addedAt: time() });
 export type OperatorRow = Static<typeof operatorRow>;
+
+export const removedOperator = Type.Object({
+  ...operatorRow.properties,
+  /** Hosts that need a new join token, because this operator had issued theirs. Absent if there are none. */
+  revokedJoinTokens: Type.Optional(Type.Array(hostId())),
+});
+export type RemovedOperator = Static<typeof removedOperator>;
 
 export const listOperatorsAnswer = Type.Object({ operators: Type.Array(operatorRow) });

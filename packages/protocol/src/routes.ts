@@ -33,7 +33,7 @@ import { hubKeyRoutes } from './hub-keys.ts';
 import { identityRoutes } from './identities.ts';
 import { joinAnswer, joinBody, trustBundle } from './join.ts';
 import { nullable } from './nullable.ts';
-import { addOperatorBody, listOperatorsAnswer, operatorRow, operatorToken } from './operators.ts';
+import { operatorRoutes } from './operator-routes.ts';
 import { overviewRoutes } from './overview.ts';
 import {
   acceptFirstUseAnswer,
@@ -267,17 +267,7 @@ export const routes = {
     rotationStatus,
   ),
   ...authorityRoutes,
-  listOperators: get('operator', '/v1/operators', 'admin', 'List operators and their roles', listOperatorsAnswer),
-  addOperator: post('operator', '/v1/operators', 'admin', 'Add an operator', addOperatorBody, operatorToken),
-  removeOperator: post('operator', '/v1/operators/:name/remove', 'admin', 'Remove an operator', nothing, operatorRow),
-  rotateOperatorToken: post(
-    'operator',
-    '/v1/operators/:name/rotate-token',
-    'admin',
-    'Replace an operator’s token',
-    nothing,
-    operatorToken,
-  ),
+  ...operatorRoutes,
   ...signInRoutes,
   listAudit: {
     ...get('operator', '/v1/audit', 'viewer', 'List audit records', listAuditAnswer),

@@ -60,3 +60,17 @@ export function showJoinToken(
   ];
   return { notes, text: [token] };
 }
+
+export function formatRevokedJoinTokens(
+  { revokedJoinTokens: hosts }: { readonly revokedJoinTokens?: readonly string[] },
+  view: View,
+): string[] {
+  if (hosts === undefined) return [];
+  return [
+    ...wrap(`This also revoked the unused join token of ${formatNames(hosts)}. Create a new one:`, view.width).map(
+      view.style.warn,
+    ),
+    '  rollcall host join-token --hosts PATTERN   (hosts that never joined)',
+    '  rollcall host rejoin HOST                  (other hosts)',
+  ];
+}

@@ -11,7 +11,7 @@ import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, type Shown, yesOption } from '../verb.ts';
 import { ceiling } from './host-ceiling.ts';
 import { importHosts } from './host-import.ts';
-import { joinToken, showJoinToken, ttlOf, ttlOption } from './host-join-token.ts';
+import { formatRevokedJoinTokens, joinToken, showJoinToken, ttlOf, ttlOption } from './host-join-token.ts';
 import { reclaim } from './host-reclaim.ts';
 import { recover } from './recovery.ts';
 
@@ -65,13 +65,15 @@ const add = defineVerb<AddOptions>({
 const rejoin = defineVerb<{ readonly ttl?: string }>({
   usage: 'rejoin <host>',
   summary: 'Create a new join token for a host',
-  details: 'Joining with the token replaces the host’s pinned key and credentials.',
+  details:
+    'Joining with the token replaces the host’s pinned key and credentials. The earlier join token stops working, for all hosts that share it.',
   examples: ['rollcall host rejoin agent-7'],
   options: [ttlOption],
   run: async (context, [id], { ttl }) => {
     const host = parseHostId(id);
     const answer = await context.hub().call(routes.rejoinHost, { params: { host }, body: ttlOf(ttl) });
-    return { json: answer, ...showSingleJoinToken(answer, context.view) };
+    const { notes = [], text } = showSingleJoinToken(answer, context.view);
+    return { json: answer, text, notes: [...formatRevokedJoinTokens(answer, context.view), ...notes] };
   },
 });
 
@@ -103,7 +105,7 @@ const evict = defineVerb<YesOptions & { readonly ban?: boolean }>({
   usage: 'evict <host>',
   summary: 'Revoke all credentials of a host',
   details:
-    'Takes effect immediately, and deletes the pinned key. The host stays in the registry, and needs a new join token to return.',
+    'Takes effect immediately, and deletes the pinned key. The host stays in the registry, and needs a new join token to return. So do hosts that share its join token and have not joined yet.',
   examples: ['rollcall host evict agent-7', 'rollcall host evict agent-7 --ban --yes'],
   options: [{ flags: '--ban', description: 'also prevent the host from rejoining' }, yesOption],
   run: async (context, [id], options) => {
@@ -137,7 +139,8 @@ const remove = defineVerb<YesOptions>({
 const suspend = defineVerb({
   usage: 'suspend <host>',
   summary: 'Reject a host’s requests until it is resumed',
-  details: 'The host keeps its pinned key and stays in the registry.',
+  details:
+    'The host keeps its pinned key and stays in the registry. Its join token stops working, for all hosts that share it.',
   examples: ['rollcall host suspend agent-7'],
   run: async (context, [id]) => {
     const host = parseHostId(id);
@@ -268,10 +271,12 @@ function formatExisting(answer: AddHostAnswer, view: View): string[] {
   ];
 }
 
-function formatKnownSecrets({ host, heldSecrets, certificatesUntil: until }: HostChangeAnswer, view: View): string[] {
+function formatKnownSecrets(answer: HostChangeAnswer, view: View): string[] {
+  const { host, heldSecrets, certificatesUntil: until } = answer;
   const others = heldSecrets.filter((name) => name !== 'master');
   const knowsMaster = heldSecrets.length > others.length;
   return [
+    ...formatRevokedJoinTokens(answer, view),
     ...(until === undefined
       ? []
       : ['Your own programs accept its certificates until they expire:', `  ${formatInstant(until, view.nowMs)}`]),

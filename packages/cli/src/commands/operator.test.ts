@@ -14,6 +14,18 @@ describe('rollcall operator', () => {
     expect(stderr).toContain('--operator-token-file');
   });
 
+  it('rotate-token and remove name the hosts with a join token of the operator', async () => {
+    const answers = {
+      rotateOperatorToken: { ...given, unusedJoinTokens: ['web-2'] },
+      removeOperator: { name: 'ada', role: given.role, addedAt: at(-7_200), revokedJoinTokens: ['web-2'] },
+    };
+    const rotated = await transcript(['operator', 'rotate-token', 'ada'], { answers });
+    expect(rotated.stdout).toBe(`${OPERATOR_TOKEN}\n`);
+    expect(rotated.stderr).toMatch(/stay valid for web-2.*rollcall\soperator\sremove\sada/s);
+    const removed = await transcript(['operator', 'remove', 'ada', '--yes'], { answers });
+    expect(removed.stdout).toContain('revoked the unused join token of web-2');
+  });
+
   it('list shows no tokens', async () => {
     const { stdout } = await transcript(['operator', 'list'], {
       answers: { listOperators: { operators: [{ name: 'ada', role: 'admin', addedAt: at(-7_200) }] } },

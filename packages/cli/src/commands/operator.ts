@@ -2,11 +2,12 @@
 
 import { formatAge } from '@rollcall/core/wording';
 import { type OperatorRole, type OperatorToken, operatorRoles, routes } from '@rollcall/protocol';
-import { type View, wrap } from '../output/page.ts';
+import { formatNames, type View, wrap } from '../output/page.ts';
 import { formatTable } from '../output/table.ts';
 import { withTokenOut } from '../token-out.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, type Shown, yesOption } from '../verb.ts';
+import { formatRevokedJoinTokens } from './host-join-token.ts';
 
 const add = defineVerb<{ readonly role: OperatorRole }>({
   usage: 'add <name>',
@@ -48,20 +49,25 @@ const list = defineVerb({
 const remove = defineVerb<{ readonly yes?: boolean }>({
   usage: 'remove <name>',
   summary: 'Remove an operator and revoke their token',
+  details: 'Also revokes the unused join tokens that the operator has issued.',
   examples: ['rollcall operator remove ada', 'rollcall operator remove ada --yes'],
   options: [yesOption],
   run: async (context, [text], options) => {
     const name = operatorName(text);
-    await context.confirm(`Remove operator ${name}? Their token stops working immediately.`, options);
+    await context.confirm(
+      `Remove operator ${name}? Their token and their unused join tokens stop working immediately.`,
+      options,
+    );
     const answer = await context.hub().call(routes.removeOperator, { params: { name } });
-    return { json: answer, text: [`Removed operator ${name}.`] };
+    return { json: answer, text: [`Removed operator ${name}.`, ...formatRevokedJoinTokens(answer, context.view)] };
   },
 });
 
 const rotateToken = defineVerb({
   usage: 'rotate-token <name>',
   summary: 'Replace an operator’s token',
-  details: 'The old token stops working immediately.',
+  details:
+    'The old token stops working immediately. Join tokens that the operator has issued stay valid. After a leak, use `rollcall operator remove`.',
   examples: ['rollcall operator rotate-token ada'],
   run: async (context, [name]) => {
     const answer = await context.hub().call(routes.rotateOperatorToken, { params: { name: operatorName(name) } });
@@ -96,7 +102,7 @@ function operatorName(text: string | undefined): string {
   throw usageError('an operator name must be 1 to 64 lowercase letters, digits or hyphens');
 }
 
-function showToken(what: string, { token }: OperatorToken, view: View): Shown {
+function showToken(what: string, { name, token, unusedJoinTokens: hosts }: OperatorToken, view: View): Shown {
   const notes = [
     ...wrap(
       `${what} It cannot be shown again. Keep it in a file with mode 0600, and use it with the hub-root file:`,
@@ -104,6 +110,12 @@ function showToken(what: string, { token }: OperatorToken, view: View): Shown {
     ),
     '  rollcall --hub https://HUB:PORT --operator-token-file FILE \\',
     '    --hub-root-file hub-root.json host list',
+    ...(hosts === undefined
+      ? []
+      : wrap(
+          `Join tokens that ${name} has issued stay valid for ${formatNames(hosts)}. If the old token leaked, revoke them: \`rollcall operator remove ${name}\``,
+          view.width,
+        ).map(view.style.warn)),
     '',
   ];
   return { notes, text: [token] };

@@ -64,6 +64,7 @@ export function formatHost(answer: ShowHostAnswer, view: View): string[] {
     ...inventoryFields(host),
     ...authMethodFields(answer.authMethods, view),
     ...tokenFields(answer, view),
+    ...joinTokenFields(answer, view),
     ['pin', host.pin === null ? { text: 'none', paint: style.warn } : `trust source ${host.pin.trustSource}`],
     ...(host.pin === null
       ? []
@@ -135,6 +136,14 @@ function tokenFields({ tokens }: ShowHostAnswer, { nowMs }: View): [string, Cell
     at === 0 ? 'tokens' : '',
     `${id} issued ${formatInstant(issuedAt, nowMs)}, ${seenAt === null ? 'not seen yet' : 'in use'}`,
   ]);
+}
+
+function joinTokenFields({ joinToken }: ShowHostAnswer, { nowMs }: View): [string, Cell][] {
+  if (joinToken === undefined) return [];
+  return [
+    ['join token', `unused, issued by ${joinToken.issuedBy ?? 'unknown'}`],
+    ['', `expires ${formatInstant(joinToken.expiresAt, nowMs)}`],
+  ];
 }
 
 /** Reports corrupt database rows, with the commands that repair them. */

@@ -3,11 +3,18 @@ import type { Action } from '../actions/action.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
 
+const sharedJoinToken = <p>Hosts that share its join token and have not joined yet need a new one.</p>;
+
 export function suspendHost(host: string): Action<'suspendHost'> {
   return {
     label: 'Suspend',
     question: `Suspend ${host}?`,
-    effects: <p>The hub refuses every request from {host} until you resume it. The host keeps its pinned key.</p>,
+    effects: (
+      <>
+        <p>The hub refuses every request from {host} until you resume it. The host keeps its pinned key.</p>
+        {sharedJoinToken}
+      </>
+    ),
     isDangerous: true,
     route: 'suspendHost',
     input: () => ({ params: { host } }),
@@ -34,6 +41,7 @@ export function evictHost({ host: { id }, assignments, knowsMaster }: ShowHostAn
     effects: (
       <>
         <p>This revokes the pin, keys and tokens of {id} at once. The host needs a new join token to come back.</p>
+        {sharedJoinToken}
         {knowsMaster === true && (
           <Notice tone="warn" title="The host knows the master key.">
             <Prose text="It can derive credentials for any host until you run `rollcall rotation start master --reason leak`." />

@@ -5,13 +5,15 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { encodeToken, parseSecretName } from '@rollcall/core/keys';
-import type { OperatorRole, OperatorRow, OperatorToken } from '@rollcall/protocol';
+import type { OperatorRole, OperatorRow, OperatorToken, RemovedOperator } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { deleteOperator, findOperator, type OperatorRecord, writeOperator } from '../auth/operators.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
+import { revokeTokensOfOperator } from '../hosts/revoke-join-tokens.ts';
 import { toTime } from '../http/to-time.ts';
 import type { Hub, HubData } from '../hub.ts';
+import { listHostsInvitedBy } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
 
 export async function addOperator(hub: Hub, name: string, role: OperatorRole, actor: Actor): Promise<OperatorToken> {
@@ -21,20 +23,23 @@ export async function addOperator(hub: Hub, name: string, role: OperatorRole, ac
   });
 }
 
-/** The old token stops working immediately. */
+/** The old token stops working immediately. Join tokens stay valid, because machines may be booting with them. */
 export async function rotateOperatorToken(hub: Hub, name: string, actor: Actor): Promise<OperatorToken> {
   return change(hub, async (tx) => {
     const operator = await readOperator(hub, tx, name);
-    return issueToken(hub, tx, operator, 'operator.token_rotated', actor);
+    const issued = await issueToken(hub, tx, operator, 'operator.token_rotated', actor);
+    const unusedJoinTokens = await listHostsInvitedBy(tx, name, hub.clock.now());
+    return unusedJoinTokens.length === 0 ? issued : { ...issued, unusedJoinTokens };
   });
 }
 
-export async function removeOperator(hub: Hub, name: string, actor: Actor): Promise<OperatorRow> {
+export async function removeOperator(hub: Hub, name: string, actor: Actor): Promise<RemovedOperator> {
   return change(hub, async (tx) => {
     const operator = await readOperator(hub, tx, name);
-    await deleteOperator(tx, name);
+    const revoked = await revokeTokensOfOperator(hub, tx, name, actor);
     await record(hub, tx, 'operator.removed', operator, actor);
-    return toOperatorRow(operator);
+    await deleteOperator(tx, name);
+    return { ...toOperatorRow(operator), ...revoked };
   });
 }
 
@@ -64,8 +69,8 @@ async function issueToken(
 ): Promise<OperatorToken> {
   const value = hub.random(32);
   const { name, role, added_at } = operator;
-  await writeOperator(tx, hub.vault, { name, role, added_at, token_digest: hub.vault.digest(value) });
   await record(hub, tx, action, operator, actor);
+  await writeOperator(tx, hub.vault, { name, role, added_at, token_digest: hub.vault.digest(value) });
   return { name, role, token: encodeToken('rco', value) };
 }
 

@@ -55,6 +55,7 @@ export interface HostKeysTable {
 }
 
 export interface JoinTokensTable {
+  /** 32 random hex digits, then `/` and the issuer. Rows of version 0.1.0 have no issuer. */
   id: string;
   host: string;
   /** The key derived from the token's secret, encrypted. */

@@ -1,6 +1,5 @@
 /** Adds hosts to the registry, and issues their join tokens. */
 
-import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { encodeJoinToken, expandHostPattern, joinKey, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -11,12 +10,13 @@ import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { listHostsIgnoringCase } from '../registry/hosts.ts';
-import { insertJoinTokens, revokeJoinTokens } from '../registry/join-tokens.ts';
+import { createJoinTokenId, insertJoinTokens, revokeJoinTokens } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
 import { ensureMasterKey } from '../rotation/create-secret.ts';
 import { createHostToken } from './issue-host-token.ts';
 import { createHostValidator, registerHosts } from './register-hosts.ts';
 import { repairRows } from './repair-rows.ts';
+import { revokeTokenOfHost } from './revoke-join-tokens.ts';
 
 export async function addHost(hub: Hub, body: AddHostBody, actor: Actor): Promise<AddHostAnswer> {
   const answer = await transact(hub.db, async (tx) => {
@@ -29,7 +29,7 @@ export async function addHost(hub: Hub, body: AddHostBody, actor: Actor): Promis
     if (body.token === true) return { ...added, token: (await createHostToken(hub, tx, host, actor)).token };
     return body.existing === true
       ? added
-      : { ...added, ...(await issueToken(hub, tx, [host.id], host.id, body.tokenLifetimeMs)) };
+      : { ...added, ...(await issueToken(hub, tx, [host.id], host.id, actor, body.tokenLifetimeMs)) };
   });
   await refresh(hub);
   return answer;
@@ -49,7 +49,8 @@ export async function rejoinHost(
     const { host, repaired } = await repairRows(hub, tx, id);
     if (host.status === 'suspended') throw new RollcallError('host_suspended', { host: id });
     if (host.banned === 1) throw new RollcallError('host_banned', { host: id });
-    const token = await issueToken(hub, tx, [id], id, tokenLifetimeMs);
+    const revoked = await revokeTokenOfHost(hub, tx, id, actor);
+    const token = await issueToken(hub, tx, [id], id, actor, tokenLifetimeMs);
     await appendAudit(tx, {
       at: hub.clock.now(),
       actor,
@@ -58,7 +59,8 @@ export async function rejoinHost(
       outcome: 'done',
       details: { expiresAt: token.expiresAt, repaired },
     });
-    return { host: id, incarnation: host.status === 'invited' ? host.incarnation : host.incarnation + 1, ...token };
+    const incarnation = host.status === 'invited' ? host.incarnation : host.incarnation + 1;
+    return { host: id, incarnation, ...token, ...revoked };
   });
   await refresh(hub);
   return answer;
@@ -83,7 +85,7 @@ export async function issueJoinToken(hub: Hub, body: JoinTokenBody, actor: Actor
     const validate = await createHostValidator(hub, tx, ids);
     const added = invited.filter((id) => !known.has(id)).map((id) => validate({ host: id }));
     if (added.length > 0) await registerHosts(hub, tx, added, actor);
-    const token = await issueToken(hub, tx, invited, body.hosts, body.tokenLifetimeMs);
+    const token = await issueToken(hub, tx, invited, body.hosts, actor, body.tokenLifetimeMs);
     await appendAudit(tx, {
       at: hub.clock.now(),
       actor,
@@ -107,6 +109,7 @@ async function issueToken(
   tx: Tx,
   hosts: readonly string[],
   pattern: string,
+  actor: Actor,
   lifetimeMs: number = limits.joinTokenDefaultMs,
 ): Promise<{ token: string; expiresAt: string }> {
   if (lifetimeMs > limits.joinTokenMaxMs) {
@@ -119,7 +122,7 @@ async function issueToken(
   const secret = new SecretBytes('join-token', hub.random(32));
   const key = joinKey(secret);
   const fields = { key, expires_at: expiresAtMs, state: 'live', used_at: null, used_by: null } as const;
-  const records = hosts.map((host) => ({ id: encodeHex(hub.random(16)), host, ...fields }));
+  const records = hosts.map((host) => ({ id: createJoinTokenId(hub.random, actor), host, ...fields }));
   await insertJoinTokens(tx, hub.vault, records);
   const token = encodeJoinToken({ ...hub.identity.hubTrust, hosts: pattern, secret, expiresAtMs });
   return { token, expiresAt: new Date(expiresAtMs).toISOString() };

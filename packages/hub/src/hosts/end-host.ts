@@ -12,7 +12,6 @@ import { deleteHostKeys } from '../registry/host-keys.ts';
 import { deleteHostTokens } from '../registry/host-tokens.ts';
 import { type HostRecord, identitiesOf, updateHost } from '../registry/hosts.ts';
 import { deleteInventory, writeCeilings } from '../registry/inventories.ts';
-import { revokeJoinTokens } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
 import { withdrawToken } from '../rotation/issue-assignments.ts';
 import { heldSecrets } from '../rotation/known-master.ts';
@@ -21,10 +20,11 @@ import { listTokensOf, removeParticipant } from '../secrets/participants.ts';
 import { findRunning, updateRotation } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { type RepairedHost, repairRows } from './repair-rows.ts';
+import { revokeTokenOfHost } from './revoke-join-tokens.ts';
 
 /** Invalidates all credentials of the host. With `ban`, it cannot rejoin either. */
 export function evictHost(hub: Hub, id: string, ban: boolean, actor: Actor): Promise<HostChangeAnswer> {
-  return end(hub, id, async (tx, { host, repaired }) => {
+  return end(hub, id, actor, async (tx, { host, repaired }) => {
     if (host.status === 'evicted' && (host.banned === 1 || !ban)) throw new RollcallError('host_evicted', { host: id });
     await record(hub, tx, { action: 'host.evicted', host, actor, details: { ban, repaired } });
     // Keys that were derived for an old incarnation stay invalid after the host rejoins.
@@ -39,7 +39,7 @@ export function evictHost(hub: Hub, id: string, ban: boolean, actor: Actor): Pro
 
 /** Removes the host from the registry. Its row stays, so that a new host with this id gets a higher incarnation. */
 export function removeHost(hub: Hub, id: string, actor: Actor): Promise<HostChangeAnswer> {
-  return end(hub, id, async (tx, { host, repaired }) => {
+  return end(hub, id, actor, async (tx, { host, repaired }) => {
     const rotation = await findRunning(tx, hub.vault, MASTER);
     // The host may still use the old version, so the rotation lists it as excluded.
     const isExcluded =
@@ -60,9 +60,10 @@ export function removeHost(hub: Hub, id: string, actor: Actor): Promise<HostChan
 async function end(
   hub: Hub,
   id: string,
+  actor: Actor,
   decide: (tx: Tx, found: RepairedHost) => Promise<HostRecord>,
 ): Promise<HostChangeAnswer> {
-  const { after, held, unrevocable } = await transact(hub.db, async (tx) => {
+  const { after, held, unrevocable, revoked } = await transact(hub.db, async (tx) => {
     const tokens = await listTokensOf(tx, hub.vault, id);
     // An operator must be able to remove a host whose rows are damaged.
     const host = await decide(tx, await repairRows(hub, tx, id));
@@ -74,7 +75,9 @@ async function end(
       identities: null,
     };
     await updateHost(tx, hub.vault, ended);
-    await revokeJoinTokens(tx, [id]);
+    // Removing a host that never joined only corrects the list of hosts.
+    const onlyIfUsed = ended.status === 'removed';
+    const joinTokens = await revokeTokenOfHost(hub, tx, id, actor, { onlyIfUsed });
     await deleteHostKeys(tx, id);
     const remaining = await describeUnrevocable(tx, id, hub.clock.now());
     await deleteCertificates(tx, id);
@@ -85,12 +88,20 @@ async function end(
       after: ended,
       held: [...heldSecrets(ended, masterVersions, hub.clock.now()), ...tokens],
       unrevocable: remaining,
+      revoked: joinTokens,
     };
   });
   await refresh(hub);
   hub.nudgeRotation();
   // The derived keys of the host are already invalid. The answer lists the other secrets that it knows.
-  return { host: id, status: after.status, incarnation: after.incarnation, heldSecrets: held, ...unrevocable };
+  return {
+    host: id,
+    status: after.status,
+    incarnation: after.incarnation,
+    heldSecrets: held,
+    ...unrevocable,
+    ...revoked,
+  };
 }
 
 /**

@@ -11,6 +11,7 @@ import type { JoinAnswer, JoinBody } from '@rollcall/protocol';
 import { type VerifiedRequest, verifyCertificateRequest } from '@rollcall/x509';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { mayUseMtls } from '../auth/client-certificate.ts';
+import { findOperator } from '../auth/operators.ts';
 import { issueHostCertificates } from '../certificates/issue-host-certificate.ts';
 import type { Tx } from '../database/schema.ts';
 import { unwrap } from '../database/shared-transaction.ts';
@@ -19,7 +20,7 @@ import { awaitOrUnavailable, awaitOrUnreadable } from '../database/trust-row.ts'
 import type { Hub, HubData, HubMemory } from '../hub.ts';
 import { findHostKeys } from '../registry/host-keys.ts';
 import { findClaimedHost, type HostRecord } from '../registry/hosts.ts';
-import { findJoinToken, type JoinTokenRecord, spendJoinToken } from '../registry/join-tokens.ts';
+import { findJoinToken, issuingOperatorOf, type JoinTokenRecord, spendJoinToken } from '../registry/join-tokens.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { toHeldPins } from './held-pins.ts';
 import { setPin } from './set-pin.ts';
@@ -84,6 +85,7 @@ async function redeem(hub: Hub, tx: Tx, body: JoinBody, from: string): Promise<R
       : { outcome };
   }
   if (token.expires_at <= now) throw new RollcallError('unauthenticated');
+  await assertIssuerAccepted(hub, tx, token);
 
   const key = parseOrMalformed(body.hostKey.suite, hostPublicKey);
   const held = toHeldPins(host, await awaitOrUnreadable(findHostKeys(tx, hub.vault, host.id)));
@@ -115,6 +117,14 @@ async function redeem(hub: Hub, tx: Tx, body: JoinBody, from: string): Promise<R
   });
   if (pinned.alert !== null) hub.log.warn('a pin was replaced by joining', { host: host.id, ...pinned.alert });
   return { outcome: 'joined', certificate: await certify(hub, tx, { host: after, request, from }) };
+}
+
+/** Removing an operator deletes their join tokens. This refuses such a row if someone puts it back. */
+async function assertIssuerAccepted({ vault, trust }: HubData, tx: Tx, token: JoinTokenRecord): Promise<void> {
+  const name = issuingOperatorOf(token);
+  if (name === null) return;
+  const issuer = await awaitOrUnavailable(findOperator(tx, vault, name));
+  if (issuer === undefined || trust.refusesOperator(issuer.token_digest)) throw new RollcallError('unauthenticated');
 }
 
 /** `csr` and `use` must both be present, or neither. */

@@ -13,6 +13,7 @@ import type { Hub, HubMemory } from '../hub.ts';
 import { waitingRecovery } from '../registry/host-entry.ts';
 import { keysInState } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
+import { findJoinToken, issuerOf } from '../registry/join-tokens.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { type HostEntry, isUnreadable, statusOf } from '../registry/registry.ts';
 import { heldSecrets } from '../rotation/known-master.ts';
@@ -65,6 +66,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
       heldSecrets(host, masterVersions, hub.clock.now()).length > 0,
     identities: [...entry.identities],
     tokens: host === 'unreadable' ? [] : entry.hostTokens.map(toHostTokenRow),
+    ...(await showJoinToken(hub, id)),
     authMethods: authMethods.map((authMethod) =>
       toAuthMethodRow(authMethod, registry.fleetAuthMethods, entry.authMethods),
     ),
@@ -74,6 +76,12 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
     ...(reverted.length === 0 ? {} : { reverted }),
     unreadable: await listUnreadableRows(hub, db, id),
   };
+}
+
+async function showJoinToken({ db, vault, clock }: Hub, id: string): Promise<Pick<ShowHostAnswer, 'joinToken'>> {
+  const token = await awaitOrUnreadable(findJoinToken(db, vault, id));
+  if (token === 'unreadable' || token?.state !== 'live' || token.expires_at <= clock.now()) return {};
+  return { joinToken: { issuedBy: issuerOf(token), expiresAt: toTime(token.expires_at) } };
 }
 
 /** So that a caller sees what it has just done on another replica, such as a reclaim. */

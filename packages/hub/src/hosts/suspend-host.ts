@@ -8,18 +8,19 @@ import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { describeUnrevocable } from '../registry/certificates.ts';
 import { type HostRecord, readHost, updateHost } from '../registry/hosts.ts';
-import { revokeJoinTokens } from '../registry/join-tokens.ts';
 import { writeLiftedBan } from '../registry/lifted-bans.ts';
 import { refresh } from '../registry/refresh.ts';
 import { issueAllAssignments } from '../rotation/issue-assignments.ts';
+import { type RevokedJoinTokens, revokeTokenOfHost } from './revoke-join-tokens.ts';
 
 export async function suspendHost(hub: Hub, id: string, actor: Actor): Promise<HostChangeAnswer> {
+  let revoked: RevokedJoinTokens = {};
   const answer = await change(hub, id, { action: 'host.suspended', actor }, async (tx, host) => {
     if (host.status !== 'active') throw new RollcallError('host_not_active', { host: id, status: host.status });
-    await revokeJoinTokens(tx, [id]);
+    revoked = await revokeTokenOfHost(hub, tx, id, actor);
     return { ...host, status: 'suspended' };
   });
-  return { ...answer, ...(await describeUnrevocable(hub.db, id, hub.clock.now())) };
+  return { ...answer, ...revoked, ...(await describeUnrevocable(hub.db, id, hub.clock.now())) };
 }
 
 /** The host gets new assignments, because they may have changed while it was suspended. */

@@ -1,8 +1,11 @@
 /** Join tokens in the database. The hub stores only the key that verifies the proof of a joining host, encrypted. */
+import { encodeHex, equalBytes } from '@rollcall/core/bytes';
+import type { Random } from '@rollcall/core/ports';
 import { sql } from 'kysely';
+import type { Actor } from '../audit/audit.ts';
 import { inBatches } from '../database/batches.ts';
 import type { Db, JoinTokensTable, Tx } from '../database/schema.ts';
-import { openByHost, openNoRow, openRow, type Readable, sealRow } from '../database/trust-row.ts';
+import { openByHost, openNoRow, openRow, type Readable, readOrUnreadable, sealRow } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
 import type { Nulls } from './hosts.ts';
 
@@ -12,6 +15,50 @@ export interface JoinTokenRecord extends Omit<JoinTokensTable, 'mac' | 'key_ciph
 }
 
 const place = (id: string) => ({ table: 'join_tokens', row: id, column: 'key' });
+
+const ID_BYTES = 16;
+const ISSUER_AT = 2 * ID_BYTES + 1;
+
+/**
+ * The issuer is part of the id, because a new column would invalidate the MACs of existing rows. Only the name of an
+ * operator has no prefix, so a name that was claimed over the socket never matches one.
+ */
+export function createJoinTokenId(random: Random, { id, authMethod }: Actor): string {
+  return `${encodeHex(random(ID_BYTES))}/${authMethod === 'operator-token' ? id : `${authMethod}:${id}`}`;
+}
+
+export function issuerOf({ id }: JoinTokenRecord): string | null {
+  return id.slice(ISSUER_AT) || null;
+}
+
+/** The name of the operator whose token issued this join token, if one did. */
+export function issuingOperatorOf(token: JoinTokenRecord): string | null {
+  const issuer = issuerOf(token);
+  return issuer?.includes(':') ? null : issuer;
+}
+
+/** The hosts that can still join with a token of this operator. */
+export async function listHostsInvitedBy(db: Db, operator: string, nowMs: number): Promise<string[]> {
+  const issuer = sql<string>`substr(id, ${sql.lit(ISSUER_AT + 1)})`;
+  const rows = await usable(db, nowMs).select('host').where(issuer, '=', operator).execute();
+  return rows.map(({ host }) => host).sort();
+}
+
+/** The other hosts that can still join with the same token. Their rows have the same key. A damaged row admits nobody. */
+export async function listHostsSharing(db: Db, vault: Vault, token: JoinTokenRecord, nowMs: number): Promise<string[]> {
+  const rows = await usable(db, nowMs).selectAll().where('expires_at', '=', token.expires_at).execute();
+  const shared = rows.filter((row) => {
+    const key = readOrUnreadable(() =>
+      vault.decrypt(place(row.id), openRow<JoinTokensTable>(vault, 'join_tokens', row).key_ciphertext),
+    );
+    return row.host !== token.host && key !== 'unreadable' && equalBytes(key, token.key);
+  });
+  return shared.map(({ host }) => host).sort();
+}
+
+function usable(db: Db, nowMs: number) {
+  return db.selectFrom('join_tokens').where('state', '=', 'live').where('expires_at', '>', nowMs);
+}
 
 export async function insertJoinTokens(tx: Tx, vault: Vault, tokens: readonly JoinTokenRecord[]): Promise<void> {
   const rows = tokens.map(({ key, ...rest }) => {
