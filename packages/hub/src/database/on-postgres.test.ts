@@ -17,4 +17,5 @@ describe.skipIf(!hasPostgres)('on PostgreSQL', () => {
   describe('updates', async () => void (await import('../hosts/replica-updates.test.ts')));
   describe('audit', async () => void (await import('../audit/audit.test.ts')));
   describe('audit tree', async () => void (await import('../admin/audit-log.test.ts')));
+  describe('join tokens', async () => void (await import('../admin/revoked-join-tokens.test.ts')));
 });
