@@ -5,6 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import { exists, readKek } from '../adapters/files.ts';
+import { assertNoForeignLinks } from '../adapters/foreign-links.ts';
 import { type HubPaths, hubPaths } from '../adapters/hub-paths.ts';
 import { asWriteError } from '../adapters/large-files.ts';
 import { asDatabaseError } from '../database/failures.ts';
@@ -40,22 +41,18 @@ export function restoreHub(
   file: string,
   options: StorageOptions & { readonly backupOnly?: boolean },
 ): Promise<RestoreResult> {
-  return withStorage(options, (storage) =>
-    restore(storage, file, options.backupOnly === true).finally(() => fixOwners(storage.paths)),
-  );
+  return changeStorage(options, (storage) => restore(storage, file, options.backupOnly === true));
 }
 
 type OnPostgres = StorageOptions & { readonly database: string };
 
 export function migrateHubDatabase(options: OnPostgres): Promise<MigrationResult> {
-  return withStorage(options, (storage) =>
-    migrateDatabase({ ...storage, database: options.database }).finally(() => fixOwners(storage.paths)),
-  );
+  return changeStorage(options, (storage) => migrateDatabase({ ...storage, database: options.database }));
 }
 
 export function addHubReplica(options: OnPostgres): Promise<{ readonly dir: string }> {
-  return withStorage(options, async (storage) => {
-    await addReplica(storage).finally(() => fixOwners(storage.paths));
+  return changeStorage(options, async (storage) => {
+    await addReplica(storage);
     return { dir: storage.paths.dir };
   });
 }
@@ -77,11 +74,22 @@ async function withStorage<T>(options: StorageOptions, task: (storage: HubStorag
   }
 }
 
+/** For commands that write to the data directory, which may belong to another user. */
+function changeStorage<T>(options: StorageOptions, task: (storage: HubStorage) => Promise<T>): Promise<T> {
+  return withStorage(options, (storage) => {
+    assertNoForeignLinks(sqliteFiles(storage.paths.database), process.getuid?.());
+    return task(storage).finally(() => fixOwners(storage.paths));
+  });
+}
+
+function sqliteFiles(database: string): string[] {
+  return ['', '-wal', '-shm', '.lock'].map((suffix) => `${database}${suffix}`);
+}
+
 /** Under systemd, only root can read the key-encryption key, but the hub runs as the owner of its directories. */
 function fixOwners({ database, hubRoot, trustRecord }: HubPaths): void {
   if (process.getuid?.() !== 0) return;
-  const databaseFiles = ['', '-wal', '-shm', '.lock'].map((suffix) => `${database}${suffix}`);
-  for (const file of [...databaseFiles, hubRoot, trustRecord].filter(exists)) {
+  for (const file of [...sqliteFiles(database), hubRoot, trustRecord].filter(exists)) {
     const { uid, gid } = statSync(dirname(file));
     if (uid !== 0) lchownSync(file, uid, gid);
   }

@@ -1,0 +1,20 @@
+import { linkSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { assertNoForeignLinks } from './foreign-links.ts';
+
+it.each([
+  ['a symbolic link', symlinkSync, 'target'],
+  ['a symbolic link to a missing file', symlinkSync, 'missing'],
+  ['a hard link', linkSync, 'target'],
+])('refuses %s only in the directory of another user', (_what, link, target) => {
+  const dir = mkdtempSync(join(tmpdir(), 'rollcall-links-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const [file, owner] = [join(dir, 'hub.db'), statSync(dir).uid];
+  writeFileSync(join(dir, 'target'), '');
+  assertNoForeignLinks([file, join(dir, 'target')], owner + 1);
+  link(join(dir, target), file);
+  expect(() => assertNoForeignLinks([file], owner + 1)).toThrow(expect.objectContaining({ code: 'file_unwritable' }));
+  assertNoForeignLinks([file], owner);
+});
