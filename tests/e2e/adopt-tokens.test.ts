@@ -84,8 +84,10 @@ it.each([
     'wrong.json',
     tokensOfA.replace(world.tokenToSend('a'), 'a-token-that-no-host-has-ever-had'),
   );
-  expect((await fleet.rollcall('secret', 'adopt', 'fleet', '--file', wrong)).stderr).toContain('does not match');
-  await succeed(fleet, 'secret', 'adopt', 'fleet', '--file', fleet.write('tokens.json', tokensOfA));
+  expect((await fleet.rollcall('secret', 'adopt', 'fleet', '--file', wrong)).stderr).toContain(
+    row.act === backUpDuringRotation ? 'tokens_mismatch' : 'tokens_unconfirmed',
+  );
+  await succeed(fleet, 'secret', 'adopt', 'fleet', '--file', fleet.write('tokens.json', tokensOfA), '--yes');
   const toHub = callAll(['hub']);
   await fleet.waitUntil('all hosts send one token', async () => new Set(hosts.map(world.tokenToSend)).size === 1);
   expect([await ahead(), await world.ask('hub', world.first)]).toEqual([[], 401]);

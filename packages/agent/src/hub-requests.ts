@@ -54,7 +54,7 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     ...(nextSpki === undefined ? {} : { nextSpki: encodeBase64url(nextSpki) }),
     ...(isAnyOverdue(state, now) || hasBlockedRenewal(now.tokenFiles ?? []) ? { renewalOverdue: true } : {}),
     ...now.reports,
-    ...reportTokenFiles(now.tokenFiles ?? [], key),
+    ...reportTokenFiles(now.tokenFiles ?? [], key, state.durable.assignments),
   };
   const complete = withScan(body, state, now);
   const { seq, sentAt, ...report } = complete;

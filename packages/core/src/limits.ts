@@ -35,7 +35,7 @@ export const limits = {
   enabledVersionMaxMs: 2_592_000_000, // 30 d
   /** How long `secret adopt` accepts the second version of a host. */
   adoptedVersionEnabledMs: 86_400_000, // 1 d
-  /** The most version numbers that the hub skips for a host that claims to be ahead. */
+  /** The most version numbers that the hub skips for a host that claims to be ahead, or for an adopted version. */
   lostVersions: 1_000,
   /** How many refused callers the hub tracks per disabled version. */
   refusedCallers: 100,

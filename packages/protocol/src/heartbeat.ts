@@ -72,6 +72,8 @@ export const tokenFileReport = Type.Object({
   revision: Type.Union([count(), Type.Null()]),
   /** Keyed digest of the live file's trimmed content; `null` if the file is unreadable. */
   digest: Type.Union([fingerprint(), Type.Null()]),
+  /** The other version that the host accepts, with the same kind of digest. */
+  alsoAccepts: Type.Optional(Type.Object({ version: count(1), digest: fingerprint() })),
   state: Type.Union([
     Type.Literal('reloaded'),
     Type.Literal('unreloaded'),

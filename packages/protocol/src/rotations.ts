@@ -80,6 +80,8 @@ export const rotationStatus = Type.Object({
   progress: Type.Object({ accepting: count(), switched: count(), proven: count(), total: count() }),
   /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
   ahead: Type.Optional(Type.Array(hostId())),
+  /** With `ahead`: whether these are more than half of the active hosts that have the secret. */
+  isMajorityAhead: Type.Optional(Type.Boolean()),
   oldUses: Type.Object({
     /** The hub has no data for a part of the rotation, for example because it crashed. */
     hasGap: Type.Optional(Type.Boolean()),

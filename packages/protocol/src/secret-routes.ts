@@ -2,6 +2,7 @@
 import { listOwnersAnswer, ownersBody } from './owners.ts';
 import { get, nothing, post } from './route.ts';
 import {
+  adoptTokensAnswer,
   adoptTokensBody,
   createSecretBody,
   deleteSecretAnswer,
@@ -94,7 +95,7 @@ export const secretRoutes = {
     'admin',
     'After a restore, take over the tokens that hosts use',
     adoptTokensBody,
-    secretRow,
+    adoptTokensAnswer,
   ),
   deleteSecret: post(
     'operator',

@@ -62,6 +62,8 @@ export const secretRow = Type.Object({
   weak: Type.Optional(Type.Boolean()),
   /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
   ahead: Type.Optional(Type.Array(hostId())),
+  /** With `ahead`: whether these are more than half of the active hosts that have the secret. */
+  isMajorityAhead: Type.Optional(Type.Boolean()),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
@@ -103,8 +105,18 @@ export const adoptTokensBody = Type.Object({
     minItems: 1,
     maxItems: limits.acceptedVersions,
   }),
+  /** Check the tokens, and change nothing. */
+  dryRun: Type.Optional(Type.Boolean()),
 });
 export type AdoptTokensBody = Static<typeof adoptTokensBody>;
+
+export const adoptTokensAnswer = Type.Object({
+  ...secretRow.properties,
+  confirmations: Type.Array(
+    Type.Object({ version: count(1), confirmed: Type.Array(hostId()), unconfirmed: Type.Array(hostId()) }),
+  ),
+});
+export type AdoptTokensAnswer = Static<typeof adoptTokensAnswer>;
 
 export const versionBody = Type.Object({ version: count(1) });
 

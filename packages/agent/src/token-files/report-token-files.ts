@@ -1,7 +1,8 @@
 /** Reports token files in heartbeats and in the agent's status. */
 import { encodeHex } from '@rollcall/core/bytes';
 import { errorTable } from '@rollcall/core/errors';
-import { type SecretBytes, tokenFileDigest } from '@rollcall/core/keys';
+import { SecretBytes, tokenFileDigest } from '@rollcall/core/keys';
+import type { Assignment } from '@rollcall/core/seal';
 import {
   type AgentStatusAnswer,
   type HeartbeatBody,
@@ -18,11 +19,12 @@ import { isCurrent } from './is-current.ts';
 export function reportTokenFiles(
   states: readonly TokenFileState[],
   heartbeatKey: SecretBytes<'host-key'>,
+  assignments: ReadonlyMap<string, Assignment>,
 ): Pick<HeartbeatBody, 'tokenFiles'> {
   // A rotation of the master key does not wait for files with keys that were derived from it.
   const tokens = states.filter(({ secret }) => secret !== 'master' && !isIdentity(secret));
   if (tokens.length === 0) return {};
-  return { tokenFiles: tokens.map((state) => report(state, heartbeatKey)) };
+  return { tokenFiles: tokens.map((state) => report(state, heartbeatKey, assignments.get(state.secret))) };
 }
 
 /** Whether the program of any token file may still use an older certificate or trust bundle than the agent has. */
@@ -77,7 +79,14 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
 function report(
   { name, secret, version, revision, state, problem, live }: TokenFileState,
   key: SecretBytes<'host-key'>,
+  held: Assignment | undefined,
 ): TokenFileReport {
-  const digest = live === null ? null : encodeHex(tokenFileDigest(key.reveal(), secret, live.reveal()));
-  return { name, secret, version, revision, digest, state, ...(problem === undefined ? {} : { problem }) };
+  const digestOf = (token: SecretBytes) => encodeHex(tokenFileDigest(key.reveal(), secret, token.reveal()));
+  const digest = live === null ? null : digestOf(live);
+  // From the assignment, because the owner of the files can edit them. A restored hub adopts only confirmed versions.
+  const other = version === null ? undefined : held?.accept.find((accepted) => accepted.version !== version);
+  const also = other?.value instanceof SecretBytes && {
+    alsoAccepts: { version: other.version, digest: digestOf(other.value) },
+  };
+  return { name, secret, version, revision, digest, ...also, state, ...(problem === undefined ? {} : { problem }) };
 }

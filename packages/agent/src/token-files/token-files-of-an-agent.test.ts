@@ -78,6 +78,7 @@ describe('an agent with a token file', () => {
       revision: 1,
       state: 'reloaded',
       digest: digest(1, 1),
+      alsoAccepts: { version: 2, digest: digest(1, 2) },
     });
     // A new master key version changes the digest of the same file.
     hub.wanted = assignment({ revision: 6, versions: [2, 1] });

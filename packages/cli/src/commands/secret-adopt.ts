@@ -4,21 +4,34 @@ import { parseSecretName } from '@rollcall/core/keys';
 import { formatInstant } from '@rollcall/core/wording';
 import { type AdoptTokensBody, routes } from '@rollcall/protocol';
 import { readSecretFile } from '../input-file.ts';
+import { formatNames } from '../output/page.ts';
 import { usageError } from '../usage-error.ts';
-import { defineVerb } from '../verb.ts';
+import { defineVerb, yesOption } from '../verb.ts';
 
-export const adopt = defineVerb<{ readonly file: string }>({
+export const adopt = defineVerb<{ readonly file: string; readonly yes?: boolean }>({
   usage: 'adopt <secret>',
   summary: 'After a restore, take over the tokens that hosts use',
-  details: 'The hub compares the file with what hosts report. It ends a running rotation of the secret.',
+  details:
+    'More than half of the hosts must confirm each token in the file. Ends a running rotation of the secret, unless it follows a leak.',
   examples: ['rollcall secret adopt fleet-token --file ./tokens.json'],
   options: [
     { flags: '--file <file>', description: 'tokens.json of an online host, or - for standard input', required: true },
+    yesOption,
   ],
-  run: async (context, [name], { file }) => {
+  run: async (context, [name], options) => {
     const secret = parseSecretName(name);
-    const body = parseTokens(secret, await readSecretFile(context, file));
-    const answer = await context.hub().call(routes.adoptTokens, { params: { name: secret }, body });
+    const body = parseTokens(secret, await readSecretFile(context, options.file));
+    const ask = (dryRun: boolean) =>
+      context.hub().call(routes.adoptTokens, { params: { name: secret }, body: { ...body, dryRun } });
+    for (const { version, confirmed, unconfirmed } of (await ask(true)).confirmations) {
+      const total = confirmed.length + unconfirmed.length;
+      context.progress(
+        `Version ${version} is confirmed by ${confirmed.length} of ${total} hosts: ${formatNames(confirmed)}`,
+      );
+      if (unconfirmed.length > 0) context.progress(`  not confirmed by: ${formatNames(unconfirmed)}`);
+    }
+    await context.confirm(`Make version ${body.send} of ${secret} current on all hosts?`, options);
+    const answer = await ask(false);
     const enabled = answer.versions.filter(({ state }) => state === 'enabled');
     return {
       json: answer,

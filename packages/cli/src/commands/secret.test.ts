@@ -10,11 +10,16 @@ const words = ['secret', 'import', 'master', '--file'];
 
 it('adopts only the tokens.json of the named secret, and sends only its tokens', async () => {
   const tokens = { send: 2, accept: [{ version: 2, token: value }] };
-  const given = { answers: { adoptTokens: secret }, stdin: JSON.stringify({ secret: 'api', ...tokens, disabled: [] }) };
-  const adopt = (name: string) => transcript(['secret', 'adopt', name, '--file', '-'], given);
-  expect(await adopt('other')).toMatchObject({ exit: 2, asked: [] });
-  const { exit, asked, stdout } = await adopt('api');
-  expect([exit, asked[0]?.body, stdout]).toEqual([0, tokens, 'Version 2 of api is current.\n']);
+  const confirmations = [{ version: 2, confirmed: ['a', 'b'], unconfirmed: ['c'] }];
+  const stdin = JSON.stringify({ secret: 'api', ...tokens, disabled: [] });
+  const given = { answers: { adoptTokens: { ...secret, confirmations } }, stdin };
+  const adopt = (...words: string[]) => transcript(['secret', 'adopt', ...words, '--file', '-'], given);
+  expect(await adopt('other', '--yes')).toMatchObject({ exit: 2, asked: [] });
+  const unconfirmed = await adopt('api');
+  expect(unconfirmed.asked.map(({ body }) => body)).toEqual([{ ...tokens, dryRun: true }]);
+  expect(unconfirmed.stderr).toContain('2 of 3 hosts: a, b\n  not confirmed by: c');
+  const { exit, asked, stdout } = await adopt('api', '--yes');
+  expect([exit, asked[1]?.body, stdout]).toEqual([0, { ...tokens, dryRun: false }, 'Version 2 of api is current.\n']);
 });
 
 describe('rollcall secret import', () => {

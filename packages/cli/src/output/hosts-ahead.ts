@@ -1,13 +1,24 @@
 /** Warns that the versions on the page are those of a restored database. */
 import { printable } from '@rollcall/core/wording';
+import type { SecretRow } from '@rollcall/protocol';
 import { formatNames, type View, wrap } from './page.ts';
 
-export function formatHostsAhead(secret: string, hosts: readonly string[] | undefined, view: View): string[] {
-  if (hosts === undefined) return [];
-  const warning = `These hosts have newer tokens than the hub: ${formatNames(hosts)}. They may reject the versions above. If the database was restored, adopt the tokens of one host:`;
-  return [
-    '',
-    ...wrap(warning, view.width).map(view.style.warn),
-    `  rollcall secret adopt ${printable(secret)} --file tokens.json`,
-  ];
+export function formatHostsAhead(
+  secret: string,
+  { ahead, isMajorityAhead }: Pick<SecretRow, 'ahead' | 'isMajorityAhead'>,
+  view: View,
+): string[] {
+  if (ahead === undefined) return [];
+  const [advice, command] =
+    isMajorityAhead === true
+      ? [
+          'If the database was restored, adopt the tokens of one host:',
+          `secret adopt ${printable(secret)} --file tokens.json`,
+        ]
+      : [
+          'Most hosts do not report this. If nothing was restored, suspend these hosts and examine them:',
+          'host suspend HOST',
+        ];
+  const warning = `These hosts report newer tokens than the hub has: ${formatNames(ahead)}. They may reject the versions above. ${advice}`;
+  return ['', ...wrap(warning, view.width).map(view.style.warn), `  rollcall ${command}`];
 }

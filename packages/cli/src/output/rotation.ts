@@ -56,7 +56,7 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
   return [
     style.bold(`${titleOf(rotation)}: ${resultOf(status)}`),
     ...formatFields(fields, view),
-    ...formatHostsAhead(rotation.secret, status.ahead, view),
+    ...formatHostsAhead(rotation.secret, status, view),
     ...formatBlocked(status, view),
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),

@@ -36,7 +36,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
   return [
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
-    ...formatHostsAhead(secret.name, secret.ahead, view),
+    ...formatHostsAhead(secret.name, secret, view),
     ...formatReverted(secret.reverted, view),
     ...formatRecentCallers(secret, view),
     ...formatRefusedCallers(secret.name, secret.refusedCallers, view),

@@ -97,7 +97,9 @@ describe('the status of a rotation with services', () => {
     expect(formatRotation(observing, view).join('\n')).toContain('1 is accepted');
     const text = formatRotation({ ...observing, ahead: ['web-1'] }, view).join('\n');
     expect(text).not.toContain('is accepted');
-    expect(text).toContain('rollcall secret adopt fleet-token --file tokens.json');
+    expect(text).not.toContain('secret adopt');
+    const restored = formatRotation({ ...observing, ahead: ['web-1'], isMajorityAhead: true }, view);
+    expect(restored.join('\n')).toContain('rollcall secret adopt fleet-token --file tokens.json');
   });
 
   it('says that the usage is incomplete while a service is offline', () => {

@@ -15,6 +15,11 @@ export function isAheadOf(held: Revision, issued: Revision): boolean {
   return held.epoch > issued.epoch || (held.epoch === issued.epoch && held.revision > issued.revision);
 }
 
+/** A restore leaves most hosts ahead. Fewer hosts may be lying. */
+export function isMajority(hosts: number, holders: number): boolean {
+  return hosts * 2 > holders;
+}
+
 /** An upper bound for the versions that only the host knows, because each new version comes with a new revision. */
 export function countLostVersions(held: Revision, issued: Revision): number {
   return Math.min(Math.max(held.revision - issued.revision, 0), limits.lostVersions);

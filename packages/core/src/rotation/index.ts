@@ -1,6 +1,6 @@
 /** Rotation: phases, assignments, evidence, blockers, batches and deadlines. */
 
-export { type AheadSender, assertMayAdopt, type OfferedVersion } from './adopt-tokens.ts';
+export { decideAdoption, type OfferedVersion, type TokenHolder } from './adopt-tokens.ts';
 export { decideAdvance, decideExclude, decideRollback } from './advance.ts';
 export {
   type AssignedHost,
@@ -56,7 +56,7 @@ export {
 export { coverExclude, type ExcludeNames } from './exclude.ts';
 export { findBlockers } from './find-blockers.ts';
 export { findScanGap, scanDueMs } from './host-scan.ts';
-export { assertMayOverwrite, countLostVersions, isAheadOf, type Revision } from './hosts-ahead.ts';
+export { assertMayOverwrite, countLostVersions, isAheadOf, isMajority, type Revision } from './hosts-ahead.ts';
 export {
   acceptHubTime,
   assertTimeTrusted,

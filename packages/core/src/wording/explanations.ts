@@ -29,7 +29,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   host_ahead: [
     'The host has newer tokens than the hub knows, probably because the database was restored.',
-    'Do not roll back. Copy tokens.json from the host, and give it to the hub: `rollcall secret adopt SECRET --file tokens.json`.',
+    'Do not roll back yet. See how many hosts are ahead, and what to do: `rollcall secret show SECRET`.',
   ],
   delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
 

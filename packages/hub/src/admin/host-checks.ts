@@ -5,7 +5,7 @@ import { listNames } from '../http/list-names.ts';
 import type { HubData, HubMemory } from '../hub.ts';
 import { type HostEntry, waitingRecovery } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
-import { listHostsAhead } from '../rotation/hosts-ahead.ts';
+import { isMajorityAhead, listHostsAhead } from '../rotation/hosts-ahead.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 
 /** Reads only the cache, because overdue renewals matter most while the database is down. */
@@ -30,14 +30,18 @@ export async function checkHosts(hub: HubData & HubMemory) {
     hosts.length === 0 ? [] : [{ name, ok: false, detail: `${fact} ${listNames(hosts)}. ${next}` }];
   const askAgent = 'Run `rollcall agent status` there to see the cause.';
   const ahead = await listHostsAhead(hub);
-  const adopt =
-    'If the database was restored, run `rollcall secret adopt NAME --file tokens.json` with the file of one of these hosts.';
+  const adoptable: string[] = [];
+  for (const secret of ahead.keys()) if (await isMajorityAhead(hub, secret)) adoptable.push(secret);
+  const next =
+    adoptable.length === 0
+      ? 'Most hosts do not report this. If nothing was restored, suspend these hosts and examine them.'
+      : `If the database was restored, run \`rollcall secret adopt NAME --file tokens.json\` for ${listNames(adoptable)}.`;
   return [
     ...check(
       'hosts_ahead',
       [...new Set([...ahead.values()].flat())],
-      `The hub lacks the newest tokens of ${listNames([...ahead.keys()])} on`,
-      adopt,
+      `Newer tokens of ${listNames([...ahead.keys()])} than the hub knows are reported by`,
+      next,
     ),
     ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),
     ...check('copied_disks', frozen, 'The disks of these hosts were copied or restored:'),

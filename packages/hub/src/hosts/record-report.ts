@@ -66,9 +66,14 @@ function findAhead({ entry, version: master }: AuthenticatedHost, body: Heartbea
   for (const { secret, wanted } of entry.assignments) {
     const held = body.held[secret];
     if (secret === MASTER || held === undefined || wanted === undefined || !isAheadOf(held, wanted)) continue;
-    const { version = null, digest = null } =
-      body.tokenFiles?.find((file) => file.secret === secret && file.state === 'reloaded') ?? {};
-    const file = version === null || digest === null || master === null ? {} : { file: { version, digest, master } };
+    const {
+      version = null,
+      digest = null,
+      alsoAccepts,
+    } = body.tokenFiles?.find((file) => file.secret === secret && file.state === 'reloaded') ?? {};
+    const also = alsoAccepts && { alsoAccepts: { version: alsoAccepts.version, digest: alsoAccepts.digest } };
+    const file =
+      version === null || digest === null || master === null ? {} : { file: { version, digest, master, ...also } };
     ahead = [...(ahead ?? []), { secret, epoch: held.epoch, revision: held.revision, ...file }];
   }
   return ahead;

@@ -3,22 +3,22 @@ import { decodeHex, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import {
-  type AheadSender,
-  assertMayAdopt,
+  decideAdoption,
   isRehearsal,
   isRunning,
   type OfferedVersion,
   type Rotation,
+  type TokenHolder,
 } from '@rollcall/core/rotation';
 import { createTokenVerifier } from '@rollcall/core/verify';
-import type { AdoptTokensBody, SecretRow } from '@rollcall/protocol';
+import type { AdoptTokensAnswer, AdoptTokensBody } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { inSlices } from '../registry/in-slices.ts';
-import { writeLiftedBan } from '../registry/lifted-bans.ts';
 import { refresh } from '../registry/refresh.ts';
+import type { VersionDigest } from '../secrets/host-reports.ts';
 import { listRotationsOf } from '../secrets/rotations.ts';
 import {
   createVersion,
@@ -31,23 +31,36 @@ import {
 } from '../secrets/secrets.ts';
 import { readSecret } from './create-secret.ts';
 import { propagate } from './disabled-versions.ts';
-import { fileDigestOf, reportsAhead, reserveLostNumbers } from './hosts-ahead.ts';
+import { fileDigestOf, isHolder, reportsAhead, reserveLostNumbers } from './hosts-ahead.ts';
 import { showSecret } from './show-secret.ts';
 import { supersedeRehearsal } from './step-rehearsal.ts';
 import { endVersions } from './token-kind.ts';
 import { recordRotation, storeRotation } from './write.ts';
 
 /** The version that the host sends becomes current. If the host accepts a second one, that is enabled for a while. */
-export async function adoptTokens(hub: Hub, secret: string, body: AdoptTokensBody, actor: Actor): Promise<SecretRow> {
+export async function adoptTokens(
+  hub: Hub,
+  secret: string,
+  body: AdoptTokensBody,
+  actor: Actor,
+): Promise<AdoptTokensAnswer> {
   const { send } = body;
   const offered = readOffered(hub, secret, body);
   const second = offered.find(({ version }) => version !== send);
-  await transact(hub.db, async (tx) => {
+  const confirmations = await transact(hub.db, async (tx) => {
     await readSecret(hub, tx, secret);
     const before = await listVersions(tx, hub.vault, secret);
     const rotations = await listRotationsOf(tx, hub.vault, secret);
     const compared = offered.map((version) => ({ version: version.version, stored: compare(hub, version, before) }));
-    assertMayAdopt(send, compared, await listSenders(hub, secret, offered), rotations);
+    // Only an import can create a weak version, and a secret has no import after its first version.
+    for (const { version, token } of body.accept) {
+      const isStored = before.some((stored) => stored.version === version);
+      createTokenVerifier({ current: { version, value: token }, weak: isStored });
+    }
+    const highest = Math.max(...before.map(({ version }) => version));
+    const holders = await listHolders(hub, secret, offered);
+    const decided = decideAdoption({ send, offered: compared, highest, holders, rotations });
+    if (body.dryRun === true) return decided;
     await reserveLostNumbers(
       hub,
       tx,
@@ -68,11 +81,10 @@ export async function adoptTokens(hub: Hub, secret: string, body: AdoptTokensBod
     });
     // A host stays ahead until it gets a new revision, even if its versions do not change.
     await propagate(hub, tx, secret, { always: true });
-    if (second !== undefined)
-      await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(second.digest) });
+    return decided;
   });
   await refresh(hub);
-  return showSecret(hub, hub.db, secret);
+  return { ...(await showSecret(hub, hub.db, secret)), confirmations };
 }
 
 function readOffered({ vault, clock }: Hub, secret: string, { send, accept }: AdoptTokensBody): VersionRecord[] {
@@ -97,18 +109,26 @@ function compare({ trust }: Hub, offered: VersionRecord, versions: readonly Vers
   return stored === undefined ? 'unknown' : 'accepted';
 }
 
-async function listSenders(hub: Hub, secret: string, offered: readonly VersionRecord[]): Promise<AheadSender[]> {
-  const senders: AheadSender[] = [];
+async function listHolders(hub: Hub, secret: string, offered: readonly VersionRecord[]): Promise<TokenHolder[]> {
+  const holders: TokenHolder[] = [];
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
+    if (!isHolder(entry, secret)) return;
+    const { id, incarnation } = entry;
     const file = reportsAhead(hub, entry).find((report) => report.secret === secret)?.file;
-    if (file === undefined || !hub.secrets.accepts(MASTER).includes(file.master)) return;
-    const value = offered.find(({ version }) => version === file.version)?.value?.reveal();
-    const expected =
-      value && fileDigestOf(hub, { id: entry.id, incarnation: entry.incarnation, master: file.master }, secret, value);
-    const isSame = expected !== undefined && Buffer.from(expected).equals(decodeHex(file.digest) ?? new Uint8Array());
-    senders.push({ host: entry.id, sends: isSame ? file.version : null });
+    if (file === undefined || !hub.secrets.accepts(MASTER).includes(file.master)) {
+      holders.push({ host: id });
+      return;
+    }
+    const match = ({ version, digest }: VersionDigest) => {
+      const value = offered.find((candidate) => candidate.version === version)?.value?.reveal();
+      const expected = value && fileDigestOf(hub, { id, incarnation, master: file.master }, secret, value);
+      return expected !== undefined && Buffer.from(expected).equals(decodeHex(digest) ?? new Uint8Array())
+        ? version
+        : null;
+    };
+    holders.push({ host: id, sends: match(file), alsoAccepts: file.alsoAccepts ? match(file.alsoAccepts) : null });
   });
-  return senders;
+  return holders;
 }
 
 /** Ends the rotation that was running at the time of the backup. */

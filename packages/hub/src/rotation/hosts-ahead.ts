@@ -1,7 +1,8 @@
 /** Finds hosts that have applied a later assignment of a shared token than the hub knows, as after a restore. */
 import { deriveHostKeys, tokenFileDigest } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { countLostVersions, isAheadOf } from '@rollcall/core/rotation';
+import { countLostVersions, isAheadOf, isMajority } from '@rollcall/core/rotation';
+import { isDrop } from '@rollcall/core/seal';
 import type { Tx } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
@@ -40,9 +41,28 @@ export async function listHostsAhead(hub: AheadHub): Promise<ReadonlyMap<string,
   return bySecret;
 }
 
-export async function showHostsAhead(hub: AheadHub, secret: string): Promise<{ ahead?: string[] }> {
+/** Offline hosts count, or the first host to reach a restarted hub would be a majority. */
+export function isHolder({ status, assignments }: HostTrust, secret: string): boolean {
+  const held = assignments.find((assignment) => assignment.secret === secret);
+  return status === 'active' && held !== undefined && (held.wanted === undefined || !isDrop(held.wanted));
+}
+
+export async function isMajorityAhead(hub: AheadHub, secret: string): Promise<boolean> {
+  let [ahead, holders] = [0, 0];
+  await inSlices(hub.clock, hub.registry.cached(), (entry) => {
+    if (!isHolder(entry, secret)) return;
+    holders += 1;
+    if (reportsAhead(hub, entry).some((report) => report.secret === secret)) ahead += 1;
+  });
+  return isMajority(ahead, holders);
+}
+
+export async function showHostsAhead(
+  hub: AheadHub,
+  secret: string,
+): Promise<{ ahead?: string[]; isMajorityAhead?: boolean }> {
   const ahead = (await listHostsAhead(hub)).get(secret);
-  return ahead === undefined ? {} : { ahead };
+  return ahead === undefined ? {} : { ahead, isMajorityAhead: await isMajorityAhead(hub, secret) };
 }
 
 /** For the audit record of a step that replaces the assignments of these hosts. */

@@ -29,7 +29,12 @@ export interface HostReport {
 export interface AheadReport extends Revision {
   readonly secret: string;
   /** What a token file has. The digest is keyed with the host's key of the master key version `master`. */
-  readonly file?: { readonly version: number; readonly digest: string; readonly master: number };
+  readonly file?: VersionDigest & { readonly master: number; readonly alsoAccepts?: VersionDigest };
+}
+
+export interface VersionDigest {
+  readonly version: number;
+  readonly digest: string;
 }
 
 export interface TokenFileReport {
