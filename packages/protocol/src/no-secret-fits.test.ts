@@ -87,7 +87,10 @@ describe('every request', () => {
         .map(({ at }) => at);
     expect(of('proof')).toEqual(['join.proof', 'issueCertificate.answer', 'proveKey.answer', 'signIn.code']);
     const bringing = table.filter(([, { body }]) => textFields(body).some(({ kind }) => kind === 'secret-in'));
-    expect(bringing.map(([name, { listener }]) => [name, listener])).toEqual([['createSecret', 'operator']]);
+    expect(bringing.map(([name, { listener }]) => [name, listener])).toEqual([
+      ['adoptTokens', 'operator'],
+      ['createSecret', 'operator'],
+    ]);
     expect(fieldsOf([['heartbeat', heartbeatBody]]).map(({ kind }) => kind)).not.toContain('secret-in');
     expect(textFields(joinBody).map(({ at }) => at)).toContain('proof');
   });
