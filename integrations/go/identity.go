@@ -57,12 +57,19 @@ func OpenIdentity(directory string) (*Identity, error) {
 
 // ServerConfig accepts only clients with one of the allowed ids, which are paths in this host's trust domain.
 func (i *Identity) ServerConfig(allowed ...string) *tls.Config {
+	return i.ServerConfigFunc(oneOf(allowed))
+}
+
+// ServerConfigFunc accepts only clients of this host's trust domain whose id, as a path, passes isAllowed.
+// To accept every host, pass regexp.MustCompile(`^/host/[^/]+/caller$`).MatchString.
+// A handler finds the client's id in request.TLS.PeerCertificates[0].URIs[0].Path.
+func (i *Identity) ServerConfigFunc(isAllowed func(id string) bool) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true,
 		// VerifyConnection checks the chain, because ClientCAs cannot follow a changing bundle.
 		ClientAuth:       tls.RequireAnyClientCert,
-		VerifyConnection: i.verifier(x509.ExtKeyUsageClientAuth, allowed),
+		VerifyConnection: i.verifier(x509.ExtKeyUsageClientAuth, isAllowed),
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &i.current().certificate, nil
 		},
@@ -96,14 +103,25 @@ func (i *Identity) ClientConfig(allowed ...string) *tls.Config {
 		MinVersion: tls.VersionTLS13,
 		// The default check needs a DNS name. VerifyConnection checks the chain and the SPIFFE id instead.
 		InsecureSkipVerify: true,
-		VerifyConnection:   i.verifier(x509.ExtKeyUsageServerAuth, allowed),
+		VerifyConnection:   i.verifier(x509.ExtKeyUsageServerAuth, oneOf(allowed)),
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &i.current().certificate, nil
 		},
 	}
 }
 
-func (i *Identity) verifier(usage x509.ExtKeyUsage, allowed []string) func(tls.ConnectionState) error {
+func oneOf(allowed []string) func(string) bool {
+	return func(id string) bool {
+		for _, path := range allowed {
+			if id == path {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+func (i *Identity) verifier(usage x509.ExtKeyUsage, isAllowed func(string) bool) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		if len(state.PeerCertificates) == 0 {
 			return fmt.Errorf("rollcall: the peer sent no certificate")
@@ -116,8 +134,9 @@ func (i *Identity) verifier(usage x509.ExtKeyUsage, allowed []string) func(tls.C
 		if _, err := leaf.Verify(options); err != nil {
 			return fmt.Errorf("rollcall: %w", err)
 		}
-		for _, path := range allowed {
-			if len(leaf.URIs) == 1 && leaf.URIs[0].String() == "spiffe://"+files.trustDomain+path {
+		if len(leaf.URIs) == 1 {
+			id := leaf.URIs[0]
+			if id.String() == "spiffe://"+files.trustDomain+id.Path && isAllowed(id.Path) {
 				return nil
 			}
 		}

@@ -18,13 +18,16 @@ import os
 import ssl
 import threading
 import time
+from collections.abc import Callable
 from urllib.parse import urlsplit
 
 log = logging.getLogger("rollcall")
 
 
-def server_context(directory: str, allowed: list[str]) -> ssl.SSLContext:
+def server_context(directory: str, allowed: list[str] | Callable[[str], object]) -> ssl.SSLContext:
     """Accepts only clients with one of the `allowed` ids, which are paths in this host's trust domain.
+
+    `allowed` can also be a function of the path. To accept every host, pass `re.compile("/host/[^/]+/caller").fullmatch`.
 
     `directory` is the `path` of a token file with `identity`. Fails if it has no certificate. Changes to the returned
     context have no effect, so an HTTP library cannot add the system's roots to it.
@@ -32,7 +35,7 @@ def server_context(directory: str, allowed: list[str]) -> ssl.SSLContext:
     return _Files(ssl.PROTOCOL_TLS_SERVER, directory, allowed).new_context()
 
 
-def client_context(directory: str, allowed: list[str]) -> ssl.SSLContext:
+def client_context(directory: str, allowed: list[str] | Callable[[str], object]) -> ssl.SSLContext:
     """Like `server_context`. Accepts only servers with one of the `allowed` ids."""
     return _Files(ssl.PROTOCOL_TLS_CLIENT, directory, allowed).new_context()
 
@@ -55,7 +58,7 @@ class _CheckedPeer:
         super().do_handshake(*args, **kwargs)
         certificate = self.getpeercert()
         uris = [value for kind, value in certificate.get("subjectAltName", ()) if kind == "URI"]
-        if len(uris) != 1 or uris[0] not in self.context.allowed_ids:
+        if len(uris) != 1 or not self.context.allows(uris[0]):
             raise ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, f"The peer's SPIFFE id is not allowed: {uris}")
         self._expires_at = ssl.cert_time_to_seconds(certificate["notAfter"])
         self._is_allowed = True
@@ -93,7 +96,11 @@ class _Context(ssl.SSLContext):
     sslsocket_class = _Socket
     sslobject_class = _Object
     files: _Files
-    allowed_ids: set[str]
+    trust_domain: str
+
+    def allows(self, uri: str) -> bool:
+        prefix = f"spiffe://{self.trust_domain}"
+        return uri.startswith(f"{prefix}/") and bool(self.files.is_allowed(uri.removeprefix(prefix)))
 
     def wrap_socket(self, *args, **kwargs):
         return ssl.SSLContext.wrap_socket(self.files.current(), *args, **kwargs)
@@ -103,10 +110,10 @@ class _Context(ssl.SSLContext):
 
 
 class _Files:
-    def __init__(self, protocol, path: str, allowed: list[str]):
+    def __init__(self, protocol, path: str, allowed: list[str] | Callable[[str], object]):
         self._protocol = protocol
         self._path = path
-        self._allowed = list(allowed)
+        self.is_allowed = allowed if callable(allowed) else frozenset(allowed).__contains__
         self._lock = threading.Lock()  # for the fields below
         self._directory = None
         self._can_read = True
@@ -142,7 +149,7 @@ class _Files:
         with open(f"{directory}/spiffe-id", encoding="ascii") as file:
             trust_domain = urlsplit(file.read()).netloc
         context = self.new_context()
-        context.allowed_ids = {f"spiffe://{trust_domain}{path}" for path in self._allowed}
+        context.trust_domain = trust_domain
         context.load_cert_chain(f"{directory}/cert.pem", f"{directory}/key.pem")
         context.load_verify_locations(f"{directory}/bundle.pem")
         self._directory, self._context = directory, context

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 
 	"service/rollcall"
 )
@@ -33,6 +34,7 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Println(listener.Addr().(*net.TCPAddr).Port)
-	server := http.Server{Handler: rollcall.EnforceExpiry(handler), TLSConfig: identity.ServerConfig("/service/control-plane")}
+	allowed := regexp.MustCompile(`^/(service/control-plane|host/[^/]+/caller)$`)
+	server := http.Server{Handler: rollcall.EnforceExpiry(handler), TLSConfig: identity.ServerConfigFunc(allowed.MatchString)}
 	log.Fatal(server.ServeTLS(listener, "", ""))
 }

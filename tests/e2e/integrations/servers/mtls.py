@@ -1,5 +1,6 @@
 """Uses integrations/python/rollcall_identity.py. GET / answers "ok". GET /PORT calls the daemon of web-7 on that port."""
 import asyncio
+import re
 import sys
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -8,7 +9,7 @@ from urllib.request import urlopen
 from rollcall_identity import client_context, server_context, should_close
 
 kind, directory = sys.argv[1:]
-as_server = server_context(directory, ["/service/control-plane"])
+as_server = server_context(directory, re.compile("/service/control-plane|/host/[^/]+/caller").fullmatch)
 as_client = client_context(directory, ["/host/web-7/listener"])
 
 
