@@ -35,6 +35,7 @@ export type BlockerCode =
   | 'host_data_damaged'
   | 'host_offline'
   | 'host_ahead'
+  | 'host_cloned'
   | 'delivery_refused'
   // The host can participate, but has not finished.
   | 'report_missing'

@@ -26,6 +26,8 @@ export interface Participant extends RegisteredHost {
   readonly isClosed: boolean;
   /** The host reported this service earlier in the rotation but has stopped. The service may still be running. */
   readonly isGone?: boolean;
+  /** Two machines recently used the identity of this service's host. The hub keeps the reports of only one. */
+  readonly isCloned?: boolean;
   /** Callers of this service that sent the retiring version last, by `callerKey`. The others have switched since. */
   readonly callersBehind?: ReadonlySet<string>;
   /** Whether the hub learns who calls this service. */

@@ -54,7 +54,7 @@ export function everyVerifierQuiet(
   return everyVerifier(rotation, (participant) => {
     const { evidence, problem, reportsUsage = true } = participant;
     if (problem !== undefined) return reasonOf(participant, { code: 'service_not_probed', problem });
-    if (!reportsUsage) return reasonOf(participant, { code: 'usage_unreported' });
+    if (!reportsUsage) return reasonOfSilence(participant, 'usage_unreported');
     // An unknown count is not zero.
     if (evidence === null || nowMs - evidence.untilMs > reportedWithinMs) {
       return reasonOf(participant, { code: 'usage_unknown' });
@@ -162,11 +162,16 @@ function everyVerifier(
     appliesTo: ({ verifies }) => verifies !== false,
     findMissing: (participant) => {
       if (participant.verifies === null) return reasonOf(participant, { code: 'report_missing' });
-      if (participant.isGone === true) return reasonOf(participant, { code: 'service_missing' });
+      if (participant.isGone === true) return reasonOfSilence(participant, 'service_missing');
       return participant.isClosed ? reasonOf(participant, { code: 'listener_closed' }) : findMissing(participant);
     },
     ifNoneApplies: tokenUnassigned(rotation),
   };
+}
+
+/** These codes suggest an exclusion. On a cloned host, that could hide the callers of the original machine. */
+function reasonOfSilence(service: Participant, code: 'service_missing' | 'usage_unreported'): Reason {
+  return reasonOf(service, { code: service.isCloned === true ? 'host_cloned' : code });
 }
 
 function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefused'>): Requirement<Participant> {

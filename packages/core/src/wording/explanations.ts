@@ -31,6 +31,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The host has newer tokens than the hub knows, probably because the database was restored.',
     'Do not roll back yet. See how many hosts are ahead, and what to do: `rollcall secret show SECRET`.',
   ],
+  host_cloned: [
+    'The host is cloned: the reports of the copy can replace those of the original.',
+    'Do not exclude the service, because that could hide its callers. Stop the agent of the copy. To find both machines, run `rollcall audit list --action host.cloned`.',
+  ],
   delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
 
   report_missing: ['The host has not reported its listener and token files since the hub started.', wait],

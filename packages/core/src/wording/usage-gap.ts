@@ -10,7 +10,12 @@ interface Status {
 }
 
 /** These name a verifier that does not report its uses. */
-const UNREPORTED: ReadonlySet<string> = new Set<BlockerCode>(['service_missing', 'usage_unknown', 'usage_unreported']);
+const UNREPORTED: ReadonlySet<string> = new Set<BlockerCode>([
+  'host_cloned',
+  'service_missing',
+  'usage_unknown',
+  'usage_unreported',
+]);
 
 /** These name a host that sends no reports, or one of its services. The host itself may only be a caller. */
 const SILENT: ReadonlySet<string> = new Set<BlockerCode>(['host_offline', 'host_suspended']);

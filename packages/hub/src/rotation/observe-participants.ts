@@ -3,6 +3,7 @@
  * itself. Nothing is filtered by status or age here (the whole registry guarantee).
  */
 import { CALLER_PREFIX, verifierId } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
 import { staleAfterMs } from '@rollcall/core/liveness';
 import {
   callerKey,
@@ -62,7 +63,8 @@ export async function observeParticipants(
     visit(participant);
     for (const service of hub.reports.of(host.id, entry.incarnation).services) {
       if (service.secret !== secret) continue;
-      visit(toService(hub, participant, { ...service, callersBehind }, rotation, row.held?.wanted));
+      const isCloned = hasActiveClone(hub, entry);
+      visit(toService(hub, participant, { ...service, callersBehind, isCloned }, rotation, row.held?.wanted));
     }
   });
   for (const participant of participants) {
@@ -138,15 +140,22 @@ function toParticipant(
   };
 }
 
+/** The flag `cloned` stays until the host rejoins, but only a running copy repeats the alert. */
+function hasActiveClone({ clock }: Pick<Hub, 'clock'>, { cloneAlertedAt, intervalMs }: HostEntry): boolean {
+  return (
+    cloneAlertedAt !== null && clock.monotonic() - cloneAlertedAt <= limits.cloneAlertMs + staleAfterMs(intervalMs)
+  );
+}
+
 /** A program on the host. It shares the state of the host, whose agent probes it and reports who calls it. */
 function toService(
   hub: HubMemory,
   host: Participant,
-  service: ReportedService & { readonly callersBehind: ReadonlySet<string> },
+  service: ReportedService & { readonly callersBehind: ReadonlySet<string>; readonly isCloned: boolean },
   rotation: Rotation | null,
   assignment: AssignmentRecord | undefined,
 ): Participant {
-  const { name, secret, probe, problem, reportsUsage, isGone, callersBehind } = service;
+  const { name, secret, probe, problem, reportsUsage, isGone, isCloned, callersBehind } = service;
   const id = serviceId(host.id, name);
   return {
     ...host,
@@ -157,6 +166,7 @@ function toService(
     hadListener: false,
     isClosed: false,
     isGone,
+    isCloned,
     sends: false,
     probedBy: 'itself',
     probe: probe !== null && probe.revision === assignment?.revision ? probe : null,

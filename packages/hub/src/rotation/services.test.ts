@@ -161,6 +161,19 @@ describe('a service', () => {
     expect(await blockers()).toBe('none');
   });
 
+  it('is reported as cloned while a copy of its host runs', async () => {
+    await reachObserve();
+    const copy = { instance: 'C'.repeat(21).concat('A'), services: [api({ usage: null })] };
+    for (const seq of [1, 2, 3]) {
+      await web.heartbeat(hub, { body: { ...copy, seq } });
+      await rounds(1, () => [api()]);
+    }
+    expect(await blockers()).toContain('web-1/api host_cloned');
+    await hub.wall.advance(2 * limits.cloneAlertMs);
+    await web.heartbeat(hub, { body: { ...copy, seq: 4 } });
+    expect(await blockers()).toContain('web-1/api usage_unreported');
+  });
+
   it('must refuse the old version at the end', async () => {
     await reachObserve();
     await rounds(quiet, () => [api()]);
