@@ -239,7 +239,7 @@ async function listen(
     areJobsAlive: jobs.areAlive,
     certificate,
     checkpoints,
-    freeBytes: () => (options.database === undefined ? freeBytes(options.dir) : null),
+    disk: options.database === undefined ? { dir: options.dir, freeBytes: () => freeBytes(options.dir) } : undefined,
   });
   const fleetAt = parseListenAddress(options.listen ?? (await readMeta(hub.db, hub.vault, 'listen')));
   const metricsAt = parseListenAddress(options.metrics ?? `127.0.0.1:${fleetAt.port === 0 ? 0 : fleetAt.port + 1}`);

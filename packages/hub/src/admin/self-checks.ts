@@ -18,14 +18,20 @@ import { checkAuthorityEnds, REQUEST_COMMAND } from './authority-ends.ts';
 
 export type SelfChecks = () => Promise<HubCheck[]>;
 
+/** The directory of the SQLite database, and the free space there; `null` if that is unknown. */
+interface DatabaseDisk {
+  readonly dir: string;
+  readonly freeBytes: () => number | null;
+}
+
 /** `areJobsAlive`: whether the periodic jobs ran recently. */
 export function createSelfChecks(
   hub: Hub,
   observed: {
     /** Absent in a hub without a data directory. */
     readonly checkpoints?: Pick<Checkpoints, 'failure'>;
-    /** Free space on the disk of the SQLite database; `null` if it is unknown, as with PostgreSQL. */
-    readonly freeBytes?: () => number | null;
+    /** Absent with PostgreSQL. */
+    readonly disk?: DatabaseDisk | undefined;
     readonly areJobsAlive: () => boolean;
     readonly certificate: Pick<ServerCertificate, 'hasEnded' | 'isLate'>;
   },
@@ -36,7 +42,7 @@ export function createSelfChecks(
     const [hosts, authMethods] = await checkHosts(hub);
     return [
       database,
-      checkDiskSpace(observed.freeBytes?.() ?? null),
+      checkDiskSpace(observed.disk),
       hosts,
       await checkSecrets(hub),
       {
@@ -100,8 +106,10 @@ async function checkDatabase(hub: HubData): Promise<HubCheck> {
 }
 
 /** A write can succeed on a full disk, because SQLite reuses its files. The hub stays ready until writes fail. */
-function checkDiskSpace(freeBytes: number | null): HubCheck {
-  const hint = `The disk of the database has less than ${limits.hubDiskFreeBytes / 1_048_576} MiB left. When it is full, joins, renewals and rotations fail. Free some space.`;
+function checkDiskSpace(disk: DatabaseDisk | undefined): HubCheck {
+  const freeBytes = disk?.freeBytes() ?? null;
+  const mib = (bytes: number) => `${Math.floor(bytes / 1_048_576)} MiB`;
+  const hint = `The disk of the database in ${disk?.dir} has ${mib(freeBytes ?? 0)} left, less than ${mib(limits.hubDiskFreeBytes)}. When it is full, joins, renewals and rotations fail. Free some space.`;
   return { code: 'disk_space', ok: freeBytes === null || freeBytes >= limits.hubDiskFreeBytes, hint, isWarning: true };
 }
 
