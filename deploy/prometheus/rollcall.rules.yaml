@@ -250,6 +250,16 @@ groups:
           description: "`rollcall host show HOST` compares what a host should have with what it has confirmed."
           runbook: docs/runbooks/RollcallDeliveriesUnconfirmed.md
 
+      - alert: RollcallTokenFileProblem
+        # The delay lets the agent retry.
+        expr: max by (job) (rollcall_hosts_token_file_problem) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Hosts cannot update a token file or reload its program: {{ $value }}."
+          description: "`rollcall host list` flags them with `token_file_problem`. `rollcall host show HOST` has the cause and the fix."
+          runbook: docs/runbooks/RollcallTokenFileProblem.md
+
       - alert: RollcallHostClockUnsynchronized
         expr: max by (job) (rollcall_hosts_clock_unsynchronized) > 0
         for: 15m
@@ -317,7 +327,7 @@ groups:
           >= (min by (job, secret) (min_over_time(rollcall_rotation_actionable_blockers[1h] offset 5h)) > 0)
         labels: { severity: ticket }
         annotations:
-          summary: "The rotation of {{ $labels.secret }} is blocked, and has made no progress for five hours."
+          summary: "The rotation of {{ $labels.secret }} is blocked and makes no progress."
           description: "`rollcall rotation status {{ $labels.secret }}` lists each blocker and the fix."
           runbook: docs/runbooks/RollcallRotationHeldUp.md
 

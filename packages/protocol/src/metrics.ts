@@ -140,6 +140,11 @@ export const metricTable = {
     help: 'Active hosts without a recent heartbeat, in whose name the hub refuses heartbeats.',
     labels: {},
   },
+  rollcall_hosts_token_file_problem: {
+    type: 'gauge',
+    help: 'Active hosts that report a problem with a token file, such as a failed write, reload or restart.',
+    labels: {},
+  },
   rollcall_hosts_over_ceiling: {
     type: 'gauge',
     help: 'Hosts that claim more capacity than their ceilings allow.',

@@ -30,6 +30,7 @@ export const healthy: SeriesByName = {
   'rollcall_replica_leader{instance="b"}': '0x1500',
   'rollcall_heartbeats_total{result="internal"}': '0x1500',
   rollcall_hosts_auth_failing: '0x1500',
+  rollcall_hosts_token_file_problem: '0x1500',
   'rollcall_deliveries_due{secret="master"}': '0x1500',
   'rollcall_rotation_actionable_blockers{secret="master"}': '0x1500',
   'rollcall_info{version="0.1.0"}': '1x1500',
@@ -401,6 +402,13 @@ export const alertCases: readonly AlertCase[] = [
         'rollcall_rotation_phase{secret="fleet",phase="switch"}': '1x60',
       },
     },
+  },
+  {
+    alert: 'RollcallTokenFileProblem',
+    labels: { severity: 'ticket' },
+    at: '20m',
+    fires: { when: 'a reload keeps failing', series: { rollcall_hosts_token_file_problem: '1x60' } },
+    silent: { when: 'a retry succeeds', series: { rollcall_hosts_token_file_problem: '0x9 1x4 0x60' } },
   },
   {
     alert: 'RollcallHostClockUnsynchronized',

@@ -7,6 +7,7 @@ import { isActionable, phases, type Rotation } from '@rollcall/core/rotation';
 import { anyErrorCode, certificateHorizonsMs, type MetricName, metricTable } from '@rollcall/protocol';
 import { isOverCeiling } from '../hosts/inventory.ts';
 import { failsToAuthenticate } from '../hosts/show-host.ts';
+import { hasTokenFileProblem } from '../hosts/token-file-problems.ts';
 import { authCounts, type CountName } from '../http/counts.ts';
 import type { HistogramReading } from '../http/histogram.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
@@ -127,6 +128,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     rollcall_hosts_auth_failing: [{ value: hosts.authFailing }],
     rollcall_hosts_reverted: revertedValues(hub, reverted),
     rollcall_hosts_ahead: await aheadValues(hub),
+    rollcall_hosts_token_file_problem: [{ value: hosts.tokenFileProblem }],
     rollcall_hosts_over_ceiling: [{ value: hosts.overCeiling }],
     rollcall_hosts_fresh: [{ value: hosts.fresh }],
     rollcall_hosts_renewal_overdue: [{ value: overdue.length }],
@@ -171,6 +173,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
 interface HostCounts {
   fresh: number;
   authFailing: number;
+  tokenFileProblem: number;
   overCeiling: number;
   unsynchronized: number;
   readonly byStatus: Map<string, number>;
@@ -183,10 +186,12 @@ interface HostCounts {
   readonly deliveriesDue: Map<string, number>;
 }
 
-async function countHosts({ db, registry, leases, clock }: HubData & HubMemory): Promise<HostCounts> {
+async function countHosts(hub: HubData & HubMemory): Promise<HostCounts> {
+  const { db, registry, leases, clock } = hub;
   const counts: HostCounts = {
     fresh: 0,
     authFailing: 0,
+    tokenFileProblem: 0,
     overCeiling: 0,
     unsynchronized: 0,
     byStatus: new Map(),
@@ -203,6 +208,7 @@ async function countHosts({ db, registry, leases, clock }: HubData & HubMemory):
       if (isUnsynchronized(entry.skewMs)) counts.unsynchronized += 1;
     }
     counts.authFailing += Number(failsToAuthenticate({ clock }, entry, time.monotonicMs));
+    counts.tokenFileProblem += Number(entry.status === 'active' && hasTokenFileProblem(hub, entry));
     counts.overCeiling += Number(isOverCeiling(entry));
     count(counts.byStatus, statusOf(entry));
     count(counts.byLease, leases.stored(entry.id)?.state ?? 'none');
@@ -242,6 +248,7 @@ const unreadableRegistry = {
   rollcall_hosts_auth_failing: [],
   rollcall_hosts_reverted: [],
   rollcall_hosts_ahead: [],
+  rollcall_hosts_token_file_problem: [],
   rollcall_hosts_over_ceiling: [],
   rollcall_hosts_fresh: [],
   rollcall_hosts_clock_unsynchronized: [],

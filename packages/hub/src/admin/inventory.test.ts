@@ -117,6 +117,20 @@ it('a host fails to authenticate only while it is active and no heartbeat succee
   expect((await row()).authFailing).toBe(false);
 });
 
+it('counts a host with a token file problem until it recovers or is suspended', async () => {
+  const counted = async () => (await scrape(hub)).value('rollcall_hosts_token_file_problem');
+  const report = async (problem: string) => {
+    const file = { name: 'nginx', secret: 'fleet', version: 1, revision: 1, digest: null, problem };
+    await host.heartbeat(hub, { body: { tokenFiles: [{ ...file, state: 'unreloaded' }] } });
+    return counted();
+  };
+  expect(await report('token_file_reload_failed')).toBe(1);
+  expect(await report('token_file_restart_waiting')).toBe(0);
+  expect(await report('token_file_disk_full')).toBe(1);
+  await suspendHost(hub, 'a', operator);
+  expect(await counted()).toBe(0);
+});
+
 it('the fresh filter omits suspended hosts, and applies before paging', async () => {
   const hosts = Array.from({ length: limits.hostsPerPage }, (_, at) => ({ host: `h-${at}` }));
   await importHosts(hub, { hosts, dryRun: false }, operator);
