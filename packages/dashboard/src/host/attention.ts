@@ -22,7 +22,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'bad',
     label: 'Cloned',
     meaning: 'Two machines send heartbeats with the same identity. Both keep access and receive secrets until you act.',
-    fix: 'The record `host.cloned` under History has both addresses. The copy is usually `startedLater` or `outdated`, but check both machines. Stop the agent of the copy and delete its state directory. If the copy is not yours, evict the host and rotate its shared tokens.',
+    fix: 'The record `host.cloned` under History has both addresses. The copy is usually `startedLater` or `outdated`, but check both machines. Meanwhile, Suspend makes the hub refuse both until you resume the host. Stop the agent of the copy and delete its state directory. If the copy is not yours, evict the host and rotate its shared tokens.',
   },
   copied_disk: {
     tone: 'bad',

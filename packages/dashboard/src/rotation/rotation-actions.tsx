@@ -28,7 +28,7 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
           </Notice>
         )}
         {isDisable && rotation.excluded.length > 0 && (
-          <Notice tone="warn" title="These were excluded, and may be locked out:">
+          <Notice tone="warn" title={`These were excluded. ${whoIsAtRisk(rotation.excluded)} may be locked out:`}>
             {listed(rotation.excluded.map(nameOf))}
           </Notice>
         )}
@@ -44,6 +44,12 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
     input: () => ({ params: { id: rotation.id }, body: { from: rotation.phase } }),
     result: `The ${phase} phase has begun.`,
   };
+}
+
+/** A service or declared verifier only receives the token. A host sends it, and may also have a listener. */
+function whoIsAtRisk(names: readonly string[]): string {
+  const isVerifier = (name: string) => name.includes('/') || name.startsWith('verifier:');
+  return names.every(isVerifier) ? 'Their callers' : 'They, and any programs that call them,';
 }
 
 /** Everyone who may be locked out when the old version is disabled. */
@@ -108,7 +114,10 @@ export function exclude(status: RotationStatus, names: readonly string[]): Actio
     question: `Continue ${titleOf(rotation)} without these?`,
     effects: (
       <>
-        <p>The rotation stops waiting for them. They may be locked out when {oldOf(rotation)} is disabled.</p>
+        <p>
+          The rotation stops waiting for them. {whoIsAtRisk(names)} may be locked out when {oldOf(rotation)} is
+          disabled.
+        </p>
         <Notice tone="warn" title={listed(names.map(nameOf))} />
         {callers.length > 0 && (
           <Notice tone="bad" title={`These callers last sent ${oldOf(rotation)} there, and may still use it:`}>
