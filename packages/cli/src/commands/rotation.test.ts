@@ -105,7 +105,7 @@ describe('rollcall rotation status', () => {
     expect(asked[0]?.path).toBe('/v1/rotations/master');
     expect(stdout).toContain('master 3 → 4: switch\n');
     expect(stdout).toContain('planned → accept → [switch] → observe → disable → done');
-    expect(stdout).toContain('8 of 12 switched; 12 accept both, 9 told to switch');
+    expect(stdout).toContain('8 of 12 hosts switched (9 told to); 12 verifiers accept both');
     expect(stdout).toContain('Waiting in switch for 2 min, with 31 blockers:\n');
     expect(stdout).toContain(
       `  ${LONG_ID}\n    The hub is waiting for a heartbeat from this host. Last seen: 3 d ago.\n`,
@@ -405,7 +405,7 @@ describe('rollcall rotation watch', () => {
     const { exit, stdout, stderr } = await transcript(['rotation', 'watch', 'master'], { answers: { showRotation } });
     expect(exit).toBe(0);
     expect(stderr.split('\n').filter((line) => line.startsWith('2026-'))).toHaveLength(4);
-    expect(stderr).toMatch(/12:00:00Z master 3 → 4 accept, 12 accept both, no blockers\n/);
+    expect(stderr).toMatch(/12:00:00Z master 3 → 4 accept, 12 verifiers accept both, no blockers\n/);
     expect(stdout).toContain('master 3 → 4: done');
   });
 

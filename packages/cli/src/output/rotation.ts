@@ -101,12 +101,23 @@ export function isDisabling({ secret }: RotationRow): boolean {
   return disablings.includes(secret);
 }
 
-function formatProgress({ rotation, progress: { switched, proven, total, accepting } }: RotationStatus): string {
+function formatProgress(status: RotationStatus): string {
+  const { rotation, progress } = status;
+  const { switched, proven, total, accepting } = progress;
   if (isDisabling(rotation)) {
     const stronger = disabledBy(rotation) === 'host-token' ? 'a certificate' : 'a host token';
     return `${proven} of ${total} seen with ${stronger}; ${accepting} may use one`;
   }
-  return `${proven} of ${total} switched; ${accepting} accept both, ${switched} told to switch`;
+  return `${formatSwitched(status)} (${switched} told to); ${formatAccepting(status)}`;
+}
+
+function formatSwitched({ progress }: RotationStatus): string {
+  return `${progress.proven} of ${countOf(progress.total, 'host')} switched`;
+}
+
+function formatAccepting({ rotation, progress: { accepting } }: RotationStatus): string {
+  const who = countOf(accepting, rotation.secret === AUTHORITY ? 'host' : 'verifier');
+  return `${who} ${accepting === 1 ? 'accepts' : 'accept'} both`;
 }
 
 /** Lists the callers that used the old version, such as a forgotten cron job. */
@@ -116,15 +127,17 @@ function formatUses({ rotation, oldUses, callersBehind }: RotationStatus, view: 
   const { count, lastAt } = oldUses;
   const isBehind = ({ address, userAgent }: Source) =>
     callersBehind.some((caller) => caller.address === address && caller.userAgent === userAgent);
-  // Skip the callers of services: `callersBehind` already lists those that have not switched.
-  const isService = ({ verifier = '' }: Source) => verifier.includes('/');
-  const sources = oldUses.sources.filter((source) => !isService(source) && !isBehind(source));
+  const isAgent = ({ proven, verifier = '' }: Source) => proven === true && verifier.startsWith('replica:');
+  const sources = oldUses.sources.filter((source) => !isBehind(source));
+  const agents = formatSources(sources.filter(isAgent), view);
+  const programs = sources.filter((source) => !isAgent(source));
+  const heading = agents.length === 0 ? [] : ['the agents’ own requests, such as heartbeats:'];
   const what = isDisabling(rotation) ? 'usage' : 'old usage';
   if (count === 0 && oldUses.hasGap === true) return [[what, 'none recorded']];
   if (count === 0) return [[what, isDisabling(rotation) ? 'none since counting began' : 'none since the start']];
   return [
     [what, `${countOf(count, 'time')}, last ${formatAge(lastAt, view.nowMs)}`],
-    ...formatSources(sources, view).map((line) => ['', line] as const),
+    ...[...formatSources(programs, view), ...heading, ...agents].map((line) => ['', line] as const),
   ];
 }
 
@@ -226,10 +239,9 @@ export function formatRotations(rotations: readonly RotationRow[], view: View): 
 
 /** One line for a log or a pipe. */
 export function formatBrief(status: RotationStatus): string {
-  const { rotation, progress, blockers, cutOff } = status;
+  const { rotation, blockers, cutOff } = status;
   const { phase } = rotation;
-  const summary =
-    phase === 'accept' ? `${progress.accepting} accept both` : `${progress.proven} of ${progress.total} switched`;
+  const summary = phase === 'accept' ? formatAccepting(status) : formatSwitched(status);
   const running = isEnded(phase) ? '' : `, ${summary}, ${countOf(blockers.length, 'blocker')}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;

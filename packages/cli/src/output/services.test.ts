@@ -75,15 +75,24 @@ describe('the status of a rotation with services', () => {
       'fleet-token 1 → 2: observe',
       '  phase         planned → accept → switch → [observe] → disable → done',
       '  started       2026-11-25T12:00:00Z (4 d ago), reason: planned',
-      '  progress      3 of 3 switched; 5 accept both, 3 told to switch',
+      '  progress      3 of 3 hosts switched (3 told to); 5 verifiers accept both',
       '  old version   1 is accepted until callers stop sending it',
       '  old usage     14 times, last 3 d ago',
+      '                deploy/2 from 10.0.4.9 to api on web-1, 3 d ago',
       '  not switched  nightly-report/1 from 10.0.4.7 to api on web-1, 3 d ago',
       '  id            r-1',
       'The observe phase has no blockers, but 1 caller has not switched. If that is',
       'expected, continue:',
       '  rollcall rotation advance fleet-token --from observe',
     ]);
+  });
+
+  it('lists programs before the agents, however many agents there are', () => {
+    const agent = { ...nightly, host: 'web-2', proven: true, userAgent: '', verifier: 'replica:local' };
+    const oldUses = { ...observing.oldUses, sources: [...Array(6).fill(agent), nightly] };
+    expect(formatRotation({ ...observing, oldUses }, view).join('\n')).toMatch(
+      /old usage .*\n +nightly-report.*\n +the agents’ own requests.*\n +web-2 from 10.0.4.7 to the hub/,
+    );
   });
 
   it('does not claim that there was no usage if the hub lost its data', () => {
@@ -105,7 +114,7 @@ describe('the status of a rotation with services', () => {
   it('says that the usage is incomplete while a service is offline', () => {
     const blockers = [{ who: 'web-1/api', code: 'host_offline', since: at(-60) }];
     expect(formatRotation({ ...observing, blockers }, view).join('\n')).toMatch(
-      /old usage .*\n +no data from 1 verifier\n/,
+      /old usage .*\n(.* to api on .*\n){2} +no data from 1 verifier\n/,
     );
     expect(formatRotation(observing, view).join('\n')).not.toContain('no data');
   });

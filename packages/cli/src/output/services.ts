@@ -8,8 +8,14 @@ export function serviceFields(
   { services = [], lastAnswerAt }: AgentStatusAnswer,
   view: View,
 ): readonly [string, Cell][] {
-  return services.map((service) => ['service', serviceCell(service, lastAnswerAt !== null, view)]);
+  const fields = services.map((service): [string, Cell] => [
+    'service',
+    serviceCell(service, lastAnswerAt !== null, view),
+  ]);
+  return services.some(({ passed }) => passed === false) ? [...fields, ['', RECHECK]] : fields;
 }
+
+const RECHECK = 'This status changes after the agent’s next probe. To test a fix now, run `rollcall agent probe`.';
 
 function serviceCell(
   { name, secret, url, passed, reports, problem }: ServiceStatus,
