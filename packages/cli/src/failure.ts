@@ -21,7 +21,8 @@ export function describeFailure(thrown: unknown): Failure {
   const error = isRollcallError(thrown) ? thrown : new RollcallError('internal', {}, { cause: thrown });
   const row = errorTable[error.code];
   const remote = remoteRefusal(error);
-  const { hint, reason, ...details } = error.details;
+  const { hint, reason: given, ...details } = error.details;
+  const reason = (error.code === 'authority_chain_invalid' ? chainReasons.get(given) : undefined) ?? given;
   return {
     code: remote?.code ?? error.code,
     message:
@@ -31,6 +32,17 @@ export function describeFailure(thrown: unknown): Failure {
     exit: row.exit,
   };
 }
+
+/** The mistakes that an operator can make with the file for `rollcall authority rotate`. */
+const chainReasons: ReadonlyMap<unknown, string> = new Map([
+  ['not_two_certificates', 'the file must contain exactly two certificates, the intermediate and then the root'],
+  ['unknown_issuer', 'the second certificate did not sign the first'],
+  ['root_not_self_signed', 'the second certificate is not a root'],
+  ['other_key', 'the intermediate is not for the latest request'],
+  ['dates', 'a certificate has expired or is not valid yet'],
+  ['outlives_root', 'the intermediate expires after the root'],
+  ['expires_too_soon', 'the intermediate expires too soon'],
+]);
 
 export function failureJson(failure: Failure): { code: string; message: string; hint: string; details: ErrorDetails } {
   const { code, message, hint, details } = failure;

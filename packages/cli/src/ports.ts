@@ -99,6 +99,8 @@ export interface Parts {
 export interface Io {
   readonly stdout: OutputStream;
   readonly stderr: OutputStream;
+  /** Both streams go to the same file or pipe, as with `2>&1`. */
+  readonly isOutputCombined: boolean;
   readonly stdin: InputStream;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The OS user name. The hub cannot verify it. */

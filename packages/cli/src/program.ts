@@ -117,8 +117,8 @@ function report(context: Context, outcome: Result | Error): number {
   const result = outcome instanceof Error ? undefined : outcome;
   const failed = outcome instanceof Error ? outcome : outcome.failure;
   const failure = failed === undefined ? undefined : describeFailure(failed);
-  // If both streams go to a terminal, print the failure only once.
-  const isSeenTwice = io.stdout.isTerminal && io.stderr.isTerminal;
+  // If both streams go to the same place, print the failure only once.
+  const isSeenTwice = io.isOutputCombined || (io.stdout.isTerminal && io.stderr.isTerminal);
   const isOutput = result === undefined && failure?.exit === 3 && global.json !== true && !isSeenTwice;
 
   if (global.json === true) writeJson(io, result, failure);

@@ -71,6 +71,7 @@ function createIo(given: Given, socketPath: string, written: { stdout: string; s
   return {
     stdout: stream('stdout'),
     stderr: stream('stderr'),
+    isOutputCombined: false,
     stdin: {
       isTerminal,
       read: (maxBytes) => bounded(given.stdin ?? '', maxBytes),

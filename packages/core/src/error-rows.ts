@@ -221,6 +221,7 @@ export const rows = {
   audit_checkpoint_invalid: [400, 1, 'The audit checkpoint is damaged, or no accepted hub key signed it.', 'Use the hub-root file of this hub, from before any later rotation of its keys.'],
   audit_checkpoint_unavailable: [503, 1, 'The hub has no audit checkpoint right now.', 'Try again. After a restore, run `rollcall hub accept-restore` first.', 'retry'],
   audit_export_invalid: [400, 1, 'The export does not match its audit checkpoint.', 'Export the log again. If that fails too, the records in the database were changed or lost.'],
+  audit_export_unrecognized: [400, 1, 'The file is not an audit export, or its first line is damaged.', 'Pass the unchanged file that `rollcall audit export` wrote.'],
   audit_log_differs: [409, 1, 'The audit log is not the one that a host saw.', 'Unless a restore explains it, treat the hub as compromised. Keep the export and the status of the host.'],
   audit_log_rewritten: [409, 1, 'The hub signed an audit log that contradicts an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
   audit_log_truncated: [409, 1, 'The hub signed an audit log that is shorter than an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],

@@ -1,5 +1,6 @@
 /** Implements `Io` on a Node process. */
 
+import { fstatSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { createInterface } from 'node:readline/promises';
 import { version } from '@rollcall/protocol';
@@ -14,6 +15,7 @@ export function createNodeIo(process: NodeJS.Process, parts: Parts): Io {
   return {
     stdout: outputStream(process.stdout),
     stderr: outputStream(process.stderr),
+    isOutputCombined: isSameFile(1, 2),
     stdin: {
       isTerminal: process.stdin.isTTY === true,
       read: (maxBytes) => readAll(process.stdin, maxBytes),
@@ -29,6 +31,16 @@ export function createNodeIo(process: NodeJS.Process, parts: Parts): Io {
     send: sendToHub,
     parts,
   };
+}
+
+function isSameFile(oneFd: number, otherFd: number): boolean {
+  try {
+    const [one, other] = [fstatSync(oneFd, { bigint: true }), fstatSync(otherFd, { bigint: true })];
+    // Some systems report the inode 0 for every pipe.
+    return one.ino !== 0n && one.ino === other.ino && one.dev === other.dev;
+  } catch {
+    return false;
+  }
 }
 
 function outputStream(stream: NodeJS.WriteStream): OutputStream {

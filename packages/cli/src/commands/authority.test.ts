@@ -14,6 +14,7 @@ const rotate = (text: string) =>
 it('never sends a private key to the hub', async () => {
   const refused = await rotate(key + certificate);
   expect([refused.asked, refused.stderr]).toEqual([[], expect.stringContaining('authority_chain_invalid')]);
+  expect(refused.stderr).toMatch(/exactly\s+two\s+certificates/);
   expect((await rotate(certificate + key + certificate)).asked).toMatchObject([
     { body: { chain: `${certificate}\n${certificate}` } },
   ]);

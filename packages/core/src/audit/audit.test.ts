@@ -183,7 +183,11 @@ describe('an export', () => {
     expect(await verify(bytes)).toBe('done');
     const codes = new Set<string>();
     for (let round = 0; round < 2_000; round += 1) for (const change of changes) codes.add(await verify(change()));
-    expect(codes).toEqual(new Set(['audit_export_invalid', 'audit_checkpoint_invalid']));
+    expect(codes).toEqual(new Set(['audit_export_invalid', 'audit_export_unrecognized', 'audit_checkpoint_invalid']));
+  });
+
+  it.each(['', 'text', 'text\n', '{"records":[]}\n'])('is told apart from the file %j', async (text) => {
+    expect(await verify(Buffer.from(text))).toBe('audit_export_unrecognized');
   });
 
   it('that the hub signed again fails only against the audit checkpoint of a host', async () => {

@@ -54,9 +54,11 @@ export async function verifyAuditExport(
       start = end + 1;
     }
     rest = bytes.subarray(start);
-    if (rest.length > limits.auditLineBytes) throw invalid('a line is too long');
+    if (rest.length > limits.auditLineBytes) break;
   }
-  if (reader === undefined || rest.length > 0) throw invalid('the file is incomplete');
+  if (reader === undefined) throw new RollcallError('audit_export_unrecognized');
+  if (rest.length > limits.auditLineBytes) throw invalid('a line is too long');
+  if (rest.length > 0) throw invalid('the file is incomplete');
   return reader.end();
 }
 
@@ -67,7 +69,7 @@ class RecordReader {
   readonly #hosts: HostCheckpoint[];
 
   constructor(header: Uint8Array, { trust, after, hosts }: ExpectedExport) {
-    const { signed, tree } = withErrorCode('audit_export_invalid', () => parseHeader(header));
+    const { signed, tree } = withErrorCode('audit_export_unrecognized', () => parseHeader(header));
     this.#checkpoint = verifyAuditCheckpoint(signed, trust);
     const canonical = encodeExportHeader(this.#checkpoint.signed, tree.size, tree.subtrees.map(encodeBase64url));
     if (!equalBytes(header, utf8(canonical))) throw invalid('the first line was changed');
