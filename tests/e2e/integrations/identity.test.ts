@@ -160,7 +160,7 @@ for (const service of services) {
       expect(await signedBy('old')).toEqual(ACCEPTED);
     });
 
-    it.runIf(/Go|Python/.test(service.name))('accepts every host of its trust domain with a function', async () => {
+    it('accepts every host of its trust domain with a function', async () => {
       const callFrom = (domain: string) => callAs(leaf([`URI=spiffe://${domain}/host/new-1/caller`]));
       expect(await callFrom('fleet.example')).toBe('ok');
       expect(await callFrom('fleet.example.org')).toBe('client refused');

@@ -5,7 +5,8 @@ import { Identity } from '../../../../integrations/typescript/identity.ts';
 
 const identity = new Identity(process.argv[2] ?? '');
 const agent = identity.createAgent(['/host/web-7/listener']);
-const server = identity.createServer(['/service/control-plane'], ({ url = '/' }, response) => {
+const isAllowed = (id: string) => /^\/(service\/control-plane|host\/[^/]+\/caller)$/.test(id);
+const server = identity.createServer(isAllowed, ({ url = '/' }, response) => {
   if (url === '/') response.end('ok');
   else
     get(`https://127.0.0.1:${url.slice(1)}`, { agent }, (answer) => answer.pipe(response)).on('error', () =>
