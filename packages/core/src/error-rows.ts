@@ -23,10 +23,10 @@ export const rows = {
   malformed_auth_method: [400, 2, 'Unknown auth method.', 'Use shared-token, host-token or mtls.'],
   malformed_token: [400, 2, 'Invalid token.', 'Copy the whole token. Its prefix or its checksum is wrong.'],
   malformed_key: [400, 2, 'Invalid key.', 'A key must have the length of its suite, be canonically encoded, and contain no low-order point.'],
-  malformed_time: [400, 2, 'Invalid time.', 'Use RFC 3339 in UTC (2026-01-31T14:00:00Z) or a duration (90s, 10m, 24h, 7d).'],
+  malformed_time: [400, 2, 'Invalid time.', 'Use a duration (90s, 10m, 24h, 7d). An option that takes a time also accepts RFC 3339 in UTC (2026-01-31T14:00:00Z).'],
   malformed_file: [400, 2, 'The file has unexpected contents.', 'Compare it with the output of `rollcall hub status`, or create it again.'],
   byte_order_mark: [400, 2, 'The file starts with a UTF-8 byte-order mark.', 'Save it as plain UTF-8 without the mark.'],
-  weak_secret: [400, 2, 'The value is too short for a secret.', 'A master key needs at least 32 bytes: `openssl rand -base64 48`.'],
+  weak_secret: [400, 2, 'The value is too short for a secret.', 'A master key needs 32 bytes, and a shared token 22 characters. To import a shorter token that is in use, add --weak.'],
 
   // --- Deliveries and hub keys
   open_failed: [400, 1, 'Decryption failed.', 'The data is for another recipient or version, or was changed.'],
@@ -36,11 +36,11 @@ export const rows = {
   hub_key_serial_too_low: [409, 1, 'The new hub key needs a higher serial than all earlier hub keys.', 'Check the clock of the signing machine, or sign again with a --serial above the highest serial that this error shows.'],
   hub_key_blocked: [409, 3, 'Some online hosts or replicas do not know the new TLS key yet.', 'Wait for their next heartbeat. After a leak, add --now: agents then fetch the key after one failed connection.'],
   unknown_hub_key: [400, 1, 'The pinned hub root did not sign this hub key, or a newer hub key was already seen.', 'Compare the hub root of this host with `rollcall hub status`.'],
-  delivery_malformed: [400, 1, 'Invalid delivery.', 'Compare it with docs/reference/protocol.md.'],
+  delivery_malformed: [400, 1, 'Invalid delivery.', 'Nothing was applied. Compare the versions of hub and agent, and check the proxies between them.'],
   delivery_other_host: [400, 1, 'The delivery is for another host.', 'Nothing was applied. Check the proxies between hub and host.'],
   delivery_unknown_recipient: [400, 1, 'The delivery is encrypted to a key that this host does not have.', 'Compare `rollcall pin show HOST` with `rollcall agent status`.'],
-  delivery_replayed: [400, 1, 'The delivery is older than the one this host has already applied.', 'Nothing was applied. This happens when the hub was started from an old backup: see "Restored databases" in SECURITY.md.'],
-  delivery_unknown_hub_key: [400, 1, 'The pinned hub root did not sign the hub key of this delivery.', 'Compare the hub root of this host with `rollcall hub status`.'],
+  delivery_replayed: [400, 1, 'The delivery is older than the one this host has already applied.', 'Nothing was applied. If the hub was restored from a backup, finish the steps in docs/operations/backup.md.'],
+  delivery_unknown_hub_key: [400, 1, 'The pinned hub root did not sign the hub key of this delivery.', 'Nothing was applied. Check if the hub was restored with old keys: docs/operations/hub-keys.md.'],
   delivery_bad_signature: [400, 1, 'The delivery has an invalid signature.', 'Nothing was applied. Check the proxies between hub and host.'],
   delivery_unopenable: [400, 1, 'The delivery cannot be decrypted for this host, secret and version.', 'Nothing was applied. Check the proxies between hub and host.'],
   delivery_contradicts: [400, 1, 'The decrypted delivery contradicts its envelope.', 'Nothing was applied. Compare the versions of hub and agent.'],
@@ -53,7 +53,7 @@ export const rows = {
   malformed_certificate_request: [400, 2, 'Invalid certificate request.', 'Send one PKCS #10 request in DER, signed with ECDSA by its own key, with extension requests only.'],
   malformed_spiffe_id: [400, 2, 'Invalid SPIFFE id for this trust domain.', 'Use spiffe://TRUST-DOMAIN/PATH, with the domain in lower case.'],
   unusable_subject_key: [400, 2, 'Certificates require a P-256 or P-384 key.', 'Create a key: `openssl ecparam -name prime256v1 -genkey`.'],
-  unusable_authority: [503, 3, 'The certificate authority cannot issue certificates right now.', 'Its certificate expires too soon, is not valid yet, was revoked, or belongs to another key. Run `rollcall doctor` on the hub.'],
+  unusable_authority: [503, 3, 'The certificate authority cannot issue certificates right now.', 'Its certificate expires too soon, is not valid yet, was revoked, or belongs to another key. Run `rollcall doctor --config FILE` on the hub.'],
   authority_chain_invalid: [400, 2, 'The hub cannot use this intermediate and root.', 'Pass the file that the sign command wrote. Sign the output of the latest `rollcall authority request` with `rollcall authority sign REQUEST`, on a machine with a correct clock.'],
   authority_not_requested: [409, 1, 'An authority rotation needs a signed request.', 'Run `rollcall authority request`, then `rollcall authority sign REQUEST`, then `rollcall authority rotate CHAIN`.'],
   new_root_required: [409, 1, 'A key under this root has leaked, and works as long as hosts trust the root.', 'Sign the request again with `rollcall authority sign REQUEST --new-root FILE --trust-domain NAME`.'],
@@ -155,7 +155,7 @@ export const rows = {
   empty_registry: [409, 3, 'No hosts are registered.', 'Add a host first.'],
   hub_time_jumped: [503, 3, 'The hub\'s clock is unconfirmed, and a deadline may already have passed.', 'If the clock is right, run `rollcall hub accept-time`. If it is wrong, correct it.'],
 
-  trust_unconfirmed: [503, 3, 'The database may have been restored from a backup. The hub refuses changes until an operator accepts it.', 'Review the differences and accept the database: `rollcall hub accept-restore`.'],
+  trust_unconfirmed: [503, 3, 'The database may have been restored from a backup. The hub refuses changes until an operator accepts it.', 'After a failover, read docs/operations/postgresql.md first. Otherwise review and accept: `rollcall hub accept-restore`.'],
   trust_record_unwritable: [503, 3, 'The hub cannot write its trust record, so a restore would undo this step unnoticed.', 'Nothing was changed. Check the disk, owner and mode of `trust_record`, then try again. Rotations with --reason leak do not wait for it.'],
 
   // --- Hub: database and startup
@@ -218,7 +218,7 @@ export const rows = {
   file_loose_mode: [500, 2, 'Other users can read a file that contains a secret.', 'Run `chmod 600` on the file.'],
 
   // --- Audit log
-  audit_checkpoint_invalid: [400, 1, 'The audit checkpoint is damaged, or no accepted hub key signed it.', 'Use the hub-root file of this hub, from before any later rotation of its keys.'],
+  audit_checkpoint_invalid: [400, 1, 'The audit checkpoint is damaged, or no accepted hub key signed it.', 'Use the hub-root file of this hub. If its keys were rotated after the export, use a copy from before that rotation.'],
   audit_checkpoint_unavailable: [503, 1, 'The hub has no audit checkpoint right now.', 'Try again. After a restore, run `rollcall hub accept-restore` first.', 'retry'],
   audit_export_invalid: [400, 1, 'The export does not match its audit checkpoint.', 'Export the log again. If that fails too, the records in the database were changed or lost.'],
   audit_export_unrecognized: [400, 1, 'The file is not an audit export, or its first line is damaged.', 'Pass the unchanged file that `rollcall audit export` wrote.'],
@@ -232,7 +232,7 @@ export const rows = {
   backup_corrupt: [400, 1, 'The file is not a backup, or it is corrupt or incomplete.', 'Nothing was restored. Use another backup. If the file is the checkpoint, add --backup-only.'],
   database_migrating: [409, 2, 'The move from SQLite to PostgreSQL was interrupted.', 'Repeat `rollcall hub migrate-database`.'],
   database_migrated: [409, 2, 'The data of this hub has moved to PostgreSQL.', 'Start the hub with --database URL, or set `database:` in its configuration file.'],
-  database_copy_differs: [500, 1, 'The copy in PostgreSQL differs from the SQLite database, so it was discarded.', 'Check that the new database has the encoding UTF8, and run `rollcall doctor` on the SQLite database.'],
+  database_copy_differs: [500, 1, 'The copy in PostgreSQL differs from the SQLite database, so it was discarded.', 'Check that the new database has the encoding UTF8, and check the SQLite database with `rollcall doctor --dir DIR`.'],
   database_not_empty: [409, 2, 'This command needs an empty database.', 'Stop the hub. For SQLite, move hub.db and hub.db-wal to another directory. For PostgreSQL, create a new database.'],
 
   // --- Upgrades

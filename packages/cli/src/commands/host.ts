@@ -292,7 +292,7 @@ function formatKnownSecrets(answer: HostChangeAnswer, view: View): string[] {
     ...(others.length === 0
       ? []
       : wrap(
-          `The host still knows ${others.join(', ')}. Rotate each shared token to revoke its access: \`rollcall rotation start ${others[0]} --reason leak --deadline 24h\``,
+          `The host may still know ${others.join(', ')}. Rotate each shared token to revoke its access: \`rollcall rotation start ${others[0]} --reason leak --deadline 24h\``,
           view.width,
         )),
   ];

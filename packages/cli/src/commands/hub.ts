@@ -140,11 +140,15 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
     const differences = formatRestore(found);
     const question = [
       ...differences,
+      'Accepting replaces the checkpoint. If a failover lost hosts or versions, answer no and restore a backup first.',
       'Accept this database? This makes the changes above, stops any rollout, turns off first use, and revokes all join tokens and the credentials of earlier incarnations.',
     ].join('\n');
     await context.confirm(question, yes === undefined ? {} : { yes });
     const answer = await client.call(routes.acceptRestore);
-    return { json: answer, text: [...differences, 'The hub accepted the restored database.'] };
+    return {
+      json: answer,
+      text: [...differences, 'The hub accepted the restored database, and revoked all unused join tokens.'],
+    };
   },
 });
 
@@ -228,8 +232,10 @@ function formatStatus(answer: HubStatusAnswer, view: View): string[] {
     cells: [
       check.ok ? { text: 'ok', paint: style.good } : { text: 'FAILS', paint: style.bad },
       check.name,
-      check.detail,
+      check.ok ? check.detail : '',
     ],
+    // The table would shorten the cause and the fix.
+    below: check.ok ? [] : wrap(check.detail, view.width - 2).map((line) => `  ${line}`),
   }));
   return [
     ...formatFields(

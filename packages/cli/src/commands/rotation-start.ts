@@ -26,7 +26,7 @@ export const reasonOption: VerbOptions = {
 
 export const deadlineOption: VerbOptions = {
   flags: '--deadline <time>',
-  description: 'with --reason leak: when verifiers stop accepting the old version',
+  description: 'with --reason leak: when verifiers stop accepting the old version (required; 7d by default for master)',
 };
 
 export const autoOption: VerbOptions = {

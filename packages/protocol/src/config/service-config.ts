@@ -101,7 +101,7 @@ export const serviceTable = {
     key: 'listen',
     kind: loopback,
     about: 'Loopback address that only verifies tokens. Every program on the host can connect to it.',
-    example: '127.0.0.1:7446',
+    example: '127.0.0.1:7448',
   },
 } as const;
 
