@@ -55,7 +55,7 @@ export const agentRows = {
   // --- Agent: token files
   token_file_in_the_way: [409, 3, 'Something else exists at the path of a token file. The agent left it unchanged.', 'Move it aside, or use another path. The agent writes the file within seconds.'],
   token_file_drifted: [409, 3, 'A token file was modified outside the agent. The agent did not overwrite it.', 'Find out what modified it, then remove the link. The agent rewrites the file within seconds.'],
-  token_file_newer: [409, 3, 'A token file has a newer version than the agent\'s state, which may come from a backup. The agent did not overwrite it.', 'Keep the file: it is newer than the agent\'s state. Restore the connection to the hub and wait.'],
+  token_file_newer: [409, 3, 'A token file has a newer version than the agent\'s state, which may come from a backup. The agent did not overwrite it.', 'Keep the file, and restore the connection to the hub. If the hub was restored too, run `rollcall secret adopt` there. Remove the link only if other hosts use the older version.'],
   token_file_dropped: [409, 3, 'The token is no longer assigned to this host, so the agent removed its token file.', 'Remove the token file from the configuration, or give the host the token again: `rollcall secret assign NAME HOST` on the hub.'],
   token_file_parent_missing: [500, 1, 'The directory for a token file does not exist.', 'Create it. The agent writes the file within a minute.', 'retry'],
   token_file_parent_unsafe: [500, 2, 'Other users can change a directory in the path of a token file. Nothing was written or removed.', 'Every directory in the path must belong to root or the agent\'s user, and must not be writable by others. `rollcall doctor --config FILE` names the directory and the fix.'],

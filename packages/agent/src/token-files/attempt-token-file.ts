@@ -9,6 +9,7 @@ import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
 import { type DesiredPorts, desiredState, templateNames } from './desired-token-file.ts';
 import { inspectTokenFile, type LiveTokenFile, readLiveToken } from './live-token-file.ts';
 import {
+  highestKnownToHub,
   isAsWritten,
   planTokenFile,
   type TokenFileDecision,
@@ -62,7 +63,7 @@ export async function attemptTokenFile(
   try {
     live = await inspectTokenFile(ports.files, tokenFile.path);
     const wanted = await desiredState(ports, tokenFile, at.held ?? at.identity);
-    const decision = planTokenFile(wanted, record, live, at.isConfirmed);
+    const decision = planTokenFile(wanted, record, live, highestKnownToHub(at.held, at.isConfirmed));
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
     if (decision === 'write' && wanted !== undefined) {

@@ -96,8 +96,8 @@ describe('a token file', () => {
     ['is blocked even before its secret is delivered', undefined, undefined, foreign, 'in_the_way'],
     ['is blocked by a foreign link', wanted, undefined, elsewhere, 'in_the_way'],
   ])('%s', (_what, want, remembered, live, decision) => {
-    expect(planTokenFile(want, remembered, live, true)).toBe(decision);
-    expect(planTokenFile(want, remembered, live, false)).toBe(decision);
+    expect(planTokenFile(want, remembered, live, 4)).toBe(decision);
+    expect(planTokenFile(want, remembered, live, 0)).toBe(decision);
   });
 
   const unknown = (version: number): LiveTokenFile => ({ ...olderTarget, content: { ...content, version } });
@@ -111,8 +111,9 @@ describe('a token file', () => {
     ['an earlier version', wanted, record, unknown(1), 'drifted', 'drifted'],
     ['a later version that this agent wrote', next, record, beforeRollback, 'write', 'write'],
     ['a later version that this agent was writing', wanted, writing, unknown(3), 'write', 'write'],
-  ])('with %s, before and after the hub confirms the state', (_what, want, remembered, live, before, after) => {
-    expect(planTokenFile(want, remembered, live, false)).toBe(before);
-    expect(planTokenFile(want, remembered, live, true)).toBe(after);
+  ])('with %s, before and after the hub names that version', (_what, want, remembered, live, before, after) => {
+    expect(planTokenFile(want, remembered, live, 0)).toBe(before);
+    expect(planTokenFile(want, remembered, live, 2)).toBe(before);
+    expect(planTokenFile(want, remembered, live, 4)).toBe(after);
   });
 });

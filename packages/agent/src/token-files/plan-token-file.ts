@@ -1,5 +1,6 @@
 /** Decides what to do with a token file, given the desired content, the record of the last write, and the files on disk. */
 
+import type { Assignment } from '@rollcall/core/seal';
 import type { LiveTokenFile } from './live-token-file.ts';
 import type { Projection } from './project-assignment.ts';
 
@@ -43,13 +44,13 @@ export type TokenFileDecision = 'nothing' | 'write' | 'remove' | 'drifted' | 'ne
 
 /**
  * `record` must belong to this path. `wanted` is `undefined` until the hub delivers the secret, and `dropped` once the
- * hub withdraws it. `isConfirmed`: the hub has confirmed the agent's state since the agent started.
+ * hub withdraws it. `knownToHub`: see `highestKnownToHub`.
  */
 export function planTokenFile(
   wanted: WantedTokenFile | 'dropped' | undefined,
   record: TokenFileRecord | undefined,
   live: LiveTokenFile,
-  isConfirmed: boolean,
+  knownToHub: number,
 ): TokenFileDecision {
   const written = record?.written;
   const isKnown = written !== undefined || record?.writing !== undefined;
@@ -59,7 +60,7 @@ export function planTokenFile(
   // A link with our naming scheme but no record is safe to replace: an earlier agent lost its state directory.
   if (live.kind === 'link' && !isKnown && !live.isOurName) return 'in_the_way';
   if (wanted === undefined) return 'nothing';
-  if (!isConfirmed && isNewer(wanted, record, live)) return 'newer';
+  if (isNewer(Math.max(wanted.projection.version, knownToHub), record, live)) return 'newer';
   // A missing file is not drift. For example, a tmpfs is empty after every boot.
   if (live.kind === 'absent' || written === undefined || record?.writing !== undefined) return 'write';
   if (written.wanted !== wantedKey(wanted)) return 'write';
@@ -68,11 +69,22 @@ export function planTokenFile(
   return written.epoch === epoch && written.revision === revision ? 'drifted' : 'write';
 }
 
+/**
+ * The highest version that the hub is known to have. The hub may be restored too, so its confirmation covers only the
+ * versions in the assignment. `isConfirmed`: the hub has confirmed the agent's state since the agent started.
+ */
+export function highestKnownToHub(held: Assignment | undefined, isConfirmed: boolean): number {
+  if (!isConfirmed) return 0;
+  // An identity has no assignment.
+  if (held === undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(0, ...[...held.accept, ...(held.refuse ?? [])].map(({ version }) => version));
+}
+
 /** A later version in a directory that the record does not know suggests that the state comes from a backup. */
-function isNewer({ projection }: WantedTokenFile, record: TokenFileRecord | undefined, live: LiveTokenFile): boolean {
+function isNewer(known: number, record: TokenFileRecord | undefined, live: LiveTokenFile): boolean {
   if (live.kind !== 'link' || live.target === record?.written?.directory || live.target === record?.writing)
     return false;
-  return (live.content?.version ?? 0) > projection.version;
+  return (live.content?.version ?? 0) > known;
 }
 
 export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boolean {

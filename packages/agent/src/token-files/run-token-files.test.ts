@@ -263,7 +263,7 @@ describe('a token file changed outside the agent', () => {
     expect(ours().length).toBeLessThanOrEqual(2);
   });
 
-  it('to a newer version is kept only until the hub confirms the state', async () => {
+  it('to a newer version is kept until a confirmed assignment names that version', async () => {
     const first = run([web()], [tokenAssignment({ versions: [2], send: 2, revision: 2 })]);
     await first.until('web', { state: 'reloaded', version: 2 });
     await first.stop();
@@ -271,7 +271,14 @@ describe('a token file changed outside the agent', () => {
     const second = run([web()], [one]);
     await second.until('web', { problem: 'token_file_newer' });
     second.tokenFiles.confirm();
-    await second.until('web', { state: 'reloaded', version: 1 });
+    await second.nextMinute();
+    await second.until('web', { problem: 'token_file_newer' });
+    expect(contentAt(place.path)).toMatchObject({ send: tokenText(2) });
+    await second.stop();
+    const third = run([web()], [tokenAssignment({ versions: [2, 1], send: 1, revision: 3 })]);
+    await third.until('web', { problem: 'token_file_newer' });
+    third.tokenFiles.confirm();
+    await third.until('web', { state: 'reloaded', version: 1 });
   });
 });
 
