@@ -59,7 +59,14 @@ export async function readStorage(context: Context, options: SettingOptions) {
 
 type Restored = Awaited<ReturnType<HubPackage['restoreHub']>>;
 
-function formatRecovered({ checkpointAt, recovered }: Restored, view: View): string[] {
+const whyUnused = {
+  missing: 'it does not exist',
+  not_newer: 'it is not newer than the backup. The hub writes it up to a minute after a change',
+} as const;
+
+function formatRecovered({ checkpointAt, unusedCheckpoint: unused, recovered }: Restored, view: View): string[] {
+  if (unused)
+    return wrap(`The checkpoint ${unused.file} was not used, because ${whyUnused[unused.because]}.`, view.width);
   if (checkpointAt === null) return [];
   const fields = [...Map.groupBy(recovered, ({ action }) => action)].map(
     ([action, records]) => [action, formatNames([...new Set(records.map(({ target }) => target))])] as const,

@@ -194,6 +194,17 @@ it('reports a permission error for another user’s socket', async () => {
   expect(run.stderr).toContain('permission denied');
 });
 
+it('rollcall hub restore says why it did not use the checkpoint', async () => {
+  const restored = { backupAt: '2026-12-21T02:00:00.000Z', checkpointAt: null, recovered: [], lostAuditRecords: 0 };
+  const hub: HubPackage = {
+    ...(await fakeHub().parts['@rollcall/hub']()),
+    restoreHub: async () => ({ ...restored, lost: null, unusedCheckpoint: { file: '/c', because: 'not_newer' } }),
+  };
+  const parts = { '@rollcall/hub': async () => hub };
+  const { stdout } = await transcript(['hub', 'restore', 'night.backup', '--dir', made.dir], { parts });
+  expect(stdout).toContain('The checkpoint /c was not used, because it is not newer than the backup.');
+});
+
 it.each([null, { changes: 0, versions: [] }])(
   'rollcall hub restore warns about operators only without a trust record: %j',
   async (lost) => {

@@ -23,6 +23,8 @@ export interface RestoreResult {
   readonly backupAt: string;
   /** `null`: no checkpoint was used. */
   readonly checkpointAt: string | null;
+  /** Why no checkpoint was used. Absent if one was used, and with `--backup-only`. */
+  readonly unusedCheckpoint?: { readonly file: string; readonly because: 'missing' | 'not_newer' };
   /** The audit records after the backup, from the checkpoint. */
   readonly recovered: readonly { readonly action: string; readonly target: string }[];
   readonly lostAuditRecords: number;
@@ -35,6 +37,8 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
   const backup = await readKnownSchema(storage, file);
   const checkpoint = isBackupOnly ? undefined : await findNewerCheckpoint(storage, backup);
   const newest = checkpoint ?? backup;
+  const because = exists(paths.checkpoint) ? 'not_newer' : 'missing';
+  const unused = isBackupOnly || checkpoint ? {} : ({ unusedCheckpoint: { file: paths.checkpoint, because } } as const);
   const dir = dirname(paths.database);
   if (!exists(dir)) {
     createPrivateDirectory(dir);
@@ -62,7 +66,8 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
       // The files come before the commit, so that no crash leaves a restored database that needs no confirmation.
       const record = await requireConfirmation(storage);
       if (newest.hubRoot !== null && !exists(paths.hubRoot)) await replaceFile(paths.hubRoot, utf8(newest.hubRoot));
-      return { ...details, recovered, lost: record === undefined ? null : await findLost(tx, record, newest.position) };
+      const lost = record === undefined ? null : await findLost(tx, record, newest.position);
+      return { ...details, ...unused, recovered, lost };
     });
   } finally {
     await close();
