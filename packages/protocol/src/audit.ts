@@ -115,7 +115,14 @@ export const restoreAnswer = Type.Object({
   ),
   /** Operators whose token in the database was revoked later. */
   operators: Type.Array(name()),
-  versions: Type.Array(Type.Object({ secret: name(), version: count(1) })),
+  versions: Type.Array(
+    Type.Object({
+      secret: name(),
+      version: count(1),
+      /** The hub itself does `finish` and `roll_back`. The operator does `adopt`, `rotate` and `disable`. */
+      action: Type.Optional(Type.Enum(['finish', 'roll_back', 'adopt', 'rotate', 'disable', 'none'])),
+    }),
+  ),
   /** Changes that the hub repeats from the trust record. */
   lost: Type.Optional(Type.Array(lostChange)),
 });

@@ -158,6 +158,17 @@ const repeatedChanges = {
   auth_method: 'set the later rule for',
 } as const;
 
+function adviseRevoked({ secret, version, action = 'none' }: RestoreAnswer['versions'][number]): string {
+  return {
+    finish: 'The hub moves its rotation to the disable phase.',
+    roll_back: 'The hub rolls its rotation back.',
+    adopt: `Next, run \`rollcall secret adopt ${secret} --file tokens.json\`. If no host has that file, rotate ${secret}.`,
+    rotate: `Next, rotate ${secret}.`,
+    disable: `Next, run \`rollcall secret disable ${secret} --version ${version}\`.`,
+    none: 'The hub keeps rejecting it.',
+  }[action];
+}
+
 function formatRestore({ problem, recorded, found, hosts, operators, versions, lost = [] }: RestoreAnswer): string[] {
   return [
     problem === 'missing' || problem === 'unreadable'
@@ -169,10 +180,7 @@ function formatRestore({ problem, recorded, found, hosts, operators, versions, l
     ),
     ...lost.map(({ kind, host, name }) => `  ${host ?? 'the fleet'}: ${repeatedChanges[kind]} ${name} again.`),
     ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
-    ...versions.map(
-      ({ secret, version }) =>
-        `  ${secret} version ${version} was later revoked. Adopt a lost shared token with \`rollcall secret adopt\`. Otherwise rotate ${secret}, or roll back the rotation that introduced this version.`,
-    ),
+    ...versions.map((row) => `  ${row.secret} version ${row.version} was later revoked. ${adviseRevoked(row)}`),
   ];
 }
 

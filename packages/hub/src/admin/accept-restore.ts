@@ -18,6 +18,7 @@ import { listRegistry } from '../registry/hosts.ts';
 import { findRepairs } from '../registry/recorded-credentials.ts';
 import { refresh } from '../registry/refresh.ts';
 import { readVersions } from '../registry/trust-seen.ts';
+import { actionForRevoked, moveRestoredRotations } from '../rotation/restored-rotations.ts';
 import { issuingOf, listAuthorities, writeAuthority } from '../secrets/authorities.ts';
 import { endTemporaryAccess } from './accept-time.ts';
 import { stopRollout } from './manage-releases.ts';
@@ -32,10 +33,11 @@ export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
     return action === null ? [] : [{ host: id, status, incarnation, lowestIncarnation: lowestIncarnation(id), action }];
   });
   const operators = await listRevokedOperators(hub);
-  const versions = (await readVersions(hub, hub.clock.now())).flatMap(({ secret, version, refused, digest }) => {
-    const recorded = record.versions.get(digest)?.refused ?? null;
-    return recorded !== null && refused === null ? [{ secret, version }] : [];
-  });
+  const versions: RestoreAnswer['versions'] = [];
+  for (const { secret, version, refused, digest } of await readVersions(hub, hub.clock.now())) {
+    if (refused !== null || (record.versions.get(digest)?.refused ?? null) === null) continue;
+    versions.push({ secret, version, action: await actionForRevoked(hub, secret, version) });
+  }
   const lost = (await findRepairs(hub.db, hub.vault, record)).map((repair) => repair.lost);
   return { problem, recorded: record.changes, found: await readLastChange(hub.db), hosts, operators, versions, lost };
 }
@@ -86,6 +88,7 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
   });
   hub.epoch = epoch;
   hub.keys.set({ ...hub.keys.get(), pending: undefined });
+  await moveRestoredRotations(hub, actor);
   await hub.trust.accept();
   await refresh(hub);
   hub.nudgeRotation();

@@ -52,7 +52,7 @@ function listDue(hub: DeliveryHub, entry: HostTrust, held: HeartbeatBody['held']
   for (const assignment of entry.assignments) {
     const { secret, wanted, delivery } = assignment;
     if (wanted === undefined || secret !== (only ?? secret)) continue;
-    if (isDue(wanted, held[secret])) due = [...due, assignment as Due];
+    if (isDue(wanted, held[secret]) && !hasRevokedToken(hub, wanted)) due = [...due, assignment as Due];
     else if (delivery !== null && reusable(hub, entry, assignment) === undefined) assignment.delivery = null;
   }
   return due;
@@ -66,6 +66,14 @@ function isDue(wanted: AssignmentRecord, held: HeartbeatBody['held'][string] | u
   // Skip a withdrawal that the host has already proven.
   if (held === undefined) return !isDrop(wanted) || wanted.ackedRevision !== wanted.revision;
   return held.epoch < wanted.epoch || (held.epoch === wanted.epoch && held.revision < wanted.revision);
+}
+
+/** An assignment in a restored database can contain a token that was disabled since. */
+function hasRevokedToken({ secrets }: DeliveryHub, { secret, accept }: AssignmentRecord): boolean {
+  if (!secretKind(secret).isShared) return false;
+  // Checked first, because asking the trust record takes a digest of each version.
+  if (accept.every((version) => secrets.accepts(secret).includes(version))) return false;
+  return secrets.refused(secret).some((version) => accept.includes(version));
 }
 
 /** The hub encrypts an assignment again at most once a minute. */

@@ -17,7 +17,7 @@ import { setDeadline } from '../rotation/change-rotation.ts';
 import { createSecret } from '../rotation/create-secret.ts';
 import { retireRotation } from '../rotation/retire.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotation/rotation.fixture.ts';
-import { advanceRotation, observeRotations, rollBackRotation, stepRotations } from '../rotation/rotation.ts';
+import { observeRotations, rollBackRotation, stepRotations } from '../rotation/rotation.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { createOperatorSocket, createOperatorTcp } from '../server/operator-listener.ts';
 
@@ -128,7 +128,7 @@ describe('an older copy of the database', () => {
     expect(await codeOf(good.heartbeat(hub, { bearer: stolen }))).toBe('unauthenticated');
     await restore();
     expect(await codeOf(good.heartbeat(hub, { bearer: stolen }))).toBe('unauthenticated');
-    expect((await showRestore(hub)).versions).toEqual([{ secret: 'master', version: 1 }]);
+    expect((await showRestore(hub)).versions).toEqual([{ secret: 'master', version: 1, action: 'rotate' }]);
   });
 
   it('does not accept a version of a shared token that was disabled since', async () => {
@@ -142,7 +142,7 @@ describe('an older copy of the database', () => {
     expect(await probeHub(hub, OLD_TOKEN)).toBe('refused');
     await restore();
     expect(await probeHub(hub, OLD_TOKEN)).toBe('refused');
-    expect((await showRestore(hub)).versions).toEqual([{ secret: 'fleet', version: 1 }]);
+    expect((await showRestore(hub)).versions).toEqual([{ secret: 'fleet', version: 1, action: 'adopt' }]);
   });
 
   it('is reported with the command to continue, even after later changes and another start', async () => {
@@ -189,7 +189,6 @@ describe('a rotation in an older copy of the database', () => {
     await observeRotations(hub, new AbortController().signal);
     while (await stepRotations(hub));
   };
-  const advance = () => codeOf(advanceRotation(hub, 'fleet', undefined, operator));
   const phase = async () => (await findRotation(hub.db, hub.vault, 'fleet'))?.phase;
 
   /** Makes the copy in the accept phase. */
@@ -207,19 +206,18 @@ describe('a rotation in an older copy of the database', () => {
     await runJobs();
   }
 
-  it('continues if its old version was disabled since', async () => {
+  it('finishes if its old version was disabled since', async () => {
     await restoreAfter(async () => {
       const untilMs = hub.clock.now() + HOUR_MS;
       await setDeadline(hub, 'fleet', { untilMs, exclude: ['caller:deploy'] }, operator);
       await hub.wall.advance(HOUR_MS);
     });
-    expect([await advance(), await phase()]).toEqual(['done', 'switch']);
+    await runJobs();
+    expect(await phase()).toBe('done');
   });
 
-  it('does not switch callers to a new version that was rolled back since, and can be rolled back again', async () => {
+  it('rolls back if its new version was disabled since', async () => {
     await restoreAfter(() => rollBackRotation(hub, 'fleet', 'too early', operator));
-    expect([await advance(), await phase()]).toEqual(['phase_blocked', 'accept']);
-    await rollBackRotation(hub, 'fleet', 'its version is refused', operator);
     await runJobs();
     expect(await phase()).toBe('rolled_back');
   });

@@ -68,7 +68,7 @@ export async function adoptTokens(
       offered.map(({ version }) => version),
     );
     const running = rotations.find(isRunning);
-    if (running !== undefined) await endRotation(hub, tx, running, send, actor);
+    if (running !== undefined) await endRotation(hub, tx, running, send, actor, 'adopted');
     await storeVersions(hub, tx, secret, offered, send);
     await hub.clock.save(tx);
     await appendAudit(tx, {
@@ -132,14 +132,21 @@ async function listHolders(hub: Hub, secret: string, offered: readonly VersionRe
 }
 
 /** Ends the rotation that was running at the time of the backup. */
-async function endRotation(hub: Hub, tx: Tx, running: Rotation, send: number, actor: Actor): Promise<void> {
+export async function endRotation(
+  hub: Hub,
+  tx: Tx,
+  running: Rotation,
+  send: number,
+  actor: Actor,
+  because: string,
+): Promise<void> {
   await hub.callers.forget(tx, running.secret);
   if (isRehearsal(running)) return endVersions(hub, tx, await supersedeRehearsal(hub, tx, running));
   const phase = send === running.from ? 'rolled_back' : 'done';
   const ended: Rotation = { ...running, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
   await storeRotation(hub, tx, ended, running.phase);
   await endVersions(hub, tx, ended);
-  await recordRotation(hub, tx, ended, actor, 'rotation.advanced', { out_of: running.phase, because: 'adopted' });
+  await recordRotation(hub, tx, ended, actor, 'rotation.advanced', { out_of: running.phase, because });
 }
 
 async function storeVersions(hub: Hub, tx: Tx, secret: string, offered: readonly VersionRecord[], send: number) {

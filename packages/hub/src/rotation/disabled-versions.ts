@@ -57,7 +57,7 @@ export async function enableVersion(
     await writeVersion(tx, hub.vault, { ...version, enabledUntilMs: untilMs });
     await hub.clock.save(tx);
     await record(hub, tx, actor, 'version.enabled', version, { until: toTime(untilMs) });
-    await propagate(hub, tx, secret);
+    await propagate(hub, tx, secret, { enables: version.version });
     await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest });
   });
   await refresh(hub);

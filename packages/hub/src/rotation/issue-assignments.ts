@@ -12,6 +12,7 @@ import {
   secretKind,
   stayingVersion,
   withDisabledVersions,
+  withoutRevoked,
 } from '@rollcall/core/rotation';
 import { isDrop, NOTHING } from '@rollcall/core/seal';
 import type { Tx } from '../database/schema.ts';
@@ -29,15 +30,20 @@ export interface IssueOptions {
   readonly switches?: readonly string[];
   /** Issue a revision even if nothing changes, because the host may have lost its state. */
   readonly always?: boolean;
+  /** The version that this transaction enables. The trust record rejects it until the commit. */
+  readonly enables?: number;
 }
 
-/** Issues a new revision to each of these hosts whose assignment changes. Returns whether any changed. */
+/**
+ * Issues a new revision to each of these hosts whose assignment changes. Returns whether any changed. No host gets a
+ * shared token that the trust record rejects.
+ */
 export async function issueAssignments(
   hub: IssuingHub,
   tx: Tx,
   secret: string,
   hosts: readonly string[],
-  { switches = [], always = false }: IssueOptions = {},
+  { switches = [], always = false, enables }: IssueOptions = {},
 ): Promise<boolean> {
   const versions = await listVersions(tx, hub.vault, secret);
   const current = versions.find(({ state }) => state === 'current');
@@ -48,7 +54,9 @@ export async function issueAssignments(
   const rotation = newest !== undefined && isRunning(newest) ? newest : null;
   const now = hub.clock.now();
   const hasOldValue = versions.some(({ version, value }) => version === rotation?.from && value !== undefined);
-  const isOldRevoked = rotation !== null && replacesRevoked(rotation, refusedOf(versions, hub.trust));
+  const revoked = secretKind(secret).isShared ? refusedOf(versions, hub.trust).filter((one) => one !== enables) : [];
+  const trusted = versions.map((one) => (revoked.includes(one.version) ? { ...one, enabledUntilMs: null } : one));
+  const isOldRevoked = rotation !== null && replacesRevoked(rotation, revoked);
   const oldVerifies = rotation === null || (hasOldValue && !isOldRevoked && oldTokenVerifies(rotation, now));
   const assignments = await listAssignments(tx, hub.vault, secret, hosts);
   const switching = new Set(switches);
@@ -56,8 +64,9 @@ export async function issueAssignments(
     const before = assignments.get(host);
     const hadSwitched = rotation !== null && typeof before === 'object' && before.send === rotation.to;
     const switched = hadSwitched || switching.has(host);
-    const ofPhase = assignmentSets(rotation, current.version, { switched }, oldVerifies);
-    const sets = withDisabledVersions(ofPhase, versions, !hasRoomForEnabled(rotation, now), now);
+    const ofPhase = withoutRevoked(assignmentSets(rotation, current.version, { switched }, oldVerifies), revoked);
+    if (ofPhase === null) return [];
+    const sets = withDisabledVersions(ofPhase, trusted, !hasRoomForEnabled(rotation, now), now);
     if (!always && typeof before === 'object' && isSame(before, sets)) return [];
     return [{ host, secret, epoch: hub.epoch, issuedAt: now, ...sets, before }];
   });
@@ -90,8 +99,7 @@ export async function withdrawToken(hub: IssuingHub, tx: Tx, secret: string, hos
 
 /** In a restored database, the old token may be one that was disabled since. Hosts must not start to accept it again. */
 function replacesRevoked(rotation: Rotation, refused: readonly number[]): boolean {
-  const { secret, from } = rotation;
-  return secretKind(secret).isShared && refused.includes(from) && !refused.includes(stayingVersion(rotation));
+  return refused.includes(rotation.from) && !refused.includes(stayingVersion(rotation));
 }
 
 function isSame(a: AssignmentSets, b: AssignmentSets): boolean {

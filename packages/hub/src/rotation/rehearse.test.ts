@@ -265,8 +265,7 @@ it('a restored rehearsal rolls back at once if its version has been disabled sin
   copyFileSync(backup, database);
   hub = await hub.restart();
   await acceptRestore(hub, operator);
-  await stepRotation(hub, 'fleet');
-  expect([await phase(), (await report()).outcome]).toEqual(['reverting', 'canceled']);
+  expect([await phase(), (await report()).outcome]).toEqual(['withdrawing', 'canceled']);
   await expectPutBack();
 });
 

@@ -7,6 +7,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import {
   advanceNeedsRecord,
   assertMayOverwrite,
+  assertMayReturnTo,
   type Batch,
   decideAdvance,
   decideRollback,
@@ -164,6 +165,7 @@ export async function rollBackRotation(
 ): Promise<void> {
   await act(hub, id, async (tx, kind, view) => {
     const after = decideRollback(view.rotation, hub.clock.now());
+    assertMayReturnTo(after.from, hub.secrets.refused(after.secret));
     const ahead = (await listHostsAhead(hub)).get(after.secret) ?? [];
     assertMayOverwrite(ahead, { reason: after.reason, overwrite });
     await reserveLostNumbers(hub, tx, after.secret);

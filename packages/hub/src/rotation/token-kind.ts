@@ -4,6 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import {
   assertMayOverwrite,
+  assertMayReturnTo,
   canaryMs,
   continuesAutomatically,
   decideHandover,
@@ -78,6 +79,7 @@ export const tokenKind: RotationKind<TokenView> = {
     const before = rehearsal === null ? latest : null;
     const decided = decideTokenStart(before, current.version, highest, request, participants, hub.clock.read());
     const ahead = (await listHostsAhead(hub)).get(secret) ?? [];
+    if (isRehearsal(input)) assertMayReturnTo(current.version, hub.secrets.refused(secret));
     // If the trust record rejects the old version, hosts get only the new one, so none of them moves back.
     if (!hub.secrets.refused(secret).includes(current.version)) assertMayOverwrite(ahead, input);
     const rotation = rehearsal === null ? decided : await takeOver(hub, tx, rehearsal, decided);
