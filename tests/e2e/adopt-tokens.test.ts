@@ -91,7 +91,7 @@ it.each([
   const toHub = callAll(['hub']);
   await fleet.waitUntil('all hosts send one token', async () => new Set(hosts.map(world.tokenToSend)).size === 1);
   expect([await ahead(), await world.ask('hub', world.first)]).toEqual([[], 401]);
-  if (row.isSwitching) await succeed(fleet, 'secret', 'disable', 'fleet', '--version', '2');
+  if (row.isSwitching) await succeed(fleet, 'secret', 'disable', 'fleet', '--version', '2', '--yes');
 
   await rotate(world);
   const { from, to } = (await world.rotation()).rotation;

@@ -52,7 +52,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'secret scan': ['scanHosts', 'tokenDigests'],
   'secret dismiss': ['dismissCopy'],
   'secret enable': ['enableVersion'],
-  'secret disable': ['disableVersion'],
+  'secret disable': ['showSecret', 'disableVersion'],
   'secret destroy': ['destroyVersion'],
   'secret delete': ['deleteSecret'],
   'secret verifier': ['listVerifiers', 'changeVerifiers'],

@@ -66,6 +66,8 @@ export const secretRow = Type.Object({
   isMajorityAhead: Type.Optional(Type.Boolean()),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
+  /** While a version is enabled: token files whose programs may not have the current one. Absent if there are none. */
+  outdatedFiles: Type.Optional(Type.Array(Type.Object({ host: hostId(), name: name(), problem: word() }))),
   /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
   recentCallers: Type.Optional(Type.Array(Type.Omit(refusedCaller, ['count', 'since']))),
   /** Shared tokens only, newest first. */

@@ -39,7 +39,7 @@ export const adopt = defineVerb<{ readonly file: string; readonly yes?: boolean 
         `Version ${body.send} of ${secret} is current.`,
         ...enabled.flatMap(({ version, verifyUntil }) => [
           `Version ${version} is accepted until ${formatInstant(verifyUntil, context.view.nowMs)}.`,
-          'When no caller sends it, disable it:',
+          'When `rollcall secret show` lists no sender of it, disable it:',
           `  rollcall secret disable ${secret} --version ${version}`,
         ]),
       ],

@@ -3,6 +3,7 @@
 import { parseSecretName } from '@rollcall/core/keys';
 import { formatInstant } from '@rollcall/core/wording';
 import { routes, type SecretRow } from '@rollcall/protocol';
+import { formatSendersOf } from '../output/secrets.ts';
 import { durationOption } from '../time-option.ts';
 import { defineVerb, type VerbOptions, yesOption } from '../verb.ts';
 import { wholeNumber } from '../whole-number.ts';
@@ -48,14 +49,23 @@ export const enable = defineVerb<VersionOptions & { readonly for: string }>({
   },
 });
 
-export const disable = defineVerb<VersionOptions>({
+export const disable = defineVerb<VersionOptions & YesOptions>({
   usage: 'disable <secret>',
   summary: 'Disable a temporarily enabled version',
+  details: 'Asks first if token files are outdated, or if a service has reported callers that last sent this version.',
   examples: ['rollcall secret disable fleet-token --version 1'],
-  options: [versionOption],
+  options: [versionOption, yesOption],
   run: async (context, [name], options) => {
     const secret = parseSecretName(name);
     const body = { version: readVersion(options) };
+    const shown = await context.hub().call(routes.showSecret, { params: { name: secret } });
+    const senders =
+      find(shown, body.version)?.state === 'enabled' ? formatSendersOf(shown, body.version, context.view) : [];
+    if (senders.length > 0) {
+      context.progress(`Version ${body.version} of ${secret} may still be in use. Its callers will be rejected.`);
+      for (const line of senders) context.progress(line);
+      await context.confirm(`Disable version ${body.version} of ${secret}?`, options);
+    }
     const answer = await context.hub().call(routes.disableVersion, { params: { name: secret }, body });
     return { json: answer, text: [`Version ${body.version} of ${secret} is disabled again.`] };
   },

@@ -210,7 +210,9 @@ describe('a disabled version of a shared token', () => {
   });
 
   it('is disabled again with one command, and destroyed or deleted only with a confirmation', async () => {
-    expect((await transcript(about('disable'), { answers })).asked[0]?.body).toEqual({ version: 1 });
+    expect(
+      (await transcript(about('disable'), { answers: { ...answers, showSecret: secret } })).asked[1]?.body,
+    ).toEqual({ version: 1 });
     expect(await transcript(about('destroy'), { answers })).toMatchObject({ exit: 2, asked: [] });
     expect((await transcript(about('destroy', '--yes'), { answers })).asked[0]?.body).toEqual({ version: 1 });
     const deleting = { answers: { deleteSecret: { name: 'shared-token' } } };

@@ -38,12 +38,37 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     ...formatFields(fields, view),
     ...formatHostsAhead(secret.name, secret, view),
     ...formatReverted(secret.reverted, view),
-    ...formatRecentCallers(secret, view),
+    ...formatOutdatedFiles(secret, view),
+    ...formatRecentCallers(secret.recentCallers, view),
     ...formatRefusedCallers(secret.name, secret.refusedCallers, view),
   ];
 }
 
-function formatRecentCallers({ recentCallers = [] }: SecretRow, view: View): string[] {
+/** Empty if nothing is known to send this enabled version. */
+export function formatSendersOf(secret: SecretRow, version: number, view: View): string[] {
+  const callers = secret.recentCallers?.filter((caller) => caller.version === version);
+  return [...formatOutdatedFiles(secret, view), ...formatRecentCallers(callers, view)];
+}
+
+function formatOutdatedFiles({ outdatedFiles = [] }: SecretRow, view: View): string[] {
+  if (outdatedFiles.length === 0) return [];
+  const rows = outdatedFiles
+    .slice(0, limits.outputListRows)
+    .map(({ host, name, problem }) => ({ cells: [host, name, problem] }));
+  const more = outdatedFiles.length - rows.length;
+  return [
+    '',
+    view.style.warn('Programs that read these token files may still send the enabled version:'),
+    ...formatTable(
+      [{ title: 'HOST', elastic: 16 }, { title: 'TOKEN FILE', elastic: 16 }, { title: 'STATE' }],
+      rows,
+      view.width,
+    ),
+    ...(more > 0 ? [`… and ${more} more (see --json)`] : []),
+  ];
+}
+
+function formatRecentCallers(recentCallers: SecretRow['recentCallers'] = [], view: View): string[] {
   if (recentCallers.length === 0) return [];
   const rows = keepFairly(recentCallers, limits.outputListRows, reporterOf).map(
     ({ userAgent, address, verifier, version, lastAt }) => ({

@@ -124,3 +124,12 @@ it('gives no host an enabled version that was disabled since, until it is enable
   await joined.heartbeat(hub);
   expect(accepted(joined)).toEqual([2, 1]);
 });
+
+it('names unreloaded token files while a version is enabled', async () => {
+  await rotateUntil('done');
+  const file = { name: 'worker', secret: 'fleet', state: 'unreloaded', version: 2, revision: 1, digest: null } as const;
+  await host.heartbeat(hub, { body: { tokenFiles: [file] } });
+  expect((await showSecret(hub, hub.db, 'fleet')).outdatedFiles).toBeUndefined();
+  const { outdatedFiles } = await enableVersion(hub, 'fleet', { version: 1, forMs: HOUR_MS }, operator);
+  expect(outdatedFiles).toEqual([{ host: 'web-1', name: 'worker', problem: 'unreloaded' }]);
+});

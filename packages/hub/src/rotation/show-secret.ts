@@ -10,6 +10,7 @@ import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
 import { type AheadHub, showHostsAhead } from './hosts-ahead.ts';
+import { showOutdatedFiles } from './outdated-files.ts';
 import { type RevertedHub, showReverted } from './show-reverted.ts';
 
 type SecretHub = RevertedHub & AheadHub & Pick<Hub, 'clock' | 'recentCallers' | 'refused'>;
@@ -22,6 +23,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   return {
     ...row,
     ...(await showHostsAhead(hub, name)),
+    ...(await showOutdatedFiles(hub, row)),
     recentCallers: recent.map(({ atMs, ...caller }) => ({ ...caller, lastAt: toTime(atMs) })),
     refusedCallers: row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version)),
   };
