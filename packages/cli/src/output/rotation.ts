@@ -101,23 +101,14 @@ export function isDisabling({ secret }: RotationRow): boolean {
   return disablings.includes(secret);
 }
 
-function formatProgress(status: RotationStatus): string {
-  const { rotation, progress } = status;
-  const { switched, proven, total, accepting } = progress;
+function formatProgress({ rotation, progress: { switched, proven, total, accepting } }: RotationStatus): string {
   if (isDisabling(rotation)) {
     const stronger = disabledBy(rotation) === 'host-token' ? 'a certificate' : 'a host token';
     return `${proven} of ${total} seen with ${stronger}; ${accepting} may use one`;
   }
-  return `${formatSwitched(status)} (${switched} told to); ${formatAccepting(status)}`;
-}
-
-function formatSwitched({ progress }: RotationStatus): string {
-  return `${progress.proven} of ${countOf(progress.total, 'host')} switched`;
-}
-
-function formatAccepting({ rotation, progress: { accepting } }: RotationStatus): string {
   const who = countOf(accepting, rotation.secret === AUTHORITY ? 'host' : 'verifier');
-  return `${who} ${accepting === 1 ? 'accepts' : 'accept'} both`;
+  const accepts = accepting === 1 ? 'accepts' : 'accept';
+  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to); ${who} ${accepts} both`;
 }
 
 /** Lists the callers that used the old version, such as a forgotten cron job. */
@@ -239,9 +230,11 @@ export function formatRotations(rotations: readonly RotationRow[], view: View): 
 
 /** One line for a log or a pipe. */
 export function formatBrief(status: RotationStatus): string {
-  const { rotation, blockers, cutOff } = status;
+  const { rotation, progress, blockers, cutOff } = status;
   const { phase } = rotation;
-  const summary = phase === 'accept' ? formatAccepting(status) : formatSwitched(status);
+  // Without nouns, so that the line fits 80 columns after a time.
+  const summary =
+    phase === 'accept' ? `${progress.accepting} accept both` : `${progress.proven} of ${progress.total} switched`;
   const running = isEnded(phase) ? '' : `, ${summary}, ${countOf(blockers.length, 'blocker')}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;
