@@ -56,6 +56,8 @@ export class Ledger {
   readonly #activeUntil = new Map<string, number>();
   /** Until when each key was pinned, by `host fingerprint`. */
   readonly #pinnedUntil = new Map<string, number>();
+  /** By host: the key of its latest key rotation. The trust record keeps that key pinned after a restore. */
+  readonly #rotatedKeys = new Map<string, string>();
   /** Until when each incarnation was current, by `host incarnation`. */
   readonly #incarnationUntil = new Map<string, number>();
   readonly #bearers = new Map<string, string>();
@@ -78,9 +80,10 @@ export class Ledger {
       if (status === 'active') this.#activeUntil.set(id, Number.POSITIVE_INFINITY);
       else if (this.#activeUntil.get(id) === Number.POSITIVE_INFINITY) this.#activeUntil.set(id, nowMs);
     }
+    if (before !== undefined) this.#readRotatedKeys(snapshot, before);
     noteUntil(
       this.#pinnedUntil,
-      [...snapshot.pins].map(([host, fingerprint]) => `${host} ${fingerprint}`),
+      [...snapshot.pins, ...this.#rotatedKeys].map(([host, fingerprint]) => `${host} ${fingerprint}`),
       nowMs,
     );
     noteUntil(
@@ -91,6 +94,14 @@ export class Ledger {
     for (const { host, epoch, revision, accept, send } of snapshot.assignments.values()) {
       const key = `${host} ${epoch} ${revision}`;
       this.issued.set(key, (this.issued.get(key) ?? new Set()).add(`${accept} ${send}`));
+    }
+  }
+
+  #readRotatedKeys(snapshot: StoreSnapshot, before: StoreSnapshot): void {
+    for (const [host, { incarnation }] of snapshot.hosts) {
+      const [former, pin] = [before.pins.get(host), snapshot.pins.get(host)];
+      if (pin === undefined || before.hosts.get(host)?.incarnation !== incarnation) this.#rotatedKeys.delete(host);
+      else if (former !== undefined && former !== pin) this.#rotatedKeys.set(host, pin);
     }
   }
 
