@@ -36,6 +36,7 @@ export function describeFailure(thrown: unknown): Failure {
 /** The mistakes that an operator can make with the file for `rollcall authority rotate`. */
 const chainReasons: ReadonlyMap<unknown, string> = new Map([
   ['not_two_certificates', 'the file must contain exactly two certificates, the intermediate and then the root'],
+  ['unsupported_constraints', 'a certificate has name or policy constraints, which Rollcall cannot enforce'],
   ['unknown_issuer', 'the second certificate did not sign the first'],
   ['root_not_self_signed', 'the second certificate is not a root'],
   ['other_key', 'the intermediate is not for the latest request'],

@@ -276,7 +276,7 @@ describe('judgeHubCertificate', () => {
       ],
       [
         'has name constraints',
-        'malformed',
+        'unsupported_constraints',
         { issuer, add: [{ oid: '2.5.29.30', critical: false, value: Uint8Array.of(0x30, 0) }] },
       ],
       ['has expired', 'dates', { issuer, parts: { notAfterMs: nowMs - 1_000 } }],

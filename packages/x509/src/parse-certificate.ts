@@ -106,7 +106,8 @@ function readExtensions(extensions: readonly Extension[]): ReadonlyMap<Extension
     seen.add(extension.extnID);
     const name = namesByOid.get(extension.extnID);
     if (name !== undefined) known.set(name, extension);
-    else if (extension.critical || CONSTRAINING.has(extension.extnID)) throw malformed('unknown_critical_extension');
+    else if (CONSTRAINING.has(extension.extnID)) throw malformed('unsupported_constraints');
+    else if (extension.critical) throw malformed('unknown_critical_extension');
   }
   return known;
 }

@@ -11,7 +11,8 @@ export const differences: readonly (readonly [verdict: string, ids: RegExp])[] =
   ['accepted', /^parse-(go|java)-key-/],
 
   // In all other cases, Rollcall is stricter. It refuses name constraints and policies instead of enforcing them.
-  ['unknown_critical_extension', /::nc::|-nc-|^boringssl::polic|msapplicationpolicies/],
+  ['unsupported_constraints', /::nc::|-nc-|^boringssl::polic/],
+  ['unknown_critical_extension', /^boringssl::polic|msapplicationpolicies/],
   // One unreadable certificate spoils a bundle or a chain.
   ['unknown_critical_extension', /::unknown-critical-extension-unrelated-/],
   // A root must follow the same rules as an intermediate, and neither may have an extended key usage.

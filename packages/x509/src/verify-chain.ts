@@ -26,6 +26,7 @@ export type ChainReason =
   | 'no_certificate'
   | 'chain_too_long'
   | 'malformed'
+  | 'unsupported_constraints'
   | 'bundle_empty'
   | 'bundle_malformed'
   | 'unknown_issuer'
@@ -46,8 +47,8 @@ export function verifyChain(
   if (first === undefined) throw refuse('no_certificate');
   if (bundle.length === 0) throw refuse('bundle_empty');
   if (bundle.length > limits.trustBundleRoots) throw refuse('bundle_malformed');
-  const roots = bundle.map((der) => readLink(der, (cause) => refuse('bundle_malformed', cause)));
-  const leaf = readLink(first, (cause) => refuse('malformed', cause));
+  const roots = bundle.map((der) => readLink(der, 'bundle_malformed', refuse));
+  const leaf = readLink(first, 'malformed', refuse);
 
   const issuers: Link[] = [];
   for (let subject = leaf; ; ) {
@@ -55,7 +56,7 @@ export function verifyChain(
     const root = roots.find((candidate) => isIssuedBy(subject, candidate));
     const der = rest[issuers.length];
     if (root === undefined && der === undefined) throw refuse('unknown_issuer');
-    const issuer = root ?? readLink(der as Uint8Array, (cause) => refuse('malformed', cause));
+    const issuer = root ?? readLink(der as Uint8Array, 'malformed', refuse);
     if (!isIssuedBy(subject, issuer)) throw refuse('unknown_issuer');
     assertAuthority(issuer.parsed, issuers.length, trustDomain, refuse);
     if (!hasSupportedKey(subject) || !hasSupportedKey(issuer)) throw refuse('key_type');
@@ -77,11 +78,13 @@ interface Link {
 }
 
 /** Both parsers must accept the certificate: ours checks the rules, and OpenSSL checks the signature. */
-function readLink(der: Uint8Array, refuse: (cause: unknown) => Error): Link {
+function readLink(der: Uint8Array, reason: ChainReason, refuse: (reason: ChainReason, cause: unknown) => Error): Link {
   try {
     return { parsed: parseCertificate(der), native: new X509Certificate(der) };
   } catch (cause) {
-    throw refuse(isRollcallError(cause) ? cause : new RollcallError('malformed_certificate', { reason: 'not_der' }));
+    if (!isRollcallError(cause))
+      throw refuse(reason, new RollcallError('malformed_certificate', { reason: 'not_der' }));
+    throw refuse(cause.details['reason'] === 'unsupported_constraints' ? 'unsupported_constraints' : reason, cause);
   }
 }
 
