@@ -57,6 +57,7 @@ export {
   type AuditTreeMark,
   decideRestoredHost,
   emptyTrustRecord,
+  isOutdatedHost,
   lowestIncarnation,
   type RecordedVersion,
   recordEnabled,

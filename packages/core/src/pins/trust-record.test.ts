@@ -3,6 +3,7 @@ import { noCredentials } from './recorded-credentials.ts';
 import {
   decideRestoredHost,
   emptyTrustRecord,
+  isOutdatedHost,
   lowestIncarnation,
   recordEnabled,
   recordResumed,
@@ -29,6 +30,23 @@ const version = (number: number, digest: string, refused: TrustSeen['versions'][
 };
 
 describe('the trust record', () => {
+  it.each([
+    ['active', 2, 'active', 2, false],
+    ['active', 2, 'active', 3, false],
+    ['active', 2, 'evicted', 1, true],
+    ['evicted', 2, 'invited', 1, true],
+    ['evicted', 2, 'suspended', 1, true],
+    ['suspended', 2, 'suspended', 2, false],
+    ['suspended', 2, 'suspended', 1, true],
+    ['suspended', 2, 'active', 2, true],
+  ] as const)(
+    'after %s in incarnation %i, takes a row with %s in %i as outdated: %s',
+    (was, at, status, incarnation, is) => {
+      const record = recordTrust(emptyTrustRecord, seen({ hosts: [host(was, at)] }));
+      expect(isOutdatedHost(record, host(status, incarnation))).toBe(is);
+    },
+  );
+
   it.each([
     ['active', 3, 3],
     ['invited', 1, 1],

@@ -142,6 +142,14 @@ export function recordSessions(
   return { ...record, sessions: [...known, ...added.values()].filter(({ expiresAtMs }) => expiresAtMs > nowMs) };
 }
 
+/** Whether the record has a later eviction, removal, suspension or incarnation of the host than this row. */
+export function isOutdatedHost(record: TrustRecord, host: RecordedHost): boolean {
+  const lowest = record.lowestIncarnations.get(host.id) ?? 1;
+  // A suspension raises the lowest incarnation above that of its own row.
+  const isSuspended = host.status === 'suspended' && record.suspended.has(host.id);
+  return host.incarnation + (isSuspended ? 1 : 0) < lowest;
+}
+
 /** What brings a host of a restored database in line with the record; `null`: nothing. */
 export function decideRestoredHost(
   record: TrustRecord,

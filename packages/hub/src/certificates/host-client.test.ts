@@ -198,7 +198,7 @@ describe('nothing is sent to', () => {
 
   it.each<[string, string, () => Promise<unknown>]>([
     ['a suspended host', 'host_not_active', () => suspendHost(hub, 'agent-7', operator)],
-    ['an evicted host', 'not_on_record', () => evictHost(hub, 'agent-7', false, operator)],
+    ['an evicted host', 'host_not_active', () => evictHost(hub, 'agent-7', false, operator)],
   ])('%s', async (_what, reason, end) => {
     const served = await serve(await certificateOf(host, asked), asked);
     expect((await ask(served.address)).status).toBe(200);

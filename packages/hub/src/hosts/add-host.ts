@@ -9,7 +9,8 @@ import { type Actor, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
-import { listHostsIgnoringCase } from '../registry/hosts.ts';
+import { deleteHostKeys } from '../registry/host-keys.ts';
+import { type HostRecord, listHostsIgnoringCase, updateHost } from '../registry/hosts.ts';
 import { createJoinTokenId, insertJoinTokens, revokeJoinTokens } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
 import { ensureMasterKey } from '../rotation/create-secret.ts';
@@ -29,7 +30,7 @@ export async function addHost(hub: Hub, body: AddHostBody, actor: Actor): Promis
     if (body.token === true) return { ...added, token: (await createHostToken(hub, tx, host, actor)).token };
     return body.existing === true
       ? added
-      : { ...added, ...(await issueToken(hub, tx, [host.id], host.id, actor, body.tokenLifetimeMs)) };
+      : { ...added, ...(await issueToken(hub, tx, [host], host.id, actor, body.tokenLifetimeMs)) };
   });
   await refresh(hub);
   return answer;
@@ -46,11 +47,12 @@ export async function rejoinHost(
   actor: Actor,
 ): Promise<AddHostAnswer> {
   const answer = await transact(hub.db, async (tx) => {
-    const { host, repaired } = await repairRows(hub, tx, id);
+    const { host: found, wasOutdated, repaired } = await repairRows(hub, tx, id);
+    const host = wasOutdated ? await evictOutdated(hub, tx, found) : found;
     if (host.status === 'suspended') throw new RollcallError('host_suspended', { host: id });
     if (host.banned === 1) throw new RollcallError('host_banned', { host: id });
     const revoked = await revokeTokenOfHost(hub, tx, id, actor);
-    const token = await issueToken(hub, tx, [id], id, actor, tokenLifetimeMs);
+    const token = await issueToken(hub, tx, [host], id, actor, tokenLifetimeMs);
     await appendAudit(tx, {
       at: hub.clock.now(),
       actor,
@@ -66,11 +68,26 @@ export async function rejoinHost(
   return answer;
 }
 
+/** The keys and identities of an outdated row may belong to a machine that was evicted since. */
+async function evictOutdated(hub: Hub, tx: Tx, host: HostRecord): Promise<HostRecord> {
+  const evicted: HostRecord = {
+    ...host,
+    status: 'evicted',
+    former_incarnation_until: null,
+    proven_version: null,
+    identities: null,
+  };
+  await updateHost(tx, hub.vault, evicted);
+  await deleteHostKeys(tx, host.id);
+  return evicted;
+}
+
 /** `host join-token`: adds the hosts that are not in the registry yet, and issues one token for all that have not joined. */
 export async function issueJoinToken(hub: Hub, body: JoinTokenBody, actor: Actor): Promise<JoinTokenAnswer> {
   const ids = expandHostPattern(body.hosts);
   const answer = await transact(hub.db, async (tx) => {
-    const registered = (await listHostsIgnoringCase(tx, hub.vault, ids)).map(({ id, host }) => ({
+    const rows = await listHostsIgnoringCase(tx, hub.vault, ids);
+    const registered = rows.map(({ id, host }) => ({
       id,
       status: host === 'unreadable' ? host : host.status,
     }));
@@ -85,7 +102,11 @@ export async function issueJoinToken(hub: Hub, body: JoinTokenBody, actor: Actor
     const validate = await createHostValidator(hub, tx, ids);
     const added = invited.filter((id) => !known.has(id)).map((id) => validate({ host: id }));
     if (added.length > 0) await registerHosts(hub, tx, added, actor);
-    const token = await issueToken(hub, tx, invited, body.hosts, actor, body.tokenLifetimeMs);
+    const wanted = new Set(invited);
+    const waiting = rows.flatMap(({ id, host }) =>
+      host !== 'unreadable' && host.status === 'invited' && wanted.has(id) ? [host] : [],
+    );
+    const token = await issueToken(hub, tx, [...waiting, ...added], body.hosts, actor, body.tokenLifetimeMs);
     await appendAudit(tx, {
       at: hub.clock.now(),
       actor,
@@ -107,7 +128,7 @@ export async function issueJoinToken(hub: Hub, body: JoinTokenBody, actor: Actor
 async function issueToken(
   hub: Hub,
   tx: Tx,
-  hosts: readonly string[],
+  hosts: readonly HostRecord[],
   pattern: string,
   actor: Actor,
   lifetimeMs: number = limits.joinTokenDefaultMs,
@@ -118,11 +139,14 @@ async function issueToken(
   const time = hub.clock.read();
   const expiresAtMs = time.nowMs + lifetimeMs;
   assertTimeTrusted(time, expiresAtMs);
-  await revokeJoinTokens(tx, hosts);
+  await revokeJoinTokens(
+    tx,
+    hosts.map(({ id }) => id),
+  );
   const secret = new SecretBytes('join-token', hub.random(32));
   const key = joinKey(secret);
   const fields = { key, expires_at: expiresAtMs, state: 'live', used_at: null, used_by: null } as const;
-  const records = hosts.map((host) => ({ id: createJoinTokenId(hub.random, actor), host, ...fields }));
+  const records = hosts.map((host) => ({ id: createJoinTokenId(hub.random, host, actor), host: host.id, ...fields }));
   await insertJoinTokens(tx, hub.vault, records);
   const token = encodeJoinToken({ ...hub.identity.hubTrust, hosts: pattern, secret, expiresAtMs });
   return { token, expiresAt: new Date(expiresAtMs).toISOString() };

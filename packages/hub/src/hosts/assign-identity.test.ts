@@ -99,6 +99,12 @@ it.each([
   expect(await end('web-7')).not.toHaveProperty('certificatesUntil');
 });
 
+it('a ban after an eviction still says how long other programs accept a listener certificate', async () => {
+  const { notAfterMs } = leafOf(await ask(web, 'listener'));
+  await evictHost(hub, 'web-7', false, operator);
+  expect((await evictHost(hub, 'web-7', true, operator)).certificatesUntil).toBe(new Date(notAfterMs).toISOString());
+});
+
 it('does not trust an assignment that was written into the database', async () => {
   const body = proofBody(hub, web, newRequest().csr, { use: 'service/control-plane' });
   hub.tamper(`update hosts set identities = '${identity}' where id = 'web-7'`);

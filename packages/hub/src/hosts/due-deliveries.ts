@@ -48,6 +48,8 @@ type Due = AssignmentEntry & { readonly wanted: AssignmentRecord };
 function listDue(hub: DeliveryHub, entry: HostTrust, held: HeartbeatBody['held'], only?: string): readonly Due[] {
   if (entry.pinState === 'unreadable') throw new RollcallError('unavailable', { because: 'pin_unreadable' });
   if (entry.status !== 'active' || entry.pinState !== 'pinned') return NONE;
+  // Someone put back the key of an earlier incarnation. Pins of version 0.1.0 have no granted version and no incarnation.
+  if (entry.proofs.grantedVersion > 0 && entry.proofs.incarnation < entry.incarnation) return NONE;
   let due: readonly Due[] = NONE;
   for (const assignment of entry.assignments) {
     const { secret, wanted, delivery } = assignment;

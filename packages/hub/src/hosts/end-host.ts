@@ -7,7 +7,7 @@ import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub, HubData } from '../hub.ts';
 import { deleteAuthPolicy } from '../registry/auth-policies.ts';
-import { deleteCertificates, describeUnrevocable } from '../registry/certificates.ts';
+import { deleteCertificates, deleteClientCertificates, describeUnrevocable } from '../registry/certificates.ts';
 import { deleteHostKeys } from '../registry/host-keys.ts';
 import { deleteHostTokens } from '../registry/host-tokens.ts';
 import { type HostRecord, identitiesOf, updateHost } from '../registry/hosts.ts';
@@ -24,15 +24,16 @@ import { revokeTokenOfHost } from './revoke-join-tokens.ts';
 
 /** Invalidates all credentials of the host. With `ban`, it cannot rejoin either. */
 export function evictHost(hub: Hub, id: string, ban: boolean, actor: Actor): Promise<HostChangeAnswer> {
-  return end(hub, id, actor, async (tx, { host, repaired }) => {
-    if (host.status === 'evicted' && (host.banned === 1 || !ban)) throw new RollcallError('host_evicted', { host: id });
+  return end(hub, id, actor, async (tx, { host, wasOutdated, repaired }) => {
+    const isEvicted = host.status === 'evicted' && !wasOutdated;
+    if (isEvicted && (host.banned === 1 || !ban)) throw new RollcallError('host_evicted', { host: id });
     await record(hub, tx, { action: 'host.evicted', host, actor, details: { ban, repaired } });
     // Keys that were derived for an old incarnation stay invalid after the host rejoins.
     return {
       ...host,
       status: 'evicted',
       banned: ban ? 1 : host.banned,
-      incarnation: Math.max(host.incarnation + 1, hub.trust.lowestIncarnation(id)),
+      incarnation: host.incarnation + 1,
     };
   });
 }
@@ -80,7 +81,7 @@ async function end(
     const joinTokens = await revokeTokenOfHost(hub, tx, id, actor, { onlyIfUsed });
     await deleteHostKeys(tx, id);
     const remaining = await describeUnrevocable(tx, id, hub.clock.now());
-    await deleteCertificates(tx, id);
+    await (ended.status === 'removed' ? deleteCertificates : deleteClientCertificates)(tx, id);
     await deleteHostTokens(tx, id);
     await deleteInventory(tx, id);
     const masterVersions = await listMasterVersions(tx, hub.vault);

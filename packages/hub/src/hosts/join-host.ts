@@ -20,9 +20,16 @@ import { awaitOrUnavailable, awaitOrUnreadable } from '../database/trust-row.ts'
 import type { Hub, HubData, HubMemory } from '../hub.ts';
 import { findHostKeys } from '../registry/host-keys.ts';
 import { findClaimedHost, type HostRecord } from '../registry/hosts.ts';
-import { findJoinToken, issuingOperatorOf, type JoinTokenRecord, spendJoinToken } from '../registry/join-tokens.ts';
+import {
+  findJoinToken,
+  issuingOperatorOf,
+  isTokenCurrent,
+  type JoinTokenRecord,
+  spendJoinToken,
+} from '../registry/join-tokens.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { toHeldPins } from './held-pins.ts';
+import { isOutdated } from './outdated-host.ts';
 import { setPin } from './set-pin.ts';
 
 /** Throws the same `unauthenticated` regardless of why the host cannot join. */
@@ -78,13 +85,14 @@ async function redeem(hub: Hub, tx: Tx, body: JoinBody, from: string): Promise<R
     .update(asked === undefined ? '' : createHash('sha256').update(asked.csr).digest())
     .digest();
   const request = asked === undefined ? undefined : { ...verifyCertificateRequest(asked.csr), use: asked.csrUse };
+  const isCurrent = isTokenCurrent(token, host) && !(await isOutdated(hub, tx, host));
   if (token.state === 'used') {
-    const outcome = await answerUsed(hub, tx, { token, host, usedBy, from, now });
+    const outcome = await answerUsed(hub, tx, { token, host, isCurrent, usedBy, from, now });
     return outcome === 'repeated'
       ? { outcome, certificate: await certify(hub, tx, { host, request, from }) }
       : { outcome };
   }
-  if (token.expires_at <= now) throw new RollcallError('unauthenticated');
+  if (!isCurrent || token.expires_at <= now) throw new RollcallError('unauthenticated');
   await assertIssuerAccepted(hub, tx, token);
 
   const key = parseOrMalformed(body.hostKey.suite, hostPublicKey);
@@ -170,12 +178,12 @@ async function certify(
 async function answerUsed(
   hub: HubData & HubMemory,
   tx: Tx,
-  use: { token: JoinTokenRecord; host: HostRecord; usedBy: Uint8Array; from: string; now: number },
+  use: { token: JoinTokenRecord; host: HostRecord; isCurrent: boolean; usedBy: Uint8Array; from: string; now: number },
 ): Promise<Exclude<Outcome, 'joined'>> {
   const { token, host, now } = use;
   const same = token.used_by !== null && equalBytes(token.used_by, use.usedBy);
   const recent = token.used_at !== null && now - token.used_at < limits.joinRepeatMs;
-  if (same && recent && host.status === 'active') return 'repeated';
+  if (same && recent && use.isCurrent && host.status === 'active') return 'repeated';
   // An attacker who found a used token could fill the disk with audit records.
   const alertedAt = hub.registry.get(host.id)?.tokenReuseAlertedAt ?? null;
   if (alertedAt !== null && hub.clock.monotonic() - alertedAt < limits.tokenReuseAlertMs) return 'spent again';

@@ -17,12 +17,15 @@ import { versionKnownByFleet } from '../rotation/known-master.ts';
 import { findAssignments } from '../secrets/assignments.ts';
 import { listMasterVersions } from '../secrets/master-versions.ts';
 import { listTokenNames } from '../secrets/secrets.ts';
+import { isOutdated } from './outdated-host.ts';
 
 /** The names of the tables. */
 export type UnreadableRow = 'hosts' | 'host_keys' | 'assignments' | 'join_tokens' | 'host_tokens' | 'auth_policies';
 
 export interface RepairedHost {
+  /** If the stored row is outdated, this has the lowest incarnation that the trust record accepts. */
   readonly host: HostRecord;
+  readonly wasOutdated: boolean;
   readonly repaired: readonly UnreadableRow[];
 }
 
@@ -71,7 +74,9 @@ async function readHostOrBlank(hub: HubData, tx: Tx, id: string): Promise<HostRe
 
 /** Replaces or deletes the damaged rows. Returns the host and the names of the repaired tables. */
 export async function repairRows(hub: HubData, tx: Tx, id: string): Promise<RepairedHost> {
-  const host = await readHostOrBlank(hub, tx, id);
+  const stored = await readHostOrBlank(hub, tx, id);
+  const wasOutdated = await isOutdated(hub, tx, stored);
+  const host = wasOutdated ? { ...stored, incarnation: hub.trust.lowestIncarnation(id) } : stored;
   const repaired = await listUnreadableRows(hub, tx, id);
   const isBlank = repaired.includes('hosts');
   if (isBlank) await putHosts(tx, hub.vault, [host]);
@@ -84,7 +89,7 @@ export async function repairRows(hub: HubData, tx: Tx, id: string): Promise<Repa
     await issueAllAssignments(hub, tx, id);
     for (const secret of await listTokenNames(tx)) await withdrawToken(hub, tx, secret, [id]);
   }
-  return { host, repaired: repaired.filter((table) => table !== 'auth_policies') };
+  return { host, wasOutdated, repaired: repaired.filter((table) => table !== 'auth_policies') };
 }
 
 /**

@@ -10,8 +10,9 @@ import { deleteHostTokens } from '../registry/host-tokens.ts';
 import { type HostRecord, updateHost } from '../registry/hosts.ts';
 import { issueAllAssignments } from '../rotation/issue-assignments.ts';
 import { readCurrentMasterVersion } from '../secrets/master-versions.ts';
+import { isOutdated } from './outdated-host.ts';
 
-/** Throws `host_key_downgrade`. */
+/** Throws `host_key_downgrade`, or `host_evicted` if the row of the host is outdated. */
 export async function setPin(
   hub: Pick<Hub, 'vault' | 'clock' | 'epoch' | 'trust'>,
   tx: Tx,
@@ -19,6 +20,7 @@ export async function setPin(
   taken: NewPin,
   key: HostPublicKey,
 ): Promise<HostRecord> {
+  if (await isOutdated(hub, tx, host)) throw new RollcallError('host_evicted', { host: host.id });
   const replaced = await findIntactPin(tx, hub.vault, host.id);
   if (isDowngrade(replaced?.public, key)) throw new RollcallError('host_key_downgrade');
   const now = hub.clock.now();

@@ -1,6 +1,7 @@
 /** Suspends and resumes hosts. A suspended host is rejected, but stays in the registry. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { decideRestoredHost } from '@rollcall/core/pins';
 import type { HostChangeAnswer } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
@@ -47,7 +48,11 @@ async function change(
   decide: (tx: Tx, host: HostRecord) => Promise<HostRecord>,
 ): Promise<HostChangeAnswer> {
   const after = await transact(hub.db, async (tx) => {
-    const changed = await decide(tx, await readHost(tx, hub.vault, id));
+    const host = await readHost(tx, hub.vault, id);
+    await hub.trust.readLiftedBans(tx);
+    // Suspending an outdated row would not end the current incarnation, and resuming it would have no effect.
+    const isEvicted = decideRestoredHost(hub.trust.record, host) === 'evict';
+    const changed = await decide(tx, isEvicted ? { ...host, status: 'evicted' } : host);
     await updateHost(tx, hub.vault, changed);
     if (action === 'host.resumed')
       await writeLiftedBan(tx, hub.vault, hub.trust.record, { host: id, incarnation: changed.incarnation });

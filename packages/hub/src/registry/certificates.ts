@@ -111,6 +111,11 @@ export async function deleteExpiredCertificates(tx: Tx, hosts: readonly string[]
   await tx.deleteFrom('certificates').where('host', 'in', hosts).where('not_after', '<', ms).execute();
 }
 
+/** Keeps the certificates that other programs accept, so that a later ban or removal can still warn about them. */
+export async function deleteClientCertificates(tx: Tx, host: string): Promise<void> {
+  await tx.deleteFrom('certificates').where('host', '=', host).where('use', '=', 'client').execute();
+}
+
 /** Keeps service certificates: other hosts accept them until they expire, so `identity list` must still show them. */
 export async function deleteCertificates(tx: Tx, host: string): Promise<void> {
   await tx.deleteFrom('certificates').where('host', '=', host).where('use', 'not like', 'service/%').execute();

@@ -7,7 +7,7 @@ import { inBatches } from '../database/batches.ts';
 import type { Db, JoinTokensTable, Tx } from '../database/schema.ts';
 import { openByHost, openNoRow, openRow, type Readable, readOrUnreadable, sealRow } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
-import type { Nulls } from './hosts.ts';
+import type { HostRecord, Nulls } from './hosts.ts';
 
 export interface JoinTokenRecord extends Omit<JoinTokensTable, 'mac' | 'key_ciphertext'> {
   /** Verifies the proof of the joining host. */
@@ -16,15 +16,35 @@ export interface JoinTokenRecord extends Omit<JoinTokensTable, 'mac' | 'key_ciph
 
 const place = (id: string) => ({ table: 'join_tokens', row: id, column: 'key' });
 
-const ID_BYTES = 16;
-const ISSUER_AT = 2 * ID_BYTES + 1;
+/** An id is 16 random hex digits, the 16 characters of `stateOf`, a slash and the issuer. */
+const STATE_AT = 16;
+const ISSUER_AT = 33;
+
+type HostState = Pick<HostRecord, 'status' | 'incarnation'>;
+
+function stateOf({ status, incarnation }: HostState): string {
+  return `${status === 'invited' ? 'i' : 'r'}${incarnation.toString(16).padStart(15, '0')}`;
+}
 
 /**
- * The issuer is part of the id, because a new column would invalidate the MACs of existing rows. Only the name of an
- * operator has no prefix, so a name that was claimed over the socket never matches one.
+ * The host's state and the issuer are part of the id, because a new column would invalidate the MACs of existing rows.
+ * Only the name of an operator has no prefix, so a name that was claimed over the socket never matches one.
  */
-export function createJoinTokenId(random: Random, { id, authMethod }: Actor): string {
-  return `${encodeHex(random(ID_BYTES))}/${authMethod === 'operator-token' ? id : `${authMethod}:${id}`}`;
+export function createJoinTokenId(random: Random, host: HostState, { id, authMethod }: Actor): string {
+  const issuer = authMethod === 'operator-token' ? id : `${authMethod}:${id}`;
+  return `${encodeHex(random(STATE_AT / 2))}${stateOf(host)}/${issuer}`;
+}
+
+/**
+ * A live token is valid only until the host joins or its incarnation changes. A used token belongs to the incarnation
+ * that it started. So a token that someone puts back into the database does not outlive an eviction.
+ */
+export function isTokenCurrent({ id, state }: JoinTokenRecord, host: HostState): boolean {
+  const stored = id.slice(STATE_AT, ISSUER_AT - 1);
+  // Earlier releases did not store the state. Their tokens work only for the first join of a new host.
+  const issuedFor = /^[ir]/.test(stored) ? stored : stateOf({ status: 'invited', incarnation: 1 });
+  if (state !== 'used') return issuedFor === stateOf(host);
+  return Number.parseInt(issuedFor.slice(1), 16) + (issuedFor.startsWith('i') ? 0 : 1) === host.incarnation;
 }
 
 export function issuerOf({ id }: JoinTokenRecord): string | null {
