@@ -28,6 +28,7 @@ const long = [
   'tests/e2e/fleet-month.test.ts',
   'tests/e2e/kills.test.ts',
   'tests/e2e/lossless-failover.test.ts',
+  'tests/e2e/rotate-kek.test.ts',
   'tests/e2e/migrate-database-faults.test.ts',
   'tests/e2e/mtls-clients.test.ts',
   'tests/e2e/operations-pages.test.ts',

@@ -101,6 +101,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'hub restore': [],
   'hub migrate-database': [],
   'hub add-replica': [],
+  'hub rotate-kek': [],
   'agent start': [],
   'agent status': [],
   'agent wait': [],

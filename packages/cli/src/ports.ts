@@ -82,6 +82,7 @@ export type HubPackage = Pick<
   | 'restoreHub'
   | 'migrateHubDatabase'
   | 'addHubReplica'
+  | 'rotateHubKek'
   | 'signAuthority'
 >;
 

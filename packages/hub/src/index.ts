@@ -1,4 +1,4 @@
 /** The public entry point, used by the CLI and tests. */
 export type { InitOptions, InitResult } from './admin/init-hub.ts';
-export { addHubReplica, backUpHub, migrateHubDatabase, restoreHub } from './backup/main.ts';
+export { addHubReplica, backUpHub, migrateHubDatabase, restoreHub, rotateHubKek } from './backup/main.ts';
 export { examineHub, initHub, type RunningHub, type RunOptions, runHub, signAuthority, startHub } from './main.ts';

@@ -157,7 +157,8 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
     onFailover = resolve;
   });
   void failedOver.then(() => log.warn('the hub is restarting because of a database failover'));
-  const { db: opened, close } = await openDatabase(paths.database, { ...options, create: false, onFailover });
+  const guards = { onFailover, kekFingerprint: vault.fingerprint };
+  const { db: opened, close } = await openDatabase(paths.database, { ...options, ...guards, create: false });
   const db = opened.withPlugin(yieldAfterPages);
   let jobs: Jobs | undefined;
   let checkpoints: Checkpoints | undefined;

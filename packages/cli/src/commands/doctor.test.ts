@@ -17,6 +17,7 @@ function setup(findings: Examination['findings'] = [], decidedAuthMethods?: Exam
     signAuthority: () => expect.unreachable(),
     migrateHubDatabase: () => Promise.reject(new Error('unexpected call')),
     addHubReplica: () => Promise.reject(new Error('unexpected call')),
+    rotateHubKek: () => Promise.reject(new Error('unexpected call')),
     restoreHub: () => Promise.reject(new Error('unexpected call')),
     examineHub: async (options) => {
       asked.push(options);

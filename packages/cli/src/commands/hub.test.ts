@@ -29,6 +29,7 @@ function fakeHub() {
     signAuthority: () => expect.unreachable(),
     migrateHubDatabase: () => Promise.reject(new Error('unexpected call')),
     addHubReplica: () => Promise.reject(new Error('unexpected call')),
+    rotateHubKek: () => Promise.reject(new Error('unexpected call')),
     restoreHub: () => Promise.reject(new Error('unexpected call')),
     examineHub: () => Promise.reject(new Error('unexpected call')),
   };

@@ -14,6 +14,7 @@ import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, yesOption } from '../verb.ts';
 import { backup, restore } from './hub-backup.ts';
 import { addReplica, migrateDatabase } from './hub-replicas.ts';
+import { rotateKek } from './hub-rotate-kek.ts';
 import { start } from './hub-start.ts';
 
 interface InitOptions {
@@ -187,7 +188,19 @@ function formatRestore({ problem, recorded, found, hosts, operators, versions, l
 export const hubNoun: Noun = {
   name: 'hub',
   summary: 'Create, run and inspect the hub',
-  verbs: [init, start, status, readiness, acceptTime, backup, restore, acceptRestore, migrateDatabase, addReplica],
+  verbs: [
+    init,
+    start,
+    status,
+    readiness,
+    acceptTime,
+    backup,
+    restore,
+    acceptRestore,
+    migrateDatabase,
+    addReplica,
+    rotateKek,
+  ],
 };
 
 type InitResult = Awaited<ReturnType<HubPackage['initHub']>>;

@@ -11,6 +11,7 @@ import { parseTokenFile, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { isSystemdCredential } from '@rollcall/protocol/adapters/systemd';
 
+/** The length of a first key. A key from `hub rotate-kek` has twice as many bytes. */
 const KEK_BYTES = 32;
 
 /** Throws `kek_loose_mode` unless only the owner can read the file. */
@@ -59,10 +60,11 @@ function readSecretFile(
   }
 }
 
-/** 32 bytes in base64url. */
+/** 32 bytes in base64url, or 64 after `hub rotate-kek`. */
 function parseKek(file: string, bytes: Uint8Array): SecretBytes<'kek'> {
   const key = decodeKek(file, bytes);
-  if (key?.length !== KEK_BYTES) throw new RollcallError('kek_unreadable', { file, reason: 'malformed' });
+  if (key?.length !== KEK_BYTES && key?.length !== 2 * KEK_BYTES)
+    throw new RollcallError('kek_unreadable', { file, reason: 'malformed' });
   return new SecretBytes('kek', key);
 }
 

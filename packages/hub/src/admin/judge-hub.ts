@@ -76,7 +76,7 @@ function judgeKek({ dir, kekPath, kek, kekFingerprint, stored, uid }: ObservedHu
           {
             code: 'kek_unreadable',
             about,
-            text: 'The file cannot be read, or does not contain 32 bytes in base64url.',
+            text: 'The file cannot be read, or does not contain 32 or 64 bytes in base64url.',
             remedy: `ls -l ${word} && wc -c ${word}`,
           },
         ]

@@ -16,6 +16,7 @@ import { backUp, type HubStorage } from './back-up.ts';
 import type { BackupSize } from './backup-file.ts';
 import { assertSqliteExists, type MigrationResult, migrateDatabase } from './migrate-database.ts';
 import { type RestoreResult, restore } from './restore.ts';
+import { type KekRotationResult, rotateKek } from './rotate-kek.ts';
 
 export interface StorageOptions extends DatabaseOptions {
   readonly dir: string;
@@ -57,6 +58,10 @@ export function addHubReplica(options: OnPostgres): Promise<{ readonly dir: stri
   });
 }
 
+export function rotateHubKek(newKekFile: string, options: StorageOptions): Promise<KekRotationResult> {
+  return changeStorage(options, (storage) => rotateKek(storage, resolve(newKekFile)));
+}
+
 export function openStorage({ dir, kekFile, trustRecord, database, databasePasswordFile }: StorageOptions): HubStorage {
   const paths = hubPaths(dir, kekFile, trustRecord);
   const vault = createVault(readKek(paths.kek), systemRandom);
@@ -87,9 +92,9 @@ function sqliteFiles(database: string): string[] {
 }
 
 /** Under systemd, only root can read the key-encryption key, but the hub runs as the owner of its directories. */
-function fixOwners({ database, hubRoot, trustRecord }: HubPaths): void {
+function fixOwners({ database, hubRoot, trustRecord, checkpoint }: HubPaths): void {
   if (process.getuid?.() !== 0) return;
-  for (const file of [...sqliteFiles(database), hubRoot, trustRecord].filter(exists)) {
+  for (const file of [...sqliteFiles(database), hubRoot, trustRecord, checkpoint].filter(exists)) {
     const { uid, gid } = statSync(dirname(file));
     if (uid !== 0) lchownSync(file, uid, gid);
   }

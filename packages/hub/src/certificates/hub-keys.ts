@@ -7,7 +7,7 @@ import { HubKey, type HubKeyRecord } from '@rollcall/core/seal';
 import type { HubKeysTable } from '../database/certificate-tables.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import { openRow, sealRow } from '../database/trust-row.ts';
-import type { Vault } from '../database/vault.ts';
+import type { Place, Vault } from '../database/vault.ts';
 import { hashSpki } from './server-key.ts';
 
 export interface PrivateKeys {
@@ -73,7 +73,7 @@ export function describeKeys({ current, pending }: HubKeys): Pick<HubRootFile, '
   };
 }
 
-const place = (kid: string, column: string) => ({ table: 'hub_keys', row: kid, column });
+export const hubKeyPlace = (kid: string, column: string): Place => ({ table: 'hub_keys', row: kid, column });
 
 /** Replaces the pending keys if `record` is `null`, and all keys otherwise. */
 export async function putHubKeys(
@@ -88,8 +88,8 @@ export async function putHubKeys(
     kid,
     serial: record?.serial ?? (await readHubKeys(tx, vault)).current.hubKey.serial,
     record: record === null ? null : JSON.stringify(record),
-    private_ciphertext: vault.encrypt(place(kid, 'private'), seed.reveal()),
-    server_key_ciphertext: vault.encrypt(place(kid, 'server_key'), serverKey.reveal()),
+    private_ciphertext: vault.encrypt(hubKeyPlace(kid, 'private'), seed.reveal()),
+    server_key_ciphertext: vault.encrypt(hubKeyPlace(kid, 'server_key'), serverKey.reveal()),
   };
   await tx
     .insertInto('hub_keys')
@@ -107,8 +107,11 @@ export async function readHubKeys(db: Db, vault: Vault): Promise<HubKeys> {
   const pendingBySerial = new Map<number, KeySet>();
   for (const stored of await db.selectFrom('hub_keys').selectAll().orderBy('serial').execute()) {
     const row = openRow<HubKeysTable>(vault, 'hub_keys', stored);
-    const seed = new SecretBytes('hub-key', vault.decrypt(place(row.kid, 'private'), row.private_ciphertext));
-    const serverKey = new SecretBytes('server', vault.decrypt(place(row.kid, 'server_key'), row.server_key_ciphertext));
+    const seed = new SecretBytes('hub-key', vault.decrypt(hubKeyPlace(row.kid, 'private'), row.private_ciphertext));
+    const serverKey = new SecretBytes(
+      'server',
+      vault.decrypt(hubKeyPlace(row.kid, 'server_key'), row.server_key_ciphertext),
+    );
     const keys = { seed, serverKey, public: ed25519PublicKey(seed.reveal()), spki: hashSpki(serverKey) };
     if (row.record === null) pendingBySerial.set(row.serial, keys);
     else current = { ...keys, hubKey: new HubKey(seed, parseJson(row.record)) };

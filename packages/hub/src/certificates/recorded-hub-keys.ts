@@ -12,7 +12,7 @@ import type { Vault } from '../database/vault.ts';
 import type { TrustKeeper } from '../registry/trust-record.ts';
 import { type HubKeys, putHubKeys, readHubKeys } from './hub-keys.ts';
 
-const place = { table: 'trust_record', row: '', column: 'hub_keys' };
+export const recordedKeysPlace = { table: 'trust_record', row: '', column: 'hub_keys' };
 
 /** Call after a hub key was activated, and at startup in case a crash came in between. */
 export async function recordHubKeys(
@@ -22,7 +22,7 @@ export async function recordHubKeys(
   const { serial, record } = hubKey;
   if (serial <= (trust.record.hubKeys?.serial ?? 1)) return;
   const parts = [seed.reveal(), serverKey.reveal(), utf8(JSON.stringify(record))];
-  const ciphertext = encodeBase64url(vault.encrypt(place, utf8(parts.map(encodeBase64url).join())));
+  const ciphertext = encodeBase64url(vault.encrypt(recordedKeysPlace, utf8(parts.map(encodeBase64url).join())));
   await trust.saveHubKeys({ serial, ciphertext });
 }
 
@@ -37,7 +37,7 @@ export async function loadHubKeys(
   const isLost = ({ current }: HubKeys) => current.hubKey.serial < (hubKeys?.serial ?? 0);
   const stored = await readHubKeys(db, vault);
   if (hubKeys === undefined || !isLost(stored)) return stored;
-  const parts = Buffer.from(vault.decrypt(place, bytesOf(hubKeys.ciphertext)))
+  const parts = Buffer.from(vault.decrypt(recordedKeysPlace, bytesOf(hubKeys.ciphertext)))
     .toString()
     .split(',');
   const keys = {

@@ -10,9 +10,11 @@ export interface DatabaseOptions {
   readonly databasePasswordFile?: string | undefined;
 }
 
+type Guards = Pick<PostgresOptions, 'onFailover' | 'kekFingerprint'>;
+
 export async function openDatabase(
   file: string,
-  { database, ...options }: DatabaseOptions & Pick<PostgresOptions, 'onFailover'> & { readonly create: boolean },
+  { database, ...options }: DatabaseOptions & Guards & { readonly create: boolean },
 ): Promise<OpenDatabase> {
   if (database === undefined) return openSqlite(file, options);
   // Replicas share the database, but each needs its own trust record and operator socket.
@@ -38,7 +40,12 @@ export async function openDatabase(
 /** Pass `lock: false` to read a database that a hub may be using. */
 export async function openPostgresAt(
   url: string,
-  { databasePasswordFile: file, lock, onFailover }: DatabaseOptions & Pick<PostgresOptions, 'onFailover' | 'lock'>,
+  {
+    databasePasswordFile: file,
+    lock,
+    onFailover,
+    kekFingerprint,
+  }: DatabaseOptions & Guards & Pick<PostgresOptions, 'lock'>,
 ): Promise<OpenDatabase> {
   // A hub on SQLite does not load the driver.
   const { openPostgres } = await import('./postgres.ts');
@@ -46,6 +53,7 @@ export async function openPostgresAt(
     url,
     lock,
     onFailover,
+    kekFingerprint,
     assertSchema: assertCompatible,
     readPassword: file === undefined ? undefined : () => readDatabasePassword(file),
   });

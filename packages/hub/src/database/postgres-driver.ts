@@ -2,7 +2,7 @@
  * Sends Kysely's queries to PostgreSQL, and takes the write lock for every write. Locks and settings end with their
  * transaction, so PgBouncer in transaction mode works.
  */
-import { isRollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { CompiledQuery, DatabaseConnection, Driver, QueryResult } from 'kysely';
 import pg from 'pg';
 
@@ -17,6 +17,7 @@ export interface DriverOptions {
   readonly server: ServerCheck | undefined;
   /** Gets the row of `schema_version` before each write. */
   readonly assertSchema: ((row: never) => void) | undefined;
+  readonly kekFingerprint?: string | undefined;
 }
 
 export const READ_ONLY = '25006';
@@ -93,13 +94,14 @@ class Connection implements DatabaseConnection {
 
   /** Takes one round trip. The first query takes the snapshot, so it must come after the lock. */
   async #begin(isWriter: boolean): Promise<void> {
-    const { answerMs, server, assertSchema } = this.#options;
+    const { answerMs, server, assertSchema, kekFingerprint: found } = this.#options;
     // The server ends the transaction of a paused or cut-off replica before the waiting replicas time out.
     const silentMs = Math.floor(0.8 * answerMs);
     const lock = [
       `set local idle_in_transaction_session_timeout = ${silentMs}`,
       `set local tcp_user_timeout = ${silentMs}`,
       'lock table schema_version in exclusive mode',
+      ...(found === undefined ? [] : ["select value from meta where key = 'kek_fingerprint'"]),
       'select * from schema_version',
     ];
     const statements = [
@@ -111,6 +113,9 @@ class Connection implements DatabaseConnection {
     const results = (await this.#send(statements.join('; '))) as unknown as pg.QueryResult<never>[];
     for (const row of results.at(-1)?.rows ?? []) server?.assert(row);
     for (const row of results.at(-2)?.rows ?? []) assertSchema?.(row);
+    if (!isWriter || found === undefined) return;
+    for (const { value: expected } of (results.at(-3)?.rows ?? []) as { value: string }[])
+      if (expected !== found) throw new RollcallError('kek_wrong', { expected, found });
   }
 
   /** An empty database has no table to lock yet. Another process may create the table at the same time. */

@@ -26,6 +26,8 @@ export interface PostgresOptions {
   readonly onFailover?: (() => void) | undefined;
   /** Runs before each write, because another replica may have migrated the schema. */
   readonly assertSchema?: ((schema: StoredSchema) => void) | undefined;
+  /** Writes fail once the database needs another key, because this replica may have missed `hub rotate-kek`. */
+  readonly kekFingerprint?: string | undefined;
   /** How long the server may take to answer. */
   readonly answerMs?: number;
 }
@@ -39,6 +41,7 @@ export async function openPostgres({
   lock = true,
   onFailover,
   assertSchema,
+  kekFingerprint,
   answerMs = limits.databaseAnswerMs,
 }: PostgresOptions): Promise<OpenDatabase> {
   const server = lock ? createServerCheck(onFailover) : undefined;
@@ -66,7 +69,7 @@ export async function openPostgres({
   const db = new Kysely<Schema>({
     dialect: {
       createAdapter: () => new PostgresAdapter(),
-      createDriver: () => createPostgresDriver(pool, { answerMs, server, assertSchema }),
+      createDriver: () => createPostgresDriver(pool, { answerMs, server, assertSchema, kekFingerprint }),
       createIntrospector: (of) => new PostgresIntrospector(of),
       createQueryCompiler: () => new Compiler(),
     },

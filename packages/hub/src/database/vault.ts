@@ -5,7 +5,7 @@
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 import { concatBytes, encodeHex, joinNul } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import type { SecretBytes } from '@rollcall/core/keys';
+import { SecretBytes } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
 import { createRowMac, type MacFields } from './row-mac.ts';
 
@@ -29,15 +29,38 @@ export interface Vault {
   assertMac(table: string, row: MacFields, mac: Uint8Array): void;
 }
 
+export interface KeyChange {
+  readonly from: Vault;
+  readonly to: Vault;
+}
+
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
+/** The length of a first key. A key from `createNextKek` has twice as many bytes. */
+const KEK_BYTES = 32;
+
+/**
+ * New random bytes, followed by the digest key of `kek`. The hub stores only digests of host and operator tokens, so it
+ * cannot compute them again under another key.
+ */
+export function createNextKek(kek: SecretBytes<'kek'>, random: Random): SecretBytes<'kek'> {
+  return new SecretBytes('kek', concatBytes(random(KEK_BYTES), digestKeyOf(kek)));
+}
+
+function digestKeyOf(kek: SecretBytes<'kek'>): Uint8Array {
+  return kek.length > KEK_BYTES ? kek.reveal().slice(KEK_BYTES) : subkeyOf(kek, 'digest');
+}
+
+function subkeyOf(kek: SecretBytes<'kek'>, label: string): Uint8Array {
+  return createHmac('sha256', kek.reveal()).update(joinNul('rollcall/kek/v1', label)).digest();
+}
+
 export function createVault(kek: SecretBytes<'kek'>, random: Random): Vault {
-  const subkey = (label: string) =>
-    createHmac('sha256', kek.reveal()).update(joinNul('rollcall/kek/v1', label)).digest();
+  const subkey = (label: string) => subkeyOf(kek, label);
   const encryptionKey = subkey('encrypt');
   const mac = createRowMac(subkey('mac'));
-  const digestKey = subkey('digest');
+  const digestKey = digestKeyOf(kek);
 
   /**
    * A row that this hub did not write may have no canonical JSON, for example a fraction or half of a surrogate pair.
@@ -85,6 +108,11 @@ export function createVault(kek: SecretBytes<'kek'>, random: Random): Vault {
         throw unreadable(table, idOf(row));
     },
   };
+}
+
+/** Throws `store_unreadable` unless `from` has encrypted the value for this place. */
+export function reencrypt({ from, to }: KeyChange, place: Place, ciphertext: Uint8Array): Uint8Array {
+  return to.encrypt(place, from.decrypt(place, ciphertext));
 }
 
 function unreadable(table: string, row: string, cause?: unknown): RollcallError {

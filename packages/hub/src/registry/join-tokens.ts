@@ -6,7 +6,7 @@ import type { Actor } from '../audit/audit.ts';
 import { inBatches } from '../database/batches.ts';
 import type { Db, JoinTokensTable, Tx } from '../database/schema.ts';
 import { openByHost, openNoRow, openRow, type Readable, readOrUnreadable, sealRow } from '../database/trust-row.ts';
-import type { Vault } from '../database/vault.ts';
+import type { Place, Vault } from '../database/vault.ts';
 import type { HostRecord, Nulls } from './hosts.ts';
 
 export interface JoinTokenRecord extends Omit<JoinTokensTable, 'mac' | 'key_ciphertext'> {
@@ -14,7 +14,7 @@ export interface JoinTokenRecord extends Omit<JoinTokensTable, 'mac' | 'key_ciph
   readonly key: Uint8Array;
 }
 
-const place = (id: string) => ({ table: 'join_tokens', row: id, column: 'key' });
+export const joinTokenPlace = (id: string): Place => ({ table: 'join_tokens', row: id, column: 'key' });
 
 /** An id is 16 random hex digits, the 16 characters of `stateOf`, a slash and the issuer. */
 const STATE_AT = 16;
@@ -69,7 +69,7 @@ export async function listHostsSharing(db: Db, vault: Vault, token: JoinTokenRec
   const rows = await usable(db, nowMs).selectAll().where('expires_at', '=', token.expires_at).execute();
   const shared = rows.filter((row) => {
     const key = readOrUnreadable(() =>
-      vault.decrypt(place(row.id), openRow<JoinTokensTable>(vault, 'join_tokens', row).key_ciphertext),
+      vault.decrypt(joinTokenPlace(row.id), openRow<JoinTokensTable>(vault, 'join_tokens', row).key_ciphertext),
     );
     return row.host !== token.host && key !== 'unreadable' && equalBytes(key, token.key);
   });
@@ -82,7 +82,7 @@ function usable(db: Db, nowMs: number) {
 
 export async function insertJoinTokens(tx: Tx, vault: Vault, tokens: readonly JoinTokenRecord[]): Promise<void> {
   const rows = tokens.map(({ key, ...rest }) => {
-    const row = { ...rest, key_ciphertext: vault.encrypt(place(rest.id), key) };
+    const row = { ...rest, key_ciphertext: vault.encrypt(joinTokenPlace(rest.id), key) };
     return sealRow<JoinTokensTable>(vault, 'join_tokens', row);
   });
   for (const batch of inBatches(rows)) await tx.insertInto('join_tokens').values(batch).execute();
@@ -99,10 +99,10 @@ export async function findJoinToken(db: Db, vault: Vault, host: string): Promise
   const [stored] = rows;
   if (stored !== undefined && stored.id !== null) {
     const { key_ciphertext, ...rest } = openRow<JoinTokensTable>(vault, 'join_tokens', stored);
-    return { ...rest, key: vault.decrypt(place(stored.id), key_ciphertext) };
+    return { ...rest, key: vault.decrypt(joinTokenPlace(stored.id), key_ciphertext) };
   }
   // Encryption takes as long as decryption.
-  const key_ciphertext = vault.encrypt(place(dummyToken.id), NO_KEY);
+  const key_ciphertext = vault.encrypt(joinTokenPlace(dummyToken.id), NO_KEY);
   openNoRow<JoinTokensTable>(vault, 'join_tokens', { ...dummyToken, host, key_ciphertext });
   return undefined;
 }

@@ -5,11 +5,15 @@ import { type Authority, restoreAuthority, spkiSha256 } from '@rollcall/x509';
 import type { AuthoritiesTable } from '../database/certificate-tables.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import { openRow, sealRow } from '../database/trust-row.ts';
-import type { Vault } from '../database/vault.ts';
+import type { Place, Vault } from '../database/vault.ts';
 
 export type AuthorityRecord = Omit<AuthoritiesTable, 'mac'>;
 
-const keyPlace = (version: number) => ({ table: 'authorities', row: String(version), column: 'key' });
+export const authorityKeyPlace = (version: number): Place => ({
+  table: 'authorities',
+  row: String(version),
+  column: 'key',
+});
 
 /** Oldest first. Throws `store_unreadable`. */
 export async function listAuthorities(db: Db, vault: Vault): Promise<AuthorityRecord[]> {
@@ -25,7 +29,7 @@ export function toAuthorityRecord(
   return {
     ...fields,
     certificate: certificateDer,
-    key_ciphertext: vault.encrypt(keyPlace(fields.version), privateKeyPkcs8),
+    key_ciphertext: vault.encrypt(authorityKeyPlace(fields.version), privateKeyPkcs8),
   };
 }
 
@@ -62,7 +66,7 @@ export function openAuthority(vault: Vault, { version, certificate, key_cipherte
   if (key_ciphertext === null) throw new RollcallError('unusable_authority', { reason: 'unreadable_key' });
   return restoreAuthority({
     certificateDer: certificate,
-    privateKeyPkcs8: vault.decrypt(keyPlace(version), key_ciphertext),
+    privateKeyPkcs8: vault.decrypt(authorityKeyPlace(version), key_ciphertext),
   });
 }
 

@@ -4,7 +4,7 @@ import { secretKind, type TokenVersion } from '@rollcall/core/rotation';
 import { deleteMeta } from '../database/meta.ts';
 import type { Db, SecretsTable, SecretVersionsTable, Tx } from '../database/schema.ts';
 import { openRow, sealRow } from '../database/trust-row.ts';
-import type { Vault } from '../database/vault.ts';
+import type { Place, Vault } from '../database/vault.ts';
 
 /** The secret from which host tokens and per-host keys are derived. All other secrets are shared tokens. */
 export const MASTER = 'master';
@@ -33,7 +33,7 @@ export interface VersionRecord extends TokenVersion {
 
 export type SecretKind = 'master' | 'token';
 
-const place = (secret: string, version: number) => ({
+export const versionPlace = (secret: string, version: number): Place => ({
   table: 'secret_versions',
   row: `${secret}/${version}`,
   column: 'value',
@@ -84,7 +84,7 @@ export async function listVersions(db: Db, vault: Vault, secret: string): Promis
       value:
         ciphertext === null
           ? undefined
-          : new SecretBytes(secretKind(secret).name, vault.decrypt(place(secret, version), ciphertext)),
+          : new SecretBytes(secretKind(secret).name, vault.decrypt(versionPlace(secret, version), ciphertext)),
       digest: row.digest,
       createdAtMs: row.created_at,
       disabledAtMs: row.disabled_at,
@@ -116,7 +116,7 @@ export async function writeVersion(tx: Tx, vault: Vault, record: VersionRecord):
     version,
     state,
     scheme: scheme === null ? null : JSON.stringify(scheme),
-    value_ciphertext: value === undefined ? null : vault.encrypt(place(secret, version), value.reveal()),
+    value_ciphertext: value === undefined ? null : vault.encrypt(versionPlace(secret, version), value.reveal()),
     digest,
     created_at: record.createdAtMs,
     disabled_at: record.disabledAtMs,
