@@ -70,14 +70,16 @@ export function planTokenFile(
 }
 
 /**
- * The highest version that the hub is known to have. The hub may be restored too, so its confirmation covers only the
- * versions in the assignment. `isConfirmed`: the hub has confirmed the agent's state since the agent started.
+ * The highest version whose switch or rollback the hub knows. The hub may be restored too, so its confirmation covers
+ * only the assignment. `isConfirmed`: the hub has confirmed the agent's state since the agent started.
  */
 export function highestKnownToHub(held: Assignment | undefined, isConfirmed: boolean): number {
   if (!isConfirmed) return 0;
   // An identity has no assignment.
   if (held === undefined) return Number.POSITIVE_INFINITY;
-  return Math.max(0, ...[...held.accept, ...(held.refuse ?? [])].map(({ version }) => version));
+  // A hub that only accepts a version may come from a backup of the accept phase, so only earlier versions count.
+  const beforeAccepted = held.accept.map(({ version }) => version - 1);
+  return Math.max(held.send ?? 0, ...beforeAccepted, ...(held.refuse ?? []).map(({ version }) => version));
 }
 
 /** A later version in a directory that the record does not know suggests that the state comes from a backup. */

@@ -263,7 +263,7 @@ describe('a token file changed outside the agent', () => {
     expect(ours().length).toBeLessThanOrEqual(2);
   });
 
-  it('to a newer version is kept until a confirmed assignment names that version', async () => {
+  it('to a newer version is kept until a confirmed assignment shows that the hub has got that far', async () => {
     const first = run([web()], [tokenAssignment({ versions: [2], send: 2, revision: 2 })]);
     await first.until('web', { state: 'reloaded', version: 2 });
     await first.stop();
@@ -275,10 +275,17 @@ describe('a token file changed outside the agent', () => {
     await second.until('web', { problem: 'token_file_newer' });
     expect(contentAt(place.path)).toMatchObject({ send: tokenText(2) });
     await second.stop();
+    // A hub that was restored to the accept phase knows version 2, but not that version 1 is disabled.
     const third = run([web()], [tokenAssignment({ versions: [2, 1], send: 1, revision: 3 })]);
-    await third.until('web', { problem: 'token_file_newer' });
     third.tokenFiles.confirm();
-    await third.until('web', { state: 'reloaded', version: 1 });
+    await third.nextMinute();
+    await third.until('web', { problem: 'token_file_newer' });
+    expect(contentAt(place.path)).toMatchObject({ send: tokenText(2) });
+    await third.stop();
+    const fourth = run([web()], [tokenAssignment({ versions: [3, 1], send: 1, revision: 6 })]);
+    await fourth.until('web', { problem: 'token_file_newer' });
+    fourth.tokenFiles.confirm();
+    await fourth.until('web', { state: 'reloaded', version: 1 });
   });
 });
 
