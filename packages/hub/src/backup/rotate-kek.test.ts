@@ -159,7 +159,7 @@ it('lists every table of the schema that has a MAC, with its primary key and enc
   for (const table of await listTables(db)) {
     const { rows } = await sql<{ name: string; pk: number }>`
       select name, pk from pragma_table_info(${table}) order by pk`.execute(db);
-    const { key = [], ...places } = sealedTables[table as 'meta'] ?? {};
+    const { key, ...places } = sealedTables[table as 'meta'] ?? { key: [] };
     const names = rows.map(({ name }) => name);
     const primaryKey = rows.filter(({ pk }) => pk > 0).map(({ name }) => name);
     expect(key, table).toEqual(names.includes('mac') ? primaryKey : []);
