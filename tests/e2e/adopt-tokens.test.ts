@@ -1,6 +1,7 @@
 /** Loses the database and the trust record under traffic, and follows the documented way forward. */
 import { readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import type { SecretRow } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { succeed } from './harness/operations.ts';
@@ -40,6 +41,7 @@ async function backUpDuringRotation(world: TokenFleet, backUp: () => Promise<unk
 
 it.each([
   { lost: 'a whole rotation', act: rotate, highest: 2, isSwitching: false },
+  { lost: 'a rotation and all certificates', act: rotate, highest: 2, isSwitching: false, losesCertificates: true },
   { lost: 'a rotation, but not the trust record', act: rotate, highest: 2, isSwitching: false, keepsRecord: true },
   { lost: 'one and a half rotations', act: switchSomeHosts, highest: 3, isSwitching: true },
   { lost: 'the end of a rotation', act: backUpDuringRotation, highest: 2, isSwitching: false },
@@ -60,7 +62,8 @@ it.each([
     onTestFinished(async () => void (await callers.stop()));
     return callers;
   };
-  const ahead = async () => (await fleet.ask<SecretRow>('GET', '/v1/secrets/fleet')).ahead ?? [];
+  const show = () => fleet.ask<SecretRow>('GET', '/v1/secrets/fleet');
+  const ahead = async () => (await show()).ahead ?? [];
 
   await backUp();
   await row.act(world, backUp);
@@ -70,6 +73,12 @@ it.each([
   rmSync(join(dir, 'trust-record.json.checkpoint'), { force: true });
   if (row.keepsRecord !== true) rmSync(join(dir, 'trust-record.json'));
   await succeed(fleet, 'hub', 'restore', backup, '--dir', dir);
+  if (row.losesCertificates === true) {
+    // As if the hosts had renewed their certificates since the backup.
+    const database = new DatabaseSync(fleet.files.database);
+    expect(database.prepare("delete from certificates where use = 'client'").run().changes).toBeGreaterThan(0);
+    database.close();
+  }
   await fleet.startHub();
   if (row.isSwitching) world.startAgent('c');
   await fleet.waitUntil('all hosts are ahead', async () => (await ahead()).length === 3, { withinMs: 60_000 });
@@ -79,6 +88,7 @@ it.each([
   expect((await fleet.rollcall('secret', 'show', 'fleet')).stdout).toContain('a, b, c');
   expect(await fleet.metrics()).toContain('rollcall_hosts_ahead{secret="fleet"} 3');
 
+  await fleet.waitUntil('the hub suggests adopting', async () => (await show()).isMajorityAhead === true);
   const tokensOfA = readFileSync(join(fleet.dir, 'for-callers', 'a', 'tokens.json'), 'utf8');
   const wrong = fleet.write(
     'wrong.json',

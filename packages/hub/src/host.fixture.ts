@@ -1,4 +1,5 @@
 /** For tests: a host that talks to a hub in this process. It gets secrets only from deliveries, like a real host. */
+import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import type { JsonValue } from '@rollcall/core/json';
@@ -21,6 +22,8 @@ import { operator, type TestHub } from './hub.fixture.ts';
 
 export interface HeartbeatChanges {
   readonly bearer?: string;
+  /** The client certificate of the connection. */
+  readonly certificate?: X509Certificate | undefined;
   /** Sends the host token of this version. Defaults to the assigned version. */
   readonly version?: number;
   readonly key?: HostKeyPair;
@@ -121,7 +124,9 @@ export function createTestHost(id: string): TestHost {
         headers.push('X-Node-Token', text);
       }
       const { epoch = 0, revision = 0 } = host.assignment ?? {};
-      const text = await receiveHeartbeat(hub, requestWith(headers, from, 'test-host'), async () => ({
+      const request = requestWith(headers, from, 'test-host');
+      Object.assign(request.socket, { getPeerX509Certificate: () => changes.certificate });
+      const text = await receiveHeartbeat(hub, request, async () => ({
         ...heartbeatBody(hub),
         instance: host.instance,
         seq: host.seq,

@@ -16,8 +16,8 @@ export function formatHostsAhead(
           `secret adopt ${printable(secret)} --file tokens.json`,
         ]
       : [
-          'Most hosts do not report this. If nothing was restored, suspend these hosts and examine them:',
-          'host suspend HOST',
+          'Too few hosts report this with their client certificate. If nothing was restored, these hosts or the master key may be compromised. Examine the hosts:',
+          'host show HOST',
         ];
   const warning = `These hosts report newer tokens than the hub has: ${formatNames(ahead)}. They may reject the versions above. ${advice}`;
   return ['', ...wrap(warning, view.width).map(view.style.warn), `  rollcall ${command}`];

@@ -17,7 +17,7 @@ export interface OfferedVersion {
 /** An active host that has the secret, online or not. */
 export interface TokenHolder {
   readonly host: string;
-  /** The offered version in its token file; `null`: another token. Absent unless the host is ahead and reports a file. */
+  /** The offered version in its token file; `null`: another token. Absent without a verified report of a file. */
   readonly sends?: number | null;
   /** The other offered version that it accepts. */
   readonly alsoAccepts?: number | null;

@@ -34,7 +34,7 @@ export async function checkHosts(hub: HubData & HubMemory) {
   for (const secret of ahead.keys()) if (await isMajorityAhead(hub, secret)) adoptable.push(secret);
   const next =
     adoptable.length === 0
-      ? 'Most hosts do not report this. If nothing was restored, suspend these hosts and examine them.'
+      ? 'Too few hosts report this with their client certificate. If nothing was restored, examine these hosts. The master key may have leaked too.'
       : `If the database was restored, run \`rollcall secret adopt NAME --file tokens.json\` for ${listNames(adoptable)}.`;
   return [
     ...check(

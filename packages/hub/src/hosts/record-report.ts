@@ -61,7 +61,10 @@ export function recordScan({ scans }: HubMemory, { sender, body: { scan }, time 
   scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });
 }
 
-function findAhead({ entry, version: master }: AuthenticatedHost, body: HeartbeatBody): HostReport['ahead'] {
+function findAhead(
+  { entry, version: master, authMethod }: AuthenticatedHost,
+  body: HeartbeatBody,
+): HostReport['ahead'] {
   let ahead: HostReport['ahead'];
   for (const { secret, wanted } of entry.assignments) {
     const held = body.held[secret];
@@ -72,9 +75,9 @@ function findAhead({ entry, version: master }: AuthenticatedHost, body: Heartbea
       alsoAccepts,
     } = body.tokenFiles?.find((file) => file.secret === secret && file.state === 'reloaded') ?? {};
     const also = alsoAccepts && { alsoAccepts: { version: alsoAccepts.version, digest: alsoAccepts.digest } };
-    const file =
-      version === null || digest === null || master === null ? {} : { file: { version, digest, master, ...also } };
-    ahead = [...(ahead ?? []), { secret, epoch: held.epoch, revision: held.revision, ...file }];
+    const file = version === null || digest === null ? {} : { file: { version, digest, ...also } };
+    const sender = { verified: authMethod === 'mtls', ...(master === null ? {} : { master }) };
+    ahead = [...(ahead ?? []), { secret, epoch: held.epoch, revision: held.revision, ...sender, ...file }];
   }
   return ahead;
 }

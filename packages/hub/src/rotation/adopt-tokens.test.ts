@@ -1,12 +1,15 @@
-/** Neither one host nor one file can choose the fleet's token. */
+/** Neither one host, one file nor the master key can choose the fleet's token. */
+import { X509Certificate } from 'node:crypto';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { deriveHostKey, tokenFileDigest } from '@rollcall/core/keys';
 import { beforeEach, expect, it } from 'vitest';
 import { checkHosts } from '../admin/host-checks.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
+import { certify, newRequest, proofBody } from '../hosts/certificate.fixture.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { adoptTokens } from './adopt-tokens.ts';
+import { retireRotation } from './retire.ts';
 import { importToken, probeHub, rotateSecret } from './rotation.fixture.ts';
 import { showSecret } from './show-secret.ts';
 
@@ -26,8 +29,13 @@ beforeEach(async () => {
   for (const host of [a, b, c]) await host.heartbeat(hub);
 });
 
+async function certificateOf(host: TestHost): Promise<X509Certificate> {
+  const { certificate } = await certify(hub, proofBody(hub, host, newRequest().csr, { use: 'client' }));
+  return new X509Certificate(Buffer.from(certificate[0] ?? '', 'base64url'));
+}
+
 /** The hosts report that they are ahead, with these versions. */
-async function report(hosts: readonly TestHost[], sent: Version, other?: Version): Promise<void> {
+async function report(hosts: readonly TestHost[], sent: Version, other?: Version, { mtls = true } = {}): Promise<void> {
   for (const host of hosts) {
     const key = deriveHostKey(hub.secrets.read('master', 1).value.reveal(), 'heartbeat', host.id, 1);
     const digestOf = ({ version, token }: Version) => ({
@@ -36,17 +44,38 @@ async function report(hosts: readonly TestHost[], sent: Version, other?: Version
     });
     const file = { name: 'api', secret: 'fleet', revision: 9, state: 'reloaded', ...digestOf(sent) } as const;
     const tokenFiles = [{ ...file, ...(other && { alsoAccepts: digestOf(other) }) }];
-    await host.heartbeat(hub, { body: { held: { fleet: { epoch: 1, revision: 9 } }, tokenFiles } });
+    const certificate = mtls ? await certificateOf(host) : undefined;
+    await host.heartbeat(hub, { certificate, body: { held: { fleet: { epoch: 1, revision: 9 } }, tokenFiles } });
   }
 }
 const adopt = (sent: Version, ...others: Version[]) =>
   codeOf(adoptTokens(hub, 'fleet', { send: sent.version, accept: [sent, ...others] }, operator));
 
+const isSuggested = async () => [
+  JSON.stringify(await checkHosts(hub)).includes('secret adopt'),
+  (await showSecret(hub, hub.db, 'fleet')).isMajorityAhead,
+];
+
+it('neither suggests nor adopts a token that is reported with only the master key', async () => {
+  await report([a, b, c], lost, undefined, { mtls: false });
+  expect([await isSuggested(), await adopt(lost)]).toEqual([[false, false], 'no_host_ahead']);
+  await report([a], lost);
+  expect([await isSuggested(), await adopt(lost)]).toEqual([[false, false], 'tokens_unconfirmed']);
+  await report([b], lost);
+  expect([await isSuggested(), await adopt(lost)]).toEqual([[true, true], 'done']);
+});
+
+it('forgets a report without a certificate when its master key version is retired', async () => {
+  const ahead = async () => (await showSecret(hub, hub.db, 'fleet')).ahead;
+  await report([a], lost);
+  await report([b], forged, undefined, { mtls: false });
+  await rotateSecret(hub, { reason: 'leak' });
+  expect(await ahead()).toEqual(['a', 'b']);
+  await retireRotation(hub, 'master', { now: true, exclude: ['a', 'b', 'c'] }, operator);
+  expect(await ahead()).toEqual(['a']);
+});
+
 it('neither suggests nor adopts the token of one host', async () => {
-  const isSuggested = async () => [
-    JSON.stringify(await checkHosts(hub)).includes('secret adopt'),
-    (await showSecret(hub, hub.db, 'fleet')).isMajorityAhead,
-  ];
   await report([a], lost);
   expect([await isSuggested(), await adopt(lost)]).toEqual([[false, false], 'tokens_unconfirmed']);
   await report([b], lost);

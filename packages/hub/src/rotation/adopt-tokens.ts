@@ -114,14 +114,15 @@ async function listHolders(hub: Hub, secret: string, offered: readonly VersionRe
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
     if (!isHolder(entry, secret)) return;
     const { id, incarnation } = entry;
-    const file = reportsAhead(hub, entry).find((report) => report.secret === secret)?.file;
-    if (file === undefined || !hub.secrets.accepts(MASTER).includes(file.master)) {
+    const { file, master } =
+      reportsAhead(hub, entry).find((report) => report.secret === secret && report.verified) ?? {};
+    if (file === undefined || master === undefined || !hub.secrets.accepts(MASTER).includes(master)) {
       holders.push({ host: id });
       return;
     }
     const match = ({ version, digest }: VersionDigest) => {
       const value = offered.find((candidate) => candidate.version === version)?.value?.reveal();
-      const expected = value && fileDigestOf(hub, { id, incarnation, master: file.master }, secret, value);
+      const expected = value && fileDigestOf(hub, { id, incarnation, master }, secret, value);
       return expected !== undefined && Buffer.from(expected).equals(decodeHex(digest) ?? new Uint8Array())
         ? version
         : null;

@@ -8,14 +8,17 @@ import type { Hub } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
 import type { AheadReport } from '../secrets/host-reports.ts';
-import { createVersion, destroyVersion, listVersions } from '../secrets/secrets.ts';
+import { createVersion, destroyVersion, listVersions, MASTER } from '../secrets/secrets.ts';
 import type { AuditDetails } from './kind.ts';
 
-export type AheadHub = Pick<Hub, 'clock' | 'registry' | 'reports'>;
+export type AheadHub = Pick<Hub, 'clock' | 'registry' | 'reports' | 'secrets'>;
 
-/** Compares again, because the hub may have issued or loaded a later assignment since the host's report. */
+/**
+ * Compares again, because the hub may have issued or loaded a later assignment since the host's report. Includes
+ * unverified reports while their master key version is accepted, because a restored hub may not know a host's certificate.
+ */
 export function reportsAhead(
-  { reports }: Pick<Hub, 'reports'>,
+  { reports, secrets }: Pick<Hub, 'reports' | 'secrets'>,
   { id, status, incarnation, assignments }: HostTrust,
 ): (AheadReport & { readonly lostVersions: number })[] {
   if (status !== 'active') return [];
@@ -23,6 +26,7 @@ export function reportsAhead(
   return ahead.flatMap((held) => {
     const wanted = assignments.find(({ secret }) => secret === held.secret)?.wanted;
     if (wanted === undefined || !isAheadOf(held, wanted)) return [];
+    if (!held.verified && held.master !== undefined && !secrets.isAccepted(MASTER, held.master)) return [];
     return [{ ...held, lostVersions: countLostVersions(held, wanted) }];
   });
 }
@@ -47,12 +51,13 @@ export function isHolder({ status, assignments }: HostTrust, secret: string): bo
   return status === 'active' && held !== undefined && (held.wanted === undefined || !isDrop(held.wanted));
 }
 
+/** Counts only verified reports, or the master key alone would make a majority. */
 export async function isMajorityAhead(hub: AheadHub, secret: string): Promise<boolean> {
   let [ahead, holders] = [0, 0];
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
     if (!isHolder(entry, secret)) return;
     holders += 1;
-    if (reportsAhead(hub, entry).some((report) => report.secret === secret)) ahead += 1;
+    if (reportsAhead(hub, entry).some((report) => report.secret === secret && report.verified)) ahead += 1;
   });
   return isMajority(ahead, holders);
 }

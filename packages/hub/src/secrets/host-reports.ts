@@ -28,8 +28,12 @@ export interface HostReport {
 
 export interface AheadReport extends Revision {
   readonly secret: string;
-  /** What a token file has. The digest is keyed with the host's key of the master key version `master`. */
-  readonly file?: VersionDigest & { readonly master: number; readonly alsoAccepts?: VersionDigest };
+  /** The host sent the report with its client certificate, which an attacker with the master key cannot get. */
+  readonly verified: boolean;
+  /** The master key version of the host token that came with the report, if any. */
+  readonly master?: number;
+  /** What a token file has. The digests are keyed with the host's key of the version `master`. */
+  readonly file?: VersionDigest & { readonly alsoAccepts?: VersionDigest };
 }
 
 export interface VersionDigest {
