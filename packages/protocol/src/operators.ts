@@ -1,5 +1,6 @@
 /** Operators over TCP: a name, a role, and a token that is shown once. */
 import { type Static, Type } from 'typebox';
+import { verifierRow } from './secrets.ts';
 import { hostId, name, shownOnce, time } from './text-kinds.ts';
 
 /** Each role includes the permissions of the roles before it. */
@@ -31,6 +32,8 @@ export const removedOperator = Type.Object({
   ...operatorRow.properties,
   /** Hosts that need a new join token, because this operator had issued theirs. Absent if there are none. */
   revokedJoinTokens: Type.Optional(Type.Array(hostId())),
+  /** All verifiers without an agent, whoever added them. They receive new tokens. Absent if there are none. */
+  verifiers: Type.Optional(Type.Array(Type.Object({ secret: name(), ...verifierRow.properties }))),
 });
 export type RemovedOperator = Static<typeof removedOperator>;
 

@@ -175,7 +175,7 @@ export const tokenDigestsAnswer = Type.Object({
 export type TokenDigestsAnswer = Static<typeof tokenDigestsAnswer>;
 
 /** A program without an agent that checks a shared token. */
-const verifierRow = Type.Object({
+export const verifierRow = Type.Object({
   name: name(),
   /** Must have no side effects and require a valid token. */
   url: networkAddress(),

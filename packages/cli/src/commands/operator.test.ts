@@ -26,6 +26,13 @@ describe('rollcall operator', () => {
     expect(removed.stdout).toContain('revoked the unused join token of web-2');
   });
 
+  it('remove names the verifiers, and how to remove them', async () => {
+    const verifiers = [{ secret: 'fleet', name: 'x', url: 'https://eve.example/', header: 'X-Node-Token' }];
+    const answers = { removeOperator: { name: 'ada', role: given.role, addedAt: at(-7_200), verifiers } };
+    const { stdout } = await transcript(['operator', 'remove', 'ada', '--yes'], { answers });
+    expect(stdout).toContain('  https://eve.example/\n    rollcall secret verifier remove fleet x\n');
+  });
+
   it('list shows no tokens', async () => {
     const { stdout } = await transcript(['operator', 'list'], {
       answers: { listOperators: { operators: [{ name: 'ada', role: 'admin', addedAt: at(-7_200) }] } },

@@ -8,6 +8,7 @@ import { withTokenOut } from '../token-out.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, type Shown, yesOption } from '../verb.ts';
 import { formatRevokedJoinTokens } from './host-join-token.ts';
+import { formatVerifierToReview } from './secret-verifier.ts';
 
 const add = defineVerb<{ readonly role: OperatorRole }>({
   usage: 'add <name>',
@@ -49,7 +50,8 @@ const list = defineVerb({
 const remove = defineVerb<{ readonly yes?: boolean }>({
   usage: 'remove <name>',
   summary: 'Remove an operator and revoke their token',
-  details: 'Also revokes the unused join tokens that the operator has issued.',
+  details:
+    'Also revokes the unused join tokens that the operator has issued, and lists the verifier URLs that receive shared tokens.',
   examples: ['rollcall operator remove ada', 'rollcall operator remove ada --yes'],
   options: [yesOption],
   run: async (context, [text], options) => {
@@ -59,7 +61,18 @@ const remove = defineVerb<{ readonly yes?: boolean }>({
       options,
     );
     const answer = await context.hub().call(routes.removeOperator, { params: { name } });
-    return { json: answer, text: [`Removed operator ${name}.`, ...formatRevokedJoinTokens(answer, context.view)] };
+    const verifiers = (answer.verifiers ?? []).flatMap((verifier) => formatVerifierToReview(verifier.secret, verifier));
+    const warning = context.view.style.warn(
+      'Rotations send new tokens to these URLs. Remove any that you do not trust:',
+    );
+    return {
+      json: answer,
+      text: [
+        `Removed operator ${name}.`,
+        ...formatRevokedJoinTokens(answer, context.view),
+        ...(verifiers.length === 0 ? [] : [warning, ...verifiers]),
+      ],
+    };
   },
 });
 

@@ -1,13 +1,15 @@
 /** `rollcall rotation start`, and what it shares with `rollcall disable`. */
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
+import { secretKind } from '@rollcall/core/rotation';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
 import { type View, wrap } from '../output/page.ts';
 import { formatReturnWarning, formatRotation, isDisabling, titleOf } from '../output/rotation.ts';
 import { timeOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
-import { type Context, defineVerb, type Result, type VerbOptions } from '../verb.ts';
+import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../verb.ts';
 import { wholeNumber } from '../whole-number.ts';
 import { excludeOption, overwriteOption, withAttacker, withRotationHints } from './rotation-results.ts';
+import { formatVerifierToReview } from './secret-verifier.ts';
 
 export interface StartOptions {
   readonly reason?: 'planned' | 'leak';
@@ -35,9 +37,10 @@ export const autoOption: VerbOptions = {
   choices: ['to_disable', 'all'],
 };
 
-export const start = defineVerb<StartOptions>({
+export const start = defineVerb<StartOptions & { readonly yes?: boolean }>({
   usage: 'start <secret>',
   summary: 'Create and roll out a new version of a secret',
+  details: 'With --reason leak, lists the verifier URLs that will receive the new token, and asks if there are any.',
   examples: [
     'rollcall rotation start master',
     'rollcall rotation start master --exclude agent-9 agent-12',
@@ -51,6 +54,7 @@ export const start = defineVerb<StartOptions>({
     { ...autoOption, description: `for a shared token: ${autoOption.description}` },
     { flags: '--batch <n>', description: 'for a shared token: how many callers switch at a time (default: 1)' },
     overwriteOption,
+    yesOption,
   ],
   run: async (context, [name], options) => {
     if (name === 'master' && (options.auto !== undefined || options.batch !== undefined))
@@ -58,9 +62,20 @@ export const start = defineVerb<StartOptions>({
         '--auto and --batch apply only to shared tokens',
         'Remove these options. Hosts switch to a new master key automatically.',
       );
-    return startRotation(context, parseSecretName(name), options);
+    const secret = parseSecretName(name);
+    if (options.reason === 'leak' && secretKind(secret).isShared) await confirmVerifiers(context, secret, options);
+    return startRotation(context, secret, options);
   },
 });
+
+/** Probes send the new token to each verifier, and an attacker who was an admin may have added one. */
+async function confirmVerifiers(context: Context, secret: string, options: { readonly yes?: boolean }): Promise<void> {
+  const { verifiers } = await context.hub().call(routes.listVerifiers, { params: { name: secret } });
+  if (verifiers.length === 0) return;
+  context.progress('The hub will send the new token to these URLs. First remove any that you do not trust:');
+  for (const line of verifiers.flatMap((verifier) => formatVerifierToReview(secret, verifier))) context.progress(line);
+  await context.confirm(`Start the rotation of ${secret}?`, options);
+}
 
 export async function startRotation(
   context: Context,

@@ -27,7 +27,7 @@ const sentences: Readonly<Record<LeakAct, string>> = {
   use_forged_with_old_bundle: 'be accepted by programs that still have the old root, for example on offline hosts',
   use_token: 'call everything that accepts the token, under any name',
   heartbeat_without_credential: 'send heartbeats as any host that uses only the shared token',
-  read_new_version: 'read version {new}, which is encrypted to the host keys',
+  read_new_version: 'read version {new}, unless they control a verifier URL or a host that gets it',
   be_host_with_credential: 'authenticate as a host that has its own credential',
   use_token_at_suspended_host: 'be accepted by a machine that was paused past the deadline, until its next heartbeat',
 };

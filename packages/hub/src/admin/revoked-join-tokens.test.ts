@@ -6,6 +6,8 @@ import { evictHost, removeHost } from '../hosts/end-host.ts';
 import { showHost } from '../hosts/show-host.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, operator, type TestHub } from '../hub.fixture.ts';
+import { changeVerifiers } from '../rotation/change-verifiers.ts';
+import { importToken } from '../rotation/rotation.fixture.ts';
 import { addOperator, removeOperator, rotateOperatorToken } from './manage-operators.ts';
 
 const eve: Actor = { id: 'eve', kind: 'operator', authMethod: 'operator-token', verified: true };
@@ -65,6 +67,15 @@ it('refuses the token of a removed operator whose rows are put back', async () =
   expect(await join('web-2')).toBe('unauthenticated');
   await hub.db.insertInto('operators').values(operators).execute();
   expect(await join('web-2')).toBe('unauthenticated');
+});
+
+it('operator remove names the verifiers that still receive tokens', async () => {
+  await importToken(hub);
+  expect((await removeOperator(hub, 'eve', operator)).verifiers).toBeUndefined();
+  await addOperator(hub, 'eve', 'admin', operator);
+  const add = { name: 'x', url: 'https://eve.example/', header: 'X-Node-Token' };
+  await changeVerifiers(hub, 'fleet', { add }, eve);
+  expect((await removeOperator(hub, 'eve', operator)).verifiers).toEqual([{ secret: 'fleet', ...add }]);
 });
 
 it('host show has the issuer and expiry of a token that can still be used', async () => {
