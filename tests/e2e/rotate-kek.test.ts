@@ -66,7 +66,9 @@ it('keeps hosts and tokens working, and backups under both keys restore', async 
   await restore('new.backup');
   await accept();
   await restore('old.backup', '--backup-only', '--kek-file', oldKey);
-  await succeed(at, 'hub', 'rotate-kek', '--dir', dir, '--kek-file', oldKey, '--new-kek-file', at.files.kek);
+  const toCurrentKey = ['hub', 'rotate-kek', '--dir', dir, '--kek-file', oldKey, '--new-kek-file', at.files.kek];
+  expect((await at.rollcall(...toCurrentKey)).stderr).toContain('confirmation_required');
+  expect((await at.rollcall(...toCurrentKey, '--yes')).stdout).toMatch(/^Used the existing key.*\nVerified/);
   await accept();
   for (const host of ['bad', 'web-2']) await succeed(at, 'host', 'remove', host, '--yes');
   await rotateMaster(at, ['web-1']);

@@ -2,7 +2,7 @@
 import type { SettingOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
 import { usageError } from '../usage-error.ts';
-import { defineVerb, type Verb } from '../verb.ts';
+import { defineVerb, type Verb, yesOption } from '../verb.ts';
 import { readStorage, storageOptions } from './hub-backup.ts';
 
 export const rotateKek: Verb = defineVerb<SettingOptions>({
@@ -12,16 +12,20 @@ export const rotateKek: Verb = defineVerb<SettingOptions>({
   options: [
     ...storageOptions,
     { flags: '--new-kek-file <file>', description: 'where to write the new key, or the file from an earlier run' },
+    yesOption,
   ],
   run: async (context, _args, options) => {
     const file = options['newKekFile'];
     if (typeof file !== 'string') throw usageError('a file for the new key is required', 'Use --new-kek-file FILE.');
     const hub = await loadHub(context.io);
     const storage = await readStorage(context, options);
-    const result = await hub.rotateHubKek(file, storage);
+    const question = `${file} already exists. Anyone who had access to that file may know its key. Use this key?`;
+    const confirm = () => context.confirm(question, { yes: options['yes'] === true });
+    const result = await hub.rotateHubKek(file, storage, confirm);
     const { rows, kekFile, newKekFile, oldCopies } = result;
     const isFirstReplica = storage.database !== undefined && rows !== null;
     const text = [
+      ...(result.usedExistingKey ? [`Used the existing key in ${newKekFile}. No new key was created.`] : []),
       rows === null ? 'The database already has the new key.' : `Verified ${rows} rows and moved them to the new key.`,
       `The database, the trust record and the checkpoint now need ${newKekFile}.`,
       'Earlier backups still need the old key, and anyone who has that key can read them.',

@@ -58,8 +58,12 @@ export function addHubReplica(options: OnPostgres): Promise<{ readonly dir: stri
   });
 }
 
-export function rotateHubKek(newKekFile: string, options: StorageOptions): Promise<KekRotationResult> {
-  return changeStorage(options, (storage) => rotateKek(storage, resolve(newKekFile)));
+export function rotateHubKek(
+  newKekFile: string,
+  options: StorageOptions,
+  confirmExisting?: () => Promise<void>,
+): Promise<KekRotationResult> {
+  return changeStorage(options, (storage) => rotateKek(storage, resolve(newKekFile), confirmExisting));
 }
 
 export function openStorage({ dir, kekFile, trustRecord, database, databasePasswordFile }: StorageOptions): HubStorage {

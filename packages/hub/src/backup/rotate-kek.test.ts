@@ -2,12 +2,14 @@ import { copyFileSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { utf8 } from '@rollcall/core/bytes';
+import { RollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import { seededRandom } from '@rollcall/core/testing';
 import { sql } from 'kysely';
 import { expect, it, onTestFinished } from 'vitest';
 import { encodeKek, readKek } from '../adapters/files.ts';
 import { hubPaths } from '../adapters/hub-paths.ts';
+import { writeNextKek } from '../adapters/kek-files.ts';
 import { addOperator } from '../admin/manage-operators.ts';
 import { signPending } from '../admin/rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from '../admin/rotate-hub-keys.ts';
@@ -16,7 +18,7 @@ import { writeMeta } from '../database/meta.ts';
 import { listTables, type Page, type Row, readTables, withSnapshot } from '../database/table-rows.ts';
 import { createTestDatabase } from '../database/test-database.fixture.ts';
 import { openRow } from '../database/trust-row.ts';
-import { createVault, type Place, type Vault } from '../database/vault.ts';
+import { createNextKek, createVault, type Place, type Vault } from '../database/vault.ts';
 import { addHost } from '../hosts/add-host.ts';
 import { codeOf, createTestHub, operator } from '../hub.fixture.ts';
 import { decodeTrustRecord } from '../registry/trust-record-file.ts';
@@ -141,6 +143,24 @@ it('refuses the same, a foreign or an earlier key, and one in the data directory
   expect(await codeOf(rotateKek(rotated, `${newFile}er`))).toBe('done');
   const third = createVault(readKek(`${newFile}er`), storage.random);
   expect(third.digest(utf8('token'))).toEqual(storage.vault.digest(utf8('token')));
+});
+
+it('asks before it uses an existing key, unless the database already has that key', async () => {
+  const { paths, storage, newFile } = await setUp();
+  const refuse = () => Promise.reject(new RollcallError('not_confirmed'));
+  await writeNextKek(newFile, createNextKek(readKek(paths.kek), storage.random), paths.kek);
+  expect(await codeOf(rotateKek(storage, newFile, refuse))).toBe('not_confirmed');
+  expect(await rotateKek(storage, newFile, async () => {})).toMatchObject({
+    usedExistingKey: true,
+    rows: expect.any(Number),
+  });
+  expect(await rotateKek(storage, newFile, refuse)).toMatchObject({ usedExistingKey: true, rows: null });
+  const rotated = {
+    ...storage,
+    paths: { ...paths, kek: newFile },
+    vault: createVault(readKek(newFile), storage.random),
+  };
+  expect(await rotateKek(rotated, `${newFile}er`, refuse)).toMatchObject({ usedExistingKey: false });
 });
 
 it('refuses a forged trust record, and deletes a damaged checkpoint', async () => {

@@ -25,6 +25,8 @@ import { rekeyRow, rekeyTables, rekeyTrustRecord } from './rekey-rows.ts';
 export interface KekRotationResult {
   readonly kekFile: string;
   readonly newKekFile: string;
+  /** The file existed, so the command did not create the key. */
+  readonly usedExistingKey: boolean;
   /** `null`: the database already had the new key. */
   readonly rows: number | null;
   /** Earlier copies of the database in the data directory. The command does not change them. */
@@ -33,7 +35,12 @@ export interface KekRotationResult {
 
 const ACTION = 'hub.kek_rotated';
 
-export async function rotateKek(storage: HubStorage, newKekFile: string): Promise<KekRotationResult> {
+/** `confirmExisting` runs before the database moves to a key that this run did not create. It throws to refuse. */
+export async function rotateKek(
+  storage: HubStorage,
+  newKekFile: string,
+  confirmExisting?: () => Promise<void>,
+): Promise<KekRotationResult> {
   const { paths, random, database } = storage;
   if (database === undefined) assertSqliteExists(paths);
   const { db, close } = await openDatabase(paths.database, { ...storage, create: false });
@@ -44,6 +51,8 @@ export async function rotateKek(storage: HubStorage, newKekFile: string): Promis
     const keys = { from: storage.vault, to: createVault(newKek, random) };
     assertNewKey(storage, keys, newKekFile);
     const record = await prepareTrustRecord(keys, paths.trustRecord);
+    // Anyone who had the old key can plant a valid new one.
+    if (!isNew && (await findKekFingerprint(db)) !== keys.to.fingerprint) await confirmExisting?.();
     const rows = await transact(db, async (tx) => {
       if ((await findKekFingerprint(tx)) === keys.to.fingerprint) return null;
       const count = await rotateDatabase(storage, tx, keys);
@@ -58,7 +67,7 @@ export async function rotateKek(storage: HubStorage, newKekFile: string): Promis
       await sql`vacuum`.execute(db);
       await sql`pragma wal_checkpoint(truncate)`.execute(db);
     }
-    return { kekFile: paths.kek, newKekFile, rows, oldCopies: listOldCopies(paths.dir) };
+    return { kekFile: paths.kek, newKekFile, usedExistingKey: !isNew, rows, oldCopies: listOldCopies(paths.dir) };
   } finally {
     await close();
   }
