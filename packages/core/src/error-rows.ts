@@ -158,6 +158,7 @@ export const rows = {
 
   trust_unconfirmed: [503, 3, 'The database may have been restored from a backup. The hub refuses changes until an operator accepts it.', 'After a failover, read docs/operations/postgresql.md first. Otherwise review and accept: `rollcall hub accept-restore`.'],
   trust_record_unwritable: [503, 3, 'The hub cannot write its trust record, so a restore would undo this step unnoticed.', 'Nothing was changed. Check the disk, owner and mode of `trust_record`, then try again. Rotations with --reason leak do not wait for it.'],
+  revocation_unconfirmed: [500, 1, 'The hub wrote the revocation, but cannot confirm that it is in effect.', 'Assume that the credential still works. Run `rollcall status`, then repeat the command. If this error returns, check the database for triggers that Rollcall did not create.'],
 
   // --- Hub: database and startup
   store_unreadable: [503, 1, 'A database row is damaged, or this hub did not write it.', 'Nothing was changed. Run `rollcall doctor --config FILE` on the hub. It works while the hub is down.'],

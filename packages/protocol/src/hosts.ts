@@ -249,6 +249,8 @@ export const hostChangeAnswer = Type.Object({
   heldSecrets: Type.Array(name()),
   /** Until when other programs accept a listener or service certificate of the host. */
   certificatesUntil: Type.Optional(time()),
+  /** Why the hub cannot write its trust record. Until it can, an older database undoes the change after a restart. */
+  trustRecordError: Type.Optional(Type.String({ maxLength: 64 })),
   revokedJoinTokens,
 });
 export type HostChangeAnswer = Static<typeof hostChangeAnswer>;

@@ -185,15 +185,21 @@ describe('commands that cannot be undone', () => {
     expect(await transcript([...words, '--yes'], { answers })).toMatchObject({ exit: 0, asked: [{}] });
   });
 
+  it('evict warns if the hub cannot write its trust record', async () => {
+    const evictHost = { ...answers.evictHost, trustRecordError: 'ENOSPC' };
+    const { stdout } = await transcript(['host', 'evict', 'agent-7', '--yes'], { answers: { evictHost } });
+    expect(stdout).toContain('Warning: the hub cannot write its trust record (ENOSPC).');
+  });
+
   it('evict lists the secrets that the host still knows', async () => {
     const { stdout } = await transcript(['host', 'evict', 'agent-7', '--yes', '--ban'], { answers });
     const text = stdout.replaceAll('\n', ' ');
     expect(text).toContain('agent-7 has the master key, so it can still derive credentials');
     expect(stdout).toContain('\n  rollcall rotation start master --reason leak\n');
-    expect(text).not.toContain('still knows');
+    expect(text).not.toContain('still know');
     const shared = { ...answers.evictHost, heldSecrets: ['ci-token'] };
     const other = await transcript(['host', 'evict', 'agent-7', '--yes'], { answers: { evictHost: shared } });
-    expect(other.stdout).toContain('still knows ci-token');
+    expect(other.stdout).toContain('still know ci-token');
     expect(other.stdout).not.toContain('has the master key');
     const nothing = { ...answers.evictHost, heldSecrets: [] };
     const own = await transcript(['host', 'evict', 'agent-7', '--yes'], { answers: { evictHost: nothing } });

@@ -8,6 +8,7 @@ import { hubConfigTable } from '@rollcall/protocol';
 import type { Checkpoints } from '../backup/checkpoint.ts';
 import type { ServerCertificate } from '../certificates/server-certificate.ts';
 import { findDatabaseFailure } from '../database/failures.ts';
+import { listMissingTriggers } from '../database/missing-triggers.ts';
 import { transact } from '../database/transaction.ts';
 import { listNames } from '../http/list-names.ts';
 import type { Hub, HubData, HubMemory, HubPorts } from '../hub.ts';
@@ -52,7 +53,7 @@ export function createSelfChecks(
         isWarning: true,
       },
       authMethods,
-      checkTrustRecord(hub),
+      await checkTrustRecord(hub),
       checkCheckpoint(observed.checkpoints?.failure() ?? null),
       {
         code: 'hub_key',
@@ -146,10 +147,16 @@ function isAnyUnreadable(policy: AuthMethodPolicy): boolean {
 }
 
 /** A problem that needs an operator's decision takes precedence over a write failure. */
-function checkTrustRecord({ trust: { problem, writeFailure } }: HubData): HubCheck {
+async function checkTrustRecord({ db, trust: { problem, writeFailure } }: HubData): Promise<HubCheck> {
   const code = 'trust_record';
   const next = 'The hub blocks all trust changes until an operator runs `rollcall hub accept-restore`.';
   if (problem !== null) return { code, ok: false, hint: `${trustProblems[problem]} ${next}` };
+  // The `database` check reports a database that does not answer.
+  const missing = await listMissingTriggers(db).catch(() => []);
+  if (missing.length > 0) {
+    const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema. Then restore a backup into a new database.`;
+    return { code, ok: false, hint, isWarning: true };
+  }
   const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, planned rotations wait, and restoring an older database undoes new bans.`;
   return { code, ok: writeFailure === null, hint, isWarning: true };
 }

@@ -10,6 +10,7 @@ describe.skipIf(!hasPostgres)('on PostgreSQL', () => {
   // In separate blocks, because each file has its own hooks.
   describe('migrations', async () => void (await import('./migrate.test.ts')));
   describe('records', async () => void (await import('./records.test.ts')));
+  describe('triggers', async () => void (await import('./missing-triggers.test.ts')));
   describe('time', async () => void (await import('./hub-clock.test.ts')));
   describe('leases', async () => void (await import('../hosts/leases.test.ts')));
   describe('replicas', async () => void (await import('./replicas.test.ts')));

@@ -50,6 +50,7 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
    */
   reload(id: string): Promise<HostEntry | undefined>;
   reloadAll(): Promise<void>;
+  reloadFleetPolicy(): Promise<void>;
   /**
    * Monotonic time of the last sync with the database. The cache may accept requests for `limits.cachedAcceptanceMs`
    * afterward.
@@ -123,7 +124,8 @@ export async function createRegistry(deps: {
     const version = await readLastChange(tx);
     await readHosts(tx, loader.isLoaded ? undefined : [...held.keys()]);
     await readFleetPolicy(tx);
-    readUpTo = Math.max(readUpTo, version);
+    // The number decreases if the database has lost changes.
+    readUpTo = version;
     readSince.clear();
   };
 
@@ -190,6 +192,8 @@ export async function createRegistry(deps: {
       await readSnapshot(db, readAll);
       asNewAtMs = beganAtMs;
     },
+
+    reloadFleetPolicy: () => readSnapshot(db, readFleetPolicy),
 
     catchUpIn: readChanges,
     catchUp: createSharedRun(async () => {

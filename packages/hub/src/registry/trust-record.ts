@@ -5,6 +5,7 @@
  * rejects hosts that were banned since. Every change is committed first, then recorded before the operator gets an
  * answer; after a crash, the next start records it. So the record is never ahead of its database.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { SecretBytes } from '@rollcall/core/keys';
@@ -54,8 +55,11 @@ export interface TrustKeeper extends RefusedValues {
   refusesOperator(tokenDigest: Uint8Array): boolean;
   /** Also for a link. */
   refusesSession(digest: string): boolean;
-  /** Records the latest changes and exchanges reports with other replicas. Rejects only if the database fails. */
-  save(): Promise<void>;
+  /**
+   * Records the latest changes and exchanges reports with other replicas. Rejects only if the database fails. Reads
+   * `scope`, a host or `EVERY_HOST`, even if the database lists no change for it.
+   */
+  save(scope?: string): Promise<void>;
   /** Ignores keys that are not newer than the recorded ones. */
   saveHubKeys(keys: NonNullable<TrustRecord['hubKeys']>): Promise<void>;
   /** Call when an operator has confirmed the database. The rejections in the record still apply. */
@@ -102,10 +106,10 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     }
   };
 
-  const withChanges = async (tx: Tx, before: TrustRecord, after: number): Promise<TrustRecord> => {
+  const withChanges = async (tx: Tx, before: TrustRecord, after: number, scope?: string): Promise<TrustRecord> => {
     const lifted = (await listLiftedBans(tx, vault, before.changes)).reduce(liftBan, before);
     const from = { db: tx, vault };
-    const recorded = await withSessions(from, recordTrust(lifted, await readSeen(from, after)));
+    const recorded = await withSessions(from, recordTrust(lifted, await readSeen(from, after, scope)));
     return { ...recorded, lastAudit: await readAuditMark(tx), auditTree: await readTree(tx, vault) };
   };
 
@@ -136,10 +140,14 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     sharedMac = mac;
   };
 
-  const save = async (): Promise<void> => {
+  const save = async (scope?: string): Promise<void> => {
     if (fileProblem !== null) return;
     await readSnapshot(db, async (tx) => {
       if (!record.isBehind) await readChanges(tx);
+      if (!record.isBehind && scope !== undefined) {
+        const next = await withChanges(tx, record, record.changes, scope);
+        if (!isDeepStrictEqual(next, record)) record = next;
+      }
       if (record.isBehind && record.openReport === undefined) record = { ...record, openReport: encodeHex(random(8)) };
       await readReports(tx);
     });
@@ -158,6 +166,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
 
   const accept = async (): Promise<void> => {
     fileProblem = null;
+    areCachesStale = true;
     await save();
     await transact(db, async (tx) => {
       const reported = await findShared(tx, vault);
@@ -189,7 +198,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     refuses: (value) => (record.versions.get(digestOf(vault, value))?.refused ?? null) !== null,
     refusesOperator: (tokenDigest) => record.operatorTokens.get(encodeHex(tokenDigest)) === 'revoked',
     refusesSession: (digest) => record.sessions?.some((one) => one.digest === digest && one.hasEnded) === true,
-    save: () => serialized(save),
+    save: (scope) => serialized(() => save(scope)),
     readLiftedBans: async (tx) => {
       if (record.isBehind) return;
       record = (await listLiftedBans(tx, vault, record.changes)).reduce(liftBan, record);

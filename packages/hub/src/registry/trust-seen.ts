@@ -20,10 +20,12 @@ interface Deps {
   readonly vault: Vault;
 }
 
-export async function readSeen(deps: Deps, after: number): Promise<TrustSeen> {
+/** Reads `scope` even if `changes` does not list it. */
+export async function readSeen(deps: Deps, after: number, scope?: string): Promise<TrustSeen> {
   const { db, vault } = deps;
   const changes = await listChanges(db, after);
   const scopes = changes.map(({ host }) => host);
+  if (scope !== undefined && !scopes.includes(scope)) scopes.push(scope);
   const ids = scopes.filter((host) => host !== EVERY_HOST);
   const rows = await listHostsIgnoringCase(db, vault, ids);
   const endedByMs = await readPassedTime(deps);
@@ -34,7 +36,7 @@ export async function readSeen(deps: Deps, after: number): Promise<TrustSeen> {
     changes: changes.at(-1)?.version ?? after,
     hosts: rows.flatMap(({ host }) => (host === 'unreadable' ? [] : [host])),
     operatorTokens: operators.map(({ token_digest }) => encodeHex(token_digest)),
-    versions: changes.some(({ host }) => host === EVERY_HOST) ? await readVersions(deps, endedByMs) : [],
+    versions: scopes.includes(EVERY_HOST) ? await readVersions(deps, endedByMs) : [],
   };
 }
 

@@ -3,9 +3,11 @@
  */
 import { limits } from '@rollcall/core/limits';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { EVERY_HOST } from '../database/changes.ts';
 import { joinNew, requestWith, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { findRotation } from '../secrets/rotations.ts';
+import { confirmRevocation, expectRefusedVersion } from '../server/revocations.ts';
 import { whoAmI } from '../server/who-am-i.ts';
 import { destroyDisabledVersion, enableVersion, endEnabledVersion } from './disabled-versions.ts';
 import type { StartInput } from './kind.ts';
@@ -256,4 +258,18 @@ describe('a caller with a disabled version', () => {
     await hub.refused.flush();
     expect(await hub.db.selectFrom('refused_callers').selectAll().execute()).toHaveLength(1);
   });
+});
+
+it.each([
+  ['disabled', endEnabledVersion],
+  ['destroyed', destroyDisabledVersion],
+] as const)('the hub confirms that a version is %s, even without triggers', async (as, revoke) => {
+  await rotate();
+  if (as === 'disabled') await enableVersion(hub, 'fleet', { version: 1, forMs: HOUR_MS }, operator);
+  for (const table of ['secrets', 'secret_versions']) hub.tamper(`drop trigger ${table}_update_is_a_change`);
+  const confirm = (act: () => Promise<unknown>) =>
+    codeOf(confirmRevocation(hub, EVERY_HOST, () => expectRefusedVersion(hub, 'fleet', 1, as), act));
+  expect(await confirm(async () => {})).toBe('revocation_unconfirmed');
+  expect(await confirm(() => revoke(hub, 'fleet', 1, operator))).toBe('done');
+  expect(hub.secrets.accepts('fleet')).toEqual([2]);
 });

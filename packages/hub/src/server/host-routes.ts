@@ -14,8 +14,11 @@ import { listPendingPins, showPin } from '../hosts/show-pins.ts';
 import { resumeHost, suspendHost, unbanHost } from '../hosts/suspend-host.ts';
 import type { Hub } from '../hub.ts';
 import type { OperatorRegister } from './register-operator.ts';
+import { expectEndedHost, expectRevokedHostToken } from './revocations.ts';
 
 export function registerHostRoutes(on: OperatorRegister, hub: Hub): void {
+  const isEnded = () => expectEndedHost(hub);
+
   on(routes.listHosts, async ({ query }) => listHosts(hub, query.after, query.fresh && query.fresh === 'true'));
   on(routes.addHost, async ({ body, actor }) => addHost(hub, body, actor));
   on(routes.importHosts, async ({ body, actor }) => importHosts(hub, body, actor));
@@ -24,13 +27,17 @@ export function registerHostRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.rejoinHost, async ({ host, body, actor }) => rejoinHost(hub, host, body.tokenLifetimeMs, actor));
   on(routes.issueJoinToken, async ({ body, actor }) => issueJoinToken(hub, body, actor));
   on(routes.issueHostToken, async ({ host, actor }) => issueHostToken(hub, host, actor));
-  on(routes.revokeHostToken, async ({ host, name, actor }) => revokeHostToken(hub, host, name, actor));
-  on(routes.suspendHost, async ({ host, actor }) => suspendHost(hub, host, actor));
+  on(
+    routes.revokeHostToken,
+    async ({ host, name, actor }) => revokeHostToken(hub, host, name, actor),
+    ({ host, name }) => expectRevokedHostToken(hub, host, name),
+  );
+  on(routes.suspendHost, async ({ host, actor }) => suspendHost(hub, host, actor), isEnded);
   on(routes.resumeHost, async ({ host, actor }) => resumeHost(hub, host, actor));
-  on(routes.evictHost, async ({ host, body, actor }) => evictHost(hub, host, body.ban === true, actor));
+  on(routes.evictHost, async ({ host, body, actor }) => evictHost(hub, host, body.ban === true, actor), isEnded);
   on(routes.reclaimHost, async ({ host, actor }) => hub.leases.reclaim(host, actor));
   on(routes.unbanHost, async ({ host, actor }) => unbanHost(hub, host, actor));
-  on(routes.removeHost, async ({ host, actor }) => removeHost(hub, host, actor));
+  on(routes.removeHost, async ({ host, actor }) => removeHost(hub, host, actor), isEnded);
 
   on(routes.listIdentities, async () => listIdentities(hub));
   on(routes.assignIdentity, async ({ body, actor }) => changeIdentity(hub, 'assign', body, actor));

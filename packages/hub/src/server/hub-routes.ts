@@ -13,6 +13,7 @@ import { listOperators } from '../auth/operators.ts';
 import type { Hub } from '../hub.ts';
 import { showReadiness } from '../rotation/show-rotation.ts';
 import type { OperatorRegister } from './register-operator.ts';
+import { expectRevokedOperator } from './revocations.ts';
 
 export function registerHubRoutes(on: OperatorRegister, hub: Hub, checks: SelfChecks, status: HubStatus): void {
   const document = createOpenApi();
@@ -33,6 +34,14 @@ export function registerHubRoutes(on: OperatorRegister, hub: Hub, checks: SelfCh
   on(routes.resetAudit, async ({ body, actor }) => resetAudit(hub, body.reset, actor));
   on(routes.listOperators, async () => ({ operators: (await listOperators(hub.db, hub.vault)).map(toOperatorRow) }));
   on(routes.addOperator, async ({ body, actor }) => addOperator(hub, body.name, body.role, actor));
-  on(routes.removeOperator, async ({ name, actor }) => removeOperator(hub, name, actor));
-  on(routes.rotateOperatorToken, async ({ name, actor }) => rotateOperatorToken(hub, name, actor));
+  on(
+    routes.removeOperator,
+    async ({ name, actor }) => removeOperator(hub, name, actor),
+    ({ name }) => expectRevokedOperator(hub, name),
+  );
+  on(
+    routes.rotateOperatorToken,
+    async ({ name, actor }) => rotateOperatorToken(hub, name, actor),
+    ({ name }) => expectRevokedOperator(hub, name),
+  );
 }

@@ -7,6 +7,7 @@ import { tooMany } from '../http/anonymous-limit.ts';
 import { createRateLimit } from '../http/rate-limit.ts';
 import type { Hub } from '../hub.ts';
 import type { OperatorRegister } from './register-operator.ts';
+import { expectEndedSessions } from './revocations.ts';
 
 export function registerLinkRoutes(on: OperatorRegister, hub: Hub): void {
   const limitLinks = createLinkLimit(hub);
@@ -16,7 +17,11 @@ export function registerLinkRoutes(on: OperatorRegister, hub: Hub): void {
     const { code, expiresAt } = await createLink(hub, actor, body.role);
     return { url: `${hub.dashboardUrl}/#sign-in=${code}`, expiresAt };
   });
-  on(routes.endSessions, async ({ body, actor }) => endSessions(hub, body.name, actor));
+  on(
+    routes.endSessions,
+    async ({ body, actor }) => endSessions(hub, body.name, actor),
+    ({ body }) => expectEndedSessions(hub, body.name),
+  );
 }
 
 /** A link is the only write that a viewer can cause. The returned function throws `too_many_requests`. */

@@ -1,14 +1,16 @@
 /** Registers the routes for operators. Each handler gets the operator who sent the request. */
 import { parseHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { type AnswerOf, type Route, routes } from '@rollcall/protocol';
+import { type AnswerOf, hostChangeAnswer, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Operator } from '../auth/operators.ts';
+import { EVERY_HOST } from '../database/changes.ts';
 import { tooMany } from '../http/anonymous-limit.ts';
 import { type Call, register } from '../http/register.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
 import type { Identify } from './identify.ts';
+import { confirmRevocation, type Expectation, reread } from './revocations.ts';
 
 export interface OperatorCall<R extends Route> extends Call<R> {
   readonly actor: Operator;
@@ -21,6 +23,8 @@ export interface OperatorCall<R extends Route> extends Call<R> {
 export type OperatorRegister = <R extends Route>(
   route: R,
   handler: (call: OperatorCall<R>) => Promise<AnswerOf<R>>,
+  /** For a route that revokes something: how to check the outcome. */
+  expect?: (call: OperatorCall<R>) => Expectation<AnswerOf<R>>,
 ) => void;
 
 /** A control plane checks its cache against one host, and the dashboard reads the others once after each change. */
@@ -40,22 +44,37 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
   const { reads, trust, replicas } = hub;
   const actors = new WeakMap<FastifyRequest, Operator>();
   const limitSearches = createSearchLimit();
-  return (route, handler) => {
+  return (route, handler, expect) => {
     const known = Object.keys((route.query as { readonly properties?: object }).properties ?? {});
-    const answer = (call: Call<typeof route>) =>
-      handler({
-        ...call,
-        actor: actors.get(call.request) as Operator,
-        get host() {
-          return parseHostId(call.params['host']);
-        },
-        name: call.params['id'] ?? call.params['name'] ?? '',
-      });
+    const withOperator = (call: Call<typeof route>): OperatorCall<typeof route> => ({
+      ...call,
+      actor: actors.get(call.request) as Operator,
+      get host() {
+        return parseHostId(call.params['host']);
+      },
+      name: call.params['id'] ?? call.params['name'] ?? '',
+    });
+    const answer = (call: Call<typeof route>) => handler(withOperator(call));
     const change = async (call: Call<typeof route>) => {
       // The sender decides how long the body takes. `appendAudits` checks once more, under the write lock.
       await actors.get(call.request)?.assertStillAccepted?.(hub.db);
       try {
-        return await answer(call);
+        const scope = scopeOf(call);
+        if (expect !== undefined) {
+          const confirmed = await confirmRevocation(
+            hub,
+            scope,
+            () => expect(withOperator(call)),
+            () => answer(call),
+          );
+          const mustWarn = trust.writeFailure !== null && route.answer === hostChangeAnswer;
+          return mustWarn
+            ? ({ ...(confirmed as object), trustRecordError: trust.writeFailure } as typeof confirmed)
+            : confirmed;
+        }
+        const result = await answer(call);
+        if (route.auth !== 'viewer') await reread(hub, scope);
+        return result;
       } finally {
         // A viewer can only create links, and must not be able to empty the cache.
         if (route.auth !== 'viewer') reads.forget();
@@ -81,6 +100,12 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
       },
     });
   };
+}
+
+/** The host that a request names, or else `EVERY_HOST`. */
+function scopeOf({ params, body }: Pick<Call<Route>, 'params'> & { readonly body: unknown }): string {
+  const host = params['host'] ?? (body as { readonly host?: unknown } | undefined)?.host;
+  return typeof host === 'string' ? parseHostId(host) : EVERY_HOST;
 }
 
 /** Each running search takes a turn between two heartbeats. The returned function throws `too_many_requests`. */

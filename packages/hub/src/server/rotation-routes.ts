@@ -19,6 +19,7 @@ import { showRotation, toRotationRow } from '../rotation/show-rotation.ts';
 import { listSecretRows, showSecret } from '../rotation/show-secret.ts';
 import { listRotations } from '../secrets/rotations.ts';
 import type { OperatorRegister } from './register-operator.ts';
+import { expectRefusedVersion } from './revocations.ts';
 
 export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.listSecrets, async () => ({ secrets: await listSecretRows(hub) }));
@@ -35,8 +36,16 @@ export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.dismissCopy, async ({ name, body, actor }) => dismissCopy(hub, name, body, actor));
   on(routes.tokenDigests, async ({ name }) => digestToken(hub, name));
   on(routes.enableVersion, async ({ name, body, actor }) => enableVersion(hub, name, body, actor));
-  on(routes.disableVersion, async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor));
-  on(routes.destroyVersion, async ({ name, body, actor }) => destroyDisabledVersion(hub, name, body.version, actor));
+  on(
+    routes.disableVersion,
+    async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor),
+    ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'disabled'),
+  );
+  on(
+    routes.destroyVersion,
+    async ({ name, body, actor }) => destroyDisabledVersion(hub, name, body.version, actor),
+    ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'destroyed'),
+  );
   on(routes.adoptTokens, async ({ name, body, actor }) => adoptTokens(hub, name, body, actor));
   on(routes.deleteSecret, async ({ name, actor }) => deleteSecret(hub, name, actor));
 

@@ -190,7 +190,7 @@ async function createHub(db: Kysely<unknown>): Promise<void> {
  * The tables that the hub caches for authentication, each with the column that contains the host; `null`: a change
  * concerns every host.
  */
-const cachedTables = [
+export const cachedTables = [
   ['hosts', 'id'],
   ['host_keys', 'host'],
   ['assignments', 'host'],
@@ -206,7 +206,7 @@ const cachedTables = [
 
 /**
  * Stores the sequence number of each host's latest change. The numbers only increase, so the highest one shows whether
- * the cache is current (docs/decisions/009). Triggers maintain the table, so no writer can skip it.
+ * the cache is current (docs/decisions/009). Triggers maintain the table.
  */
 async function createChanges(db: Kysely<unknown>): Promise<void> {
   await db.schema
