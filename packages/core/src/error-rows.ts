@@ -149,7 +149,7 @@ export const rows = {
   version_accepted: [409, 3, 'This version is in use, so you cannot enable, disable or destroy it.', 'Rotate the secret first: `rollcall rotation start NAME`.'],
   version_enabled: [409, 3, 'An old version is temporarily enabled, and a secret can have at most two accepted versions.', 'Wait until it expires, or disable it now: `rollcall secret disable NAME --version N`.'],
   version_not_enabled: [409, 3, 'This version is already disabled.', 'Accept it again with `rollcall secret enable NAME --version N --for DURATION`, or destroy it with `rollcall secret destroy NAME --version N`.'],
-  version_revoked: [409, 3, 'Hosts cannot return to this version, because it was disabled after the restored backup was made.', 'Finish the running rotation. If none runs, use `rollcall secret adopt`, or start a rotation.'],
+  version_revoked: [409, 3, 'Hosts cannot return to this version, because it was disabled after the restored backup was made.', 'Finish the running rotation. If none runs, use `rollcall secret adopt NAME --file FILE`, or start a rotation.'],
   version_destroyed: [409, 3, 'The value of this version was destroyed.', 'Give the caller the current version. Refused callers are listed in `rollcall secret show NAME`.'],
   version_leaked: [409, 3, 'An attacker may know this version, because it or a later one has leaked.', 'Give the caller the current version. Refused callers are listed in `rollcall secret show NAME`.'],
   no_previous_version: [409, 3, 'There is no previous version.', 'Nothing to do.'],

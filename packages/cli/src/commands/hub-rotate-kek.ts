@@ -8,7 +8,7 @@ import { readStorage, storageOptions } from './hub-backup.ts';
 export const rotateKek: Verb = defineVerb<SettingOptions>({
   usage: 'rotate-kek',
   summary: 'Replace the key-encryption key; stop all replicas first',
-  examples: ['rollcall hub rotate-kek --config /etc/rollcall/hub.yaml --new-kek-file /etc/rollcall/kek.new'],
+  examples: ['rollcall hub rotate-kek --config /etc/rollcall/hub.yaml \\', '    --new-kek-file /etc/rollcall/kek.new'],
   options: [
     ...storageOptions,
     { flags: '--new-kek-file <file>', description: 'where to write the new key, or the file from an earlier run' },
