@@ -24,7 +24,7 @@ export const rows = {
   malformed_token: [400, 2, 'Invalid token.', 'Copy the whole token. Its prefix or its checksum is wrong.'],
   malformed_key: [400, 2, 'Invalid key.', 'A key must have the length of its suite, be canonically encoded, and contain no low-order point.'],
   malformed_time: [400, 2, 'Invalid time.', 'Use a duration (90s, 10m, 24h, 7d). An option that takes a time also accepts RFC 3339 in UTC (2026-01-31T14:00:00Z).'],
-  malformed_file: [400, 2, 'The file has unexpected contents.', 'Compare it with the output of `rollcall hub status`, or create it again.'],
+  malformed_file: [400, 2, 'The file has unexpected contents.', 'Check that this is the right file. For a hub-root file, copy hub-root.json from the data directory of the hub.'],
   byte_order_mark: [400, 2, 'The file starts with a UTF-8 byte-order mark.', 'Save it as plain UTF-8 without the mark.'],
   weak_secret: [400, 2, 'The value is too short for a secret.', 'A master key needs 32 bytes, and a shared token 22 characters. To import a shorter token that is in use, add --weak.'],
 
@@ -54,8 +54,8 @@ export const rows = {
   malformed_spiffe_id: [400, 2, 'Invalid SPIFFE id for this trust domain.', 'Use spiffe://TRUST-DOMAIN/PATH, with the domain in lower case.'],
   unusable_subject_key: [400, 2, 'Certificates require a P-256 or P-384 key.', 'Create a key: `openssl ecparam -name prime256v1 -genkey`.'],
   unusable_authority: [503, 3, 'The certificate authority cannot issue certificates right now.', 'Its certificate expires too soon, is not valid yet, was revoked, or belongs to another key. Run `rollcall doctor --config FILE` on the hub.'],
-  authority_chain_invalid: [400, 2, 'The hub cannot use this intermediate and root.', 'Pass the file that the sign command wrote. Sign the output of the latest `rollcall authority request` with `rollcall authority sign REQUEST`, on a machine with a correct clock.'],
-  authority_not_requested: [409, 1, 'An authority rotation needs a signed request.', 'Run `rollcall authority request`, then `rollcall authority sign REQUEST`, then `rollcall authority rotate CHAIN`.'],
+  authority_chain_invalid: [400, 2, 'The hub cannot use this intermediate and root.', 'Pass the file that the sign command wrote. Sign the latest request with `rollcall authority sign REQUEST --root FILE`, on a machine with a correct clock.'],
+  authority_not_requested: [409, 1, 'An authority rotation needs a signed request.', 'Run `rollcall authority request`, then `rollcall authority sign REQUEST --root FILE`, then `rollcall authority rotate CHAIN`.'],
   new_root_required: [409, 1, 'A key under this root has leaked, and works as long as hosts trust the root.', 'Sign the request again with `rollcall authority sign REQUEST --new-root FILE --trust-domain NAME`.'],
   root_file_invalid: [400, 2, 'The file does not contain the key and certificate of a CA root.', 'Use the .ca.pem file that was written when you created the hub. If that file is lost, create another root with --new-root.'],
   listener_unreachable: [503, 1, 'The host\'s listener is unreachable.', 'Check that its agent listens at the address in `rollcall host show HOST`.', 'retry'],
@@ -63,10 +63,10 @@ export const rows = {
   listener_answer_unusable: [502, 1, 'The host\'s listener sent an unexpected response.', 'Check that an agent listens at that address, and that its version matches the hub\'s.'],
   verifier_unreachable: [503, 1, 'The verifier cannot be reached.', 'Check its URL: `rollcall secret verifier list SECRET`.', 'retry'],
   verifier_answer_unusable: [502, 1, 'The verifier returned a status other than 2xx, 401 or 403.', 'Check that the service is healthy, and that its probe URL returns 200 for a valid token.', 'retry'],
-  listener_untrusted: [502, 1, 'The server at this address did not prove that it is the host\'s listener.', 'details.reason names the failed check. No credential was sent to the server.'],
+  listener_untrusted: [502, 1, 'The server at this address did not prove that it is the host\'s listener.', 'No credential was sent. Check that the agent listens at the address in `rollcall host show HOST`, and that no proxy ends TLS.'],
   clock_unsynchronized: [409, 3, 'The clocks of this host and the hub differ by more than 4 minutes.', 'Synchronize the clock, or set clock_sync_command. If this clock is right, correct the hub\'s. Heartbeats and deliveries continue.', 'retry'],
   host_clock_wrong: [409, 3, 'The hub issued no certificate because the host\'s clock is too far off.', 'Correct the host\'s clock. The agent retries automatically.', 'retry'],
-  hub_untrusted: [502, 1, 'The server at this address did not prove that it is the hub.', 'details.reason names the failed check. Nothing was sent to the server.'],
+  hub_untrusted: [502, 1, 'The server at this address did not prove that it is the hub.', 'Nothing was sent. Check the address, and that no proxy ends TLS. If the hub was restored, see docs/operations/hub-keys.md.'],
 
   // --- Command line. A detail named `hint` replaces the hint of the row.
   usage: [400, 2, 'Invalid command.', 'See --help.'],
@@ -95,15 +95,15 @@ export const rows = {
   host_key_downgrade: [409, 3, 'The pinned key of this host is post-quantum, and the new key is not.', 'Upgrade the agent, and give it a new join token or the current hub-root file. To keep an old agent, evict the host and let it rejoin.'],
   recovery_needs_approval: [409, 3, 'The host needs an operator\'s approval to recover.', 'On the hub, check `rollcall pin show HOST`, then run `rollcall host recover HOST`.'],
   recovery_required: [409, 3, 'The host missed a rotation of the master key and must recover first.', 'The agent does this automatically. If the error stays, check `rollcall pin show HOST` on the hub.'],
-  pin_absent: [409, 3, 'The host has no pinned key.', 'It gets one when it joins, by approval, or on first use.'],
+  pin_absent: [409, 3, 'The host has no pinned key.', 'Create a join token with `rollcall host rejoin HOST`, and start the agent with it.'],
   pin_not_pending: [404, 1, 'No such key change is pending for this host.', 'See `rollcall pin list`.'],
   host_not_joined: [409, 3, 'This host must join first.', 'Create a join token with `rollcall host rejoin HOST`, and start the agent with it.'],
   exposure_not_acknowledged: [409, 3, 'More hosts are exposed than you acknowledged.', 'Review `rollcall pin exposure`, then repeat the command with its count.'],
   nothing_eligible: [409, 3, 'No host can be pinned on first use.', 'See the reasons in `rollcall pin exposure`.'],
-  window_out_of_bounds: [400, 2, 'The duration or deadline is outside the allowed range.', 'Choose a value within the min and max that this error shows.'],
+  window_out_of_bounds: [400, 2, 'The duration or deadline is outside the allowed range.', 'Choose a value within the limits that this error shows.'],
 
   // --- Auth methods
-  no_auth_method_left: [409, 3, 'No accepted auth method could replace this one.', 'Hosts need host-token or mtls, and nothing is stronger than mtls. Allow another method first: `rollcall auth-method allow METHOD --reason TEXT`. To lock a host out: `rollcall host suspend HOST`.'],
+  no_auth_method_left: [409, 3, 'No accepted auth method could replace this one.', 'You cannot disable mtls, because no method is stronger. For another method, allow a replacement first: `rollcall auth-method allow METHOD --reason TEXT`. To lock a host out: `rollcall host suspend HOST`.'],
   auth_method_in_use: [409, 3, 'These hosts have no other accepted auth method.', 'Disable it in phases: `rollcall disable METHOD`. Or continue without the hosts: --exclude NAME….'],
   auth_method_disabled: [409, 3, 'This auth method is already disabled for the fleet.', 'See why: `rollcall auth-method list`.'],
   auth_method_undecided: [404, 1, 'This host has no override for this auth method.', 'See the rules: `rollcall auth-method list`.'],
@@ -135,7 +135,7 @@ export const rows = {
   schedule_invalid: [400, 2, 'The schedule is not a cron expression, or never matches.', 'Use five fields in UTC: minute, hour, day, month and weekday. For 09:00 on Mondays: --schedule "0 9 * * 1".'],
   schedule_unknown: [404, 1, 'This secret has no schedule.', 'See `rollcall rotation calendar`.'],
   hosts_without_pin: [409, 3, 'Some hosts have not joined, so the hub cannot send them the new version.', 'Start their agents with a join token, remove the hosts (`rollcall host remove HOST`), or continue without them: --exclude HOST….'],
-  hosts_ahead: [409, 3, 'Some hosts have newer tokens than the hub knows, probably because the database was restored. This would move them back to a version that may have been disabled since.', 'Restore a newer backup if you have one. Otherwise see `rollcall secret show NAME`. As a last resort, add --overwrite: requests can then fail. If nothing was restored, suspend these hosts and examine them.'],
+  hosts_ahead: [409, 3, 'Some hosts have newer tokens than the hub knows, probably because the database was restored. This would move them back to a version that may have been disabled since.', 'Restore a newer backup if you have one. Otherwise adopt their tokens: `rollcall secret adopt NAME --file FILE` (docs/operations/backup.md). As a last resort, add --overwrite: requests can then fail. If nothing was restored, suspend these hosts and examine them.'],
   no_host_ahead: [409, 3, 'No host that is ahead of the hub has reported a token file of this secret with its client certificate.', 'If `rollcall hub status` names no such host, there is nothing to adopt. After a restore, wait until the hosts have sent a heartbeat with mTLS: see `rollcall host list`.'],
   tokens_unconfirmed: [409, 3, 'Too few hosts confirm a version in the file. More than half of the hosts that have the secret must confirm it.', 'After a restore, wait for offline hosts, or use the file of another host. If nothing was restored, or no host confirms the version, the file may be forged: examine its host.'],
   tokens_mismatch: [409, 3, 'The file does not match the tokens that the fleet uses.', 'Copy tokens.json again, from a host that is online. If only a few hosts differ, examine them, and suspend them to continue.'],
@@ -153,7 +153,7 @@ export const rows = {
   version_destroyed: [409, 3, 'The value of this version was destroyed.', 'Give the caller the current version. Refused callers are listed in `rollcall secret show NAME`.'],
   version_leaked: [409, 3, 'An attacker may know this version, because it or a later one has leaked.', 'Give the caller the current version. Refused callers are listed in `rollcall secret show NAME`.'],
   no_previous_version: [409, 3, 'There is no previous version.', 'Nothing to do.'],
-  empty_registry: [409, 3, 'No hosts are registered.', 'Add a host first.'],
+  empty_registry: [409, 3, 'No hosts are registered.', 'Add a host first: `rollcall host add NAME`.'],
   hub_time_jumped: [503, 3, 'The hub\'s clock is unconfirmed, and a deadline may already have passed.', 'If the clock is right, run `rollcall hub accept-time`. If it is wrong, correct it.'],
 
   trust_unconfirmed: [503, 3, 'The database may have been restored from a backup. The hub refuses changes until an operator accepts it.', 'After a failover, read docs/operations/postgresql.md first. Otherwise review and accept: `rollcall hub accept-restore`.'],
@@ -175,7 +175,7 @@ export const rows = {
   hub_exists: [409, 2, 'A hub already exists.', 'Start it with `rollcall hub start --dir DIR`, or choose another directory and database.'],
   config_invalid: [400, 2, 'Invalid configuration.', 'Fix these errors. Nothing was started or changed.'],
   config_absent: [409, 2, 'This process has no configuration file to reload.', 'Start it with --config FILE.'],
-  hub_missing: [400, 2, 'No hub was found.', 'Pass the hub’s --config, or check --dir and --database. If the data is lost, use `rollcall hub restore FILE`. For another replica, use `rollcall hub add-replica`. Run `rollcall hub init --dir DIR` only if this hub never existed.'],
+  hub_missing: [400, 2, 'No hub was found.', 'Pass the hub’s --config, or check --dir and --database. If the data is lost, use `rollcall hub restore BACKUP --config FILE`. For another replica, use `rollcall hub add-replica --config FILE`. Run `rollcall hub init --dir DIR` only if this hub never existed.'],
   listen_failed: [500, 1, 'Cannot listen on the address.', 'Another process may be using it: see `ss -ltnp`. The hub also listens for metrics, by default on the port after `listen`. Change that with `metrics`.'],
   malformed_address: [400, 2, 'Invalid address.', 'Use HOST:PORT, for example 0.0.0.0:7443 or [::]:7443.'],
 
@@ -193,7 +193,7 @@ export const rows = {
   host_evicted: [409, 1, 'The host is already evicted.', 'Let it join again with `rollcall host rejoin HOST`, or remove it with `rollcall host remove HOST`.'],
 
   // --- Secrets
-  master_missing: [409, 3, 'There is no master key yet.', 'Import the key that your hosts already have: `rollcall secret import master --file F`.'],
+  master_missing: [409, 3, 'There is no master key yet.', 'Import the key that your hosts already have: `rollcall secret import master --file FILE`. If they have none, run `rollcall secret create master`.'],
   secret_value_known: [409, 1, 'Another secret has, or had, this value.', 'Import the value once, and assign that secret to every host and caller that uses it.'],
   held_secrets_full: [409, 1, 'A host would have more shared tokens than fit in one request.', 'Unassign one first (`rollcall secret unassign NAME HOST`), or assign this one to fewer hosts.'],
   secret_reserved: [409, 1, 'This name is reserved.', 'Choose another name.'],
@@ -223,7 +223,7 @@ export const rows = {
   // --- Audit log
   audit_checkpoint_invalid: [400, 1, 'The audit checkpoint is damaged, or no accepted hub key signed it.', 'Use the hub-root file of this hub. If its keys were rotated after the export, use a copy from before that rotation.'],
   audit_checkpoint_unavailable: [503, 1, 'The hub has no audit checkpoint right now.', 'Try again. After a restore, run `rollcall hub accept-restore` first.', 'retry'],
-  audit_export_invalid: [400, 1, 'The export does not match its audit checkpoint.', 'Export the log again. If that fails too, the records in the database were changed or lost.'],
+  audit_export_invalid: [400, 1, 'The export does not match its audit checkpoint.', 'Export the log again. If that fails too, records were changed or lost. Unless a restore explains it, treat the hub as compromised.'],
   audit_export_unrecognized: [400, 1, 'The file is not an audit export, or its first line is damaged.', 'Pass the unchanged file that `rollcall audit export` wrote.'],
   audit_log_differs: [409, 1, 'The audit log is not the one that a host saw.', 'Unless a restore explains it, treat the hub as compromised. Keep the export and the status of the host.'],
   audit_log_rewritten: [409, 1, 'The hub signed an audit log that contradicts an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
@@ -233,7 +233,7 @@ export const rows = {
 
   // --- Backups
   backup_corrupt: [400, 1, 'The file is not a backup, or it is corrupt or incomplete.', 'Nothing was restored. Use another backup. If the file is the checkpoint, add --backup-only.'],
-  database_migrating: [409, 2, 'The move from SQLite to PostgreSQL was interrupted.', 'Repeat `rollcall hub migrate-database`.'],
+  database_migrating: [409, 2, 'The move from SQLite to PostgreSQL was interrupted.', 'Repeat `rollcall hub migrate-database --config FILE`, with the same database.'],
   database_migrated: [409, 2, 'The data of this hub has moved to PostgreSQL.', 'Start the hub with --database URL, or set `database:` in its configuration file.'],
   database_copy_differs: [500, 1, 'The copy in PostgreSQL differs from the SQLite database, so it was discarded.', 'Check that the new database has the encoding UTF8, and check the SQLite database with `rollcall doctor --dir DIR`.'],
   database_not_empty: [409, 2, 'This command needs an empty database.', 'Stop the hub. For SQLite, move hub.db and hub.db-wal to another directory. For PostgreSQL, create a new database.'],

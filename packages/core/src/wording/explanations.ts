@@ -120,7 +120,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
 
   hub_not_probed: ['The hub has not probed itself in this phase yet.', readLog],
   hub_probe_failed: ['The hub rejected a valid credential when it probed itself.', readLog],
-  replica_missing: ['No replica of the hub is running.', 'Start one: `rollcall hub start`.'],
+  replica_missing: ['No replica of the hub is running.', 'Start one: `rollcall hub start --config FILE`.'],
   replica_silent: [
     'This replica of the hub has stopped or cannot reach the database.',
     'Check its log. The other replicas stop waiting for it within a minute.',
