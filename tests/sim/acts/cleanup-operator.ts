@@ -1,7 +1,7 @@
 /** The operator who finishes rotations after faults have stopped. Waits for each response, because the database may be slow. */
 import { utf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
-import { acceptTime, type Hub } from '@rollcall/hub/parts';
+import { acceptTime, type Hub, showRotation } from '@rollcall/hub/parts';
 import type { RotationRow } from '../machines/store-snapshot.ts';
 import type { TokenWorld } from '../token-world.ts';
 import type { World } from '../world.ts';
@@ -41,11 +41,21 @@ export function createCleanupOperator(world: World, tokens: TokenWorld): () => v
         ask('token rotation rollback', (asking) =>
           rotations.rollBack(asking, secret, 'its version is refused', operator, { overwrite: true }),
         );
-      else if (running.paused_because === null)
-        ask('token rotation advance', (asking) => rotations.advance(asking, secret, undefined, operator));
+      else if (running.paused_because === null) ask('token rotation advance', (asking) => advance(asking, secret));
       else ask('token rotation resume', (asking) => rotations.resume(asking, secret, operator));
     }
   };
+}
+
+/** Simulated hosts have no token files to adopt, so only a rollback ends a rotation that waits for hosts that are ahead. */
+async function advance(hub: Hub, secret: string): Promise<unknown> {
+  try {
+    return await rotations.advance(hub, secret, undefined, operator);
+  } catch (error) {
+    const { rotation, blockers } = await showRotation(hub, secret);
+    if (rotation.phase !== 'switch' || !blockers.some(({ code }) => code === 'host_ahead')) throw error;
+    return rotations.rollBack(hub, secret, 'hosts are ahead', operator, { overwrite: true });
+  }
 }
 
 const REVERSIBLE_PHASES: ReadonlySet<string> = new Set(['accept', 'switch', 'observe']);

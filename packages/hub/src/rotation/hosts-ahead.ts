@@ -1,7 +1,7 @@
 /** Finds hosts that have applied a later assignment of a shared token than the hub knows, as after a restore. */
 import { deriveHostKeys, tokenFileDigest } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { countLostVersions, isAheadOf, isMajority } from '@rollcall/core/rotation';
+import { countLostVersions, isAheadOf, isMajority, type Rotation } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { Tx } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
@@ -29,6 +29,21 @@ export function reportsAhead(
     if (!held.verified && held.master !== undefined && !secrets.isAccepted(MASTER, held.master)) return [];
     return [{ ...held, lostVersions: countLostVersions(held, wanted) }];
   });
+}
+
+/**
+ * Whether the host is ahead, other than by its switch in this rotation. The hub can repeat a lost switch safely. It must,
+ * because `secret adopt` refuses while only a few hosts have switched.
+ */
+export function isAheadOfRotation(
+  hub: Pick<Hub, 'reports' | 'secrets'>,
+  entry: HostTrust,
+  secret: string,
+  running: Rotation | null,
+): boolean {
+  const ahead = reportsAhead(hub, entry).find((report) => report.secret === secret);
+  if (ahead === undefined) return false;
+  return running === null || ahead.file?.version !== running.to || ahead.file.alsoAccepts?.version !== running.from;
 }
 
 /** The sorted hosts by secret. */

@@ -27,7 +27,7 @@ import { REPLICA } from '../secrets/evidence.ts';
 import type { HostReport, ReportedService, TokenFileReport } from '../secrets/host-reports.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { listVerifiers } from '../secrets/verifiers.ts';
-import { reportsAhead } from './hosts-ahead.ts';
+import { isAheadOfRotation } from './hosts-ahead.ts';
 import { observeRegistry, refusalOf } from './observe-registry.ts';
 
 /** `rotation`: the newest rotation of the secret; `null`: none yet. `db`, `onParticipant`: see `Registry.visitAll`. */
@@ -112,7 +112,7 @@ function toParticipant(
   return {
     ...host,
     kind: 'host',
-    isAhead: report.ahead !== undefined && reportsAhead(hub, entry).some((ahead) => ahead.secret === secret),
+    isAhead: report.ahead !== undefined && isAheadOfRotation(hub, entry, secret, running),
     verifies: isReachable || (isKnown ? report.listener !== null : null),
     hadListener:
       running !== null && (report.listener !== null || (report.hadListenerUntilMs ?? 0) >= running.startedAtMs),

@@ -152,12 +152,36 @@ describe('after a restore without the trust record', () => {
     expect(host.tokens.get('fleet')).toEqual(held);
   });
 
+  it.each([
+    ['has only switched', { version: 1 }, 2, true],
+    ['has disabled the old version', undefined, 2, false],
+    ['accepts a later version', { version: 3 }, 2, false],
+    ['sends a later version', { version: 2 }, 3, false],
+  ])('switches a host that is ahead only if it loses nothing: it %s', async (_what, other, version, continues) => {
+    await loseEndOfRotation();
+    const digest = '00'.repeat(16);
+    const file = { name: 'api', secret: 'fleet', revision: 9, state: 'reloaded', version, digest } as const;
+    const body = { tokenFiles: [{ ...file, ...(other && { alsoAccepts: { ...other, digest } }) }] };
+    await advance();
+    await host.heartbeat(hub, { body });
+    while (await stepRotations(hub));
+    expect((await showRotation(hub, 'fleet')).progress.switched).toBe(continues ? 1 : 0);
+  });
+
   it('a rollback needs a confirmation', async () => {
     await loseEndOfRotation();
     expect((await showRotation(hub, 'fleet')).ahead).toEqual(['web-1']);
     expect(await codeOf(rollBackRotation(hub, 'fleet', 'stuck', operator))).toBe('hosts_ahead');
     expect(await codeOf(rollBackRotation(hub, 'fleet', 'stuck', operator, { overwrite: true }))).toBe('done');
     expect((await showRotation(hub, 'fleet')).ahead).toBeUndefined();
+  });
+
+  it('a confirmed rollback also moves back a host that the hub has not switched yet', async () => {
+    await loseEndOfRotation();
+    await advance();
+    await rollBackRotation(hub, 'fleet', 'stuck', operator, { overwrite: true });
+    await heartbeats();
+    expect([host.tokens.get('fleet')?.send, await ahead()]).toEqual([1, undefined]);
   });
 
   it('the blocker names the host, and a deadline finishes the rotation without the old version', async () => {

@@ -27,6 +27,7 @@ import { findRotation, findRunning, listRunning } from '../secrets/rotations.ts'
 import { listSecretNames } from '../secrets/secrets.ts';
 import { changeDueVersions } from './disabled-versions.ts';
 import { describeAhead, listHostsAhead, reserveLostNumbers } from './hosts-ahead.ts';
+import { issueAssignments } from './issue-assignments.ts';
 import type { ObservedRotation, RotationKind, StartInput } from './kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { stepRehearsal } from './step-rehearsal.ts';
@@ -171,7 +172,9 @@ export async function rollBackRotation(
     await reserveLostNumbers(hub, tx, after.secret);
     const details = describeAhead(ahead);
     const action = 'rotation.rolled_back';
-    return enterPhase(hub, tx, { kind, view, after, actor, because: reason, action, details });
+    await enterPhase(hub, tx, { kind, view, after, actor, because: reason, action, details });
+    // A host stays ahead until it gets a new revision, even if the hub's assignment for it does not change.
+    if (ahead.length > 0) await issueAssignments(hub, tx, after.secret, ahead, { always: true });
   });
 }
 
