@@ -37,9 +37,9 @@ export const stateBugs: readonly Bug[] = [
   {
     name: 'floor-forgotten',
     description: 'the hub forgets its time at a restart',
-    file: 'core/dist/rotation/hub-time.js',
-    from: 'return storedMs === null || storedMs === 0 ?',
-    to: 'return storedMs === null || storedMs === 0 || (reading.wallMs < storedMs && BUG()) ?',
+    file: 'hub/dist/database/hub-clock.js',
+    from: 'return { floorMs, rewinds };',
+    to: 'return { floorMs: BUG() && 0, rewinds };',
     breaks: 'hub clock',
   },
   {

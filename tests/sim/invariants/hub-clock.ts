@@ -1,11 +1,15 @@
 /** Hub clock: only a change of the hub's clock extends a deadline, and an expired version stays expired. */
 import { equalBytes } from '@rollcall/core/bytes';
+import { limits } from '@rollcall/core/limits';
 import type { Hub } from '@rollcall/hub/parts';
 import { ACCEPT_TIME } from '../acts/operator.ts';
 import type { StoreSnapshot } from '../machines/store-snapshot.ts';
 import type { World } from '../world.ts';
 import { hostsHaveTimeToSwitch } from './hub-clock-time-to-switch.ts';
 import { assertThat, type Check } from './invariant.ts';
+
+/** Far more than a start takes with the slowest simulated database. */
+const LONGEST_START_MS = 3_600_000;
 
 const lastReading = new WeakMap<Hub, { readonly nowMs: number; readonly epoch: number }>();
 /** The epoch that the last `hub accept-time` begins if it sets the time back. Other replicas follow it once. */
@@ -24,6 +28,14 @@ const hubTimeNeverGoesBack: Check = {
       nowMs >= world.snapshot.clockFloorMs,
       'hub clock',
       () => `hub time began at ${nowMs}, before the stored floor`,
+    );
+    // Another replica may have changed the stored time during the start.
+    const { resumedFromMs } = hub.clock;
+    const jumpMs = nowMs - Math.max(resumedFromMs, world.snapshot.clockFloorMs);
+    assertThat(
+      resumedFromMs === 0 || jumpMs <= limits.clockJumpMs + LONGEST_START_MS,
+      'hub clock',
+      () => `hub time began ${jumpMs} ms after the stored time, and nobody had confirmed that`,
     );
   },
   onStep: (world, hub) => {
