@@ -28,7 +28,7 @@ export const reasonOption: VerbOptions = {
 
 export const deadlineOption: VerbOptions = {
   flags: '--deadline <time>',
-  description: 'with --reason leak: when verifiers stop accepting the old version (required; 7d by default for master)',
+  description: 'with --reason leak: when verifiers stop accepting the old version',
 };
 
 export const autoOption: VerbOptions = {
@@ -50,7 +50,7 @@ export const start = defineVerb<StartOptions & { readonly yes?: boolean }>({
   options: [
     reasonOption,
     excludeOption,
-    deadlineOption,
+    { ...deadlineOption, description: `${deadlineOption.description} (required, except for master: 7d)` },
     { ...autoOption, description: `for a shared token: ${autoOption.description}` },
     { flags: '--batch <n>', description: 'for a shared token: how many callers switch at a time (default: 1)' },
     overwriteOption,
