@@ -162,6 +162,12 @@ export class Ledger {
     return (this.#incarnationUntil.get(`${host} ${incarnation}`) ?? Number.NEGATIVE_INFINITY) >= nowMs - graceMs;
   }
 
+  /** The incarnations that were current within the last `graceMs`. A replica's cache may still have any of them. */
+  recentIncarnations(host: string, nowMs: number, graceMs: number): number[] {
+    const all = Array.from({ length: this.highestIncarnation(host) }, (_, index) => index + 1);
+    return all.filter((incarnation) => this.wasInIncarnation(host, incarnation, nowMs, graceMs));
+  }
+
   /** Finds the bearer of this host that matches the header. */
   identify(host: string, authorization: string | undefined, incarnations: readonly number[]): Bearer | undefined {
     for (const { version, bytes } of this.masters.values()) {

@@ -338,6 +338,7 @@ export class World {
               incarnation,
               Math.max(1, incarnation - 1),
               this.ledger.highestIncarnation(host),
+              ...this.ledger.recentIncarnations(host, this.scheduler.nowMs, this.cacheAgeMs),
             ]),
     };
     for (const check of this.checks) this.#examine(() => check.onHandling?.(this, handling));
