@@ -40,9 +40,11 @@ export function applyStatements(
       const last = seen.get(statement.kind);
       // The hub signs only once a minute, so after a restart accept the last statement one more time.
       const isFirst = statement.kind === IN_FORCE && !isConfirmed && isSame(statement, last);
-      // The hub repeats the bundle while the host lacks it, for example after a failed write.
-      const isRepeated = statement.kind === TRUST_BUNDLE && isSame(statement, last);
       const sequence = statement.kind === TRUST_BUNDLE ? sequenceOf(statement.body) : undefined;
+      // The hub repeats the bundle while the host lacks it, for example after a failed write or a join. A hub that has
+      // crashed may sign it with an earlier time.
+      const isLost = next.bundle === undefined && statement.epoch === last?.epoch && sequence === last.sequence;
+      const isRepeated = statement.kind === TRUST_BUNDLE && (isSame(statement, last) || isLost);
       if (take === undefined || !(isLater(statement, last, sequence) || isFirst || isRepeated)) continue;
       const taken = take(next, statement.body);
       if (statement.kind === IN_FORCE) inForce = readInForce(statement);

@@ -53,6 +53,12 @@ it('applies the same bundle again only after a failed write', () => {
   expect(applyStatements(before.next, before.seen, [statement('a', first, 1)]).next).toBe(before.next);
 });
 
+it('after a join has dropped the bundle, applies it again even if the hub’s time has gone back', () => {
+  expect(applyStatements(durableState(), before.seen, [statement('a', first, 0)]).next.bundle?.id).toBe('a');
+  const earlierBundle = statement('z', second, 0, hubKey, 1);
+  expect(applyStatements(durableState(), before.seen, [earlierBundle]).next.bundle).toBeUndefined();
+});
+
 it('asks for the bundle again after the hub key was replaced, and compares more than its id', () => {
   expect(awaitingHeartbeat(before.next).heartbeat.bundle).toBe('a');
   expect(awaitingHeartbeat({ ...before.next, hubKeySerial: 4 }).heartbeat.bundle).toBe('');
