@@ -250,7 +250,7 @@ export const hostChangeAnswer = Type.Object({
   /** Until when other programs accept a listener or service certificate of the host. */
   certificatesUntil: Type.Optional(time()),
   /** Why the hub cannot write its trust record. Until it can, an older database undoes the change after a restart. */
-  trustRecordError: Type.Optional(Type.String({ maxLength: 64 })),
+  trustRecordError: Type.Optional(word()),
   revokedJoinTokens,
 });
 export type HostChangeAnswer = Static<typeof hostChangeAnswer>;
