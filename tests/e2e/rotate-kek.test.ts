@@ -7,7 +7,7 @@ import { openStorage, readBackupFile } from '@rollcall/hub/parts';
 import type { HubStatusAnswer, OperatorToken, RestoreAnswer } from '@rollcall/protocol';
 import pg from 'pg';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { mainFile } from './harness/child.ts';
+import { mainFile, root } from './harness/child.ts';
 import { createFleet, type Fleet } from './harness/fleet.ts';
 import { expectAccepted, rotateMaster, succeed } from './harness/operations.ts';
 import { type Postgres, startPostgres } from './harness/postgres.ts';
@@ -37,7 +37,12 @@ it('keeps hosts and tokens working, and backups under both keys restore', async 
   expect((await rotate(at)).stderr).toContain('database_in_use');
   await at.hub().kill('SIGKILL');
 
-  expect((await rotate(at)).stdout).toMatch(/^Verified \d+ rows/);
+  const page = readFileSync(join(root, 'docs/operations/key-encryption-key.md'), 'utf8');
+  const [, command = ''] = /^ +rollcall (hub rotate-kek .*)/m.exec(page) ?? [];
+  const here = command
+    .replace('--config /etc/rollcall/hub.yaml', `--dir ${dir}`)
+    .replace('/etc/rollcall/kek', at.files.kek);
+  expect((await at.rollcall(...here.split(' '))).stdout).toMatch(/^Verified \d+ rows/);
   expect((await at.rollcall('hub', 'start', '--dir', dir)).stderr).toContain('kek_wrong');
   renameSync(at.files.kek, oldKey);
   renameSync(newKeyOf(at), at.files.kek);
