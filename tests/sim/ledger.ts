@@ -164,8 +164,10 @@ export class Ledger {
 
   /** The incarnations that were current within the last `graceMs`. A replica's cache may still have any of them. */
   recentIncarnations(host: string, nowMs: number, graceMs: number): number[] {
-    const all = Array.from({ length: this.highestIncarnation(host) }, (_, index) => index + 1);
-    return all.filter((incarnation) => this.wasInIncarnation(host, incarnation, nowMs, graceMs));
+    return [...this.#incarnationUntil].flatMap(([key, untilMs]) => {
+      const [id, incarnation] = key.split(' ');
+      return id === host && untilMs >= nowMs - graceMs ? [Number(incarnation)] : [];
+    });
   }
 
   /** Finds the bearer of this host that matches the header. */
