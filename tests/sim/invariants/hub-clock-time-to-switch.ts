@@ -35,7 +35,8 @@ export const hostsHaveTimeToSwitch: Check = {
       const former = known.get(version);
       const isSame = former !== undefined && equalBytes(former.master, master);
       if (!isSame) known.set(version, { master, sinceMs: nowMs, endsMs, mayEndNow: false });
-      else if (isTimeChanged)
+      // A deadline that has passed stays passed, so only a running one gives hosts new time.
+      else if (isTimeChanged && former.endsMs > nowMs)
         known.set(version, { master, sinceMs: nowMs, endsMs: nowMs, mayEndNow: isLeaked(after, version) });
       else if (before.masterVersions.get(version)?.verify_until !== verify_until)
         known.set(version, { ...former, endsMs });
