@@ -145,7 +145,7 @@ export function recordSessions(
 /** Whether the record has a later eviction, removal, suspension or incarnation of the host than this row. */
 export function isOutdatedHost(record: TrustRecord, host: RecordedHost): boolean {
   const lowest = record.lowestIncarnations.get(host.id) ?? 1;
-  // A suspension raises the lowest incarnation above that of its own row.
+  // A suspended host’s row keeps its incarnation, but the lowest accepted incarnation is one higher.
   const isSuspended = host.status === 'suspended' && record.suspended.has(host.id);
   return host.incarnation + (isSuspended ? 1 : 0) < lowest;
 }

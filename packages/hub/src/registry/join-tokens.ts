@@ -64,7 +64,7 @@ export async function listHostsInvitedBy(db: Db, operator: string, nowMs: number
   return rows.map(({ host }) => host).sort();
 }
 
-/** The other hosts that can still join with the same token. Their rows have the same key. A damaged row admits nobody. */
+/** Other hosts that can still join with this token, found by its key. A host cannot join with a damaged row. */
 export async function listHostsSharing(db: Db, vault: Vault, token: JoinTokenRecord, nowMs: number): Promise<string[]> {
   const rows = await usable(db, nowMs).selectAll().where('expires_at', '=', token.expires_at).execute();
   const shared = rows.filter((row) => {
