@@ -164,7 +164,7 @@ function formatApproved(answer: PinChangeAnswer, view: View): string[] {
   return answer.effect === 'pinned'
     ? [
         `Pinned the new key of ${answer.host} (incarnation ${answer.incarnation}).`,
-        'Credentials from earlier incarnations no longer work.',
+        'Its old token can now only fetch the new one, for at most a day.',
       ]
     : wrap(
         `Approved the key for ${answer.host}. It replaces the pinned key as soon as the host publishes it.`,

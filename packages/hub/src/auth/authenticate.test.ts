@@ -198,6 +198,17 @@ describe('the incarnation before an operator approved a new key', () => {
     return former;
   }
 
+  const send = async (id: string, bearer: string, purpose: 'heartbeat' | 'request' = 'heartbeat') =>
+    authenticate(hub, { rawHeaders: ['Authorization', `Bearer ${bearer}`, 'X-Rollcall-Host', id] }, purpose);
+
+  it('is accepted only for heartbeats, so it proves no identity to a service', async () => {
+    expect(await codeOf(send('agent-7', host.bearer(), 'request'))).toBe('done');
+    const former = await repin();
+    expect(await codeOf(send('agent-7', former, 'request'))).toBe('unauthenticated');
+    await host.heartbeat(hub, { bearer: former });
+    expect(await codeOf(send('agent-7', host.bearer(), 'request'))).toBe('done');
+  });
+
   it('is accepted until the host uses a token from the new incarnation', async () => {
     const former = await repin();
     expect(await send('agent-7', former)).toMatchObject({ incarnation: 1, entry: { incarnation: 2 } });

@@ -30,10 +30,7 @@ export interface AuthenticatedHost {
   readonly version: number | null;
   /** The random host token; `null` for a derived one, or none. */
   readonly hostToken: HostTokenEntry | null;
-  /**
-   * The previous incarnation stays valid for a day after an operator approves a new key, but only to receive
-   * deliveries.
-   */
+  /** After an operator approves a new key, a heartbeat can have the previous incarnation for a day. */
   readonly incarnation: number;
   /** Shared tokens that came with the host token. */
   readonly tokens: readonly PresentedToken[];
@@ -46,8 +43,11 @@ export interface SharedTokenCaller {
   readonly token: PresentedToken;
 }
 
-/** `probe`: the hub tests which tokens it accepts, ignoring auth method rules. */
-type Purpose = 'request' | 'probe';
+/**
+ * `heartbeat`: also accepts the previous incarnation, so that the host can fetch its new token.
+ * `probe`: the hub tests which tokens it accepts, ignoring auth method rules.
+ */
+type Purpose = 'request' | 'heartbeat' | 'probe';
 
 export interface AuthHub extends CertificateHub {
   readonly secrets: LiveSecrets;
@@ -143,7 +143,9 @@ function verify(hub: AuthHub, claim: Claim, certificate: PeerCertificate | null,
   if (isMtls && entry !== undefined) return verifyMtls(hub, claim, entry, certificate);
   const sender = verifyCredentials(hub, claim);
   if (sender === undefined || verdictOf(hub, sender, purpose) !== 'accepted') return undefined;
-  return sender.authMethod !== 'shared-token' && sender.entry === entry ? { ...sender, certificate } : sender;
+  if (sender.authMethod === 'shared-token') return sender;
+  if (purpose !== 'heartbeat' && sender.incarnation !== sender.entry.incarnation) return undefined;
+  return sender.entry === entry ? { ...sender, certificate } : sender;
 }
 
 /** Tokens that come with a certificate must be valid too, because rotations take them as proof. */

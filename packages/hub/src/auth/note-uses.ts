@@ -35,7 +35,7 @@ export async function authenticateAndNote(
   route: string,
 ): Promise<Sender> {
   try {
-    const sender = await authenticate(hub, request);
+    const sender = await authenticate(hub, request, route === routes.heartbeat.path ? 'heartbeat' : 'request');
     noteUses(hub, sender, request, route);
     if (sender.authMethod === 'shared-token') {
       const address = request.socket.remoteAddress ?? '';
