@@ -42,12 +42,23 @@ describe('names of secrets and purposes', () => {
     expect(parsePurpose(text)).toBe(text);
   });
 
-  test.each<unknown>(['', 'A', 'a_b', 'a.b', 'a b', 'a\0', 'a\n', '\na', 'a'.repeat(65), undefined, 1, ['a']])(
-    '%j is refused',
-    (text) => {
-      expect(refusalOf(() => parseSecretName(text))).toBe('malformed_secret_name');
-      expect(refusalOf(() => parsePurpose(text))).toBe('malformed_secret_name');
-      expect(faultOf(() => parsePurpose(text))).toBe('purpose');
-    },
-  );
+  test.each<unknown>([
+    '',
+    'A',
+    'a_b',
+    'a.b',
+    'a b',
+    'a\0',
+    'a\n',
+    '\na',
+    'a'.repeat(65),
+    undefined,
+    1,
+    ['a'],
+    ...Object.getOwnPropertyNames(Object.prototype),
+  ])('%j is refused', (text) => {
+    expect(refusalOf(() => parseSecretName(text))).toBe('malformed_secret_name');
+    expect(refusalOf(() => parsePurpose(text))).toBe('malformed_secret_name');
+    expect(faultOf(() => parsePurpose(text))).toBe('purpose');
+  });
 });

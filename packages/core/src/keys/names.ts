@@ -3,7 +3,8 @@ import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
 
 const HOST_ID = /^[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/;
-const SECRET_NAME = /^[a-z0-9-]+$/;
+/** Names are keys of JSON objects, and every object inherits `constructor`. */
+const SECRET_NAME = /^(?!constructor$)[a-z0-9-]+$/;
 
 export function isHostId(text: unknown): text is string {
   return typeof text === 'string' && text.length <= limits.hostIdCharacters && HOST_ID.test(text);
