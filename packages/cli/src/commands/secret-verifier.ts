@@ -15,7 +15,8 @@ interface VerifierOptions {
 export const verifier = defineVerb<VerifierOptions>({
   usage: 'verifier <add|list|remove> <secret> [name]',
   summary: 'Manage verifiers that run without an agent',
-  details: 'The hub probes these programs to learn which versions of a shared token they accept.',
+  details:
+    'The hub probes these programs over HTTPS to learn which versions of a shared token they accept. If they use a private CA, set NODE_EXTRA_CA_CERTS for the hub.',
   examples: [
     'rollcall secret verifier add fleet-token billing \\',
     '    --url https://billing.example/nodes',

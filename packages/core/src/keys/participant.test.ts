@@ -37,7 +37,7 @@ describe('what a rotation excludes', () => {
 });
 
 describe('the URL of a verifier', () => {
-  it.each(['https://billing.example/nodes', 'https://10.0.0.7:8443/', 'http://127.0.0.1:8080/a?b=c', 'http://[::1]/'])(
+  it.each(['https://billing.example/nodes', 'https://10.0.0.7:8443/', 'https://127.0.0.1:8080/a?b=c'])(
     'can be %s',
     (text) => {
       expect(parseVerifierUrl(text).href).toBe(text);
@@ -46,6 +46,7 @@ describe('the URL of a verifier', () => {
 
   it.each([
     ...['', 'billing.example', 'http://billing.example/nodes', 'http://127.0.0.1.example/', 'ftp://127.0.0.1/'],
+    ...['http://127.0.0.1:8080/', 'http://[::1]/', 'http://localhost/'],
     ...['https://user:password@billing.example/', 'https://token@billing.example/', 'file:///etc/passwd'],
   ])('cannot be %j', (text) => {
     expect(() => parseVerifierUrl(text)).toThrow(expect.objectContaining({ code: 'malformed_verifier_url' }));

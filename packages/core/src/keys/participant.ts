@@ -41,14 +41,14 @@ export function parseExcluded(text: unknown): string {
   }
 }
 
-/** Requires TLS except on this machine, because the hub sends the token there. Throws `malformed_verifier_url`. */
+/**
+ * The hub sends tokens to this URL. Loopback needs TLS too, because any local user can take the port of a stopped
+ * service. Throws `malformed_verifier_url`.
+ */
 export function parseVerifierUrl(text: string): URL {
   const url = URL.parse(text);
-  const isSafe = url?.protocol === 'https:' || (url?.protocol === 'http:' && LOOPBACK.has(url.hostname));
-  if (url === null || !isSafe || url.username !== '' || url.password !== '') {
+  if (url?.protocol !== 'https:' || url.username !== '' || url.password !== '') {
     throw new RollcallError('malformed_verifier_url');
   }
   return url;
 }
-
-const LOOPBACK: ReadonlySet<string> = new Set(['127.0.0.1', '[::1]', 'localhost']);

@@ -16,7 +16,7 @@ import { toTime } from '../http/to-time.ts';
 import type { Hub, HubData } from '../hub.ts';
 import { listHostsInvitedBy } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
-import { listVerifiers } from '../secrets/verifiers.ts';
+import { listVerifiers, redactVerifier } from '../secrets/verifiers.ts';
 
 export async function addOperator(hub: Hub, name: string, role: OperatorRole, actor: Actor): Promise<OperatorToken> {
   return change(hub, async (tx) => {
@@ -51,7 +51,7 @@ async function listAllVerifiers({ secrets, vault }: Hub, tx: Tx) {
   const all: NonNullable<RemovedOperator['verifiers']> = [];
   for (const secret of secrets.tokens()) {
     const verifiers = await awaitOrUnreadable(listVerifiers(tx, vault, secret));
-    if (verifiers !== 'unreadable') all.push(...verifiers.map((verifier) => ({ secret, ...verifier })));
+    if (verifiers !== 'unreadable') all.push(...verifiers.map((verifier) => ({ secret, ...redactVerifier(verifier) })));
   }
   return all;
 }

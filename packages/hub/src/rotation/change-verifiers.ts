@@ -8,12 +8,12 @@ import { type Actor, appendAudit } from '../audit/audit.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
 import { findRunning } from '../secrets/rotations.ts';
-import { listVerifiers, writeVerifiers } from '../secrets/verifiers.ts';
+import { listVerifiers, redactVerifier, writeVerifiers } from '../secrets/verifiers.ts';
 import { readSecret } from './create-secret.ts';
 
 export async function showVerifiers(hub: Hub, secret: string): Promise<{ verifiers: VerifierRow[] }> {
   await readSecret(hub, hub.db, secret);
-  return { verifiers: [...(await listVerifiers(hub.db, hub.vault, secret))] };
+  return { verifiers: (await listVerifiers(hub.db, hub.vault, secret)).map(redactVerifier) };
 }
 
 /** Adding a verifier again replaces its URL and header. */
@@ -24,7 +24,7 @@ export async function changeVerifiers(
   actor: Actor,
 ): Promise<{ verifiers: VerifierRow[] }> {
   if (!secretKind(secret).isShared) throw new RollcallError('no_verifiers_of_master');
-  const url = add === undefined ? undefined : parseVerifierUrl(add.url);
+  if (add !== undefined) parseVerifierUrl(add.url);
   await transact(hub.db, async (tx) => {
     await readSecret(hub, tx, secret);
     const before = await listVerifiers(tx, hub.vault, secret);
@@ -51,10 +51,9 @@ export async function changeVerifiers(
       action: 'secret.verifiers_changed',
       target: secret,
       outcome: 'done',
-      // Omit the query string, which may contain a secret.
       details: {
         added: add?.name ?? null,
-        url: url === undefined ? null : url.origin + url.pathname,
+        url: add === undefined ? null : redactVerifier(add).url,
         removed: remove ?? null,
       },
     });

@@ -445,6 +445,13 @@ describe('a verifier without an agent', () => {
     expect(await codeOf(remove())).toBe('no_such_participant');
   });
 
+  it('is listed without its query string', async () => {
+    await add(`${billing.url}?api_key=hidden`);
+    expect(await showVerifiers(hub, 'fleet')).toEqual({
+      verifiers: [{ ...billing, url: `${billing.url}?[redacted]` }],
+    });
+  });
+
   it('gets the token only at a safe address', async () => {
     expect(await codeOf(add('http://billing.example/'))).toBe('malformed_verifier_url');
     expect(await showVerifiers(hub, 'fleet')).toEqual({ verifiers: [] });

@@ -1,22 +1,46 @@
 /** How the hub interprets responses from a verifier without an agent. */
-import { createServer, type IncomingHttpHeaders, type Server } from 'node:http';
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import type { IncomingHttpHeaders } from 'node:http';
+import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { codeOf } from '../hub.fixture.ts';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { createAuthority, issueCertificate } from '@rollcall/x509';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { codeOf, DAY_MS, HOUR_MS } from '../hub.fixture.ts';
 import { askUrl } from './ask-verifiers.ts';
+
+const generateKeyPair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const common = { commonName: 'billing', random: (n: number) => randomBytes(n), nowMs: Date.now() };
+const authority = createAuthority({ ...common, trustDomain: 'a.example', generateKeyPair, lifetimeMs: DAY_MS });
+const systemRoots = getCACertificates();
 
 let server: Server;
 let origin: string;
 let headers: IncomingHttpHeaders;
 beforeAll(async () => {
-  server = createServer((request, response) => {
+  const { publicKey: subjectPublicKey, privateKey } = generateKeyPair();
+  const names = { uri: 'spiffe://a.example/billing', ipAddresses: ['127.0.0.1'] };
+  const leaf = issueCertificate({
+    ...common,
+    ...names,
+    authority,
+    subjectPublicKey,
+    usage: 'serverAuth',
+    lifetimeMs: HOUR_MS,
+  });
+  const key = privateKey.export({ format: 'pem', type: 'pkcs8' });
+  server = createServer({ key, cert: leaf.certificatePem }, (request, response) => {
     headers = request.headers;
     response.writeHead(Number(request.url?.slice(1)), { location: '/200' }).end();
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
 });
-afterAll(() => server.close());
+beforeEach(() => setDefaultCACertificates([authority.certificatePem]));
+afterAll(() => {
+  setDefaultCACertificates(systemRoots);
+  server.close();
+});
 
 const ask = (status: number, header = 'X-Node-Token') => askUrl({ url: `${origin}/${status}`, header }, 'secret');
 
@@ -41,8 +65,18 @@ describe('a verifier without an agent', () => {
     expect(headers.authorization).toBe('Bearer secret');
   });
 
+  it('gets no token without TLS, or with an untrusted certificate', async () => {
+    expect(await ask(200)).toBe('accepted');
+    headers = {};
+    const url = `${origin.replace('https', 'http')}/200`;
+    expect(await codeOf(askUrl({ url, header: 'X-Node-Token' }, 'secret'))).toBe('malformed_verifier_url');
+    setDefaultCACertificates(systemRoots);
+    expect(await codeOf(ask(200))).toBe('verifier_unreachable');
+    expect(headers).toEqual({});
+  });
+
   it('that does not answer is unreachable', async () => {
-    expect(await codeOf(askUrl({ url: 'http://127.0.0.1:1/', header: 'X-Node-Token' }, 'secret'))).toBe(
+    expect(await codeOf(askUrl({ url: 'https://127.0.0.1:1/', header: 'X-Node-Token' }, 'secret'))).toBe(
       'verifier_unreachable',
     );
   });

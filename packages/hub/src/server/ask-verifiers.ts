@@ -1,5 +1,4 @@
 /** Sends shared tokens to the real listeners of verifiers, like a caller would, to see whether they accept them. */
-import { request as requestPlain } from 'node:http';
 import { request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import { RollcallError } from '@rollcall/core/errors';
@@ -107,12 +106,15 @@ function askReplica(
   });
 }
 
-/** Does not follow redirects, so the token goes only to the declared URL. */
-export function askUrl(target: Parameters<AskVerifier['url']>[0], token: string): Promise<'accepted' | 'refused'> {
+/** Verifies the certificate and follows no redirect, so the token goes only to the declared URL. */
+export async function askUrl(
+  target: Parameters<AskVerifier['url']>[0],
+  token: string,
+): Promise<'accepted' | 'refused'> {
   const url = parseVerifierUrl(target.url);
   const value = target.header.toLowerCase() === 'authorization' ? `Bearer ${token}` : token;
   return new Promise((resolve, reject) => {
-    const asked = (url.protocol === 'https:' ? request : requestPlain)(url, {
+    const asked = request(url, {
       headers: { [target.header]: value, 'user-agent': 'rollcall-probe' },
       agent: false,
       timeout: limits.probeTimeoutMs,
