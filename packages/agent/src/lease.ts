@@ -40,7 +40,10 @@ export function watchLease(clock: Pick<Clock, 'monotonic' | 'after'>, log: Pick<
     const { state, fencingNumber, remainingMs } = now;
     if (state !== last.state || fencingNumber !== last.fencingNumber) {
       if (state === 'held') log.info('acquired the lease', { fencingNumber });
-      else log.warn('lost the lease, because the hub did not renew it in time', { fencingNumber });
+      else
+        log.warn('lost the lease, because the hub did not renew it in time; run `rollcall agent status`', {
+          fencingNumber,
+        });
     }
     last = now;
     cancel?.();

@@ -128,7 +128,7 @@ async function request(
         cause: String(error.details['reason'] ?? error.details['cause'] ?? ''),
       };
     }
-    log.error('the request failed unexpectedly', { cause: causeOf(error) });
+    log.error('a request to the hub failed with an internal error; the agent retries', { cause: causeOf(error) });
     return { type: 'failed', code: 'internal', cause: causeOf(error) };
   }
 }

@@ -96,7 +96,8 @@ export function createServices(
         await ports.store(encoded);
       } catch (error) {
         const cause = causeOf(error);
-        if (cause !== storeProblem) log.error('cannot store service usage; not reporting it to the hub', { cause });
+        if (cause !== storeProblem)
+          log.error('the agent cannot store or report service usage; check the disk of the state directory', { cause });
         storeProblem = cause;
         return;
       }
@@ -149,7 +150,9 @@ export function createServices(
       while (!signal.aborted) {
         // A bug here must not stop the heartbeats.
         await pass().catch((error: unknown) => {
-          log.error('checking the services failed unexpectedly', { cause: causeOf(error) });
+          log.error('the agent could not check its services; report this as a bug if it repeats', {
+            cause: causeOf(error),
+          });
         });
         await clock.sleep(limits.accessLogCheckMs, signal);
       }

@@ -174,7 +174,7 @@ function formatRestore({ problem, recorded, found, hosts, operators, versions, l
   return [
     problem === 'missing' || problem === 'unreadable'
       ? `The trust record is ${problem}, so the hub cannot tell what it had revoked.`
-      : `The database is at trust change ${found}; the trust record is at ${recorded}.`,
+      : `The last trust change is number ${found} in the database, and number ${recorded} in the trust record.`,
     ...hosts.map(
       ({ host, status, action }) =>
         `  ${action} ${host}: it is ${status} in the database, but was later ${action === 'suspend' ? 'suspended' : 'banned or rejoined'}.`,

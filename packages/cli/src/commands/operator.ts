@@ -18,7 +18,7 @@ const add = defineVerb<{ readonly role: OperatorRole }>({
     {
       flags: '--role <role>',
       description:
-        'viewer is read-only; control-plane also reclaims hosts; operator manages hosts, pins and rotations; admin also manages operators and secrets',
+        'viewer is read-only; control-plane also reclaims hosts; operator manages hosts, pins and rotations, and so can obtain every shared token; admin also manages operators, and creates and deletes secrets',
       choices: operatorRoles,
       required: true,
     },

@@ -187,7 +187,7 @@ function readParticipants(
 }
 
 function sharedTokensOnly(what: string): Error {
-  return usageError(`${what} only to shared tokens`, 'Every host has keys that are derived from the master key.');
+  return usageError(`${what} only to shared tokens`, 'Name a shared token. The master key needs no assignment.');
 }
 
 /** An unknown host is often a program such as a deploy job, so the hint explains `caller:NAME`. */

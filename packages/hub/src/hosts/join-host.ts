@@ -37,7 +37,10 @@ export async function joinHost(hub: Hub, body: JoinBody, from: string): Promise<
   const { outcome, certificate } = await transact(hub.db, (tx) => redeem(hub, tx, body, from));
   const entry = await hub.registry.reload(body.host);
   if (outcome === 'spent') {
-    hub.log.warn('a spent join token was sent with a valid proof', { host: body.host, from });
+    hub.log.warn('a machine tried to join with a used join token; check that its address is yours', {
+      host: body.host,
+      from,
+    });
     if (entry !== undefined) entry.tokenReuseAlertedAt = hub.clock.monotonic();
   }
   if (entry === undefined || outcome === 'spent' || outcome === 'spent again')

@@ -95,7 +95,10 @@ async function store(change: Change, decision: ProofDecision, next: HostPublicKe
   if (history.isFrozen && !historyOf(pin).isFrozen) {
     await writePin(tx, hub.vault, pin, history);
     await record(change, 'pin.frozen', 'refused', { expected: history.counter });
-    hub.log.warn('a host sent an outdated counter: its disk was copied or restored', { host: host.id, from });
+    hub.log.warn('a host sent an outdated counter: its disk was copied or restored; run `rollcall pin show HOST`', {
+      host: host.id,
+      from,
+    });
   }
   if (decision.kind === 'granted')
     await (next === undefined ? recover(change, history) : rotate(change, history, next));

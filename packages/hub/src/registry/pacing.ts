@@ -55,7 +55,10 @@ export class Pacing {
     if (this.#stretch.factor > 1 && utilization > limits.busyUtilization)
       this.#overload = extendOverload(this.#overload, clock.monotonic());
     const intervalMs = this.intervalMs();
-    if (intervalMs > beforeMs) log.warn('the hub is overloaded; increased the heartbeat interval', { intervalMs });
+    if (intervalMs > beforeMs)
+      log.warn('the hub is overloaded and increased the heartbeat interval; add a replica if this lasts', {
+        intervalMs,
+      });
     if (intervalMs < beforeMs) log.info('decreased the heartbeat interval', { intervalMs });
   }
 }

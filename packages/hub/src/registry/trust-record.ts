@@ -132,7 +132,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     shared = await findShared(tx, vault);
     const adopted = shared && adoptRecord(record, shared);
     if (adopted !== undefined) {
-      if (adopted.isBehind && !record.isBehind) log.error('another replica reports that the database has lost changes');
+      if (adopted.isBehind && !record.isBehind)
+        log.error('another replica reports that the database has lost changes; run `rollcall hub status`');
       // An accepted database is recorded from its first change.
       record = adopted.isBehind ? adopted : await withChanges(tx, adopted, 0);
       areCachesStale = true;
@@ -236,7 +237,7 @@ async function readRecord({
   }
   // A hub of an earlier version has no record yet.
   const isMissing = await wasKept({ db, vault });
-  if (isMissing) log.error('the trust record is missing');
+  if (isMissing) log.error('the trust record is missing; check its volume and the trust_record setting');
   return { record: emptyTrustRecord, fileProblem: isMissing ? 'missing' : null };
 }
 

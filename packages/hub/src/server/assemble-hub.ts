@@ -102,7 +102,8 @@ export async function assembleHub(
   const secrets = createLiveSecrets({ db, vault, clock, trust });
   await secrets.reload();
   // A corrupt secret does not prevent startup. Requests that use it get a 503, and the readiness report lists it.
-  if (secrets.unreadable().length > 0) log.error('secrets cannot be read', { secrets: secrets.unreadable() });
+  if (secrets.unreadable().length > 0)
+    log.error('the hub cannot read these secrets; run `rollcall doctor`', { secrets: secrets.unreadable() });
   const settings = settingsOf(options);
   const registry = await createRegistry({ db, vault, clock, trust });
   const updates = await createUpdates({ db, clock, replicas, registry });

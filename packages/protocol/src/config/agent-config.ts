@@ -53,7 +53,7 @@ export const agentConfigTable = {
     key: 'host',
     kind: host,
     isLive: false,
-    about: 'Host id, for a host without a join token.',
+    about: 'Host id. Set it without a join token, or if the hostname matches no host in a shared join token.',
     example: 'agent-7',
   },
   hubRootFile: {
