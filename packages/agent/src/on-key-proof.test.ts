@@ -65,7 +65,7 @@ class Pair {
     // Another full key would become pending, and alert the operators.
     if (typeof sent === 'object') expect(parseHostPublicKey(sent).fingerprint).toBe(fingerprint);
     const state = typeof sent === 'object' || sent === fingerprint ? 'pinned' : 'unknown';
-    const nextSuite = this.hub.pin.suite === 'x25519' ? this.nextSuite : undefined;
+    const nextSuite = state === 'pinned' && this.hub.pin.suite === 'x25519' ? this.nextSuite : undefined;
     return { ...heartbeatAnswer(), pin: { state, fingerprint, rotate, nextSuite } };
   }
 
@@ -113,6 +113,14 @@ describe('a host with an X25519 key', () => {
       pair.expectSettled(1);
       expect(pair.hub.pin.suite).toBe('x-wing');
     }
+  });
+
+  it('moves straight to X-Wing if the hub has pinned another of its X25519 keys', () => {
+    const pair = oldPair('x-wing');
+    pair.disk = durableState({ hostKeys: [generateHostKey(random, 'x25519'), ...pair.disk.hostKeys] });
+    pair.agent = new DrivenAgent(pair.disk);
+    pair.expectSettled(1);
+    expect(pair.disk.hostKeys.map(({ suite }) => suite)).toEqual(['x-wing', 'x25519', 'x25519']);
   });
 
   it('stores no X-Wing key during a trial, which ends with the effect of the first response', () => {

@@ -112,7 +112,8 @@ function neededProof(state: AgentState): Purpose | undefined {
   if (bearer.refusals >= limits.refusedBearersBeforeOther + otherBearers) return 'recovery';
   if (failures > 0) return undefined;
   // The hub has pinned another key of this host if a response was lost, or if the hub was restored.
-  const isOtherPinned = keyToPublish(state) !== currentHostKey(durable);
+  // Publish that key first, because only a response with the state `pinned` names the suite of the next key.
+  const isOtherPinned = lastAnswer?.pin === 'pinned' && keyToPublish(state) !== currentHostKey(durable);
   // An agent on trial stops at its first response, so it never stores a key that the previous release cannot read.
   const isOutdated = lastAnswer?.nextSuite !== undefined && currentHostKey(durable).suite !== lastAnswer.nextSuite;
   return lastAnswer?.rotateKey === true || isOutdated || isOtherPinned ? 'continuity' : undefined;
