@@ -275,7 +275,7 @@ export class World {
 
   #delayMs(): number {
     const { dice, knobs } = this;
-    return knobs.slow > 0 && dice.chance(knobs.slow) ? dice.below(knobs.slowMs) : 0;
+    return !this.faultsStopped && knobs.slow > 0 && dice.chance(knobs.slow) ? dice.below(knobs.slowMs) : 0;
   }
 
   #storeFails(operation: string): string | undefined {
