@@ -6,7 +6,8 @@ import { repairListener } from './acts/token-operator.ts';
 import { isCutOff } from './convergence.ts';
 import { Violation } from './engine/scheduler.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
-import { runningOf } from './reference-phases.ts';
+import { runningOf, sidesOf } from './reference-phases.ts';
+import { hasPinnedKey } from './reference-recovery.ts';
 import { holds } from './token-ledger.ts';
 import type { World } from './world.ts';
 
@@ -62,7 +63,7 @@ export function expectedToEnd(world: World, expected: readonly AgentMachine[]): 
     const areCallersStranded =
       ![...comes].some((host) => holds(snapshot, secret, host)) &&
       [...world.agents.values()].some(({ tokensToSend }) => tokensToSend.has(secret));
-    if (wasReleased || !isHeld || areCallersStranded) return false;
+    if (wasReleased || !isHeld || areCallersStranded || isUsedByStrandedHost(world, secret)) return false;
     return [...snapshot.hosts.values()].every(
       ({ id, status }) =>
         status === 'removed' ||
@@ -72,6 +73,22 @@ export function expectedToEnd(world: World, expected: readonly AgentMachine[]): 
         (comes.has(id) && status === 'active'),
     );
   });
+}
+
+/**
+ * A host without its pinned key cannot receive the new version, and its accepted heartbeats keep using the old one. So the quiet window
+ * never ends, even if the host is excluded.
+ */
+function isUsedByStrandedHost(world: World, secret: string): boolean {
+  const running = runningOf(world.snapshot, secret);
+  if (running?.phase !== 'observe' && running?.phase !== 'reverting') return false;
+  return [...world.agents.values()].some(
+    (machine) =>
+      world.snapshot.hosts.get(machine.host)?.status === 'active' &&
+      machine.state?.failures === 0 &&
+      machine.state.durable.assignments.get(secret)?.send === sidesOf(running).goes &&
+      !hasPinnedKey(world, machine),
+  );
 }
 
 /** Describes the first unmet condition, if there is one. */
