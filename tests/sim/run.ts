@@ -149,10 +149,11 @@ async function runWithFaults(world: World): Promise<void> {
   }
 }
 
-/** Few runs get as far as a disabled token or stranded hosts. Those run longer, so that faults and operators meet these states. */
+/** Few runs get as far as these events. Those run longer, so that faults and operators meet the states that follow. */
+const RARE_EVENTS = ['token phase: done', 'operator: rotation without waiting for hosts', 'operator: rotation pause'];
+
 function faultyEventsOf({ knobs, coverage }: World): number {
-  const isRare =
-    coverage.counts.has('token phase: done') || coverage.counts.has('operator: rotation without waiting for hosts');
+  const isRare = RARE_EVENTS.some((event) => coverage.counts.has(event));
   return knobs.faultyEvents + (isRare ? 400 : 0);
 }
 

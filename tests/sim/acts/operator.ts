@@ -105,6 +105,12 @@ export const acceptingRestore: Act = {
   perform: (_world, hub) => acceptRestore(hub, operator),
 };
 
+const resuming: Act = {
+  name: 'rotation resume',
+  weight: (world) => if_(typeof running(world)?.paused_because === 'string', 5),
+  perform: (_world, hub) => resumeRotation(hub, 'master', operator),
+};
+
 const acts: readonly Act[] = [
   // Hosts
   {
@@ -217,13 +223,16 @@ const acts: readonly Act[] = [
   {
     name: 'rotation pause',
     weight: (world) => if_(running(world) !== undefined, 0.2),
-    perform: (_world, hub) => pauseRotation(hub, 'master', 'to look at it', operator),
+    perform: async (world, hub) => {
+      await pauseRotation(hub, 'master', 'to look at it', operator);
+      // Most runs end before an operator picks `rotation resume` by chance.
+      if (world.dice.chance(0.7))
+        world.scheduler.after(world.dice.below(world.knobs.heartbeatMs), 'a pause ends', () => {
+          if (!world.faultsStopped) perform(world, resuming);
+        });
+    },
   },
-  {
-    name: 'rotation resume',
-    weight: (world) => if_(typeof running(world)?.paused_because === 'string', 5),
-    perform: (_world, hub) => resumeRotation(hub, 'master', operator),
-  },
+  resuming,
   {
     name: 'rotation exclude',
     weight: (world) => if_(running(world) !== undefined, 0.3),
