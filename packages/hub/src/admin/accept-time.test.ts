@@ -255,6 +255,17 @@ describe('a shared token', () => {
     expect([hub.clock.now() < START_MS + 2 * HOUR_MS, await verifyOld()]).toEqual([true, 'unauthenticated']);
   });
 
+  it('has no phase that starts in the future after the clock was set back', async () => {
+    await setTo(START_MS + 400 * DAY_MS);
+    await leak();
+    await setTo(START_MS + DAY_MS);
+    const nowMs = hub.clock.now();
+    expect(await findRotation(hub.db, hub.vault, 'fleet')).toMatchObject({
+      startedAtMs: nowMs,
+      phaseStartedAtMs: nowMs,
+    });
+  });
+
   it('can be rotated again after the clock was set back to before its last rotation', async () => {
     await setTo(START_MS + 400 * DAY_MS);
     const first = await leak();

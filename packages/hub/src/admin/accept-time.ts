@@ -6,7 +6,6 @@
 import { limits } from '@rollcall/core/limits';
 import { isHostFresh } from '@rollcall/core/liveness';
 import {
-  AUTHORITY,
   isConfirmedByHosts,
   isRunning,
   isWindowOpen,
@@ -58,7 +57,7 @@ async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer>
   const closed = await transact(hub.db, async (tx) => {
     running = await listWithDeadline(hub, tx);
     const moved = await moveDeadlines(hub, tx, running, change);
-    if (isBack) await rewindAuthorityRotation(hub, tx, accepted.nowMs);
+    if (isBack) await rewindRotations(hub, tx, accepted.nowMs);
     // Access granted while the clock was ahead would last too long.
     const hosts = isBack ? await endTemporaryAccess(hub, tx) : [];
     // A forward jump is saved below, after it takes effect. Until then, other code could overwrite it with the old
@@ -159,12 +158,13 @@ async function moveDeadlines(
   return { masterVersion, deadlines };
 }
 
-/** With a start in the future, the quiet window would not end, and running hosts would count as asleep. */
-async function rewindAuthorityRotation({ vault }: HubData, tx: Tx, nowMs: number): Promise<void> {
-  const rotation = await awaitOrUnreadable(findRotation(tx, vault, AUTHORITY));
-  if (!rotation || rotation === 'unreadable' || !isRunning(rotation) || rotation.phaseStartedAtMs <= nowMs) return;
-  const times = { startedAtMs: Math.min(rotation.startedAtMs, nowMs), phaseStartedAtMs: nowMs };
-  await updateRotation(tx, vault, { ...rotation, ...times }, rotation.phase);
+/** A phase that started in the future would wait until then, and running hosts would count as asleep. */
+async function rewindRotations(hub: HubData, tx: Tx, nowMs: number): Promise<void> {
+  for (const rotation of await listReadable(hub, tx)) {
+    if (!isRunning(rotation) || rotation.phaseStartedAtMs <= nowMs) continue;
+    const times = { startedAtMs: Math.min(rotation.startedAtMs, nowMs), phaseStartedAtMs: nowMs };
+    await updateRotation(tx, hub.vault, { ...rotation, ...times }, rotation.phase);
+  }
 }
 
 async function recordChange(
@@ -191,19 +191,23 @@ function hasDeadlinePassed(hub: HubData, rotations: readonly Rotation[], beforeM
   );
 }
 
-/**
- * Skips rotations with a corrupt row. The hub already rejects their old version, and they must not block a clock
- * correction.
- */
 async function listWithDeadline(hub: HubData & HubMemory, tx: Tx): Promise<readonly Rotation[]> {
-  const names = [...(await listSecretNames(tx)), ...NAMED_ROTATIONS];
-  const found = await Promise.all(names.map((name) => awaitOrUnreadable(findRotation(tx, hub.vault, name))));
+  const rotations = await listReadable(hub, tx);
   const previous = hub.secrets.masterVersion('previous')?.version;
-  return found.flatMap((rotation) => {
-    if (rotation === undefined || rotation === 'unreadable' || rotation.terms.deadlineMs === null) return [];
-    // Setting the time back would revive the previous master key version even after its rotation has finished.
-    return isRunning(rotation) || (rotation.secret === MASTER && rotation.from === previous) ? [rotation] : [];
-  });
+  // Setting the time back would revive the previous master key version even after its rotation has finished.
+  const isRelevant = (rotation: Rotation) =>
+    isRunning(rotation) || (rotation.secret === MASTER && rotation.from === previous);
+  return rotations.filter((rotation) => rotation.terms.deadlineMs !== null && isRelevant(rotation));
+}
+
+/**
+ * The newest rotation of each secret. Skips corrupt rows: the hub already rejects their old version, and they must not
+ * block a clock correction.
+ */
+async function listReadable({ vault }: HubData, tx: Tx): Promise<readonly Rotation[]> {
+  const names = [...(await listSecretNames(tx)), ...NAMED_ROTATIONS];
+  const found = await Promise.all(names.map((name) => awaitOrUnreadable(findRotation(tx, vault, name))));
+  return found.filter((rotation) => rotation !== undefined && rotation !== 'unreadable');
 }
 
 /**
