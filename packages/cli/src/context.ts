@@ -35,10 +35,7 @@ export function createContext(io: Io, global: GlobalOptions): Context {
     global,
     view: { width: pageWidth(io.stdout), style: createStyle(io.stdout, io.env, global), nowMs },
     hub,
-    hubTimeMs: async () => {
-      if (resolveHubAddress({ hub: global.hub }, io.env).kind === 'socket') return nowMs;
-      return parseInstant((await hub().call(routes.hubStatus)).time);
-    },
+    hubTimeMs: async () => parseInstant((await hub().call(routes.hubStatus)).time),
     progress,
     confirm: (question, options) => confirm(io, question, options),
   };

@@ -161,7 +161,8 @@ describe.each(runs)('rollcall %s', (line, route, exit) => {
   const words = line.split(' ');
 
   it('calls its route and identifies the user', async () => {
-    const run = await transcript(words, { answers, stdin, files });
+    const { hubStatus: _, ...others } = answers;
+    const run = await transcript(words, { answers: route === 'hubStatus' ? answers : others, stdin, files });
     expect(run).toMatchObject({ exit, asked: [{ route }] });
     expect(run.asked[0]?.headers).toMatchObject({ 'x-rollcall-actor': 'ada' });
   });
@@ -292,12 +293,24 @@ describe('an invalid command line', () => {
     ['pin accept-first-use perhaps', 'must be "on" or "off"', '--until 24h --exposed N'],
     ['pin accept-first-use on --until 1h --exposed many', 'must be an integer', 'pin exposure'],
     ['host add a --existing --ttl 1h', '--existing creates no token', 'Remove --ttl'],
-    ['secret create master --used-by all', '--used-by applies only to shared tokens', 'The master key needs no assignment'],
+    [
+      'secret create master --used-by all',
+      '--used-by applies only to shared tokens',
+      'The master key needs no assignment',
+    ],
     ['rotation start api --batch 0', '--batch must be an integer of at least 1', 'See --help'],
     ['rotation start master --auto', '--auto and --batch apply only to shared tokens', 'automatically'],
     ['rotation start master --batch 2', '--auto and --batch apply only to shared tokens', 'automatically'],
-    ['secret assign master agent-7', 'assign and unassign apply only to shared tokens', 'The master key needs no assignment'],
-    ['secret unassign master agent-7', 'assign and unassign apply only to shared tokens', 'The master key needs no assignment'],
+    [
+      'secret assign master agent-7',
+      'assign and unassign apply only to shared tokens',
+      'The master key needs no assignment',
+    ],
+    [
+      'secret unassign master agent-7',
+      'assign and unassign apply only to shared tokens',
+      'The master key needs no assignment',
+    ],
   ])('rollcall %s', async (line, reason, hint) => {
     const words = line.split(' ').filter((word) => word !== '');
     const agent = {

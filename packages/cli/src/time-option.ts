@@ -2,17 +2,21 @@
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { encodeTime, parseDuration, parseTime } from '@rollcall/core/time';
 
-/** Returns RFC 3339 in UTC. A duration counts from `nowMs`, which must be the hub's time (the hub clock guarantee). */
-export function timeOption(option: string, text: string, nowMs: number): string {
+/** Returns RFC 3339 in UTC. A duration counts from the hub's time (the hub clock guarantee). */
+export async function timeOption(option: string, text: string, hubTimeMs: () => Promise<number>): Promise<string> {
+  const nowMs = isDuration(text) ? await hubTimeMs() : 0;
   return named(option, () => encodeTime(parseTime(text, nowMs)));
 }
 
 /** Like `timeOption`, but a duration counts backward. */
-export function pastOption(option: string, text: string, nowMs: number): string {
-  return named(option, () => {
-    const isSpan = /^\d+(?:ms|s|m|h|d)$/.test(text);
-    return encodeTime(isSpan ? Math.max(0, nowMs - parseDuration(text)) : parseTime(text, nowMs));
-  });
+export async function pastOption(option: string, text: string, hubTimeMs: () => Promise<number>): Promise<string> {
+  if (!isDuration(text)) return timeOption(option, text, hubTimeMs);
+  const nowMs = await hubTimeMs();
+  return named(option, () => encodeTime(Math.max(0, nowMs - parseDuration(text))));
+}
+
+function isDuration(text: string): boolean {
+  return /^\d+(?:ms|s|m|h|d)$/.test(text);
 }
 
 /** Milliseconds, at least one. */

@@ -1,6 +1,7 @@
 /** Runs the CLI in this process, and captures its output and exit code. */
 
 import { seededRandom } from '@rollcall/core/testing';
+import { routes } from '@rollcall/protocol';
 import { nodeFiles } from './adapters/node-files.ts';
 import { sendToHub } from './adapters/send-to-hub.ts';
 import { type Answers, type Asked, startFakeOperator } from './fake-operator.fixture.ts';
@@ -39,16 +40,19 @@ export interface Transcript {
   readonly json: unknown;
 }
 
-/** Runs `rollcall` with these arguments, by default against a fake hub. */
+/** A status with only the time. Commands ask for it before they convert a duration. */
+const onlyTime = { ...Object.fromEntries(routes.hubStatus.answer.required.map((field) => [field, null])), time: at(0) };
+
+/** Runs `rollcall` with these arguments, by default against a fake hub. Lists requests for the status only if a test answers them. */
 export async function transcript(words: readonly string[], given: Given = {}): Promise<Transcript> {
-  const operator = await startFakeOperator(given.answers ?? {});
+  const operator = await startFakeOperator({ hubStatus: { raw: JSON.stringify(onlyTime) }, ...given.answers });
   try {
     const written = { stdout: '', stderr: '' };
     const exit = await runProgram(words, createIo(given, operator.socketPath, written));
     return {
       exit,
       ...written,
-      asked: operator.asked,
+      asked: operator.asked.filter(({ route }) => route !== 'hubStatus' || given.answers?.hubStatus !== undefined),
       json: words.includes('--json') ? parseOneDocument(written.stdout) : undefined,
     };
   } finally {

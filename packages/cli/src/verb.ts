@@ -22,7 +22,7 @@ export interface Context {
   /** Formatting settings for standard output. */
   readonly view: View;
   readonly hub: (where?: { readonly dir?: string | undefined }) => HubClient;
-  /** The hub's current time: the local clock over a Unix socket, or fetched from the hub over TCP. */
+  /** Fetches the hub's time, which can differ from the wall clock even on the hub's machine. */
   readonly hubTimeMs: () => Promise<number>;
   /** Writes a progress line to standard error, unless --quiet is given. */
   readonly progress: (line: string) => void;

@@ -142,6 +142,7 @@ export const rows = {
   would_strand: [409, 3, 'This would cut off hosts.', 'Wait for them, or continue without them: --exclude NAME….'],
   exclude_unknown: [400, 2, '--exclude names a host or caller that this operation does not affect.', 'See `rollcall host list` and `rollcall secret show NAME`.'],
   window_open: [409, 3, 'The old version is still accepted.', 'Wait for its deadline, set an earlier one with `rollcall rotation set-deadline --until TIME`, or use `rollcall rotation retire --now`.'],
+  deadline_passed: [400, 2, 'The deadline is in the past, by the hub\'s clock. Nothing was changed.', 'Check the time zone, or pass a duration: `--until 10m`. `--until 0s` means now.'],
   window_not_shortened: [409, 3, 'A deadline can only be moved to an earlier time.', 'Choose a time before the current deadline.'],
   no_current_version: [409, 3, 'The secret has no version yet.', 'Create one with `rollcall secret create NAME`, or import one.'],
   not_retired: [409, 1, 'Only the master key can be retired.', 'To disable an old shared token, finish its rotation or set a deadline: `rollcall rotation set-deadline NAME --until TIME`.'],

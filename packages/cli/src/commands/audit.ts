@@ -78,7 +78,7 @@ async function readFilter(context: Context, options: ListOptions): Promise<Filte
     ...(actor === undefined ? {} : { actor }),
     ...(action === undefined ? {} : { action }),
     ...(target === undefined ? {} : { target }),
-    ...(since === undefined ? {} : { since: pastOption('--since', since, await context.hubTimeMs()) }),
+    ...(since === undefined ? {} : { since: await pastOption('--since', since, context.hubTimeMs) }),
     ...(outcome === undefined ? {} : { outcome }),
   };
 }

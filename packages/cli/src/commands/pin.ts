@@ -75,7 +75,7 @@ const acceptFirstUse = defineVerb<FirstUseOptions>({
     { flags: '--exposed <n>', description: 'number of exposed hosts from `rollcall pin exposure` (required with on)' },
   ],
   run: async (context, [mode], options) => {
-    const body = firstUseBody(mode, options, mode === 'on' ? await context.hubTimeMs() : context.view.nowMs);
+    const body = await firstUseBody(mode, options, context.hubTimeMs);
     const answer = await context.hub().call(routes.acceptFirstUse, { body });
     return { json: answer, text: formatAccepted(answer, context.view) };
   },
@@ -141,11 +141,11 @@ function parseFingerprint(text: string): string {
   throw usageError(reason, 'Copy the full fingerprint from `rollcall agent status` on the host.');
 }
 
-function firstUseBody(
+async function firstUseBody(
   mode: string | undefined,
   { until, exposed }: FirstUseOptions,
-  nowMs: number,
-): { on: false } | { on: true; until: string; exposed: number } {
+  hubTimeMs: () => Promise<number>,
+): Promise<{ on: false } | { on: true; until: string; exposed: number }> {
   if (mode === 'off') {
     if (until !== undefined || exposed !== undefined)
       throw usageError('--until and --exposed apply only to "on"', 'rollcall pin accept-first-use off');
@@ -157,7 +157,7 @@ function firstUseBody(
     throw usageError('"on" requires --until TIME and --exposed N', 'Get N from `rollcall pin exposure`.');
   if (!/^\d{1,9}$/.test(exposed))
     throw usageError('--exposed must be an integer', 'Get the number from `rollcall pin exposure`.');
-  return { on: true, until: timeOption('--until', until, nowMs), exposed: Number(exposed) };
+  return { on: true, until: await timeOption('--until', until, hubTimeMs), exposed: Number(exposed) };
 }
 
 function formatApproved(answer: PinChangeAnswer, view: View): string[] {

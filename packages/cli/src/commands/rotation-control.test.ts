@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { done, leaked, switching } from '../answers.fixture.ts';
+import { done, hubStatus, leaked, switching } from '../answers.fixture.ts';
 import { at, transcript } from '../transcript.fixture.ts';
 
 describe.each([
@@ -113,6 +113,12 @@ describe('rollcall rotation set-deadline', () => {
       asked: [],
       json: { error: { code: 'confirmation_required' } },
     });
+  });
+
+  it('counts a duration from the hub’s time, also over the socket', async () => {
+    const ahead = { ...answers, hubStatus: { ...hubStatus, time: at(10_800) } };
+    const { asked } = await transcript([...words, '--yes'], { answers: ahead });
+    expect(asked.at(-1)?.body).toMatchObject({ until: at(11_400) });
   });
 
   it('exits 3 with the hosts that would be locked out', async () => {

@@ -110,7 +110,7 @@ export const setDeadline: Verb = defineVerb<DeadlineOptions>({
   ],
   run: async (context, [named], options) => {
     const exclude = (options.exclude ?? []).map(parseExcluded);
-    const until = timeOption('--until', options.until, await context.hubTimeMs());
+    const until = await timeOption('--until', options.until, context.hubTimeMs);
     const id = await chooseRunningRotation(context, named);
     const excluded = exclude.length === 0 ? '' : ` This locks out ${exclude.join(', ')}.`;
     await context.confirm(

@@ -89,7 +89,7 @@ export async function startRotation(
     secret,
     ...(reason === undefined ? {} : { reason }),
     ...(exclude === undefined ? {} : { exclude: exclude.map(parseExcluded) }),
-    ...(deadline === undefined ? {} : { deadline: timeOption('--deadline', deadline, await context.hubTimeMs()) }),
+    ...(deadline === undefined ? {} : { deadline: await timeOption('--deadline', deadline, context.hubTimeMs) }),
     ...(auto === undefined ? {} : { auto: auto === 'all' ? 'all' : 'to_disable' }),
     ...(batch === undefined ? {} : { batch: wholeNumber('--batch', batch, 1) }),
     ...(overwrite === undefined ? {} : { overwrite }),

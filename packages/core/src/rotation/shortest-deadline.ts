@@ -36,13 +36,14 @@ interface NewDeadline {
 
 /**
  * Throws `window_out_of_bounds` if the deadline leaves too little time for hosts that must still switch (`behind`) and
- * are not excluded.
+ * are not excluded. Throws `deadline_passed` for a time well in the past, which suggests a wrong clock or time zone.
  */
 export function assertTimeToSwitch(
   { untilMs, heartbeatMs, excluded }: NewDeadline,
   behind: readonly string[],
   nowMs: number,
 ): void {
+  if (untilMs < nowMs - limits.clockSkewMs) throw new RollcallError('deadline_passed');
   const minMs = shortestDeadlineMs(heartbeatMs);
   const excludedIds = new Set(excluded);
   const hosts = behind.filter((id) => !excludedIds.has(id));

@@ -232,6 +232,8 @@ describe('the deadline of the old version', () => {
     expect(refusalWithHosts(() => to(now + 1_999, []))).toBe('window_out_of_bounds b');
     const changed = to(now - 9, ['b']);
     expect([changed.terms.deadlineMs, changed.excluded]).toEqual([now, ['b']]);
+    expect(to(now - 60_000, ['b']).terms.deadlineMs).toBe(now);
+    expect(() => to(now - 60_001, ['b'])).toThrow(expect.objectContaining({ code: 'deadline_passed' }));
   });
 });
 
