@@ -31,7 +31,7 @@ export const agentRows = {
   // --- Agent: listener and services
   listener_no_credential: [409, 3, 'The listener stays closed, because this host has no key to check callers with.', 'It opens automatically after the first delivery from the hub. See `rollcall agent status`.'],
   listener_no_certificate: [409, 3, 'The listener stays closed, because it has no certificate.', 'It opens automatically once the hub issues one. See `rollcall agent status`.'],
-  listener_certificate_expired: [409, 3, 'The listener stays closed, because its certificate has expired or is not valid yet.', 'The agent requests a new one automatically. Check that it can connect to the hub.'],
+  listener_certificate_expired: [409, 3, 'The listener stays closed, because its certificate has expired or is not valid yet.', 'The agent requests a new one automatically. Check that it can connect to the hub, and compare the clocks of host and hub.'],
   listener_unconfirmed: [409, 3, 'The listener stays closed, because the hub has not confirmed this host\'s keys recently.', 'It opens after the next successful heartbeat. Check that the agent can connect to the hub.'],
   listener_not_configured: [409, 3, 'This agent has no listener.', 'Start it with --listen HOST:PORT.'],
   probe_failed: [409, 3, 'This host\'s listener accepted an invalid token or rejected a valid one.', 'Check that this agent listens at that address. Compare with `rollcall agent status`.'],

@@ -49,6 +49,7 @@ export type BlockerCode =
   // Verifiers: what their listeners accept, and who uses the old version there.
   | 'listener_closed'
   | 'listener_not_probed'
+  | 'probe_unanswered'
   | 'any_token_accepted'
   | 'version_rejected'
   | 'version_accepted'

@@ -34,6 +34,8 @@ export interface Participant extends RegisteredHost {
   readonly reportsUsage?: boolean;
   /** Why the service could not be probed. */
   readonly problem?: string;
+  /** The error code of the hub's last probe of this verifier, if that got no usable answer. */
+  readonly probeError?: string | undefined;
   /** Whether it sends the token along with its own credential. Nothing is known about declared callers. */
   readonly sends: boolean;
   /** The token was unassigned, but the host may still use it until it confirms the removal. */

@@ -63,6 +63,7 @@ type Case = readonly [
 const cases: readonly Case[] = [
   ['nothing is required before it begins', 'planned', [], {}, 'none'],
   ['all verifiers were tested', 'accept', [hub, a], {}, 'none'],
+  ['one gave no usable answer', 'accept', [hub, a, participant('b', { probe: null, probeError: 'listener_untrusted' })], {}, 'b: probe_unanswered'],
   ['one was not tested', 'accept', [hub, a, participant('b', { probe: null })], {}, 'b: listener_not_probed'],
   ['the hub was not tested', 'accept', [replica({ probe: null }), a], {}, 'replica:local: hub_not_probed'],
   ['one refuses the new version', 'accept', [hub, participant('b', { probe: { ...acceptsBoth, accepts: [1] } })], {}, 'b: version_rejected'],

@@ -176,12 +176,13 @@ function reasonOfSilence(service: Participant, code: 'service_missing' | 'usage_
 
 function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefused'>): Requirement<Participant> {
   return everyVerifier(rotation, (participant) => {
-    const { kind, problem, probe, probedBy } = participant;
+    const { kind, problem, probe, probedBy, probeError } = participant;
     if (probe !== null) {
       const failure = judgeProbe(probe, wanted);
       // A host's own probe is only as recent as its last heartbeat.
       return failure !== null && probedBy === 'itself' ? reasonOf(participant, failure) : failure;
     }
+    if (probeError !== undefined) return reasonOf(participant, { code: 'probe_unanswered', problem: probeError });
     if (kind === 'service') {
       return reasonOf(participant, { code: 'service_not_probed', ...(problem === undefined ? {} : { problem }) });
     }

@@ -57,6 +57,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The host’s listener has not been probed in this phase yet.',
     'If this persists, check that the hub can connect to the listener, and run `rollcall agent status` on the host.',
   ],
+  probe_unanswered: [
+    'The hub got no usable answer when it probed this verifier{problem}.',
+    'Check that the hub can connect to it and trusts its certificate. The hub retries, and logs each failure with its reason.',
+  ],
   any_token_accepted: ['The listener accepts any token.', probe],
   version_rejected: ['The listener rejects {version}, which callers may use.', probe],
   version_accepted: ['The listener still accepts {version}.', probe],

@@ -24,11 +24,12 @@ import type { HostEntry } from '../registry/registry.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
 import { type DismissedCopy, listDismissed, withoutDismissed } from '../secrets/dismissed-copies.ts';
 import { REPLICA } from '../secrets/evidence.ts';
-import type { HostReport, ReportedService, TokenFileReport } from '../secrets/host-reports.ts';
+import type { ReportedService, TokenFileReport } from '../secrets/host-reports.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { listVerifiers } from '../secrets/verifiers.ts';
 import { isAheadOfRotation } from './hosts-ahead.ts';
 import { observeRegistry, refusalOf } from './observe-registry.ts';
+import { probedPhaseOf, probedRevisionOf, probeOf, probeOfReplica } from './probe-results.ts';
 
 /** `rotation`: the newest rotation of the secret; `null`: none yet. `db`, `onParticipant`: see `Registry.visitAll`. */
 export async function observeParticipants(
@@ -75,15 +76,6 @@ export async function observeParticipants(
   visit(thisReplica(hub, secret, rotation));
 }
 
-/** A probe result is valid only for the state it was taken in: a host's revision, or the rotation phase for the hub. */
-export function probedRevisionOf({ epoch, revision }: Pick<AssignmentRecord, 'epoch' | 'revision'>): string {
-  return `${epoch}/${revision}`;
-}
-
-export function probedPhaseOf({ id, phase }: Rotation): string {
-  return `${id}/${phase}`;
-}
-
 interface Row {
   readonly host: RegisteredHost;
   readonly entry: HostEntry;
@@ -127,6 +119,10 @@ function toParticipant(
     unreadable: isDamaged(held) ? [...new Set([...host.unreadable, 'assignment' as const])] : host.unreadable,
     probedBy: isReachable ? 'hub' : 'itself',
     probe: assignment === undefined ? null : probeOf(hub, report, assignment, isReachable),
+    probeError:
+      isReachable && assignment !== undefined
+        ? hub.probes.problemOf(secret, host.id, probedRevisionOf(assignment))
+        : undefined,
     // Read lazily, because the host may report during the pass.
     get evidence() {
       return retiring === null ? null : hub.evidence.of(host.id, secret, retiring);
@@ -170,6 +166,7 @@ function toService(
     sends: false,
     probedBy: 'itself',
     probe: probe !== null && probe.revision === assignment?.revision ? probe : null,
+    probeError: undefined,
     ...(problem === null ? {} : { problem }),
     reportsUsage,
     get evidence() {
@@ -211,18 +208,6 @@ function toTokenFile(
   };
 }
 
-/** The hub probes reachable hosts itself. Outbound-only hosts probe their own listener and report the result. */
-function probeOf(
-  hub: HubMemory,
-  report: HostReport,
-  assignment: AssignmentRecord,
-  isReachable: boolean,
-): Participant['probe'] {
-  if (isReachable) return hub.probes.find(assignment.secret, assignment.host, probedRevisionOf(assignment));
-  const reported = report.probes[assignment.secret];
-  return reported?.revision === assignment.revision ? reported : null;
-}
-
 /**
  * Whether the host sends another version than its assignment says. Two instances of an agent may alternate, so a use of
  * the other version counts until the host would be offline.
@@ -236,7 +221,16 @@ function isSendingOther({ clock }: Pick<Hub, 'clock'>, held: AssignmentEntry | u
 /** A program without an agent. The hub probes it, but does not learn who calls it. */
 function toVerifier({ probes }: HubMemory, rotation: Rotation | null, id: string): Participant {
   const probe = rotation === null ? null : probes.find(rotation.secret, id, probedPhaseOf(rotation));
-  return { ...emptyParticipant(id), kind: 'service', verifies: true, reportsUsage: false, probe, evidence: null };
+  const probeError = rotation === null ? undefined : probes.problemOf(rotation.secret, id, probedPhaseOf(rotation));
+  return {
+    ...emptyParticipant(id),
+    kind: 'service',
+    verifies: true,
+    reportsUsage: false,
+    probe,
+    probeError,
+    evidence: null,
+  };
 }
 
 function thisReplica(hub: HubMemory, secret: string, rotation: Rotation | null): Participant {
@@ -244,19 +238,6 @@ function thisReplica(hub: HubMemory, secret: string, rotation: Rotation | null):
   const probe = running === null ? null : probeOfReplica(hub, running);
   const evidence = running === null ? null : hub.evidence.watch(secret, retiringVersion(running));
   return { ...emptyParticipant(REPLICA), kind: 'replica', verifies: true, probe, evidence };
-}
-
-/**
- * After a restore, the trust record may permanently reject a version that the rotation expects the hub to accept.
- * Ignore that, or the rotation could never finish. The exception is the new version in the accept phase: callers must
- * not switch to a version that the hub rejects.
- */
-export function probeOfReplica(hub: HubMemory, rotation: Rotation): Participant['probe'] {
-  const { secret, phase, to } = rotation;
-  const probe = hub.probes.find(secret, REPLICA, probedPhaseOf(rotation));
-  if (probe === null) return null;
-  const excused = hub.secrets.refused(secret).filter((version) => phase !== 'accept' || version !== to);
-  return { ...probe, accepts: [...probe.accepts, ...excused] };
 }
 
 /**

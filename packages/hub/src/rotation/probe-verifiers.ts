@@ -11,7 +11,7 @@ import { REPLICA } from '../secrets/evidence.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { listVersions } from '../secrets/secrets.ts';
 import { listVerifiers } from '../secrets/verifiers.ts';
-import { probedPhaseOf, probedRevisionOf, probeOfReplica } from './observe-participants.ts';
+import { probedPhaseOf, probedRevisionOf, probeOfReplica } from './probe-results.ts';
 
 /** Phases that end only after probes have passed. */
 const probedPhases: ReadonlySet<Phase> = new Set(['accept', 'disable', 'withdrawing']);
@@ -61,14 +61,17 @@ async function probeOne(
   { participant, state, ask }: Target,
 ): Promise<void> {
   const { secret } = rotation;
+  let problem: string | undefined;
   try {
     const found = await probe(hub, values, ask);
     hub.probes.write(secret, participant, state, found);
     if (hasPassed(found, rotation)) return;
   } catch (error) {
-    hub.log.warn('a verifier could not be probed', { participant, ...describeError(error) });
+    const cause = describeError(error);
+    problem = cause.code;
+    hub.log.warn('a verifier could not be probed', { participant, ...cause });
   }
-  hub.probes.noteFailure(secret, participant, state, hub.clock.monotonic());
+  hub.probes.noteFailure(secret, participant, state, hub.clock.monotonic(), problem);
 }
 
 /** Includes the reason, because the code alone does not explain why the hub rejected a listener. */

@@ -34,15 +34,28 @@ export interface Probes {
   write(secret: string, participant: string, state: string, probe: Probe): void;
   /** Call when the rotation of the token has ended. */
   forget(secret: string): void;
-  /** Backs off the next probe for this state. */
-  noteFailure(secret: string, participant: string, state: string, nowMonotonicMs: number): void;
+  /** Backs off the next probe for this state. `problem`: the error code, if the verifier gave no usable answer. */
+  noteFailure(secret: string, participant: string, state: string, nowMonotonicMs: number, problem?: string): void;
+  /** Why the last probe for this state got no usable answer. */
+  problemOf(secret: string, participant: string, state: string): string | undefined;
   /** Monotonic time of the next probe; in the past if none has failed. */
   retryAt(secret: string, participant: string, state: string): number;
 }
 
+interface Failure {
+  readonly state: string;
+  readonly times: number;
+  readonly againAtMs: number;
+  readonly problem: string | undefined;
+}
+
 export function createProbes(random: Random): Probes {
   const held = new Map<string, { readonly state: string; readonly probe: Probe }>();
-  const failed = new Map<string, { readonly state: string; readonly times: number; readonly againAtMs: number }>();
+  const failed = new Map<string, Failure>();
+  const findFailure = (secret: string, participant: string, state: string) => {
+    const found = failed.get(`${secret} ${participant}`);
+    return found?.state === state ? found : undefined;
+  };
   return {
     mark: encodeBase64url(random(32)),
     find: (secret, participant, state) => {
@@ -55,14 +68,13 @@ export function createProbes(random: Random): Probes {
         for (const key of results.keys()) if (key.startsWith(`${secret} `)) results.delete(key);
       }
     },
-    noteFailure: (secret, participant, state, nowMs) => {
-      const before = failed.get(`${secret} ${participant}`);
-      const times = before?.state === state ? before.times + 1 : 1;
-      failed.set(`${secret} ${participant}`, { state, times, againAtMs: nowMs + backoffMs(times - 1, random) });
+    noteFailure: (secret, participant, state, nowMs, problem) => {
+      const times = (findFailure(secret, participant, state)?.times ?? 0) + 1;
+      const againAtMs = nowMs + backoffMs(times - 1, random);
+      failed.set(`${secret} ${participant}`, { state, times, againAtMs, problem });
     },
-    retryAt: (secret, participant, state) => {
-      const before = failed.get(`${secret} ${participant}`);
-      return before?.state === state ? before.againAtMs : Number.NEGATIVE_INFINITY;
-    },
+    problemOf: (secret, participant, state) => findFailure(secret, participant, state)?.problem,
+    retryAt: (secret, participant, state) =>
+      findFailure(secret, participant, state)?.againAtMs ?? Number.NEGATIVE_INFINITY,
   };
 }
