@@ -40,7 +40,7 @@ export function referenceSets(snapshot: StoreSnapshot, secret: string, hasEnded:
   if (hasEnded) return { accepts: [to_version], sends: [to_version] };
   const { accepts, sends } = phases[phase] as Row;
   const numbers = (sides: readonly Side[]) => sides.map((side) => (side === 'old' ? from_version : to_version));
-  // Callers may still send the version of a superseded rehearsal.
+  // Callers may still send the version of a superseded rotation.
   const handedOver = phase === 'planned' ? (enabledOf(snapshot, secret)?.version ?? []) : [];
   return { accepts: numbers(accepts).concat(handedOver), sends: numbers(sends) };
 }

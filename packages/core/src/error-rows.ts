@@ -118,7 +118,7 @@ export const rows = {
   no_verifiers_of_master: [400, 2, 'The master key has no verifiers.', 'Name a shared token: see `rollcall secret list`.'],
   no_participant: [409, 3, 'No host or caller has this token.', 'Assign it first: `rollcall secret assign NAME HOST…`, or caller:NAME for a caller that is not a host.'],
   deadline_missing: [400, 2, 'After a leak, the old version needs a deadline.', 'Set one with --deadline TIME.'],
-  rotation_running: [409, 3, 'A rotation of this secret is already running.', 'See what it waits for: `rollcall rotation status`. Finish it first. You can also roll it back, unless it has a deadline or is for the master key.'],
+  rotation_running: [409, 3, 'A rotation of this secret is already running.', 'See what it waits for: `rollcall rotation status`. Finish it with `rollcall rotation advance`, or undo it with `rollcall rotation rollback`. For the master key, repeat the start and name the listed hosts after --exclude.'],
   rotation_not_paused: [409, 3, 'The rotation is not paused.', 'See `rollcall rotation status`.'],
   rotation_not_running: [409, 3, 'No rotation is running.', 'See `rollcall rotation list`.'],
   rotation_ambiguous: [409, 2, 'Several rotations are running.', 'Name one of them. See `rollcall rotation list`.'],

@@ -132,7 +132,7 @@ export type RotationStatus = Static<typeof rotationStatus>;
 
 export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
-  /** The id of the running master key rotation, or of the rehearsal, that this one replaced. */
+  /** The id of the running rotation or rehearsal that this one replaced. */
   superseded: Type.Optional(word()),
 });
 export type StartRotationAnswer = Static<typeof startRotationAnswer>;

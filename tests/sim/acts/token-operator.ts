@@ -1,5 +1,6 @@
 /** Operators of shared tokens run plausible commands, and sometimes wrong or concurrent ones. */
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
+import { isRollcallError } from '@rollcall/core/errors';
 import {
   changeParticipants,
   createSecret,
@@ -114,6 +115,19 @@ const acts: readonly TokenAct[] = [
         { secret, reason, exclude, deadlineMs, auto, batch: dice.between(1, 3), overwrite: true },
         operator,
       );
+    },
+  },
+  {
+    name: 'token leak during a rotation',
+    weight: ({ running }) => if_(running !== undefined, running?.phase === 'reverting' ? 3 : 0.5),
+    perform: async ({ world, tokens: { dice }, secret, running }, hub) => {
+      const deadlineMs = hub.clock.now() + world.knobs.heartbeatMs * dice.between(8, 48);
+      const input = { secret, reason: 'leak', deadlineMs, overwrite: true } as const;
+      const { supersedes } = await rotations.start(hub, { ...input, exclude: [] }, operator).catch((error) => {
+        if (!isRollcallError(error, 'would_strand')) throw error;
+        return rotations.start(hub, { ...input, exclude: error.details['hosts'] as string[] }, operator);
+      });
+      if (supersedes !== null) world.coverage.note(`a leak superseded a rotation in ${running?.phase}`);
     },
   },
   {

@@ -23,10 +23,11 @@ export const rehearsalBugs: readonly Bug[] = [
   {
     name: 'no-handover',
     description: 'a real rotation refuses the version of a rehearsal before callers have returned',
-    from: 'if (!mayBeSent)',
-    to: 'if (!mayBeSent || BUG())',
+    from: 'if (!needsHandover(superseded))',
+    to: 'if (!needsHandover(superseded) || BUG())',
     breaks: 'containment',
     ...inRehearsal,
+    file: 'core/dist/rotation/supersede.js',
   },
   {
     name: 'rehearsal-forgets-callers',

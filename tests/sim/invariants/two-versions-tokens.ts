@@ -34,6 +34,8 @@ const oneNumberIsOneValue: Check = {
   },
 };
 
+const replacedAfterLeak: readonly string[] = ['accept', 'disable', 'reverting', 'withdrawing'];
+
 /** A version goes from in use to disabled to destroyed. Only a leaked version is destroyed directly. */
 const versionsEndAfterTheirRotation: Check = {
   onCommit: (_world, before, after) => {
@@ -45,14 +47,18 @@ const versionsEndAfterTheirRotation: Check = {
       } else if (state === 'disabled' || state === 'destroyed') {
         const rotation = after.tokenRotations.get(former.secret);
         const ended = before.tokenRotations.get(former.secret);
+        const isReplaced = ended !== undefined && ended.id !== rotation?.id;
+        const isFinished = isReplaced && ended.phase === 'disable';
         const isSuperseded =
-          ended?.reason === 'rehearsal' && ended.to_version === former.version && ended.id !== rotation?.id;
+          isReplaced &&
+          (ended.reason === 'rehearsal' || (rotation?.reason === 'leak' && replacedAfterLeak.includes(ended.phase))) &&
+          former.version === (isFinished ? ended.from_version : ended.to_version);
         assertThat(
           isSuperseded || isRetired(after, former),
           'two versions',
           () => `${key} was ${state} in ${rotation?.phase}`,
         );
-        const isLeak = rotation?.reason === 'leak' && rotation.phase === 'done';
+        const isLeak = isFinished ? ended.reason === 'leak' : rotation?.reason === 'leak' && rotation.phase === 'done';
         assertThat(
           (state === 'destroyed') === isLeak,
           'two versions',

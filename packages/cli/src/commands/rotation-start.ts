@@ -119,7 +119,7 @@ function formatStarted({ rotation }: StartRotationAnswer, view: View): string[] 
 /** Warns that the new rotation has ended another one, which may have been a mistake. */
 function formatSuperseded({ rotation, superseded }: StartRotationAnswer, view: View): string[] {
   if (superseded === undefined) return [];
-  const what = rotation.secret === 'master' ? 'rotation' : 'rehearsal';
+  const what = rotation.secret === 'master' || rotation.reason === 'leak' ? 'rotation' : 'rehearsal';
   const warning = `This rotation supersedes the unfinished ${what} ${superseded} of ${rotation.secret}.`;
   return [...wrap(warning, view.width).map(view.style.warn), ''];
 }

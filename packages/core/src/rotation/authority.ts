@@ -11,7 +11,7 @@ import type { HubTime } from './hub-time.ts';
 import { isRunning, phases, type Rotation } from './phases.ts';
 import type { RegisteredHost } from './registry.ts';
 import { isHalfOver } from './shortest-deadline.ts';
-import { oldTokenVerifies, readDeadline, type TokenStartRequest, withDeadline } from './token-start.ts';
+import { hintAfterLeak, oldTokenVerifies, readDeadline, type TokenStartRequest, withDeadline } from './token-start.ts';
 
 /** The name of such a rotation. No secret can have this name. */
 export const AUTHORITY = 'authority';
@@ -52,7 +52,9 @@ export function decideAuthorityStart(
   time: HubTime,
 ): Rotation {
   const { id, reason, exclude, auto } = request;
-  if (latest !== null && isRunning(latest)) throw new RollcallError('rotation_running', { hosts: [] });
+  if (latest !== null && isRunning(latest)) {
+    throw new RollcallError('rotation_running', { hosts: [], ...(reason === 'leak' && hintAfterLeak(latest)) });
+  }
   // Verifiers check no revocation lists, so a leaked intermediate works as long as they trust its root.
   if (root === 'revoked' || (reason === 'leak' && root === 'current')) throw new RollcallError('new_root_required');
   return {

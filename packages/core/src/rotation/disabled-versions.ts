@@ -27,7 +27,7 @@ export function isEnabled({ state, enabledUntilMs }: TokenVersion, nowMs: number
 
 /**
  * Whether verifiers accept an enabled version. A rotation needs both places, except while callers return from the
- * version of a superseded rehearsal.
+ * version of a superseded rotation.
  */
 export function hasRoomForEnabled(running: Rotation | null, nowMs: number): boolean {
   return running === null || (running.phase === 'planned' && oldTokenVerifies(running, nowMs));
@@ -95,7 +95,7 @@ export function decideEnable(
 ): number {
   const version = findVersion(versions, wanted);
   if (rotations.some(isRunning)) throw new RollcallError('rotation_running', { hosts: [] });
-  // An attacker who has one version often has the earlier ones too, and that of a superseded rehearsal.
+  // An attacker who has one version often has the earlier ones too, and that of a superseded rotation.
   if (rotations.some(({ reason, to }) => reason === 'leak' && wanted < to)) {
     throw new RollcallError('version_leaked', { version: wanted });
   }

@@ -125,9 +125,7 @@ export {
 } from './registry.ts';
 export {
   assertReal,
-  decideHandover,
   decideRehearsalStep,
-  findHandoverBlockers,
   isRehearsal,
   isRehearsalStuck,
   type RehearsalTerms,
@@ -147,6 +145,7 @@ export { assertMayReturnTo, type RecordedPhase, recordedPhase, withoutRevoked } 
 export { secretKind } from './secret-kind.ts';
 export { canaryMs, isHalfOver, shortestDeadlineMs } from './shortest-deadline.ts';
 export { decideStart, type StartDecision, type StartRequest } from './start.ts';
+export { assertMayHandOver, decideHandover, findHandoverBlockers, isSuperseded } from './supersede.ts';
 export {
   retireNow,
   type StartedSweep,

@@ -33,7 +33,7 @@ const mixed = { before: 'old', after: 'new' } as const;
 const moved = { before: 'new', after: 'new' } as const;
 
 export const phases: Readonly<Record<Phase, PhaseRow>> = {
-  // Only after a rehearsal was superseded: callers return from its version.
+  // Only after another rotation was superseded: callers return from its version.
   planned: { next: 'accept', rollback: null, verifierAccepts: ['old'], callerSends: stay, switches: false },
   accept: { next: 'switch', rollback: 'withdrawing', verifierAccepts: both, callerSends: stay, switches: false },
   switch: { next: 'observe', rollback: 'reverting', verifierAccepts: both, callerSends: mixed, switches: true },

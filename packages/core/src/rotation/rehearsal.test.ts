@@ -3,8 +3,9 @@ import { limits } from '../limits.ts';
 import type { BlockerCode } from './blocker.ts';
 import { startEvidence } from './evidence.ts';
 import type { Phase, Rotation } from './phases.ts';
-import { decideHandover, decideRehearsalStep, type ObservedRehearsal } from './rehearsal.ts';
+import { decideRehearsalStep, type ObservedRehearsal } from './rehearsal.ts';
 import { shortestDeadlineMs } from './shortest-deadline.ts';
+import { decideHandover } from './supersede.ts';
 
 const rehearsal = (phase: Phase): Rotation => ({
   id: 'r-1',

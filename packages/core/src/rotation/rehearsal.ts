@@ -6,9 +6,8 @@ import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { type Blocker, type BlockerCode, isActionable } from './blocker.ts';
 import { type Caller, callerKey } from './callers.ts';
-import { isExcluded, type Participant } from './participant.ts';
+import type { Participant } from './participant.ts';
 import { isRunning, type Phase, phases, type Rotation } from './phases.ts';
-import { shortestDeadlineMs } from './shortest-deadline.ts';
 
 export interface RehearsalTerms {
   /** How long verifiers watch for callers of the old version. */
@@ -133,35 +132,4 @@ export function rehearsalDueMs(
   { quietWindowMs }: Pick<RehearsalClock, 'quietWindowMs'>,
 ): number {
   return newest?.phase === 'done' ? Math.max(scheduledMs, newest.phaseStartedAtMs + quietWindowMs) : scheduledMs;
-}
-
-/**
- * A real rotation ends a rehearsal at once, and never reuses its version, which may have leaked too. Returns until when
- * verifiers still accept that version, so that its callers can return; `null`: not at all.
- */
-export function decideHandover(rehearsal: Rotation, real: Rotation, heartbeatMs: number): number | null {
-  const { verifierAccepts, callerSends } = phases[rehearsal.phase];
-  const mayBeSent = verifierAccepts.includes('new') && (callerSends.after === 'new' || rehearsal.phase === 'reverting');
-  if (!mayBeSent) return null;
-  const { startedAtMs, terms } = real;
-  if (terms.deadlineMs === null) return startedAtMs + limits.enabledVersionMaxMs;
-  // Callers need this long to switch: once back, and once to the version of the real rotation.
-  const switchMs = shortestDeadlineMs(heartbeatMs);
-  const untilMs = Math.min(startedAtMs + switchMs, terms.deadlineMs - switchMs);
-  return untilMs > startedAtMs ? untilMs : null;
-}
-
-/** `callers` last sent the version of a superseded rehearsal. A rotation with a deadline does not wait for them. */
-export function findHandoverBlockers(
-  { terms, excluded, phaseStartedAtMs: sinceMs }: Rotation,
-  callers: readonly Caller[],
-  { nowMs, quietWindowMs }: Pick<RehearsalClock, 'nowMs' | 'quietWindowMs'>,
-): Blocker[] {
-  if (terms.deadlineMs !== null) return [];
-  const excludedIds = new Set(excluded);
-  return callers.flatMap(({ verifier: who, version, address, userAgent, atMs }) => {
-    const untilMs = atMs + quietWindowMs;
-    if (nowMs >= untilMs || isExcluded(who, excludedIds)) return [];
-    return [{ who, code: 'old_version_used', sinceMs, version, address, userAgent, atMs, untilMs }];
-  });
 }

@@ -38,7 +38,7 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
   };
 }
 
-/** Every known caller has returned from the version of a superseded rehearsal to the old version. */
+/** Every known caller has returned from the version of a superseded rotation to the old version. */
 export function everyCallerReturned(rotation: Rotation, observations: Observations): Requirement<Participant> {
   return { ...everyCallerSwitched({ ...rotation, phase: 'reverting' }, observations), ifNoneApplies: null };
 }

@@ -31,7 +31,7 @@ export interface TokenStartRequest {
 /**
  * Throws `rotation_running` (each secret has only one rotation at a time), `deadline_missing`, `window_out_of_bounds`,
  * `no_participant`, or `hosts_without_pin` with their names. `latest` is the newest rotation of this secret, running or
- * ended.
+ * ended; `null` if there is none, or if this one supersedes it.
  */
 export function decideTokenStart(
   latest: Rotation | null,
@@ -41,7 +41,9 @@ export function decideTokenStart(
   participants: readonly Participant[],
   time: HubTime,
 ): Rotation {
-  if (latest !== null && isRunning(latest)) throw new RollcallError('rotation_running', { hosts: [] });
+  if (latest !== null && isRunning(latest)) {
+    throw new RollcallError('rotation_running', { hosts: [], ...(request.reason === 'leak' && hintAfterLeak(latest)) });
+  }
   const deadlineMs = readDeadline(request, time);
   const hosts = participants.filter(({ kind }) => kind === 'host');
   if (participants.every(({ kind }) => kind === 'replica')) throw new RollcallError('no_participant');
@@ -64,6 +66,17 @@ export function decideTokenStart(
     canary: null,
     terms: withDeadline(request, deadlineMs),
   };
+}
+
+/** The next command for an operator who cannot start a rotation after a leak, because `running` is in the way. */
+export function hintAfterLeak({ secret, phase, pausedBecause }: Rotation): { readonly hint: string } {
+  const resume = pausedBecause === null ? '' : `Run \`rollcall rotation resume ${secret}\`. `;
+  const next = isBeforeDisable(phase)
+    ? `Give the old version a deadline: \`rollcall rotation set-deadline ${secret} --until 10m\`. ` +
+      'If the leak includes the new version, repeat this command after the deadline.'
+    : `It ends when no host blocks it: see \`rollcall rotation status ${secret}\`. To stop waiting for a host, run ` +
+      `\`rollcall rotation exclude ${secret} HOST --reason leak\`. Then repeat this command.`;
+  return { hint: resume + next };
 }
 
 /** A rotation with a deadline never waits for an operator, because the deadline would then cut off every host at once. */

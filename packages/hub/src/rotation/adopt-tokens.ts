@@ -33,7 +33,7 @@ import { readSecret } from './create-secret.ts';
 import { propagate } from './disabled-versions.ts';
 import { fileDigestOf, isHolder, reportsAhead, reserveLostNumbers } from './hosts-ahead.ts';
 import { showSecret } from './show-secret.ts';
-import { supersedeRehearsal } from './step-rehearsal.ts';
+import { supersede } from './step-rehearsal.ts';
 import { endVersions } from './token-kind.ts';
 import { recordRotation, storeRotation } from './write.ts';
 
@@ -142,7 +142,7 @@ export async function endRotation(
   because: string,
 ): Promise<void> {
   await hub.callers.forget(tx, running.secret);
-  if (isRehearsal(running)) return endVersions(hub, tx, await supersedeRehearsal(hub, tx, running));
+  if (isRehearsal(running)) return endVersions(hub, tx, await supersede(hub, tx, running));
   const phase = send === running.from ? 'rolled_back' : 'done';
   const ended: Rotation = { ...running, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
   await storeRotation(hub, tx, ended, running.phase);

@@ -12,6 +12,7 @@ import { certify, newRequest, proofBody } from '../hosts/certificate.fixture.ts'
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { issuingOf, listAuthorities, toAuthorityRecord, writeAuthority } from '../secrets/authorities.ts';
 import { requestAuthority } from './authority-request.ts';
+import { excludeRotation, setDeadline } from './change-rotation.ts';
 import { createSecret } from './create-secret.ts';
 import type { StartInput } from './kind.ts';
 import { advanceRotation, rollBackRotation, startRotation, stepRotations } from './rotation.ts';
@@ -149,6 +150,27 @@ describe('after a leak', () => {
     await report();
     await advance();
     expect(await rotate(await sign(firstRoot()))).toBe('new_root_required');
+  });
+
+  it.each([
+    ['accept', 0, false],
+    ['switch', 1, false],
+    ['reverting', 1, true],
+    ['withdrawing', 0, true],
+  ])('a rotation in %s ends without waiting, so that the same chain can be used', async (phase, advances, isBack) => {
+    await rotate(await sign(newRoot));
+    await report();
+    if (advances > 0) await advance();
+    await issuedBy();
+    if (isBack) await rollBackRotation(hub, 'authority', 'too early', operator);
+    expect((await showRotation(hub, 'authority')).rotation.phase).toBe(phase);
+    const chain = await sign(newRoot);
+    expect(await rotate(chain, leak())).toBe('rotation_running');
+    const exclude = [host.id];
+    if (isBack) await excludeRotation(hub, 'authority', { exclude, reason: 'leak' }, operator);
+    else await setDeadline(hub, 'authority', { untilMs: hub.clock.now(), exclude }, operator);
+    while (await stepRotations(hub));
+    expect(await rotate(chain, leak())).toBe('done');
   });
 
   it.each([true, false])('a restore does not bring the root back (leak: %s)', async (hasLeaked) => {

@@ -1,6 +1,13 @@
 /** The steps of the rotation job that are special to rehearsals, and the record that they keep. */
 import { limits } from '@rollcall/core/limits';
-import { type Blocker, decideRehearsalStep, isRunning, phases, type Rotation } from '@rollcall/core/rotation';
+import {
+  type Blocker,
+  decideRehearsalStep,
+  isRehearsal,
+  isRunning,
+  phases,
+  type Rotation,
+} from '@rollcall/core/rotation';
 import { hubActor } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
@@ -79,11 +86,12 @@ export async function notePhaseEnd(
   await writeSchedule(tx, vault, rotation.secret, { ...schedule, dueMs, problem: null });
 }
 
-/** Ends a rehearsal in any phase. The caller must disable its version and issue new assignments. */
-export async function supersedeRehearsal(hub: Hub, tx: Tx, rotation: Rotation): Promise<Rotation> {
-  const after: Rotation = { ...rotation, phase: 'rolled_back', phaseStartedAtMs: hub.clock.now() };
+/** Ends a rotation or rehearsal at once. The caller must end its versions and issue new assignments. */
+export async function supersede(hub: Hub, tx: Tx, rotation: Rotation): Promise<Rotation> {
+  const phase = rotation.phase === 'disable' ? 'done' : 'rolled_back';
+  const after: Rotation = { ...rotation, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };
   await storeRotation(hub, tx, after, rotation.phase);
-  await notePhaseEnd(hub, tx, { rotation, participants: [] }, after);
+  if (isRehearsal(rotation)) await notePhaseEnd(hub, tx, { rotation, participants: [] }, after);
   await recordRotation(hub, tx, after, hubActor, 'rotation.superseded', { out_of: rotation.phase });
   return after;
 }

@@ -3,6 +3,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import {
+  assertMayHandOver,
   assertMayOverwrite,
   assertMayReturnTo,
   canaryMs,
@@ -20,6 +21,7 @@ import {
   isEvicted,
   isRehearsal,
   isRunning,
+  isSuperseded,
   keepFairly,
   type Participant,
   planBatch,
@@ -50,7 +52,7 @@ import { observeParticipants } from './observe-participants.ts';
 import { hasPassedOwnProbe, probeVerifiers } from './probe-verifiers.ts';
 import { askForScans } from './scan-hosts.ts';
 import { toRefusedCallers } from './show-secret.ts';
-import { notePhaseEnd, supersedeRehearsal } from './step-rehearsal.ts';
+import { notePhaseEnd, supersede } from './step-rehearsal.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
 export const tokenKind: RotationKind<TokenView> = {
@@ -74,22 +76,22 @@ export const tokenKind: RotationKind<TokenView> = {
       deadlineMaxMs: limits.deadlineMaxMs,
     };
     await endEnabled(hub, tx, versions, input.reason);
-    const rehearsal =
-      latest !== null && isRunning(latest) && isRehearsal(latest) && !isRehearsal(input) ? latest : null;
-    const before = rehearsal === null ? latest : null;
-    const decided = decideTokenStart(before, current.version, highest, request, participants, hub.clock.read());
+    const superseded = latest !== null && isSuperseded(latest, input.reason) ? latest : null;
+    const from = superseded?.phase === 'disable' ? superseded.to : current.version;
+    const before = superseded === null ? latest : null;
+    const decided = decideTokenStart(before, from, highest, request, participants, hub.clock.read());
     const ahead = (await listHostsAhead(hub)).get(secret) ?? [];
     if (isRehearsal(input)) assertMayReturnTo(current.version, hub.secrets.refused(secret));
     // If the trust record rejects the old version, hosts get only the new one, so none of them moves back.
-    if (!hub.secrets.refused(secret).includes(current.version)) assertMayOverwrite(ahead, input);
-    const rotation = rehearsal === null ? decided : await takeOver(hub, tx, rehearsal, decided);
+    if (!hub.secrets.refused(secret).includes(from)) assertMayOverwrite(ahead, input);
+    const rotation = superseded === null ? decided : await takeOver(hub, tx, superseded, decided, participants);
     const fields = { secret, version: rotation.to, state: 'next', scheme: null, createdAtMs: hub.clock.now() } as const;
     await writeVersion(tx, hub.vault, createVersion(hub.vault, newTokenValue(hub), fields));
     await insertRotation(tx, hub.vault, rotation);
     await issueAssignments(hub, tx, secret, assignableHostsOf(participants));
     return {
       rotation,
-      supersedes: rehearsal?.id ?? null,
+      supersedes: superseded?.id ?? null,
       details: { deadline: toTimeOrNull(deadlineMs), auto: rotation.terms.auto, batch, ...describeAhead(ahead) },
     };
   },
@@ -187,16 +189,23 @@ async function endEnabled(
   }
 }
 
-/** Ends the rehearsal. If callers may still send its version, `real` starts in the phase in which they return. */
-async function takeOver(hub: Hub, tx: Tx, rehearsal: Rotation, real: Rotation): Promise<Rotation> {
-  await endVersions(hub, tx, await supersedeRehearsal(hub, tx, rehearsal));
-  const enabledUntilMs = decideHandover(rehearsal, real, hub.settings.heartbeatMs);
+/** Ends `running`. If callers may still send its new version, `real` starts in the phase in which they return. */
+async function takeOver(
+  hub: Hub,
+  tx: Tx,
+  running: Rotation,
+  real: Rotation,
+  participants: readonly Participant[],
+): Promise<Rotation> {
+  assertMayHandOver(running, real, participants, hub.settings.heartbeatMs);
+  await endVersions(hub, tx, await supersede(hub, tx, running));
+  const enabledUntilMs = decideHandover(running, real, hub.settings.heartbeatMs);
   if (enabledUntilMs === null) {
     await hub.callers.forget(tx, real.secret);
     return real;
   }
   for (const version of await listVersions(tx, hub.vault, real.secret)) {
-    if (version.version === rehearsal.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });
+    if (version.version === running.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });
   }
   return { ...real, phase: 'planned' };
 }

@@ -41,11 +41,12 @@ async function blockersOfHandover(
   rotation: Rotation,
   participants: readonly Participant[],
 ): Promise<readonly Blocker[]> {
-  const clock = { nowMs: hub.clock.now(), quietWindowMs: hub.settings.quietWindowMs };
-  const rehearsed = (await listVersions(db, hub.vault, rotation.secret)).find((one) => isEnabled(one, clock.nowMs));
-  // Once the version of the superseded rehearsal is refused, waiting for its callers no longer helps them.
-  if (rehearsed === undefined) return [];
-  const callers = hub.callers.behind(rotation.secret, rehearsed.version);
+  const { quietWindowMs, heartbeatMs } = hub.settings;
+  const clock = { nowMs: hub.clock.now(), quietWindowMs, heartbeatMs };
+  const outgoing = (await listVersions(db, hub.vault, rotation.secret)).find((one) => isEnabled(one, clock.nowMs));
+  // Once the version of the superseded rotation is refused, waiting for its callers no longer helps them.
+  if (outgoing === undefined) return [];
+  const callers = hub.callers.behind(rotation.secret, outgoing.version);
   return [...blockersOf(hub, rotation, participants), ...findHandoverBlockers(rotation, callers, clock)];
 }
 
