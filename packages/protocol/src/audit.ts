@@ -2,6 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { auditReset, count, signedAuditCheckpoint } from './heartbeat.ts';
+import { verifierRow } from './secrets.ts';
 import {
   digest,
   digits,
@@ -9,8 +10,10 @@ import {
   hostId,
   name,
   networkAddress,
+  participant,
   publicKey,
   sentence,
+  serviceIdentity,
   time,
   word,
 } from './text-kinds.ts';
@@ -106,6 +109,16 @@ export type LostChange = Static<typeof lostChange>;
  * number of the latest trust change in the trust record and in the database. `hosts`, `versions`: what the database
  * accepts but the trust record rejects.
  */
+const holders = { holders: Type.Array(participant()), unlisted: count() };
+
+const grants = Type.Object({
+  verifiers: Type.Array(Type.Object({ secret: name(), ...verifierRow.properties })),
+  tokens: Type.Array(Type.Object({ secret: name(), ...holders })),
+  identities: Type.Array(Type.Object({ identity: serviceIdentity(), ...holders })),
+  unlistedIdentities: count(),
+});
+export type Grants = Static<typeof grants>;
+
 export const restoreAnswer = Type.Object({
   problem: Type.Union([word(), Type.Null()]),
   recorded: count(),
@@ -125,6 +138,8 @@ export const restoreAnswer = Type.Object({
   ),
   /** Changes that the hub repeats from the trust record. */
   lost: Type.Optional(Type.Array(lostChange)),
+  /** Access that the database grants, and that the trust record cannot confirm. */
+  grants: Type.Optional(grants),
 });
 export type RestoreAnswer = Static<typeof restoreAnswer>;
 

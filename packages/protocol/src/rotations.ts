@@ -117,6 +117,8 @@ export const rotationStatus = Type.Object({
     }),
   ),
   verifyUntil: nullable(time()),
+  /** The trust record rejects the old version, whatever the phase and the deadline. */
+  oldRevoked: Type.Optional(Type.Boolean()),
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
   /** Absent if no host has reverted. */

@@ -34,6 +34,8 @@ const versionRow = Type.Object({
   ]),
   createdAt: time(),
   verifyUntil: nullable(time()),
+  /** The trust record rejects this version, although its state says otherwise. */
+  revoked: Type.Optional(Type.Boolean()),
   /** When the value of a disabled version is destroyed. */
   destroyAt: Type.Optional(time()),
 });

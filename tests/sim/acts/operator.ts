@@ -38,7 +38,7 @@ export const operator: Actor = { id: 'ada', kind: 'operator', authMethod: 'unix-
 /** The only command that can move the hub's time backward. */
 export const ACCEPT_TIME = 'hub accept-time';
 
-/** The only command that the hub accepts while its database may be an older copy. */
+/** The only simulated command that the hub accepts while its database may be an older copy. */
 export const ACCEPT_RESTORE = 'hub accept-restore';
 
 const MOST_HOSTS = 5;

@@ -5,6 +5,7 @@ import { formatClock, formatInstant } from '@rollcall/core/wording';
 import { type HubStatusAnswer, type RestoreAnswer, readHubConfig, routes, shellWord } from '@rollcall/protocol';
 import { databaseOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
+import { formatGrants } from '../output/grants.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { formatReadiness } from '../output/readiness.ts';
 import { formatReplicas } from '../output/replicas.ts';
@@ -132,17 +133,19 @@ const acceptTime = defineVerb<DirOptions & { readonly yes?: boolean }>({
 const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
   usage: 'accept-restore',
   summary: 'Review and accept a restored database',
-  details: 'Lists the trust changes that the database is missing, then asks for confirmation.',
+  details:
+    'Lists the trust changes that the database is missing, and who receives tokens and service certificates. Then asks for confirmation. Remove unwanted verifiers and assignments before you confirm.',
   examples: ['rollcall hub accept-restore', 'rollcall hub accept-restore --yes'],
   options: [dirOption, yesOption],
   run: async (context, _args, { dir, yes }) => {
     const client = context.hub({ dir });
     const found = await client.call(routes.restore);
-    const differences = formatRestore(found);
+    const differences = [...formatRestore(found), ...formatGrants(found.grants, context.view)];
     const question = [
       ...differences,
       'Accepting replaces the checkpoint. If a failover lost hosts or versions, answer no and restore a backup first.',
-      'Accept this database? This makes the changes above, stops any rollout, turns off first use, and revokes all join tokens and the credentials of earlier incarnations.',
+      'To remove a verifier or an assignment, answer no and remove it first.',
+      'Accept this database? This makes the changes above, stops any rollout, turns off first use, and revokes all join tokens, unused key approvals and the credentials of earlier incarnations.',
     ].join('\n');
     await context.confirm(question, yes === undefined ? {} : { yes });
     const answer = await client.call(routes.acceptRestore);

@@ -16,16 +16,9 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
   const previous = secret.versions.find(({ state }) => state === 'previous');
   const destroyed = secret.versions.filter(({ state }) => state === 'destroyed').length;
   const fields: [string, Cell][] = [
-    ['current', current === undefined ? 'none' : `version ${current.version}, scheme ${current.scheme}`],
+    ['current', current === undefined ? 'none' : formatCurrent(current)],
     ['created', formatInstant(current?.createdAt ?? null, view.nowMs)],
-    [
-      'previous',
-      previous === undefined
-        ? 'none'
-        : previous.verifyUntil === null && secret.usedBy !== undefined
-          ? `version ${previous.version}, accepted during the rotation`
-          : `version ${previous.version}, accepted until ${formatInstant(previous.verifyUntil, view.nowMs)}`,
-    ],
+    ['previous', previous === undefined ? 'none' : formatPrevious(secret, previous, view)],
     ...secret.versions.flatMap((version) => formatDisabled(version, view)),
     ['destroyed', countOf(destroyed, 'version')],
     ...(secret.usedBy === undefined ? [] : [['used by', secret.usedBy.join(', ') || 'none'] as [string, Cell]]),
@@ -42,6 +35,20 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     ...formatRecentCallers(secret.recentCallers, view),
     ...formatRefusedCallers(secret.name, secret.refusedCallers, view),
   ];
+}
+
+function formatCurrent({ version, scheme, revoked }: VersionRow): string {
+  return revoked === true ? formatRevoked(version) : `version ${version}, scheme ${scheme}`;
+}
+
+function formatPrevious({ usedBy }: SecretRow, { version, verifyUntil, revoked }: VersionRow, view: View): string {
+  if (revoked === true) return formatRevoked(version);
+  if (verifyUntil === null && usedBy !== undefined) return `version ${version}, accepted during the rotation`;
+  return `version ${version}, accepted until ${formatInstant(verifyUntil, view.nowMs)}`;
+}
+
+function formatRevoked(version: number): string {
+  return `version ${version}, no longer accepted by the hub`;
 }
 
 /** Empty if nothing is known to send this enabled version. */
@@ -87,13 +94,15 @@ function formatRecentCallers(recentCallers: SecretRow['recentCallers'] = [], vie
 }
 
 /** How long the version stays in its state. */
-function formatUntil({ state, verifyUntil, destroyAt }: VersionRow, view: View): string {
+function formatUntil({ state, verifyUntil, destroyAt, revoked }: VersionRow, view: View): string {
+  if (revoked === true) return 'revoked';
   if (destroyAt !== undefined) return formatAge(destroyAt, view.nowMs);
   return verifyUntil === null || state === 'destroyed' ? '-' : formatInstant(verifyUntil, view.nowMs);
 }
 
-function formatDisabled({ version, state, verifyUntil, destroyAt }: VersionRow, view: View): [string, Cell][] {
+function formatDisabled({ version, state, verifyUntil, destroyAt, revoked }: VersionRow, view: View): [string, Cell][] {
   if (state === 'enabled') {
+    if (revoked === true) return [['disabled', formatRevoked(version)]];
     const text = `version ${version}, accepted again until ${formatInstant(verifyUntil, view.nowMs)}`;
     return [['enabled', { text, paint: view.style.warn }]];
   }

@@ -14,6 +14,7 @@ import { transact } from '../database/transaction.ts';
 import { evictHost } from '../hosts/end-host.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
 import type { Hub, HubData } from '../hub.ts';
+import { deleteApprovedKeys } from '../registry/host-keys.ts';
 import { listRegistry } from '../registry/hosts.ts';
 import { findRepairs } from '../registry/recorded-credentials.ts';
 import { refresh } from '../registry/refresh.ts';
@@ -21,13 +22,17 @@ import { readVersions } from '../registry/trust-seen.ts';
 import { actionForRevoked, moveRestoredRotations } from '../rotation/restored-rotations.ts';
 import { issuingOf, listAuthorities, writeAuthority } from '../secrets/authorities.ts';
 import { endTemporaryAccess } from './accept-time.ts';
+import { listGrants } from './list-grants.ts';
 import { stopRollout } from './manage-releases.ts';
 
-/** Lists the hosts, operators, versions and credentials that the database accepts but the trust record rejects. */
+/**
+ * Lists the hosts, operators, versions and credentials that the database accepts but the trust record rejects,
+ * and the access that the record cannot confirm.
+ */
 export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
   const { problem, record, lowestIncarnation } = hub.trust;
-  const hosts = (await listRegistry(hub.db, hub.vault)).flatMap((host) => {
-    if (host.status === 'unreadable') return [];
+  const registry = (await listRegistry(hub.db, hub.vault)).filter((host) => host.status !== 'unreadable');
+  const hosts = registry.flatMap((host) => {
     const { id, status, incarnation } = host;
     const action = decideRestoredHost(record, host);
     return action === null ? [] : [{ host: id, status, incarnation, lowestIncarnation: lowestIncarnation(id), action }];
@@ -39,7 +44,8 @@ export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
     versions.push({ secret, version, action: await actionForRevoked(hub, secret, version) });
   }
   const lost = (await findRepairs(hub.db, hub.vault, record)).map((repair) => repair.lost);
-  return { problem, recorded: record.changes, found: await readLastChange(hub.db), hosts, operators, versions, lost };
+  const [found, grants] = [await readLastChange(hub.db), await listGrants(hub, registry)];
+  return { problem, recorded: record.changes, found, hosts, operators, versions, lost, grants };
 }
 
 /** Safe to retry: the hub keeps waiting for confirmation until this succeeds. */
@@ -61,6 +67,8 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
     const closed = await endTemporaryAccess(hub, tx);
     // Pending keys may have been activated, leaked and replaced since.
     await deletePendingKeys(tx);
+    // An operator may have withdrawn the approval of a host key since.
+    const unapproved = await deleteApprovedKeys(tx);
     for (const name of operators) await deleteOperator(tx, name);
     const repairs = await findRepairs(tx, hub.vault, hub.trust.record);
     for (const { write } of repairs) await write(tx);
@@ -78,6 +86,7 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
         recorded,
         found,
         closed,
+        unapproved,
         evicted,
         suspended,
         removedOperators: operators,

@@ -10,13 +10,12 @@ import { type Actor, appendAudit } from '../audit/audit.ts';
 import { deleteOperator, findOperator, type OperatorRecord, writeOperator } from '../auth/operators.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
-import { awaitOrUnreadable } from '../database/trust-row.ts';
 import { revokeTokensOfOperator } from '../hosts/revoke-join-tokens.ts';
 import { toTime } from '../http/to-time.ts';
 import type { Hub, HubData } from '../hub.ts';
 import { listHostsInvitedBy } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
-import { listVerifiers, redactVerifier } from '../secrets/verifiers.ts';
+import { listAllVerifiers } from './list-grants.ts';
 
 export async function addOperator(hub: Hub, name: string, role: OperatorRole, actor: Actor): Promise<OperatorToken> {
   return change(hub, async (tx) => {
@@ -44,16 +43,6 @@ export async function removeOperator(hub: Hub, name: string, actor: Actor): Prom
     const verifiers = await listAllVerifiers(hub, tx);
     return { ...toOperatorRow(operator), ...revoked, ...(verifiers.length === 0 ? {} : { verifiers }) };
   });
-}
-
-/** Skips a damaged list: it must not keep an operator from being removed, and the hub probes none of its URLs. */
-async function listAllVerifiers({ secrets, vault }: Hub, tx: Tx) {
-  const all: NonNullable<RemovedOperator['verifiers']> = [];
-  for (const secret of secrets.tokens()) {
-    const verifiers = await awaitOrUnreadable(listVerifiers(tx, vault, secret));
-    if (verifiers !== 'unreadable') all.push(...verifiers.map((verifier) => ({ secret, ...redactVerifier(verifier) })));
-  }
-  return all;
 }
 
 export function toOperatorRow({ name, role, added_at }: Omit<OperatorRecord, 'token_digest'>): OperatorRow {

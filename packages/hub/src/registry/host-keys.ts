@@ -164,3 +164,9 @@ export async function deleteHostKeys(tx: Tx, host: string, fingerprint?: string)
   const query = tx.deleteFrom('host_keys').where('host', '=', host);
   await (fingerprint === undefined ? query : query.where('fingerprint', '=', fingerprint)).execute();
 }
+
+/** Withdraws every approval of a key that its host has not published yet. Returns the hosts. */
+export async function deleteApprovedKeys(tx: Tx): Promise<string[]> {
+  const rows = await tx.deleteFrom('host_keys').where('state', '=', 'approved').returning('host').execute();
+  return rows.map(({ host }) => host).sort();
+}

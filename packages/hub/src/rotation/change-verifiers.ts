@@ -32,8 +32,8 @@ export async function changeVerifiers(
       if (!before.some(({ name }) => name === remove))
         throw new RollcallError('no_such_participant', { secret, participant: verifierId(remove) });
       // The verifier may still have only the old version. `rotation exclude` records the decision to continue without
-      // it.
-      if ((await findRunning(tx, hub.vault, secret)) !== undefined) {
+      // it. After a restore, the operator must be able to repeat a removal that the database has lost.
+      if (hub.trust.problem === null && (await findRunning(tx, hub.vault, secret)) !== undefined) {
         throw new RollcallError('rotation_running', { hosts: [] });
       }
     }

@@ -93,8 +93,8 @@ export async function changeParticipants(
     await readSecret(hub, tx, secret);
     const removed = body.remove ?? [];
     // The rotation could not verify that removed participants stopped using the old version. Operators must use
-    // `rotation exclude` instead.
-    if (removed.length > 0 && (await findRunning(tx, hub.vault, secret)) !== undefined) {
+    // `rotation exclude` instead. After a restore, they must be able to repeat a removal that the database has lost.
+    if (removed.length > 0 && hub.trust.problem === null && (await findRunning(tx, hub.vault, secret)) !== undefined) {
       throw new RollcallError('rotation_running', { hosts: [] });
     }
     for (const participant of removed.map(parseStored)) {

@@ -92,6 +92,8 @@ function replicaTarget(hub: HubPorts, rotation: Rotation): Target {
 }
 
 async function urlTargets(hub: Hub, rotation: Rotation): Promise<Target[]> {
+  // A restored database may contain a URL that an operator has removed since.
+  if (hub.trust.problem !== null) return [];
   const state = probedPhaseOf(rotation);
   const verifiers = await listVerifiers(hub.db, hub.vault, rotation.secret);
   return verifiers.map((verifier) => ({

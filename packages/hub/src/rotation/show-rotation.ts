@@ -26,6 +26,7 @@ export async function showRotation(hub: Hub, id: string, perKind = Number.POSITI
     ...(await showReverted(hub, hub.db, rotation.secret)),
     ...(await showHostsAhead(hub, rotation.secret)),
     verifyUntil: toTimeOrNull(kind.deadline(view)),
+    ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     cutOff: await readCutOff(hub, hub.db, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
   };

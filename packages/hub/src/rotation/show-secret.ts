@@ -13,7 +13,7 @@ import { type AheadHub, showHostsAhead } from './hosts-ahead.ts';
 import { showOutdatedFiles } from './outdated-files.ts';
 import { type RevertedHub, showReverted } from './show-reverted.ts';
 
-type SecretHub = RevertedHub & AheadHub & Pick<Hub, 'clock' | 'recentCallers' | 'refused'>;
+type SecretHub = RevertedHub & AheadHub & Pick<Hub, 'clock' | 'trust' | 'recentCallers' | 'refused'>;
 
 /** Includes reverted hosts, and the accepted and refused callers of a shared token. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
@@ -39,16 +39,21 @@ export function toRefusedCallers(
   });
 }
 
-async function showVersions({ vault, clock }: SecretHub, db: Db, name: string): Promise<SecretRow> {
+async function showVersions({ vault, clock, trust }: SecretHub, db: Db, name: string): Promise<SecretRow> {
   const secret = await findSecret(db, vault, name);
   if (secret === undefined) throw new RollcallError('secret_unknown', { secret: name });
   const rotation = await findRotation(db, vault, name);
-  const versions = (await listVersions(db, vault, name)).map((version) => ({
-    version: version.version,
-    scheme: version.scheme?.name ?? 'token',
-    createdAt: toTime(version.createdAtMs),
-    ...stateAndTimes(version, rotation, clock.now()),
-  }));
+  const versions = (await listVersions(db, vault, name)).map((version) => {
+    const row = {
+      version: version.version,
+      scheme: version.scheme?.name ?? 'token',
+      createdAt: toTime(version.createdAtMs),
+      ...stateAndTimes(version, rotation, clock.now()),
+    };
+    const hasEnded = row.state === 'disabled' || Date.parse(row.verifyUntil ?? '') <= clock.now();
+    const isRevoked = !hasEnded && version.value !== undefined && trust.refuses(version.value);
+    return isRevoked ? { ...row, verifyUntil: null, revoked: true } : row;
+  });
   if (!secretKind(name).isShared) return { name, versions };
   const participants = await listParticipants(db, vault, name);
   return {

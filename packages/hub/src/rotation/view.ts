@@ -3,6 +3,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import {
   type Blocker,
   findBlockers,
+  isWindowOpen,
   type RegisteredHost,
   type Rotation,
   type Sweep,
@@ -24,7 +25,7 @@ export interface RotationView extends RegistryView {
   readonly hosts: readonly RegisteredHost[];
   readonly rotation: Rotation;
   readonly blockers: readonly Blocker[];
-  /** When the hub stops accepting the old version; `null` if that version no longer exists. */
+  /** When the hub stops accepting the old version; `null` if that version no longer exists, or was revoked. */
   readonly verifyUntilMs: number | null;
 }
 
@@ -35,7 +36,11 @@ export async function viewRegistry(
   rotation: Rotation | null,
   visit?: (host: RegisteredHost) => void,
 ): Promise<RegistryView> {
-  const masterVersions = await listMasterVersions(db, hub.vault);
+  const masterVersions = (await listMasterVersions(db, hub.vault)).map((version) => {
+    // After a restore, the trust record can reject the old version before its deadline.
+    const hasEndedEarly = isWindowOpen(version.verifyUntilMs, hub.clock.now()) && hub.trust.refuses(version.value);
+    return hasEndedEarly ? { ...version, verifyUntilMs: null } : version;
+  });
   const sweep = startSweep(masterVersions, hub.clock.now());
   await observeRegistry(hub, db, rotation, masterVersions, (host) => {
     sweep.add(host);

@@ -36,9 +36,17 @@ const uncached = new Set([
   routes.auditCheckpoint.path,
 ]);
 
+/** An operator removes the grants that a restore brought back before accepting it. A body with `add` is still rejected. */
+const openDuringRestore = new Set([
+  routes.acceptRestore.path,
+  routes.changeVerifiers.path,
+  routes.changeParticipants.path,
+  routes.unassignIdentity.path,
+]);
+
 /**
  * In a large fleet, concurrent readers share one serialized response, because serializing it for each would delay
- * heartbeats. While the hub waits for `hub accept-restore`, it rejects all other changes.
+ * heartbeats. While the hub waits for `hub accept-restore`, it rejects changes other than the removal of grants.
  */
 export function createOperatorRegister(app: FastifyInstance, identify: Identify, hub: Hub): OperatorRegister {
   const { reads, trust, replicas } = hub;
@@ -58,6 +66,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
     const change = async (call: Call<typeof route>) => {
       // The sender decides how long the body takes. `appendAudits` checks once more, under the write lock.
       await actors.get(call.request)?.assertStillAccepted?.(hub.db);
+      if ((call.body as { readonly add?: unknown } | undefined)?.add !== undefined) trust.assertConfirmed();
       try {
         const scope = scopeOf(call);
         if (expect !== undefined) {
@@ -96,7 +105,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
         actors.set(request, await identify(request, route.auth));
         // The operator's last request may have gone to another replica. Status must also work without the database.
         if (replicas.others().length > 0) await catchUp(hub).catch(() => undefined);
-        if (route.method !== 'GET' && route.path !== routes.acceptRestore.path) trust.assertConfirmed();
+        if (route.method !== 'GET' && !openDuringRestore.has(route.path)) trust.assertConfirmed();
       },
     });
   };
