@@ -37,9 +37,9 @@ const bugs: readonly Bug[] = [
   {
     name: 'bundle-by-bearer',
     description: 'a bearer reports the trust bundle for a host that uses mTLS',
-    file: 'hub/dist/rotation/authority-kind.js',
-    from: 'certified.has(host.id)',
-    to: '(certified.has(host.id) && !BUG())',
+    file: 'core/dist/auth-methods/strongest-credential.js',
+    from: 'used.certificate && !presented.certificate',
+    to: 'used.certificate && !presented.certificate && !BUG()',
     breaks: 'trust before signing',
   },
   {

@@ -32,3 +32,4 @@ export {
 } from './policy.ts';
 export { explainRefusal, type RefusalReason, refusalReasons } from './refusal-reason.ts';
 export { type AuthMethodHost, hostsNeeding, isAffected, replacementsOf } from './standing.ts';
+export * from './strongest-credential.ts';

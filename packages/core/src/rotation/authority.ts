@@ -16,7 +16,8 @@ import { hintAfterLeak, oldTokenVerifies, readDeadline, type TokenStartRequest, 
 /** The name of such a rotation. No secret can have this name. */
 export const AUTHORITY = 'authority';
 
-export interface AuthorityHost extends Pick<RegisteredHost, 'id' | 'status' | 'fresh' | 'isSilent' | 'lastSeenAtMs'> {
+export interface AuthorityHost
+  extends Pick<RegisteredHost, 'id' | 'status' | 'fresh' | 'isSilent' | 'lacksCertificate' | 'lastSeenAtMs'> {
   /** The host has reported the trust bundle of this phase. */
   readonly hasBundle: boolean;
   /** The host holds or presents a certificate that is not from the issuer in its bundle. */
@@ -151,7 +152,8 @@ function missingCertificates(host: AuthorityHost): Reason | null {
   return missingBundle(host) ?? (host.isReissuing ? { code } : null);
 }
 
-function whySilent({ status, fresh, isSilent = false, lastSeenAtMs }: AuthorityHost): Reason | null {
+function whySilent({ status, fresh, isSilent = false, lacksCertificate, lastSeenAtMs }: AuthorityHost): Reason | null {
   if (status === 'suspended') return { code: 'host_suspended' };
+  if (lacksCertificate === true) return { code: 'certificate_not_presented' };
   return fresh && !isSilent ? null : { code: 'host_offline', ...(lastSeenAtMs === null ? {} : { atMs: lastSeenAtMs }) };
 }

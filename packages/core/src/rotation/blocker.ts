@@ -34,6 +34,7 @@ export type BlockerCode =
   | 'host_key_missing'
   | 'host_data_damaged'
   | 'host_offline'
+  | 'certificate_not_presented'
   | 'host_ahead'
   | 'host_cloned'
   | 'delivery_refused'

@@ -15,6 +15,7 @@ export function findObstacle({ unreadable, status, pin, refusal }: RegisteredHos
 export function reasonOf(host: RegisteredHost, missing: Reason): Reason {
   const obstacle = findObstacle(host);
   if (obstacle !== null) return obstacle;
+  if (host.lacksCertificate === true) return { code: 'certificate_not_presented' };
   if (host.fresh && host.isSilent !== true) return host.isAhead === true ? { code: 'host_ahead' } : missing;
   // An offline host may have the new version, but that shows only when it uses it.
   return { code: 'host_offline', ...(host.lastSeenAtMs === null ? {} : { atMs: host.lastSeenAtMs }) };

@@ -10,6 +10,8 @@ export interface RegisteredHost {
   readonly fresh: boolean;
   /** It has missed heartbeats (`hasMissedHeartbeats`), although it may still count as fresh. */
   readonly isSilent?: boolean;
+  /** It has used mTLS, but its heartbeats now have no certificate. The hub ignores their reports, so it is not fresh. */
+  readonly lacksCertificate?: boolean;
   /** It has applied a later assignment of the rotated token than the hub knows. */
   readonly isAhead?: boolean;
   readonly lastSeenAtMs: number | null;

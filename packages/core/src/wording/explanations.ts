@@ -27,6 +27,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
     'Start its agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
   ],
+  certificate_not_presented: [
+    'The host has used mTLS, but its heartbeats now have no certificate. The hub ignores their reports.',
+    'Run `rollcall agent status` on the host. If the agent is stopped, someone else has its host token. If it cannot use mTLS: `rollcall auth-method deny mtls --host HOST --reason TEXT`.',
+  ],
   host_ahead: [
     'The host has newer tokens than the hub knows, probably because the database was restored.',
     'Do not roll back yet. See how many hosts are ahead, and what to do: `rollcall secret show SECRET`.',

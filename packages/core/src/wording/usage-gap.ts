@@ -18,7 +18,11 @@ const UNREPORTED: ReadonlySet<string> = new Set<BlockerCode>([
 ]);
 
 /** These name a host that sends no reports, or one of its services. The host itself may only be a caller. */
-const SILENT: ReadonlySet<string> = new Set<BlockerCode>(['host_offline', 'host_suspended']);
+const SILENT: ReadonlySet<string> = new Set<BlockerCode>([
+  'host_offline',
+  'certificate_not_presented',
+  'host_suspended',
+]);
 
 /** These can take the place of a blocker about missing reports. */
 const UNCERTAIN: ReadonlySet<string> = new Set<BlockerCode>([

@@ -3,7 +3,7 @@
  * overwrite each other.
  */
 import { type InstanceNote, isHostFresh, isStillSeen, noteInstance } from '@rollcall/core/liveness';
-import type { AuthenticatedHost } from '../auth/authenticate.ts';
+import type { judgeSender } from '../auth/strongest-credential.ts';
 import type { HubMemory } from '../hub.ts';
 import type { HostEntry } from '../registry/registry.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
@@ -14,23 +14,29 @@ export interface FollowedInstance {
   readonly moves: boolean;
 }
 
-export function followInstance(hub: HubMemory, heartbeat: ReceivedHeartbeat): FollowedInstance {
-  const followed = follow(heartbeat);
+type Strength = ReturnType<typeof judgeSender>;
+
+export function followInstance(hub: HubMemory, heartbeat: ReceivedHeartbeat, strength: Strength): FollowedInstance {
+  const followed = follow(heartbeat, strength);
   if (followed.kind !== 'rising') hub.counts.add('instances', followed.kind);
   return followed;
 }
 
-function follow({ sender, body, from, time }: ReceivedHeartbeat): FollowedInstance {
+function follow({ sender, body, from, time }: ReceivedHeartbeat, strength: Strength): FollowedInstance {
   const { entry, version } = sender;
-  // Only the agent knows its instance id, so a matching id identifies it even with a weaker credential.
   const { current } = entry.instances;
-  if (!isStrongest(sender) && current?.instance !== body.instance) return followWeaker({ sender, body, time });
+  // Only the agent knows its instance id, so a matching id identifies it with a weaker token. It does not replace a
+  // certificate: one high `seq` would turn the agent's later heartbeats into replays.
+  const isAgent = strength === 'strongest' || (strength === 'weaker' && current?.instance === body.instance);
+  if (!isAgent) return followWeaker({ sender, body, time });
   // A sender with an old master key version must not become the current instance of a host that has already switched.
   if (isBehind(entry, version)) {
     entry.behind = { instance: body.instance, address: from };
     return { kind: 'behind', moves: false };
   }
-  const isNowFresh = isHostFresh(entry, time.monotonicMs);
+  // Weaker heartbeats keep the host fresh, but must not keep a replaced instance from returning.
+  const isNowFresh =
+    isStillSeen(entry, entry.strongestSeenMonotonic, time.monotonicMs) && isHostFresh(entry, time.monotonicMs);
   const note = noteInstance(entry.instances, body.instance, body.seq, isNowFresh);
   // In place, so that an ordinary heartbeat stores no new object in the entry.
   if (note.kind === 'rising' && current !== null) current.seq = body.seq;
@@ -42,10 +48,7 @@ function follow({ sender, body, from, time }: ReceivedHeartbeat): FollowedInstan
   return hasSecondInstance ? { kind: 'clone', moves: true } : note;
 }
 
-/**
- * A heartbeat with a random token, from another program or an attacker, updates the host only while its agent is
- * offline.
- */
+/** A weaker heartbeat, from another program or an attacker, shows the host as online only while its agent is not. */
 function followWeaker({ sender: { entry }, body, time }: Omit<ReceivedHeartbeat, 'from'>): FollowedInstance {
   const isAlone = !isStillSeen(entry, entry.strongestSeenMonotonic, time.monotonicMs);
   const isNowFresh = isHostFresh(entry, time.monotonicMs);
@@ -59,9 +62,4 @@ function followWeaker({ sender: { entry }, body, time }: Omit<ReceivedHeartbeat,
 /** Whether `version` is older than the master key version that the host has proven. */
 export function isBehind({ provenVersion }: HostEntry, version: number | null): boolean {
   return provenVersion !== null && version !== null && version < provenVersion;
-}
-
-/** A random token is weaker than the derived token of an agent. */
-export function isStrongest({ version, entry }: AuthenticatedHost): boolean {
-  return version !== null || entry.provenVersion === null;
 }

@@ -12,16 +12,17 @@ import { AUDIT_HEADER, type HeartbeatBody, type LeaseGrant, routes, type Upgrade
 import { assertStillAccepted, type Sender } from '../auth/authenticate.ts';
 import { mayUseMtls } from '../auth/client-certificate.ts';
 import { authenticateAndNote } from '../auth/note-uses.ts';
+import { isOwnCertificate, judgeSender } from '../auth/strongest-credential.ts';
 import { findDatabaseFailure } from '../database/failures.ts';
 import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { dueDeliveries } from './due-deliveries.ts';
-import { followInstance, isStrongest } from './follow-instance.ts';
+import { followInstance } from './follow-instance.ts';
 import { recordInventory } from './inventory.ts';
 import { judgeHostKey, pinForIgnored } from './judge-host-key.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 import { recordClone } from './record-clone.ts';
-import { noteOldVersions, recordDeclaredLiveness, recordLiveness } from './record-liveness.ts';
+import { noteOldVersions, recordDeclaredLiveness, recordLiveness, recordWeakerLiveness } from './record-liveness.ts';
 import { recordProofs } from './record-proofs.ts';
 import { recordReport, recordScan } from './record-report.ts';
 import { recordVersions } from './record-versions.ts';
@@ -124,7 +125,7 @@ interface Instructions {
 interface RecordedHeartbeat {
   /** The pin state to return to the host. */
   readonly pin: PinAnswer;
-  /** Whether this heartbeat came from the agent instance that the hub tracks for the host. */
+  /** Whether this heartbeat came from the agent instance that the hub tracks, with the host's strongest credential. */
   readonly isFollowed?: boolean;
 }
 
@@ -136,26 +137,37 @@ async function recordHeartbeat(hub: Hub, heartbeat: ReceivedHeartbeat): Promise<
     hub.counts.add('instances', 'former_incarnation');
     return { pin: pinForIgnored(hub, entry) };
   }
-  const instance = followInstance(hub, heartbeat);
+  const strength = judgeSender(hub, sender);
+  // From any instance, or an attacker who is the current one could keep the hub from requiring the certificate.
+  if (isOwnCertificate(entry, sender.certificate)) entry.certificateExpiresAt ??= sender.certificate.notAfterMs;
+  const instance = followInstance(hub, heartbeat, strength);
   if (instance.kind === 'replay') return { pin: pinForIgnored(hub, entry) };
   if (instance.kind === 'clone') await recordClone(hub, heartbeat);
 
-  // Accept keys and proofs from every instance, or an attacker sending heartbeats in parallel could keep the host from
-  // switching. Take status from one instance only, so that it does not flap.
+  // A published key changes no pin without an operator, so any credential may publish one.
   const pin = await judgeHostKey(hub, heartbeat);
   // If an operator had approved this key, the host has just begun a new incarnation.
   if (isFormer()) return { pin };
   await seeHostToken(hub, sender);
-  noteOldVersions(heartbeat);
-  recordVersions(hub, heartbeat);
-  if (instance.moves) await recordReport(hub, heartbeat);
-  if (instance.moves) recordScan(hub, heartbeat);
-  await recordProofs(hub, heartbeat);
-  if (instance.moves && isStrongest(sender)) entry.upgrade = heartbeat.body.upgrade;
-  if (instance.moves) recordLiveness(hub, heartbeat);
+  const isBelieved = strength === 'strongest';
+  noteOldVersions(heartbeat, isBelieved);
+  if (isBelieved) await recordClaims(hub, heartbeat, instance.moves);
+  else if (instance.moves) recordWeakerLiveness(hub, heartbeat);
   // Another instance leaves signs of a clone, which other replicas need too.
   entry.dirty = true;
-  return { pin, isFollowed: instance.moves && isStrongest(sender) };
+  return { pin, isFollowed: instance.moves && isBelieved };
+}
+
+/**
+ * Records everything that can end a phase. Proofs count from every instance, or an attacker sending heartbeats in
+ * parallel could keep the host from switching. Status comes from one instance only, so that it does not flap.
+ */
+async function recordClaims(hub: Hub, heartbeat: ReceivedHeartbeat, isFollowed: boolean): Promise<void> {
+  recordVersions(hub, heartbeat);
+  if (isFollowed) await recordReport(hub, heartbeat);
+  if (isFollowed) recordScan(hub, heartbeat);
+  await recordProofs(hub, heartbeat);
+  if (isFollowed) recordLiveness(hub, heartbeat);
 }
 
 /** Concatenates JSON strings, because the statements are shared by all hosts and already serialized. */

@@ -1,28 +1,28 @@
-/** Records a host's liveness in memory. It is written to the database in batches and never used for trust decisions. */
+/** Records a host's liveness in memory. It is written to the database in batches. */
 import { errorTable } from '@rollcall/core/errors';
 import type { SharedTokenCaller } from '../auth/authenticate.ts';
+import { isOwnCertificate } from '../auth/strongest-credential.ts';
 import { intern } from '../database/intern.ts';
 import type { HubMemory, HubPorts } from '../hub.ts';
 import { type HostEntry, isUnproven } from '../registry/host-entry.ts';
 import { MASTER } from '../secrets/secrets.ts';
-import { isBehind, isStrongest } from './follow-instance.ts';
+import { isBehind } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 
 export function recordLiveness(hub: HubMemory & HubPorts, { sender, body, from, time }: ReceivedHeartbeat): void {
   const { entry, version } = sender;
   setSeen(hub, entry, { sender, body, from, time });
-  if (isStrongest(sender)) {
-    entry.strongestSeenMonotonic = time.monotonicMs;
-    if (entry.bundleId !== (body.bundle ?? '')) entry.bundleId = intern(body.bundle ?? '');
-    entry.isReissuing =
-      body.reissuing === true ||
-      (sender.certificate !== null && sender.certificate.authority !== hub.authorities.issuing.id);
-    entry.isReloading = body.reloading === true;
-  }
+  setAgentVersion(entry, body);
+  entry.strongestSeenMonotonic = time.monotonicMs;
+  entry.upgrade = body.upgrade;
+  if (entry.bundleId !== (body.bundle ?? '')) entry.bundleId = intern(body.bundle ?? '');
+  entry.isReissuing =
+    body.reissuing === true ||
+    (sender.certificate !== null && sender.certificate.authority !== hub.authorities.issuing.id);
+  entry.isReloading = body.reloading === true;
   entry.certificate = sender.certificate;
-  entry.certificateExpiresAt = sender.certificate?.notAfterMs ?? null;
+  entry.certificateExpiresAt = isOwnCertificate(entry, sender.certificate) ? sender.certificate.notAfterMs : null;
   entry.reportsOverdue = body.renewalOverdue === true;
-  // A program with a random token does not change which version the agent uses.
   if (version !== null) entry.version = version;
   entry.nextSpki = body.nextSpki;
   // `sentAt` can match the schema and still be an invalid date, such as day 99.
@@ -35,6 +35,14 @@ export function recordLiveness(hub: HubMemory & HubPorts, { sender, body, from, 
   }
 }
 
+/** Records only that the host is online. The sender's clock must not help to confirm the hub's time. */
+export function recordWeakerLiveness(hub: HubMemory & HubPorts, heartbeat: ReceivedHeartbeat): void {
+  const { entry, certificate } = heartbeat.sender;
+  setSeen(hub, entry, heartbeat);
+  entry.certificate = certificate;
+  entry.skewMs = null;
+}
+
 /** A heartbeat with only a shared token updates a host only if that host has no stronger credential. */
 export function recordDeclaredLiveness(
   hub: HubMemory & HubPorts,
@@ -45,6 +53,7 @@ export function recordDeclaredLiveness(
   if (entry === undefined) return;
   if (entry.status === 'active' && isUnproven(entry)) {
     setSeen(hub, entry, heartbeat);
+    setAgentVersion(entry, heartbeat.body);
     entry.version = null;
   } else {
     entry.weakerCredentialSeenAt = time.nowMs;
@@ -56,20 +65,23 @@ export function recordDeclaredLiveness(
 function setSeen(
   { pacing }: HubMemory,
   entry: HostEntry,
-  { sender, body, from, time }: ReceivedHeartbeat | ReceivedHeartbeat<SharedTokenCaller>,
+  { sender, from, time }: ReceivedHeartbeat | ReceivedHeartbeat<SharedTokenCaller>,
 ): void {
   entry.lastSeenAt = time.nowMs;
   entry.seenMonotonic = time.monotonicMs;
   entry.intervalMs = pacing.intervalMs();
   entry.address = from;
-  // Keep the existing string, so that the duplicate is collected in the young generation.
-  if (entry.agentVersion !== body.agent.version) entry.agentVersion = intern(body.agent.version);
   entry.authMethod = sender.authMethod;
   entry.dirty = true;
 }
 
-/** Records that a host switched back to an old version, which blocks the rotation. */
-export function noteOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat): void {
+function setAgentVersion(entry: HostEntry, { agent }: ReceivedHeartbeat['body']): void {
+  // Keep the existing string, so that the duplicate is collected in the young generation.
+  if (entry.agentVersion !== agent.version) entry.agentVersion = intern(agent.version);
+}
+
+/** Records that a host switched back to an old version, which blocks the rotation. Only a believed sender lifts that. */
+export function noteOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat, isBelieved: boolean): void {
   const { entry, version, tokens } = sender;
   if (version !== null && isBehind(entry, version)) entry.presentedOld = { version, monotonicMs };
   if (tokens.length === 0) return;
@@ -78,7 +90,7 @@ export function noteOldVersions({ sender, time: { monotonicMs } }: ReceivedHeart
     const sent = tokens.find((token) => token.secret === secret)?.version;
     if (wanted === undefined || sent === undefined || secret === MASTER) continue;
     if (sent === wanted.send) {
-      if (sentOther !== null) assignment.sentOther = { ...sentOther, isLast: false };
+      if (sentOther !== null && isBelieved) assignment.sentOther = { ...sentOther, isLast: false };
     } else if (wanted.ackedRevision === wanted.revision)
       assignment.sentOther = { version: sent, monotonicMs, isLast: true };
   }

@@ -13,15 +13,12 @@ import { noteClaimedVersion } from '../registry/used-versions.ts';
 import { fileDigestOf } from '../rotation/hosts-ahead.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
 import { MASTER } from '../secrets/secrets.ts';
-import { isStrongest } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 
 type ReportHub = HubMemory & HubPorts & Pick<Hub, 'clock'>;
 
 /** Each report is a full snapshot that replaces the previous one. */
 export async function recordReport(hub: ReportHub, { sender, body, time }: ReceivedHeartbeat): Promise<void> {
-  // Ignored with a random token, because an attacker who found it could contradict the agent.
-  if (!isStrongest(sender)) return;
   const { entry } = sender;
   const { id, incarnation } = entry;
   const last = hub.reports.of(id, incarnation);
@@ -57,7 +54,7 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
 
 /** Scan ids are timestamps. Clamp the id, so that a host cannot answer future scan requests in advance. */
 export function recordScan({ scans }: HubMemory, { sender, body: { scan }, time }: ReceivedHeartbeat): void {
-  if (scan === undefined || !isStrongest(sender)) return;
+  if (scan === undefined) return;
   scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });
 }
 

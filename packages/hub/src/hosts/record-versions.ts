@@ -4,7 +4,7 @@ import type { VersionUse } from '@rollcall/core/rotation';
 import type { HubMemory } from '../hub.ts';
 import { noteUsedVersion, usedVersionOf } from '../registry/used-versions.ts';
 import { MASTER } from '../secrets/secrets.ts';
-import { isBehind, isStrongest } from './follow-instance.ts';
+import { isBehind } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 import { versionIn } from './record-report.ts';
 
@@ -15,7 +15,7 @@ export function recordVersions(hub: HubMemory, heartbeat: ReceivedHeartbeat): vo
   if (tokens.length === 0 && entry.usedVersions === undefined && !isMasterBehind) return;
   const { current } = entry.instances;
   const isLate = current?.instance === body.instance && body.seq < current.seq;
-  if (isLate || !isStrongest(sender)) return;
+  if (isLate) return;
 
   // Anyone with the old master key can derive the old host token, but has neither a certificate nor the instance id.
   const verified = !isMasterBehind || sender.authMethod === 'mtls' || current?.instance === body.instance;

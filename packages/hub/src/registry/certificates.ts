@@ -88,24 +88,6 @@ export async function describeUnrevocable(
   return last === undefined ? {} : { certificatesUntil: new Date(last.not_after).toISOString() };
 }
 
-/** The hosts that have a valid client certificate from one of these authorities. */
-export async function hostsWithClientCertificate(
-  db: Db,
-  authorities: readonly string[],
-  nowMs: number,
-): Promise<ReadonlySet<string>> {
-  const query = db
-    .selectFrom('certificates')
-    .select(['serial', 'host', 'authority'])
-    .where('use', '=', 'client')
-    .where('not_after', '>', nowMs);
-  const hosts = new Set<string>();
-  await readPages(query, ['serial'], ({ host, authority }) => {
-    if (authorities.includes(authority)) hosts.add(host);
-  });
-  return hosts;
-}
-
 /** Deletes certificates of these hosts that expired before `ms`. The audit log still lists them. */
 export async function deleteExpiredCertificates(tx: Tx, hosts: readonly string[], ms: number): Promise<void> {
   await tx.deleteFrom('certificates').where('host', 'in', hosts).where('not_after', '<', ms).execute();

@@ -66,7 +66,7 @@ export interface HostTrust {
   authMethods: AuthMethodPolicy;
 }
 
-/** Data from heartbeats. Written in batches, and never used for trust decisions. */
+/** Data from heartbeats. Written in batches, and never used to authenticate a request. */
 export interface HostLiveness {
   /** `NEVER` before the first heartbeat. */
   lastSeenAt: number;
@@ -76,7 +76,7 @@ export interface HostLiveness {
   refusedMonotonic: number | null;
   intervalMs: number;
   instances: InstanceState;
-  /** Instances of programs that use a random token on a host that also runs an agent. */
+  /** Instances that send a weaker credential than the host has used. */
   weakerInstances: InstanceState;
   /** When the host last used the strongest credential that it has proven; monotonic. */
   strongestSeenMonotonic: number | null;
@@ -92,6 +92,7 @@ export interface HostLiveness {
   authMethod: string | null;
   /** The verified record of the client certificate in the last heartbeat. */
   certificate: PeerCertificate | null;
+  /** Set once the host has presented a certificate of this incarnation. Its reports then need one. */
   certificateExpiresAt: number | null;
   /** The agent says that the renewal of a certificate is overdue. */
   reportsOverdue: boolean;

@@ -98,7 +98,8 @@ export function applyColumns(
   entry.isReloading = row.reloading !== 0;
   entry.agentVersion = intern(row.agent_version);
   entry.authMethod = intern(row.auth_method);
-  entry.certificateExpiresAt = row.certificate_expires_at;
+  // The row may be from a replica that has not seen the host's certificate yet.
+  entry.certificateExpiresAt = row.certificate_expires_at ?? entry.certificateExpiresAt;
   entry.version = row.version;
   entry.skewMs = row.skew_ms;
 }

@@ -3,7 +3,7 @@
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { hasMissedHeartbeats, isHostFresh, isUnsynchronized } from '@rollcall/core/liveness';
+import { hasMissedHeartbeats, isUnsynchronized } from '@rollcall/core/liveness';
 import {
   type AuthorityHost,
   type AuthorityObservations,
@@ -19,12 +19,12 @@ import {
   shortenDeadline,
   splitAuthorityHosts,
 } from '@rollcall/core/rotation';
-import { mayUseMtls } from '../auth/client-certificate.ts';
+import { presenceOf } from '../auth/strongest-credential.ts';
 import { bundleIdOf, isRevokedRoot } from '../certificates/live-authorities.ts';
 import type { Db } from '../database/schema.ts';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
-import { hostsWithClientCertificate, lastExpiryByHost } from '../registry/certificates.ts';
+import { lastExpiryByHost } from '../registry/certificates.ts';
 import { nullIfNever } from '../registry/never.ts';
 import {
   type AuthorityRecord,
@@ -148,17 +148,16 @@ async function viewAuthority(hub: Hub, db: Db, rotation: Rotation): Promise<Auth
   const expiries = await lastExpiryByHost(db, outgoing, nowMs);
   const bundleId = bundleIdOf(records);
   const hosts: AuthorityHost[] = [];
-  const byBearer = new Set<string>();
   await hub.registry.visitAll(db, (entry) => {
-    const fresh = isHostFresh(entry, monotonicMs);
+    const { fresh, lacksCertificate } = presenceOf(hub, entry, monotonicMs);
     // The hub still accepts a certificate that expired together with its authority.
     const usesOutgoing = fresh && entry.certificate?.authority === outgoing;
-    if (entry.bundleId === bundleId && entry.authMethod !== 'mtls' && mayUseMtls(hub, entry)) byBearer.add(entry.id);
     hosts.push({
       id: entry.id,
       // A host with a corrupt row may be running, so the rotation waits for it.
       status: entry.status === 'unreadable' ? 'active' : entry.status,
       fresh,
+      lacksCertificate,
       isSilent: hasMissedHeartbeats(entry, monotonicMs),
       lastSeenAtMs: nullIfNever(entry.lastSeenAt),
       hasBundle: entry.bundleId === bundleId,
@@ -169,26 +168,7 @@ async function viewAuthority(hub: Hub, db: Db, rotation: Rotation): Promise<Auth
       outgoingUntilMs: expiries.get(entry.id) ?? (usesOutgoing ? nowMs : null),
     });
   });
-  const observations = {
-    hosts: await ignoreBearerReports(hub, db, hosts, byBearer),
-    changesRoot: !equalBytes(from.root, to.root),
-  };
+  const observations = { hosts, changesRoot: !equalBytes(from.root, to.root) };
   const blockers = findAuthorityBlockers(rotation, observations, hub.settings, nowMs);
   return { ...observations, rotation, blockers, versions: [from, to] };
-}
-
-/**
- * A host that has a client certificate must report over mTLS, or a stolen bearer could end a phase early. Other hosts may
- * report with a bearer, because the authority may be unable to certify them until this rotation has replaced it.
- */
-async function ignoreBearerReports(
-  hub: Hub,
-  db: Db,
-  hosts: readonly AuthorityHost[],
-  byBearer: ReadonlySet<string>,
-): Promise<readonly AuthorityHost[]> {
-  if (byBearer.size === 0) return hosts;
-  const trusted = hub.authorities.trusted.map(({ id }) => id);
-  const certified = await hostsWithClientCertificate(db, trusted, hub.clock.now());
-  return hosts.map((host) => (byBearer.has(host.id) && certified.has(host.id) ? { ...host, hasBundle: false } : host));
 }

@@ -12,6 +12,7 @@ import {
   type Rotation,
   type UnreadablePart,
 } from '@rollcall/core/rotation';
+import { presenceOf } from '../auth/strongest-credential.ts';
 import type { Db } from '../database/schema.ts';
 import type { Hub } from '../hub.ts';
 import { keysInState } from '../registry/host-keys.ts';
@@ -37,10 +38,12 @@ export async function observeRegistry(
     const wanted = masterOf(entry);
     const { id, pinState, pinFingerprint } = entry;
     const pending = keysInState(entry.otherKeys, 'pending');
+    const { fresh, lacksCertificate } = presenceOf({ registry }, entry, now);
     const host: RegisteredHost = {
       id,
       status: statusOf(entry),
-      fresh: isHostFresh(entry, now),
+      fresh,
+      lacksCertificate,
       isSilent: hasMissedHeartbeats(entry, now),
       lastSeenAtMs: nullIfNever(entry.lastSeenAt),
       pin: entry.status === 'unreadable' ? 'unreadable' : pinState === 'pinned' ? 'usable' : pinState,
