@@ -66,7 +66,7 @@ join: /etc/rollcall/join-token
 #    access_log: /var/log/nginx/rollcall-web.log  # Access log of the proxy in front of the program. The agent reads it to identify callers.
 #    trusted_proxies: [127.0.0.1, 10.1.0.0/16]  # Addresses and networks of proxies whose X-Forwarded-For header names the caller.
 #    socket: /run/rollcall/verifiers/web.sock  # Unix socket where the program reports its callers or asks the agent to verify a token.
-#    listen: 127.0.0.1:7448  # Loopback address that only verifies tokens. Every program on the host can connect to it.
+#    listen: 127.0.0.1:748  # Check port: a loopback address that only verifies tokens. Prefer socket. Use a port below 1024, or any local user can take it while the agent is stopped.
 
 # Unix sockets on which the agent serves the SPIFFE Workload API (X.509 profile).
 #workload_api:

@@ -42,6 +42,8 @@ export const agentRows = {
   service_probe_unanswered: [409, 3, 'A service gave no usable response, so the agent does not know which tokens it accepts.', 'Check that the service is running and that probe_url is correct in the agent configuration.'],
   service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', 'Connect it as docs/guides/connect-a-service.md describes.'],
   service_socket_failed: [500, 1, 'The agent cannot open the socket of a service.', 'See the agent\'s log for the cause. Check that no other program uses the path or address.', 'retry'],
+  check_port_not_held: [500, 1, 'The agent does not hold the check port of a token file. Another program there could collect tokens and accept any caller.', 'See who listens with `ss -ltnpe`, and the cause in the agent\'s log. If an unknown program has the port, stop it and rotate the token with `--reason leak`.', 'retry'],
+  check_port_unprivileged: [409, 3, 'Any local user can take the check port of a token file while the agent is stopped, collect tokens and accept any caller.', 'Use the Unix socket and remove `listen` from the token file, or choose a privileged port (usually below 1024).'],
   service_log_unreadable: [500, 1, 'The agent cannot read the access log of a service.', 'Check access_log in the agent configuration, and that the agent may read the file.', 'retry'],
   service_log_malformed: [400, 2, 'A service\'s access log has lines in an unexpected format.', 'Use the log format in docs/guides/connect-a-service.md.'],
   usage_version_unknown: [422, 2, 'The usage report names a version that this host does not have.', 'Report only the versions listed in tokens.json. The whole report was discarded.'],

@@ -6,7 +6,7 @@ import { heldToken, listenerStatus } from './agent-listener.ts';
 import { count, pinState, position, signedAuditCheckpoint, tokenFileReport } from './heartbeat.ts';
 import { agentLease } from './leases.ts';
 import { nullable } from './nullable.ts';
-import { fingerprint, hostId, name, sentence, time, word } from './text-kinds.ts';
+import { fingerprint, hostId, name, networkAddress, sentence, time, word } from './text-kinds.ts';
 
 const tokenFileStatus = Type.Object({
   name: name(),
@@ -29,6 +29,8 @@ const serviceStatus = Type.Object({
   name: name(),
   secret: name(),
   url: sentence(limits.probeUrlCharacters),
+  /** The address of its check port, if it has one. */
+  listen: Type.Optional(networkAddress()),
   /** Whether it accepts and refuses the right tokens; `null`: not known yet. */
   passed: nullable(Type.Boolean()),
   /** Whether the agent learns who calls it; `null`: not known yet. */

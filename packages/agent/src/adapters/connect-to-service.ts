@@ -6,6 +6,7 @@ import { endianness } from 'node:os';
 import { RollcallError } from '@rollcall/core/errors';
 import { isTrustedListener } from '@rollcall/core/rotation';
 import type { ServiceConfig } from '@rollcall/protocol';
+import { isPrivilegedPort } from './privileged-port.ts';
 import { systemAccounts } from './system-accounts.ts';
 
 /** Rejects with `service_user_untrusted`, or with the error of the socket. */
@@ -28,7 +29,7 @@ export async function connectToService({ probeUrl, probeUser }: ServiceConfig, s
 
     const found = {
       address,
-      isPrivileged: port < (await firstUnprivilegedPort()),
+      isPrivileged: await isPrivilegedPort(port),
       listenersBefore: before.filter(({ isListening }) => isListening),
       listenersAfter: after.filter(({ isListening }) => isListening),
       peerUid: peer?.uid,
@@ -47,10 +48,6 @@ export async function connectToService({ probeUrl, probeUser }: ServiceConfig, s
 /** Not cached, because the id of a DynamicUser can change at each start. */
 async function uidOf(user: string): Promise<number | null> {
   return /^\d+$/.test(user) ? Number(user) : ((await systemAccounts.userId(user)) ?? null);
-}
-
-async function firstUnprivilegedPort(): Promise<number> {
-  return Number(await readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8').catch(() => '0'));
 }
 
 /** A table that cannot be read has no listeners, so the probe is refused. A host without IPv6 has no tcp6. */

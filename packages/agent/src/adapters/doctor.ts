@@ -7,7 +7,7 @@ import { isRollcallError } from '@rollcall/core/errors';
 import { parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, PeerTrust, Transport } from '@rollcall/core/ports';
-import { routes } from '@rollcall/protocol';
+import { parseListenAddress, routes } from '@rollcall/protocol';
 import { codeOf, freeBytes, readFileInfo, whyUnwritable } from '@rollcall/protocol/adapters/file-info';
 import type {
   AgentIdentity,
@@ -22,6 +22,7 @@ import { type DurableState, parseDurableState } from '../state/durable-state.ts'
 import { SOCKET_NAME, slotPath } from '../state/files-on-disk.ts';
 import { parseSlot, type Slot } from '../state/slot.ts';
 import { findUnsafeDirectory } from '../token-files/unsafe-directory.ts';
+import { isPrivilegedPort } from './privileged-port.ts';
 import { askStatus } from './status-socket.ts';
 import { systemFiles } from './system-files.ts';
 import { systemTokenFileStorage } from './token-file-storage.ts';
@@ -30,7 +31,11 @@ export interface DoctorOptions {
   /** Input files from the configuration. */
   readonly given?: readonly { readonly key: GivenFile['key']; readonly path: string }[];
   /** Token files from the configuration. */
-  readonly tokenFiles?: readonly { readonly name: string; readonly path: string }[];
+  readonly tokenFiles?: readonly {
+    readonly name: string;
+    readonly path: string;
+    readonly service?: { readonly listen?: string };
+  }[];
   /** Overrides the hub addresses in the state. */
   readonly hubs?: readonly string[];
 }
@@ -69,8 +74,20 @@ export async function observeAgent(
     tokenFiles: await Promise.all(
       (running?.tokenFiles ?? tokenFiles).map((tokenFile) => tokenFileOf(tokenFile, agentUid)),
     ),
+    unprivilegedPorts: await findUnprivilegedPorts(
+      running === null ? tokenFiles.map(({ name, service }) => ({ name, ...service })) : (running.services ?? []),
+    ),
     running,
   };
+}
+
+async function findUnprivilegedPorts(services: readonly { readonly name: string; readonly listen?: string }[]) {
+  const found: { name: string; listen: string }[] = [];
+  for (const { name, listen } of services) {
+    if (listen !== undefined && !(await isPrivilegedPort(parseListenAddress(listen).port)))
+      found.push({ name, listen });
+  }
+  return found;
 }
 
 interface ReadSlot {

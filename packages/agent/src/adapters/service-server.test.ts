@@ -130,6 +130,16 @@ it('replaces the socket of a killed agent, and nothing else', async () => {
   await expect(open()).rejects.toMatchObject({ code: 'service_socket_failed' });
 });
 
+it('names a check port that another program has taken', async () => {
+  const port = await freePort();
+  const other = createServer();
+  await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve));
+  const taken = { code: 'check_port_not_held', details: { cause: 'EADDRINUSE' } };
+  await expect(open({}, `127.0.0.1:${port}`)).rejects.toMatchObject(taken);
+  await new Promise((resolve) => other.close(resolve));
+  await open({}, `127.0.0.1:${port}`);
+});
+
 it('rejects a path that is too long', async () => {
   socket = join(dir, 's'.repeat(limits.unixSocketPathBytes));
   await expect(open()).rejects.toMatchObject({ code: 'socket_path_too_long' });

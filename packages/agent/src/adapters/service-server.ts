@@ -15,7 +15,7 @@ import { readBody } from './read-body.ts';
 import { grantAccess, removeStaleSocket } from './socket-file.ts';
 import { assertSocketPath } from './unix-socket-path.ts';
 
-/** Rejects with `service_socket_failed`, or with a specific error for a bad path or owner. */
+/** Rejects with `service_socket_failed`, `check_port_not_held`, or a specific error for a bad path or owner. */
 export async function openServiceSockets(
   accounts: Accounts,
   tokenFile: ServiceTokenFile,
@@ -45,7 +45,9 @@ export async function openServiceSockets(
     if (listen !== undefined) {
       const { host, port } = parseListenAddress(listen);
       // No usage reports over TCP: any local user could connect and invent callers that block a rotation.
-      await serve({ host, port }, { check: requests.check });
+      await serve({ host, port }, { check: requests.check }).catch((error: unknown) => {
+        throw new RollcallError('check_port_not_held', { cause: causeOf(error) }, { cause: error });
+      });
     }
   } catch (error) {
     await close();

@@ -1,16 +1,18 @@
 /** Connects this host's services to real sockets, files and the network. */
-import { isRollcallError } from '@rollcall/core/errors';
+import { errorTable, isRollcallError } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
-import type { TokenFileConfig } from '@rollcall/protocol';
+import { parseListenAddress, type TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import type { AgentState } from '../agent-state.ts';
+import type { ServiceRequests, ServiceTokenFile } from '../services/service.ts';
 import { createServices, type Services } from '../services/services.ts';
 import { createHostVerifier } from '../services/verify-host.ts';
 import { keepCounters, readKeptCounters, SERVICES } from '../state/kept-counters.ts';
 import type { StateDirectory } from '../state/load.ts';
 import type { LateLock } from './late-lock.ts';
 import { systemLogFiles } from './log-files.ts';
+import { isPrivilegedPort } from './privileged-port.ts';
 import { probeService } from './probe-service.ts';
 import { openServiceSockets } from './service-server.ts';
 import { systemAccounts } from './system-accounts.ts';
@@ -49,7 +51,15 @@ export async function createSystemServices(
     log,
     logFiles: systemLogFiles,
     ask: probeService,
-    open: openServiceSockets.bind(undefined, systemAccounts),
+    open: async (tokenFile: ServiceTokenFile, requests: ServiceRequests) => {
+      const sockets = await openServiceSockets(systemAccounts, tokenFile, requests);
+      const { listen } = tokenFile.service;
+      if (listen !== undefined && !(await isPrivilegedPort(parseListenAddress(listen).port))) {
+        const { text, hint } = errorTable.check_port_unprivileged;
+        log.warn(text, { service: tokenFile.name, code: 'check_port_unprivileged', address: listen, hint });
+      }
+      return sockets;
+    },
     verifyHost: createHostVerifier({ clock, transport }, () => state),
     store: async (services: Parameters<typeof keepCounters>[1]) => {
       await lock.take();

@@ -7,6 +7,7 @@ import { encodeHubRootFile } from '@rollcall/core/keys';
 import { createHubRoot } from '@rollcall/core/seal';
 import type { Examination } from '@rollcall/protocol';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { isPrivilegedPort } from '../adapters/privileged-port.ts';
 import { systemFiles } from '../adapters/system-files.ts';
 import { examineAgent } from '../control/main.ts';
 import { durableState, random } from '../fleet.fixture.ts';
@@ -195,4 +196,13 @@ describe('the doctor', () => {
     mkdirSync(state, { mode: 0o700 });
     expect(codes(await examine())).toEqual(['socket_path_too_long', 'identity_missing']);
   });
+});
+
+it('warns about a check port that any user can bind, also while the agent is stopped', async () => {
+  await write();
+  const found = async (service: { listen?: string }) =>
+    codes(await examine({ tokenFiles: [{ name: 'api', path: join(parent, 'api'), service }] }));
+  expect(await found({ listen: '127.0.0.1:65000' })).toEqual(['check_port_unprivileged']);
+  expect(await found({ listen: '127.0.0.1:748' })).toHaveLength((await isPrivilegedPort(748)) ? 0 : 1);
+  expect(await found({})).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** Turns observations of an agent into findings, each with the command that fixes it. */
 import { limits } from '@rollcall/core/limits';
 import { type Finding, judgePrivacy, judgeSpace, shellWord } from '@rollcall/protocol';
-import { judgeServices } from './judge-services.ts';
+import { judgeCheckPorts, judgeServices } from './judge-services.ts';
 import { judgeTokenFiles } from './judge-token-files.ts';
 import type { GivenFile, ObservedAgent, ProbedHub } from './observed-agent.ts';
 
@@ -18,6 +18,7 @@ export function judgeAgent(agent: ObservedAgent): Finding[] {
     ...judgeRunning(agent),
     ...judgeTokenFiles(agent),
     ...judgeServices(agent),
+    ...judgeCheckPorts(agent),
     ...judgeSpace(agent.directory, agent.freeBytes, limits.agentDiskFreeBytes),
   ];
 }

@@ -1,4 +1,4 @@
-/** Findings of `rollcall doctor` about services, from the status of the running agent. */
+/** Findings of `rollcall doctor` about services and their check ports. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { type Finding, type ServiceStatus, shellWord } from '@rollcall/protocol';
 import type { ObservedAgent } from './observed-agent.ts';
@@ -13,10 +13,21 @@ export function judgeServices({ directory, running }: ObservedAgent): Finding[] 
   });
 }
 
+export function judgeCheckPorts({ unprivilegedPorts = [] }: ObservedAgent): Finding[] {
+  const { text, hint } = errorTable.check_port_unprivileged;
+  return unprivilegedPorts.map(({ name, listen }) => ({
+    code: 'check_port_unprivileged',
+    about: listen,
+    text: `${text} ${hint} (token file ${name})`,
+    remedy: 'sysctl net.ipv4.ip_unprivileged_port_start  # ports below this number are privileged',
+  }));
+}
+
 /** The first command to try for each problem. */
 const remedies: Readonly<Record<string, (service: ServiceStatus) => string>> = {
   service_unreachable: ({ url }) => `curl -i ${shellWord(url)}`,
   service_timeout: ({ url }) => `curl -i ${shellWord(url)}`,
+  check_port_not_held: () => 'ss -ltnpe',
   service_user_untrusted: () => 'ss -ltnpe',
   verifier_answer_unusable: ({ url }) => `curl -i ${shellWord(url)}`,
 };

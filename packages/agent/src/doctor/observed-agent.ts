@@ -20,6 +20,8 @@ export interface ObservedAgent {
   readonly given: readonly GivenFile[];
   /** Token files from the configuration. */
   readonly tokenFiles?: readonly GivenTokenFile[];
+  /** Check ports of token files that any local user can bind. */
+  readonly unprivilegedPorts?: readonly { readonly name: string; readonly listen: string }[];
   /** The status from the agent's socket, or `null` if no agent responds. */
   readonly running: AgentStatusAnswer | null;
 }

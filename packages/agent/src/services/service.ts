@@ -50,7 +50,7 @@ export interface ServicePorts {
   readonly logFiles: LogFiles;
   /** Sends one request with a token to the service. Rejects if there is no response. */
   readonly ask: (service: ServiceConfig, userAgent: string, token: string) => Promise<ProbeOutcome>;
-  /** Rejects with `service_socket_failed`. */
+  /** Opens the socket and the check port, or neither. */
   readonly open: (tokenFile: ServiceTokenFile, requests: ServiceRequests) => Promise<ServiceSockets>;
   readonly verifyHost: VerifyHost;
 }
@@ -222,15 +222,20 @@ export function createService(
   };
 
   const lastProbe = () => probes.reports()[0];
+  // Whatever keeps the sockets closed also leaves the check port to other programs, which is the worse problem.
+  const portProblem = () =>
+    service.listen !== undefined && problems.has('socket') ? 'check_port_not_held' : undefined;
   const status = (): ServiceStatus => {
     const probe = lastProbe();
     const isReporting = proof.isReporting() ?? null;
     const problem =
+      portProblem() ??
       probes.problem() ??
       (probe?.passed === false ? 'service_probe_failed' : undefined) ??
       [...problems.values()][0] ??
       (isReporting === false ? 'service_not_reporting' : null);
-    return { name, secret, url: service.probeUrl, passed: probe?.passed ?? null, reports: isReporting, problem };
+    const where = { url: service.probeUrl, ...(service.listen === undefined ? {} : { listen: service.listen }) };
+    return { name, secret, ...where, passed: probe?.passed ?? null, reports: isReporting, problem };
   };
 
   return {
@@ -250,7 +255,7 @@ export function createService(
     },
     report() {
       const probe = lastProbe();
-      const problem = probes.problem();
+      const problem = portProblem() ?? probes.problem();
       if (probe === undefined) return { name, secret, probe: null, ...(problem === undefined ? {} : { problem }) };
       const { passed: _passed, ...found } = probe;
       return { name, secret, probe: found, ...(problem === undefined ? {} : { problem }) };

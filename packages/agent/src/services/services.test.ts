@@ -19,6 +19,7 @@ let clock: FakeClock;
 let logged: string;
 let stored: JsonObject | undefined;
 let isFull: boolean;
+let isPortTaken = false;
 let requests: ServiceRequests;
 /** Versions that the program accepts, and whether it reports all, some or none of its callers. */
 let program: { accepts: readonly number[]; reports: 'all' | 'some' | 'none'; isDown: boolean };
@@ -64,6 +65,7 @@ function start(service: Partial<ServiceConfig> = {}): void {
       return 'accepted' as const;
     },
     open: async (_: unknown, of: ServiceRequests) => {
+      if (isPortTaken) throw new Error('in use');
       requests = of;
       return { close: async () => {} };
     },
@@ -288,4 +290,14 @@ it.each([
   const { usage: second } = await heartbeat();
   expect(second).toMatchObject({ counter: first?.counter, session: expect.any(String) });
   expect(second?.session === first?.session).toBe(isSame);
+});
+
+it('reports a check port that it cannot open, until it can', async () => {
+  isPortTaken = true;
+  start({ listen: '127.0.0.1:748', accessLog: ACCESS_LOG });
+  const { problem } = await heartbeat();
+  isPortTaken = false;
+  expect(problem).toBe('check_port_not_held');
+  await clock.advance(limits.probeAgainMs);
+  expect(await heartbeat()).not.toHaveProperty('problem');
 });

@@ -117,6 +117,19 @@ it('a host fails to authenticate only while it is active and no heartbeat succee
   expect((await row()).authFailing).toBe(false);
 });
 
+it('a check port that the agent does not hold is a problem of its token file, but a stopped service is not', async () => {
+  const flags = async (problem: string) => {
+    const of = { name: 'nginx', secret: 'fleet' };
+    const file = { ...of, version: 1, revision: 1, digest: null, state: 'reloaded' as const };
+    await host.heartbeat(hub, {
+      body: { tokenFiles: [file], services: [{ ...of, probe: null, usage: null, problem }] },
+    });
+    return (await row()).flags;
+  };
+  expect(await flags('check_port_not_held')).toEqual(['token_file_problem']);
+  expect(await flags('service_unreachable')).toEqual([]);
+});
+
 it('counts a host with a token file problem until it recovers or is suspended', async () => {
   const counted = async () => (await scrape(hub)).value('rollcall_hosts_token_file_problem');
   const report = async (problem: string) => {

@@ -47,7 +47,7 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
     ...before,
     ...(body.listener === undefined ? {} : { listener: isClosed ? 'closed' : 'open', hadListenerUntilMs: null }),
     probes: Object.fromEntries((body.probes ?? []).map((probe) => [probe.secret, toProbe(probe)])),
-    tokenFiles: (body.tokenFiles ?? []).map((file) => toFileReport(hub, sender, file)),
+    tokenFiles: (body.tokenFiles ?? []).map((file) => toFileReport(hub, sender, withPortProblem(file, body))),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
   });
 }
@@ -164,10 +164,18 @@ function recordCallers(
   }
 }
 
+type ReportedFile = NonNullable<HeartbeatBody['tokenFiles']>[number];
+
+/** As a problem of the token file, a lost check port raises an alert, and callers do not switch to a new token. */
+function withPortProblem(file: ReportedFile, { services }: HeartbeatBody): ReportedFile {
+  const problem = services?.find(({ name }) => name === file.name)?.problem;
+  return problem === 'check_port_not_held' ? { ...file, problem } : file;
+}
+
 function toFileReport(
   hub: HubMemory,
   sender: AuthenticatedHost,
-  { secret, name, state, problem, revision, digest }: NonNullable<HeartbeatBody['tokenFiles']>[number],
+  { secret, name, state, problem, revision, digest }: ReportedFile,
 ): TokenFileReport {
   // A file with the right version does not count before its programs have reloaded it.
   const isInForce = state === 'reloaded' && problem === undefined;

@@ -44,7 +44,7 @@ export const socketPath: ConfigKind<string> = {
 
 const loopback: ConfigKind<string> = {
   parse: (value) => (typeof value === 'string' && isLoopbackAddress(value) ? value : undefined),
-  accepts: 'must be a loopback address with a port, for example 127.0.0.1:7446',
+  accepts: 'must be a loopback address with a port, for example 127.0.0.1:748',
 };
 
 const DEFAULT_HEADER = 'X-Node-Token';
@@ -100,8 +100,9 @@ export const serviceTable = {
   listen: {
     key: 'listen',
     kind: loopback,
-    about: 'Loopback address that only verifies tokens. Every program on the host can connect to it.',
-    example: '127.0.0.1:7448',
+    about:
+      'Check port: a loopback address that only verifies tokens. Prefer socket. Use a port below 1024, or any local user can take it while the agent is stopped.',
+    example: '127.0.0.1:748',
   },
 } as const;
 
