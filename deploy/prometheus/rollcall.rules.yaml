@@ -301,6 +301,16 @@ groups:
           description: "`rollcall secret show {{ $labels.secret }}` names them."
           runbook: docs/runbooks/RollcallRefusedCallers.md
 
+      - alert: RollcallRejectionUnconfirmed
+        # The delay skips hosts that confirm with their next heartbeats.
+        expr: max by (job, secret) (rollcall_hosts_rejection_unconfirmed) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Hosts may still accept a disabled version of {{ $labels.secret }}: {{ $value }}."
+          description: "`rollcall secret show {{ $labels.secret }}` names them. `rollcall host show HOST` has the cause."
+          runbook: docs/runbooks/RollcallRejectionUnconfirmed.md
+
       - alert: RollcallHostReverted
         # The delay skips an agent that updates itself after its disk was restored.
         expr: max by (job, secret) (rollcall_hosts_reverted) > 0

@@ -5,6 +5,7 @@
 import { authMethods, disablings } from '@rollcall/core/auth-methods';
 import { leaseStates } from '@rollcall/core/liveness';
 import { rehearsalMetrics } from './rehearsal-metrics.ts';
+import { versionMetrics } from './version-metrics.ts';
 
 export interface MetricRow {
   readonly type: 'counter' | 'gauge' | 'histogram';
@@ -125,16 +126,7 @@ export const metricTable = {
     help: 'Absolute difference between the hub’s clock and the time that a host reports in each heartbeat.',
     labels: {},
   },
-  rollcall_hosts_reverted: {
-    type: 'gauge',
-    help: 'Hosts that use an older version of a secret than they had; `rollcall secret show` names them. If verified is false, a caller only claimed the name of the host.',
-    labels: { secret, verified: ['true', 'false'] },
-  },
-  rollcall_hosts_ahead: {
-    type: 'gauge',
-    help: 'Hosts that report newer tokens than the hub knows, as after a restore; `rollcall secret show` names them.',
-    labels: { secret: [anySecret] },
-  },
+  ...versionMetrics(anySecret),
   rollcall_hosts_auth_failing: {
     type: 'gauge',
     help: 'Active hosts without a recent heartbeat, in whose name the hub refuses heartbeats.',

@@ -4,7 +4,7 @@ import { type Static, Type } from 'typebox';
 import { count } from './heartbeat.ts';
 import { nullable } from './nullable.ts';
 import { revertedRow } from './owners.ts';
-import { refusedCaller } from './secrets.ts';
+import { refusedCaller, unconfirmedRow } from './secrets.ts';
 import { digits, hostId, name, networkAddress, participant, rotated, sentence, time, word } from './text-kinds.ts';
 
 export const phase = Type.Union([
@@ -123,6 +123,8 @@ export const rotationStatus = Type.Object({
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
+  /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
+  unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
   /** Authority only: long-silent hosts that the rotation does not wait for. */
   asleep: Type.Optional(Type.Array(hostId())),
   /** Hosts that the deadline has locked out. */

@@ -40,10 +40,10 @@ const versionRow = Type.Object({
   destroyAt: Type.Optional(time()),
 });
 
-/** A caller that was refused, because it still sends a disabled version of a shared token. */
+/** A caller that sent a disabled version of a shared token. A host may have accepted it before it learned that. */
 export const refusedCaller = Type.Object({
   version: count(1),
-  /** Who refused it: a replica of the hub, a host, or a service. */
+  /** Who received it: a replica of the hub, a host, or a service. */
   verifier: sentence(200),
   address: networkAddress(),
   userAgent: sentence(limits.userAgentCharacters),
@@ -52,8 +52,14 @@ export const refusedCaller = Type.Object({
   count: count(1),
   since: time(),
   lastAt: time(),
+  /** The version cannot be enabled again, because it or a later one has leaked. */
+  isLeaked: Type.Optional(Type.Boolean()),
 });
 export type RefusedCallerRow = Static<typeof refusedCaller>;
+
+/** Hosts that have not confirmed that they reject a version of a shared token which the hub rejects. */
+export const unconfirmedRow = Type.Object({ secret: name(), version: count(1), hosts: Type.Array(hostId()) });
+export type UnconfirmedRow = Static<typeof unconfirmedRow>;
 
 export const secretRow = Type.Object({
   name: name(),
@@ -68,10 +74,12 @@ export const secretRow = Type.Object({
   isMajorityAhead: Type.Optional(Type.Boolean()),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
+  /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
+  unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
   /** While a version is enabled: token files whose programs may not have the current one. Absent if there are none. */
   outdatedFiles: Type.Optional(Type.Array(Type.Object({ host: hostId(), name: name(), problem: word() }))),
   /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
-  recentCallers: Type.Optional(Type.Array(Type.Omit(refusedCaller, ['count', 'since']))),
+  recentCallers: Type.Optional(Type.Array(Type.Omit(refusedCaller, ['count', 'since', 'isLeaked']))),
   /** Shared tokens only, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
 });

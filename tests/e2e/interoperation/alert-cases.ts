@@ -48,6 +48,7 @@ export const healthy: SeriesByName = {
   'rollcall_rotation_blockers{secret="master"}': '0x1500',
   'rollcall_refused_callers{secret="fleet"}': '0x1500',
   'rollcall_hosts_ahead{secret="fleet"}': '0x1500',
+  'rollcall_hosts_rejection_unconfirmed{secret="fleet"}': '0x1500',
   'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x1500',
   'rollcall_rotation_would_cut_off{secret="master"}': '0x1500',
   'rollcall_rotation_phase{secret="master",phase="observe"}': '0x1500',
@@ -454,6 +455,16 @@ export const alertCases: readonly AlertCase[] = [
     silent: {
       when: 'the version is still accepted',
       series: { 'rollcall_secret_uses_total{secret="fleet",kind="retiring"}': '0x29 1x60' },
+    },
+  },
+  {
+    alert: 'RollcallRejectionUnconfirmed',
+    labels: { severity: 'ticket', secret: 'fleet' },
+    at: '45m',
+    fires: { when: 'a disk is full', series: { 'rollcall_hosts_rejection_unconfirmed{secret="fleet"}': '0x29 1x60' } },
+    silent: {
+      when: 'the hosts confirm',
+      series: { 'rollcall_hosts_rejection_unconfirmed{secret="fleet"}': '0x42 9x2 0x20' },
     },
   },
   {

@@ -120,7 +120,7 @@ describe('rollcall host show', () => {
   it('shows the full fingerprint and the assignments', async () => {
     const { stdout } = await transcript(['host', 'show', LONG_ID], { answers: { showHost: shownHost } });
     expect(stdout).toContain(host.pin?.fingerprint);
-    expect(stdout).toMatch(/SECRET +DESIRED +APPLIED +ACCEPTS +SENDS\nmaster +1\.9 +1\.8 +3, 4 +4\n/);
+    expect(stdout).toMatch(/SECRET +DESIRED +APPLIED +SHOULD ACCEPT +SHOULD SEND\nmaster +1\.9 +1\.8 +3, 4 +4\n/);
     expect(stdout).toContain('The host rejected master: delivery_unopenable');
     expect(stdout).toContain(`rollcall pin show ${LONG_ID}`);
   });

@@ -67,7 +67,8 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
       await context.confirm(`Disable version ${body.version} of ${secret}?`, options);
     }
     const answer = await context.hub().call(routes.disableVersion, { params: { name: secret }, body });
-    return { json: answer, text: [`Version ${body.version} of ${secret} is disabled again.`] };
+    const next = `To see which hosts may still accept it: rollcall secret show ${secret}`;
+    return { json: answer, text: [`Version ${body.version} of ${secret} is disabled again.`, next] };
   },
 });
 

@@ -170,10 +170,13 @@ function formatAssignments(answer: ShowHostAnswer, view: View): string[] {
       String(row.send),
     ],
   }));
-  const columns = ['SECRET', 'DESIRED', 'APPLIED', 'ACCEPTS', 'SENDS'].map((title, at) =>
+  const columns = ['SECRET', 'DESIRED', 'APPLIED', 'SHOULD ACCEPT', 'SHOULD SEND'].map((title, at) =>
     at === 0 ? { title, elastic: 10 } : { title },
   );
-  return formatTable(columns, rows, view.width);
+  const unconfirmed = (answer.unconfirmed ?? []).flatMap(({ secret, version }) =>
+    indented(`The host has not confirmed that it rejects ${secret} version ${version}.`, view, 2),
+  );
+  return [...formatTable(columns, rows, view.width), ...unconfirmed.map(view.style.bad)];
 }
 
 /** Tokens that were unassigned from the host. Until it has deleted them, an attacker on the host can use them. */

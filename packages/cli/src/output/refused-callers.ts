@@ -1,4 +1,4 @@
-/** Callers that were refused because they still send a disabled version of a shared token. */
+/** Callers that sent a disabled version of a shared token. */
 
 import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
@@ -17,18 +17,25 @@ export function formatRefusedCallers(
   const more = callers.length - limits.outputListRows;
   return [
     '',
-    view.style.warn('These callers still send a disabled version:'),
+    view.style.warn('These callers sent a version that is now disabled:'),
     ...keepFairly(callers, limits.outputListRows, reporterOf).flatMap((caller) => indented(describe(caller), view, 2)),
     ...(more > 0 ? [`  … and ${more} more (see --json)`] : []),
-    'Give them the current version. Until then, you can re-enable the old one:',
-    `  rollcall secret enable ${printable(secret)} --version ${first.version} --for 24h`,
+    ...(first.isLeaked === true
+      ? [`Version ${first.version} counts as leaked. Give the current one only to callers that you know.`]
+      : [
+          'Give them the current version. Until then, you can re-enable the old one:',
+          `  rollcall secret enable ${printable(secret)} --version ${first.version} --for 24h`,
+        ]),
   ];
 }
 
 function describe({ userAgent, host, address, verifier, count, since, version }: RefusedCallerRow): string {
   const who = userAgent || 'An unknown program';
   const named = host === null ? '' : ` (claims to be ${host})`;
-  const by = verifier.startsWith('replica:') ? 'the hub' : verifier;
   const times = countOf(count, 'time');
-  return `${who} at ${address}${named} was refused ${times} since ${formatClock(since)}, by ${by}, with version ${version}`;
+  const caller = `${who} at ${address}${named}`;
+  if (verifier.startsWith('replica:'))
+    return `${caller} was refused ${times} since ${formatClock(since)}, by the hub, with version ${version}`;
+  // A host reports uses later, and does not say whether it accepted them.
+  return `${caller} sent version ${version} to ${verifier} ${times}, first reported at ${formatClock(since)}`;
 }

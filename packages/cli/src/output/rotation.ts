@@ -19,6 +19,7 @@ import { formatProblems } from './problems.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatReverted } from './reverted.ts';
 import { type Cell, formatTable } from './table.ts';
+import { formatUnconfirmed } from './unconfirmed.ts';
 
 /** The phases of a rotation in order, without those of a rollback. */
 export const phaseOrder: readonly Phase[] = phasesFrom('planned');
@@ -58,6 +59,7 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
     ...formatFields(fields, view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...formatBlocked(status, view),
+    ...formatUnconfirmed(status.unconfirmed, view),
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
   ];
@@ -71,9 +73,10 @@ export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation
   return ['', ...wrap(warning, width).map(style.warn)];
 }
 
-/** A bare "done" would hide that the deadline locked out hosts. */
-function resultOf({ rotation, cutOff }: RotationStatus): string {
-  const phase = printable(rotation.phase);
+/** A bare "done" would hide that the deadline locked out hosts, or that hosts may still accept an old version. */
+function resultOf({ rotation, cutOff, unconfirmed = [] }: RotationStatus): string {
+  const open = isEnded(rotation.phase) ? new Set(unconfirmed.flatMap(({ hosts }) => hosts)).size : 0;
+  const phase = `${printable(rotation.phase)}${open === 0 ? '' : `, ${countOf(open, 'host')} unconfirmed`}`;
   return cutOff.length === 0 ? phase : `${phase}, ${countOf(cutOff.length, 'host')} locked out`;
 }
 
@@ -260,7 +263,8 @@ function formatWindow({ rotation, verifyUntil, ahead, oldRevoked }: RotationStat
   if (isDisabling(rotation)) return formatAcceptance(rotation, verifyUntil, view);
   if (isRehearsal(rotation)) return `${rotation.from} stays accepted`;
   // A token's old version can be disabled before its deadline.
-  if (rotation.terms !== undefined && !isOldAccepted(rotation)) return `${rotation.from} is no longer accepted`;
+  if (rotation.terms !== undefined && !isOldAccepted(rotation))
+    return `${rotation.from} is no longer accepted${rotation.secret === AUTHORITY ? '' : ' by the hub'}`;
   if (verifyUntil === null && rotation.terms !== undefined) {
     if (rotation.secret === AUTHORITY) return `${rotation.from} is trusted until the disable phase`;
     return `${rotation.from} is accepted until callers stop sending it`;

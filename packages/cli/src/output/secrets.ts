@@ -8,6 +8,7 @@ import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatReverted } from './reverted.ts';
 import { type Cell, formatTable } from './table.ts';
+import { formatUnconfirmed } from './unconfirmed.ts';
 
 type VersionRow = SecretRow['versions'][number];
 
@@ -30,6 +31,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
     ...formatHostsAhead(secret.name, secret, view),
+    ...formatUnconfirmed(secret.unconfirmed, view),
     ...formatReverted(secret.reverted, view),
     ...formatOutdatedFiles(secret, view),
     ...formatRecentCallers(secret.recentCallers, view),

@@ -95,10 +95,7 @@ export function decideEnable(
 ): number {
   const version = findVersion(versions, wanted);
   if (rotations.some(isRunning)) throw new RollcallError('rotation_running', { hosts: [] });
-  // An attacker who has one version often has the earlier ones too, and that of a superseded rotation.
-  if (rotations.some(({ reason, to }) => reason === 'leak' && wanted < to)) {
-    throw new RollcallError('version_leaked', { version: wanted });
-  }
+  if (isLeaked(wanted, rotations)) throw new RollcallError('version_leaked', { version: wanted });
   assertDisabled(version);
   const other = versions.find((candidate) => candidate !== version && isEnabled(candidate, nowMs));
   if (other !== undefined) throw new RollcallError('version_enabled', { version: other.version });
@@ -106,6 +103,11 @@ export function decideEnable(
     throw new RollcallError('window_out_of_bounds', { minMs: 1, maxMs: limits.enabledVersionMaxMs });
   }
   return nowMs + forMs;
+}
+
+/** An attacker who has one version often has the earlier ones too, and that of a superseded rotation. */
+export function isLeaked(version: number, rotations: readonly Rotation[]): boolean {
+  return rotations.some(({ reason, to }) => reason === 'leak' && version < to);
 }
 
 /** `secret disable`: throws `version_not_enabled`, `version_unknown`, `version_accepted` or `version_destroyed`. */

@@ -6,4 +6,5 @@ export { countOf, fingerprintStart } from './phrases.ts';
 export { printable } from './printable.ts';
 export { fillIn, nameOf, type Problem, templatesOf } from './problems.ts';
 export { describeReverted } from './reverted.ts';
+export { describeUnconfirmed } from './unconfirmed.ts';
 export { describeUsageGap } from './usage-gap.ts';

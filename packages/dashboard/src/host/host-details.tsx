@@ -73,8 +73,8 @@ export function Secrets({ answer: { assignments, refused, tokenFileProblems = []
         keyOf={({ secret }) => secret}
         columns={{
           Secret: ({ secret }) => secret,
-          Sends: ({ send }) => `version ${send}`,
-          Accepts: ({ accept }) => `version ${accept.toSorted((a, b) => a - b).join(' and ')}`,
+          'Should send': ({ send }) => `version ${send}`,
+          'Should accept': ({ accept }) => `version ${accept.toSorted((a, b) => a - b).join(' and ')}`,
           Delivery: ({ secret, wanted, acked }) => {
             const reason = refused.find((refusal) => refusal.secret === secret)?.reason;
             if (reason !== undefined) return <Badge tone="bad">Rejected: {reason}</Badge>;

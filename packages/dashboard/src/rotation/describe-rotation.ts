@@ -65,8 +65,9 @@ export function nextStepOf(rotation: RotationRow): Step | undefined {
   return steps[steps.findIndex(({ phase }) => phase === rotation.phase) + 1];
 }
 
-export function stateOf({ rotation, blockers, cutOff }: RotationStatus): readonly [Tone, string] {
+export function stateOf({ rotation, blockers, cutOff, unconfirmed }: RotationStatus): readonly [Tone, string] {
   if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} locked out`];
+  if (!isRunning(rotation) && unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
   if (!isRunning(rotation)) return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
   if (rotation.pausedBecause !== null) return ['warn', 'Paused'];
   if (blockers.some(needsOperator)) return ['warn', 'Blocked'];

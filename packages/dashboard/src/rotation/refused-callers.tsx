@@ -38,9 +38,9 @@ export function RefusedCallers({ secret }: { readonly secret: SecretRow }) {
             Caller: (caller) => <Caller caller={caller} />,
             From: ({ address }) => <Untrusted text={address} />,
             Version: ({ version }) => version,
-            'Refused by': ({ verifier }) => <Untrusted text={nameOf(verifier)} />,
-            Refused: ({ count }) => counted(count, 'time'),
-            'Last refusal': ({ lastAt }) => <Age time={lastAt} />,
+            'Sent to': ({ verifier }) => <Untrusted text={nameOf(verifier)} />,
+            Sent: ({ count }) => counted(count, 'time'),
+            'Last reported': ({ lastAt }) => <Age time={lastAt} />,
           }}
         />
       )}
@@ -67,9 +67,10 @@ function VersionNotice(props: Props) {
       </Notice>
     );
   }
-  const action = state === 'disabled' && <ActionButton action={enable(props)} isPrimary />;
+  const mayEnable = state === 'disabled' && !props.callers.some(({ isLeaked }) => isLeaked);
+  const action = mayEnable && <ActionButton action={enable(props)} isPrimary />;
   return (
-    <Notice tone="bad" title={`Version ${version} is ${state}, so these callers were refused`} action={action}>
+    <Notice tone="bad" title={`Version ${version} is ${state}, and these callers sent it`} action={action}>
       Make sure that they have the current version.
       {action && ' Until then, you can accept the old one again.'}
     </Notice>

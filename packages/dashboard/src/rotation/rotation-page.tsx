@@ -95,6 +95,9 @@ function canRollBack({ terms, phase }: RotationRow): boolean {
 function LeftBehind({ status }: { readonly status: RotationStatus }) {
   const lists = [
     ['bad', 'Locked out by the deadline', status.cutOff],
+    ...(status.unconfirmed ?? []).map(
+      ({ version, hosts }) => ['bad', `These have not confirmed that they reject version ${version}`, hosts] as const,
+    ),
     ['warn', 'The deadline will lock out these unless they switch', status.wouldCutOff],
     ['neutral', 'Excluded from this rotation', status.rotation.excluded],
     ['neutral', 'Silent for a long time; these update when they return', status.asleep ?? []],

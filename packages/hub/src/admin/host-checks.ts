@@ -1,5 +1,6 @@
 /** Hosts that need an operator. These are not self-checks, because a host must not affect the hub's health. */
-import { describeReverted } from '@rollcall/core/wording';
+import { limits } from '@rollcall/core/limits';
+import { describeReverted, describeUnconfirmed } from '@rollcall/core/wording';
 import { hasOverdueRenewal } from '../hosts/overdue-renewal.ts';
 import { listNames } from '../http/list-names.ts';
 import type { HubData, HubMemory } from '../hub.ts';
@@ -7,6 +8,7 @@ import { type HostEntry, waitingRecovery } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
 import { isMajorityAhead, listHostsAhead } from '../rotation/hosts-ahead.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
+import { listUnconfirmedAfterRotation } from '../rotation/unconfirmed-hosts.ts';
 
 /** Reads only the cache, because overdue renewals matter most while the database is down. */
 export async function findHostProblems({ clock, registry, secrets }: HubData & HubMemory) {
@@ -47,7 +49,16 @@ export async function checkHosts(hub: HubData & HubMemory) {
     ...check('copied_disks', frozen, 'The disks of these hosts were copied or restored:'),
     ...check('host_certificates', overdue, 'Certificate renewal is overdue on', askAgent),
     ...(await checkReverted(hub, reverted)),
+    ...(await checkUnconfirmed(hub)),
   ];
+}
+
+async function checkUnconfirmed(hub: HubData & HubMemory) {
+  const rows = await listUnconfirmedAfterRotation(hub);
+  if (rows.length === 0) return [];
+  const facts = rows.map(({ secret, version, hosts }) => describeUnconfirmed(secret, version, listNames(hosts)));
+  const shown = facts.slice(0, limits.namesInSentence).join(' ');
+  return [{ name: 'unconfirmed_hosts', ok: false, detail: `${shown} See \`rollcall host show HOST\`.` }];
 }
 
 /** Describes only the first host, because one outdated image can revert hundreds. */

@@ -3,6 +3,7 @@ import type { Hub } from '../hub.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
 import { listHostsAhead } from '../rotation/hosts-ahead.ts';
 import { reversionsOf } from '../rotation/show-reverted.ts';
+import { listUnconfirmedAfterRotation } from '../rotation/unconfirmed-hosts.ts';
 import { MASTER } from '../secrets/secrets.ts';
 
 export function revertedValues(hub: Hub, hosts: readonly HostEntry[]) {
@@ -13,6 +14,14 @@ export function revertedValues(hub: Hub, hosts: readonly HostEntry[]) {
       value: all.filter((used) => used.secret === secret && used.reversion?.verified === verified).length,
     })),
   );
+}
+
+export async function unconfirmedValues(hub: Hub) {
+  const rows = await listUnconfirmedAfterRotation(hub);
+  return hub.secrets.tokens().map((secret) => ({
+    labels: { secret },
+    value: new Set(rows.flatMap((row) => (row.secret === secret ? row.hosts : []))).size,
+  }));
 }
 
 export async function aheadValues(hub: Hub) {

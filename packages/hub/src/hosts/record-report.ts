@@ -2,7 +2,7 @@
 
 import { decodeHex } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
-import { type HubTime, isAheadOf, serviceId } from '@rollcall/core/rotation';
+import { type HubTime, isAheadOf, possiblyAccepted, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { HeartbeatBody, ProbeReport, TokenReport } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../auth/authenticate.ts';
@@ -11,6 +11,7 @@ import type { HostTrust } from '../registry/host-entry.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { noteClaimedVersion } from '../registry/used-versions.ts';
 import { fileDigestOf } from '../rotation/hosts-ahead.ts';
+import { versionsOnHost } from '../rotation/unconfirmed-hosts.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
@@ -43,12 +44,30 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
     recordUses(hub, serviceId(id, name), usage, time);
     recordCallers(hub, serviceId(id, name), usage, time);
   }
-  await hub.reports.write(id, incarnation, {
+  const report: HostReport = {
     ...before,
     ...(body.listener === undefined ? {} : { listener: isClosed ? 'closed' : 'open', hadListenerUntilMs: null }),
     probes: Object.fromEntries((body.probes ?? []).map((probe) => [probe.secret, toProbe(probe)])),
     tokenFiles: (body.tokenFiles ?? []).map((file) => toFileReport(hub, sender, withPortProblem(file, body))),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
+  };
+  const mayAccept = followAccepted(hub, entry, body, report);
+  await hub.reports.write(id, incarnation, mayAccept.length === 0 ? report : { ...report, mayAccept });
+}
+
+/** Call before the new report is stored, because the result builds on the previous one. */
+function followAccepted(hub: HubMemory, entry: HostTrust, { held }: HeartbeatBody, report: HostReport) {
+  return entry.assignments.flatMap((assignment) => {
+    const { secret, wanted } = assignment;
+    const files = report.tokenFiles.filter((file) => file.secret === secret);
+    if (secret === MASTER || (report.listener === null && files.length === 0)) return [];
+    const before = versionsOnHost(hub, entry, assignment);
+    if (wanted === undefined) return [{ secret, versions: before }];
+    const reloadedRevisions = files.map(({ problem, reloadedRevision }) =>
+      isDrop(wanted) && problem === 'token_file_dropped' ? wanted.revision : reloadedRevision,
+    );
+    const probes = report.services.flatMap((service) => (service.secret === secret && service.probe) || []);
+    return [{ secret, versions: possiblyAccepted(before, wanted, { held: held[secret], reloadedRevisions, probes }) }];
   });
 }
 
@@ -137,7 +156,7 @@ function recordUses(hub: ReportHub, verifier: string, usage: TokenReport, { nowM
   hub.evidence.report(verifier, { secret, version, recorder: counter, session, count, sources }, hub.settings);
 }
 
-/** Records the callers that the verifier refused for sending a disabled version. */
+/** Records the callers that sent a disabled version. The verifier may have accepted it before it learned that. */
 function noteRefusedCallers(hub: ReportHub, verifier: string, { secret, samples }: TokenReport, atMs: number): void {
   const disabled = hub.secrets.disabled(secret);
   for (const { version, address, userAgent, host, count = 1 } of samples) {

@@ -19,6 +19,7 @@ import { type HostEntry, isUnreadable, statusOf } from '../registry/registry.ts'
 import { heldSecrets } from '../rotation/known-master.ts';
 import { toAuthMethodRow } from '../rotation/show-auth-methods.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
+import { unconfirmedOf } from '../rotation/unconfirmed-hosts.ts';
 import type { AssignmentRecord } from '../secrets/assignments.ts';
 import { listMasterVersions } from '../secrets/master-versions.ts';
 import { isOverCeiling, showInventory } from './inventory.ts';
@@ -51,6 +52,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
   if (entry === undefined) throw new RollcallError('host_unknown', { host: id });
   const assignments = entry.assignments.flatMap(({ wanted }) => wanted ?? []);
   const reverted = await listReverted(hub, db, [entry]);
+  const unconfirmed = unconfirmedOf(hub, entry);
   const masterVersions = await awaitOrUnreadable(listMasterVersions(db, hub.vault));
   return {
     host: toRow(hub, entry),
@@ -74,6 +76,7 @@ export async function showHost(hub: Hub, id: string): Promise<ShowHostAnswer> {
     tokenFileProblems: listTokenFileProblems(hub, entry),
     refusedRequests: entry.refusals.map(({ atMs, ...refusal }) => ({ ...refusal, at: toTime(atMs) })),
     ...(reverted.length === 0 ? {} : { reverted }),
+    ...(unconfirmed.length === 0 ? {} : { unconfirmed }),
     unreadable: await listUnreadableRows(hub, db, id),
   };
 }

@@ -11,6 +11,8 @@ import { hostsDeadlineWouldCutOff } from './cut-off.ts';
 import { showHostsAhead } from './hosts-ahead.ts';
 import { kindOf } from './kind-of.ts';
 import { showReverted } from './show-reverted.ts';
+import { markLeaked } from './show-secret.ts';
+import { showUnconfirmed } from './unconfirmed-hosts.ts';
 import { readRotation, viewRegistry } from './view.ts';
 import { readCutOff } from './write.ts';
 
@@ -18,11 +20,14 @@ export async function showRotation(hub: Hub, id: string, perKind = Number.POSITI
   const rotation = await readRotation(hub, hub.db, id);
   const kind = kindOf(rotation.secret);
   const view = await kind.view(hub, hub.db, rotation);
+  const { refusedCallers, ...progress } = kind.describeProgress(view, hub);
   return {
     rotation: toRotationRow(view.rotation),
     blockers: await listBlockers(hub, view.blockers, perKind),
     advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
-    ...kind.describeProgress(view, hub),
+    ...progress,
+    ...(refusedCallers && { refusedCallers: await markLeaked(hub, hub.db, rotation.secret, refusedCallers) }),
+    ...(await showUnconfirmed(hub, rotation.secret)),
     ...(await showReverted(hub, hub.db, rotation.secret)),
     ...(await showHostsAhead(hub, rotation.secret)),
     verifyUntil: toTimeOrNull(kind.deadline(view)),

@@ -1,17 +1,27 @@
 /** Shows operators a secret and its versions, but never a value. */
 import { RollcallError } from '@rollcall/core/errors';
 import { ALL_HOSTS } from '@rollcall/core/keys';
-import { destroyAtMs, isEnabled, isRunning, phases, type Rotation, secretKind } from '@rollcall/core/rotation';
+import {
+  destroyAtMs,
+  isEnabled,
+  isLeaked,
+  isRunning,
+  phases,
+  type Rotation,
+  secretKind,
+} from '@rollcall/core/rotation';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
 import type { Db } from '../database/schema.ts';
+import { awaitOrUnreadable } from '../database/trust-row.ts';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
-import { findRotation } from '../secrets/rotations.ts';
+import { findRotation, listRotationsOf } from '../secrets/rotations.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
 import { type AheadHub, showHostsAhead } from './hosts-ahead.ts';
 import { showOutdatedFiles } from './outdated-files.ts';
 import { type RevertedHub, showReverted } from './show-reverted.ts';
+import { showUnconfirmed } from './unconfirmed-hosts.ts';
 
 type SecretHub = RevertedHub & AheadHub & Pick<Hub, 'clock' | 'trust' | 'recentCallers' | 'refused'>;
 
@@ -20,13 +30,26 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   const row = { ...(await showVersions(hub, db, name)), ...(await showReverted(hub, db, name)) };
   if (!secretKind(name).keepsDisabledVersions) return row;
   const recent = await hub.recentCallers.of(db, name);
+  const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
     ...row,
+    ...(await showUnconfirmed(hub, name)),
     ...(await showHostsAhead(hub, name)),
     ...(await showOutdatedFiles(hub, row)),
     recentCallers: recent.map(({ atMs, ...caller }) => ({ ...caller, lastAt: toTime(atMs) })),
-    refusedCallers: row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version)),
+    refusedCallers: await markLeaked(hub, db, name, refused),
   };
+}
+
+export async function markLeaked(
+  { vault }: Pick<Hub, 'vault'>,
+  db: Db,
+  secret: string,
+  callers: RefusedCallerRow[],
+): Promise<RefusedCallerRow[]> {
+  const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, vault, secret));
+  if (rotations === 'unreadable') return callers;
+  return callers.map((caller) => (isLeaked(caller.version, rotations) ? { ...caller, isLeaked: true } : caller));
 }
 
 export function toRefusedCallers(

@@ -1,0 +1,29 @@
+/**
+ * Tracks which versions of a shared token the listener and the programs of a host may still accept. The result is only
+ * reported to operators. It never blocks a rotation or locks out a host.
+ */
+import type { Revision } from './hosts-ahead.ts';
+
+/** What one heartbeat says about one shared token. */
+export interface AcceptanceReport {
+  /** The assignment that the agent has applied. */
+  readonly held: Revision | undefined;
+  /** For each token file, the revision that its programs have loaded; `null`: unknown. */
+  readonly reloadedRevisions: readonly (number | null)[];
+  readonly probes: readonly { readonly revision: number; readonly accepts: readonly number[] }[];
+}
+
+/**
+ * A version counts from when the hub offers it, because the host may go offline before it confirms the delivery. It
+ * stops counting when the agent and all token files have an assignment without it, unless a probe shows otherwise.
+ */
+export function possiblyAccepted(
+  before: readonly number[],
+  wanted: Revision & { readonly accept: readonly number[] },
+  { held, reloadedRevisions, probes }: AcceptanceReport,
+): number[] {
+  const isApplied = held?.epoch === wanted.epoch && held.revision === wanted.revision;
+  const isReloaded = reloadedRevisions.every((one) => one === wanted.revision);
+  const probed = probes.flatMap(({ revision, accepts }) => (revision === wanted.revision ? accepts : []));
+  return [...new Set([...wanted.accept, ...(isApplied && isReloaded ? probed : before)])].sort((a, b) => a - b);
+}
