@@ -96,7 +96,8 @@ async function urlTargets(hub: Hub, rotation: Rotation): Promise<Target[]> {
   if (hub.trust.problem !== null) return [];
   const state = probedPhaseOf(rotation);
   const verifiers = await listVerifiers(hub.db, hub.vault, rotation.secret);
-  return verifiers.map((verifier) => ({
+  const awaited = verifiers.filter(({ name }) => !rotation.excluded.includes(verifierId(name)));
+  return awaited.map((verifier) => ({
     participant: verifierId(verifier.name),
     state,
     ask: (token) => hub.ask.url(verifier, token),

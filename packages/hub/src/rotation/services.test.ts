@@ -1,7 +1,7 @@
 /** Services: programs on hosts that check a shared token, as their agents report them. */
 import { limits } from '@rollcall/core/limits';
 import type { ServiceReport, TokenReport } from '@rollcall/protocol';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { heartbeatBody, joinNew, requestWith, type TestHost } from '../host.fixture.ts';
 import { receiveHeartbeat } from '../hosts/heartbeat.ts';
 import { codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
@@ -424,6 +424,19 @@ describe('a verifier without an agent', () => {
     const exclude = { exclude: ['verifier:billing'], reason: 'read its log by hand' };
     await excludeRotation(hub, 'fleet', exclude, operator);
     expect(await blockers()).toBe('none');
+  });
+
+  it.each([
+    [[], true],
+    [['verifier:billing'], false],
+  ])('with the exclusions %j, is sent tokens: %s', async (exclude, isSent) => {
+    const probe = vi.spyOn(hub.ask, 'url');
+    await add();
+    await start();
+    if (exclude.length > 0) await excludeRotation(hub, 'fleet', { exclude, reason: 'not ours' }, operator);
+    probe.mockClear();
+    await rounds(8, () => [api()]);
+    expect(probe.mock.calls.length > 0).toBe(isSent);
   });
 
   it('is in the audit log without the query of its URL, which may have a secret', async () => {
