@@ -182,6 +182,8 @@ export const limits = {
   keyProofEveryMs: 20_000,
   keyProofsBurst: 20,
   resealMs: 60_000,
+  /** How many heartbeats the hub handles step by step together. A larger group no longer fits the processor's cache. */
+  heartbeatsPerGroup: 32,
 
   // Pins
   pendingPinsPerHost: 4,

@@ -7,7 +7,7 @@ import { isRollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { type Route, routes } from '@rollcall/protocol';
 import Fastify, { type FastifyInstance } from 'fastify';
-import { afterReads } from '../adapters/after-reads.ts';
+import { createAfterReads } from '../adapters/after-reads.ts';
 import { watchLoad } from '../adapters/watch-load.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
 import { assertRecentlySynced, createSignedTime } from '../certificates/signed-time.ts';
@@ -34,11 +34,12 @@ export interface FleetTls {
 
 export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks, version: string): FastifyInstance {
   const receiveHeartbeat = createHeartbeatEndpoint(hub, () => compileBody(app, routes.heartbeat));
+  const afterReads = createAfterReads(limits.heartbeatsPerGroup);
   const app: FastifyInstance = Fastify({
     serverFactory: (routed) =>
       createServer({ ...fleetTlsOptions, key: tls.key, cert: tls.certificate }, (request, response) => {
         if (isHeartbeat(request)) {
-          response.once('finish', () => {
+          response.on('finish', () => {
             if (response.statusCode === 200) connectionLimit.keep(request.socket);
             // A shutdown closes only idle connections. Further heartbeats would keep this one open forever.
             if (!app.server.listening) request.socket.destroySoon();
@@ -104,6 +105,7 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
  * against the claimed host and the network. Correct answers count only against the verified host.
  */
 function registerChallenges(app: FastifyInstance, hub: Hub): void {
+  const afterReads = createAfterReads();
   const limitChallenges = createChallengeLimit(hub);
   register(
     app,

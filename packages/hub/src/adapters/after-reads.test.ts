@@ -1,0 +1,20 @@
+import { expect, it } from 'vitest';
+import { createAfterReads } from './after-reads.ts';
+
+it.each([
+  [undefined, 'a1 b1 c1 a2 b2 c2'],
+  [2, 'a1 b1 a2 b2 c1 c2'],
+])('with groups of %s, runs the steps of requests in the order %s', async (groupSize, order) => {
+  const afterReads = createAfterReads(groupSize);
+  const steps: string[] = [];
+  const handle = async (name: string) => {
+    await afterReads();
+    steps.push(`${name}1`);
+    await Promise.resolve();
+    steps.push(`${name}2`);
+  };
+  await Promise.all(['a', 'b', 'c'].map(handle));
+  expect(steps.splice(0).join(' ')).toBe(order);
+  await Promise.all(['a', 'b', 'c'].map(handle));
+  expect(steps.join(' ')).toBe(order);
+});
