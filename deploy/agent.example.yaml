@@ -65,6 +65,7 @@ join: /etc/rollcall/join-token
 #    header: X-Node-Token  # Request header with the token; X-Node-Token by default. Authorization means Bearer TOKEN.
 #    access_log: /var/log/nginx/rollcall-web.log  # Access log of the proxy in front of the program. The agent reads it to identify callers.
 #    trusted_proxies: [127.0.0.1, 10.1.0.0/16]  # Addresses and networks of proxies whose X-Forwarded-For header names the caller.
+#    # allowed_hosts: [web-1, web-2]  # Hosts that pass the check call with their host token, without the shared token; none by default. "*" allows every host.
 #    socket: /run/rollcall/verifiers/web.sock  # Unix socket where the program reports its callers or asks the agent to verify a token.
 #    listen: 127.0.0.1:748  # Check port: a loopback address that only verifies tokens. Prefer socket. Use a port below 1024, or any local user can take it while the agent is stopped.
 

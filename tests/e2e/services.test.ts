@@ -75,6 +75,7 @@ beforeAll(async () => {
     secret: 'api',
     socket: socketOf(name),
     probe_url: urlOf(name),
+    ...(name === 'well' ? { allowed_hosts: ['web-1', 'web-7'] } : {}),
     ...(name === 'balanced' ? {} : { reload_pid_file: pidFileOf(name) }),
   }));
   const join_ = fleet().write('web-1.token', await fleet().addHost('web-1'));
@@ -141,6 +142,7 @@ it('verifies the id of a host with the hub', async () => {
   const { token } = (await fleet().rollcall('host', 'add', 'web-7', '--token', '--json')).json<{ token: string }>();
   const credential = { 'x-rollcall-host': 'web-7', authorization: `Bearer ${token}` };
   expect(await check('well', credential)).toEqual({ status: 200, host: 'web-7', version: '' });
+  expect(await check('once', credential)).toEqual({ status: 401, host: '', version: '' });
   expect(await check('well', { ...credential, 'x-rollcall-host': 'web-1' })).toMatchObject({ status: 401, host: '' });
   expect(await check('well', { 'x-node-token': OLD, 'x-rollcall-host': 'web-7' })).toEqual({
     status: 200,

@@ -12,6 +12,7 @@ function checking(changes: Partial<CheckView> = {}) {
     header: 'x-node-token',
     tokens: createServiceTokens(dropping(tokenRevision(3, [2, 3], 3), 1)),
     callerAddress: createCallerAddress(['10.0.0.5']),
+    allowedHosts: new Set(['*']),
     note: ({ version }, { address, userAgent, declaredHost }) =>
       void noted.push(`${version} ${address} ${userAgent} ${declaredHost}`),
     verifyHost: async (host, authorization) => host === 'web-7' && authorization === HOST.Authorization,
@@ -78,6 +79,19 @@ describe('a check', () => {
     expect(await check({ ...HOST, 'X-Node-Token': 'wrong' })).toEqual(refused);
     expect(await check({ 'X-Rollcall-Host': 'web-7' })).toEqual(refused);
     expect(await check({ 'X-Rollcall-Host': 'web-7', 'X-Node-Token': tokenText(2) })).toMatchObject({ host: '' });
+  });
+
+  it.each([
+    [[], 401],
+    [['web-8'], 401],
+    [['web-8', 'web-7'], 200],
+    [['*'], 200],
+  ])('with the allowed hosts %j, answers a host token alone with %i', async (hosts, status) => {
+    for (const header of ['x-node-token', 'authorization']) {
+      expect(await checking({ header, allowedHosts: new Set(hosts) }).check(HOST)).toMatchObject({ status });
+    }
+    const { check } = checking({ allowedHosts: new Set(hosts) });
+    expect(await check({ ...HOST, 'X-Node-Token': tokenText(2) })).toMatchObject({ status: 200, host: 'web-7' });
   });
 
   it('without the hub accepts tokens, and neither accepts nor refuses hosts', async () => {

@@ -17,6 +17,8 @@ export interface CheckView {
   readonly header: string;
   readonly tokens: ServiceTokens;
   readonly callerAddress: CallerAddress;
+  /** Hosts that need no shared token. `*` is every host. */
+  readonly allowedHosts: ReadonlySet<string>;
   /** Counts one use of an accepted or disabled version. */
   readonly note: (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>) => void;
   /** Asks the hub whether the credential belongs to the host. Rejects if the hub is unavailable. */
@@ -44,6 +46,8 @@ export function checkCaller(
   const accepted = token === undefined ? refused : answerFor(token, null);
   // If the header holds the shared token, it cannot also hold a credential of the host.
   if (!isHostId(host) || !isHostToken(authorization) || (isShared && token !== undefined)) return accepted;
+  // The hub verifies every host of the fleet, including those that were never given this token.
+  if (token === undefined && !view.allowedHosts.has(host) && !view.allowedHosts.has('*')) return refused;
   return view.verifyHost(host, authorization).then(
     (isProven) => (isProven ? answerFor(token, host) : refused),
     // Without the hub, accept a valid shared token but report no host.

@@ -144,6 +144,7 @@ export function createService(
       return tokens;
     },
     callerAddress,
+    allowedHosts: new Set(service.allowedHosts),
     note,
     verifyHost: ports.verifyHost,
   };
@@ -173,9 +174,12 @@ export function createService(
           onLine,
           onGap: () => {
             session = newSession();
-            log.warn('the access log of a service was removed before it was read; usage may be missing', {
-              service: name,
-            });
+            log.warn(
+              'an access log was removed before the agent read it, so usage may be missing; use delaycompress in logrotate',
+              {
+                service: name,
+              },
+            );
           },
         });
 

@@ -1,5 +1,6 @@
 /** Token file settings that declare a service: a program that verifies the shared token in incoming requests. */
 import { isIP } from 'node:net';
+import { isHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { absolutePath, accountKind, type ConfigKind, isPlainPath } from './config-kinds.ts';
 
@@ -15,6 +16,8 @@ export interface ServiceConfig {
   readonly accessLog?: string;
   /** Addresses and networks whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
+  /** Hosts that pass the check call with their host token alone. `*` is every host. */
+  readonly allowedHosts?: readonly string[];
   /** Unix socket of the agent for this service. */
   readonly socket: string;
   /** Loopback address with the same routes as the socket. */
@@ -35,6 +38,11 @@ export const networks: ConfigKind<readonly string[]> = {
   parse: (value) =>
     Array.isArray(value) && value.length <= limits.trustedProxies && value.every(isNetwork) ? value : undefined,
   accepts: `must be a list of at most ${limits.trustedProxies} addresses and networks, for example [10.0.0.5, 10.1.0.0/16]`,
+};
+
+const hostIds: ConfigKind<readonly string[]> = {
+  parse: (value) => (Array.isArray(value) && value.every((id) => id === '*' || isHostId(id)) ? value : undefined),
+  accepts: 'must be a list of host ids, or ["*"] for every host',
 };
 
 export const socketPath: ConfigKind<string> = {
@@ -91,6 +99,14 @@ export const serviceTable = {
     about: 'Addresses and networks of proxies whose X-Forwarded-For header names the caller.',
     example: '[127.0.0.1, 10.1.0.0/16]',
   },
+  allowedHosts: {
+    key: 'allowed_hosts',
+    kind: hostIds,
+    about:
+      'Hosts that pass the check call with their host token, without the shared token; none by default. "*" allows every host.',
+    example: '[web-1, web-2]',
+    isAlternative: true,
+  },
   socket: {
     key: 'socket',
     kind: socketPath,
@@ -123,7 +139,17 @@ export function problemsOfService(
 
 export function serviceOf(
   name: string,
-  { probeUrl, probeUser, probeIdentityPath, header, accessLog, trustedProxies, socket, listen }: Partial<ServiceConfig>,
+  {
+    probeUrl,
+    probeUser,
+    probeIdentityPath,
+    header,
+    accessLog,
+    trustedProxies,
+    allowedHosts,
+    socket,
+    listen,
+  }: Partial<ServiceConfig>,
 ): ServiceConfig | undefined {
   if (probeUrl === undefined) return undefined;
   return {
@@ -133,6 +159,7 @@ export function serviceOf(
     header: header ?? DEFAULT_HEADER,
     ...(accessLog === undefined ? {} : { accessLog }),
     trustedProxies: trustedProxies ?? [],
+    ...(allowedHosts === undefined ? {} : { allowedHosts }),
     socket: socket ?? `${SOCKET_DIRECTORY}/${name}.sock`,
     ...(listen === undefined ? {} : { listen }),
   };

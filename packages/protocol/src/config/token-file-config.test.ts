@@ -174,7 +174,11 @@ describe('token files of an agent', () => {
     [
       'an unknown key',
       `${web}    color: red\n`,
-      [expect.stringContaining('agent.yaml:5: token_files.color: unknown; valid keys are access_log, drain_command,')],
+      [
+        expect.stringContaining(
+          'agent.yaml:5: token_files.color: unknown; valid keys are access_log, allowed_hosts, drain_command,',
+        ),
+      ],
     ],
     [
       'an invalid variable name',
