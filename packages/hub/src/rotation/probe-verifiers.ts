@@ -5,6 +5,7 @@
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
 import { encodeToken, verifierId } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
 import type { Phase, Probe, Rotation } from '@rollcall/core/rotation';
 import type { Hub, HubData, HubMemory, HubPorts } from '../hub.ts';
 import { REPLICA } from '../secrets/evidence.ts';
@@ -17,8 +18,8 @@ import { probedPhaseOf, probedRevisionOf, probeOfReplica } from './probe-results
 const probedPhases: ReadonlySet<Phase> = new Set(['accept', 'disable', 'withdrawing']);
 
 /**
- * Passed probes are not repeated, and failed ones are retried with backoff. An unresponsive verifier blocks only this
- * secret's rotation.
+ * Passed probes are not repeated, and failed ones are retried with backoff. One call starts probes only for a limited time,
+ * so that unresponsive verifiers delay the rotations of other secrets only briefly.
  */
 export async function probeVerifiers(hub: Hub, rotation: Rotation, signal: AbortSignal): Promise<void> {
   if (!probedPhases.has(rotation.phase)) return;
@@ -29,8 +30,14 @@ export async function probeVerifiers(hub: Hub, rotation: Rotation, signal: Abort
     ...(await hostTargets(hub, rotation)),
   ];
   const due = targets.filter(({ participant, state }) => isDue(hub, rotation, participant, state));
+  const retryAt = ({ participant, state }: Target) =>
+    Math.max(0, hub.probes.retryAt(rotation.secret, participant, state));
+  // Verifiers that have not failed come first, or retries could use up every call.
+  due.sort((a, b) => retryAt(a) - retryAt(b));
+  const untilMs = hub.clock.monotonic() + limits.probeTimeoutMs;
+  const mayContinue = () => !signal.aborted && hub.clock.monotonic() < untilMs;
   const work = async (): Promise<void> => {
-    for (let next = due.shift(); next !== undefined && !signal.aborted; next = due.shift()) {
+    for (let next = due.shift(); next !== undefined && mayContinue(); next = due.shift()) {
       await probeOne(hub, rotation, values, next);
     }
   };

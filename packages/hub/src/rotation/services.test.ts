@@ -439,6 +439,31 @@ describe('a verifier without an agent', () => {
     expect(probe.mock.calls.length > 0).toBe(isSent);
   });
 
+  it('that hangs does not keep the hub from other work, or from the verifiers after it', async () => {
+    for (let n = 0; n < 40; n += 1) {
+      await changeVerifiers(
+        hub,
+        'fleet',
+        { add: { ...billing, name: `v${n}`, url: `https://v${n}.example/` } },
+        operator,
+      );
+    }
+    const asked = new Set<string>();
+    vi.spyOn(hub.ask, 'url').mockImplementation(async ({ url }) => {
+      asked.add(url);
+      await hub.wall.advance(limits.probeTimeoutMs);
+      throw new Error('no answer');
+    });
+    await start();
+    await stepRotations(hub);
+    const observe = () => observeRotations(hub, new AbortController().signal);
+    await observe();
+    expect(asked.size).toBeGreaterThan(0);
+    expect(asked.size).toBeLessThanOrEqual(16);
+    for (let pass = 0; pass < 40; pass += 1) await observe();
+    expect(asked.size).toBe(40);
+  });
+
   it('is in the audit log without the query of its URL, which may have a secret', async () => {
     await add('https://billing.example/nodes?key=private');
     const entries = JSON.stringify(await hub.db.selectFrom('audit').selectAll().execute());

@@ -2,12 +2,13 @@
 import { request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import { RollcallError } from '@rollcall/core/errors';
-import { deriveHostKeys, encodeToken, parseVerifierUrl } from '@rollcall/core/keys';
+import { deriveHostKeys, encodeToken } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { commandVersions, judgeProbeStatus } from '@rollcall/core/rotation';
+import { commandVersions } from '@rollcall/core/rotation';
 import { agentRoutes, ownAddress, parseListenAddress, routes } from '@rollcall/protocol';
 import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import { judgeHubSpki, presentedChain } from '@rollcall/x509';
+import { askUrl } from '../adapters/ask-url.ts';
 import type { HostClient } from '../certificates/host-client.ts';
 import type { Hub, HubMemory, HubSigning } from '../hub.ts';
 import { masterOf } from '../registry/registry.ts';
@@ -103,34 +104,5 @@ function askReplica(
         }
       }),
     );
-  });
-}
-
-/** Verifies the certificate and follows no redirect, so the token goes only to the declared URL. */
-export async function askUrl(
-  target: Parameters<AskVerifier['url']>[0],
-  token: string,
-): Promise<'accepted' | 'refused'> {
-  const url = parseVerifierUrl(target.url);
-  const value = target.header.toLowerCase() === 'authorization' ? `Bearer ${token}` : token;
-  return new Promise((resolve, reject) => {
-    const asked = request(url, {
-      headers: { [target.header]: value, 'user-agent': 'rollcall-probe' },
-      agent: false,
-      timeout: limits.probeTimeoutMs,
-    });
-    asked.once('response', (response) => {
-      response.resume();
-      const { statusCode: status = 0 } = response;
-      const verdict = judgeProbeStatus(status);
-      if (verdict === null) reject(new RollcallError('verifier_answer_unusable', { status }));
-      else resolve(verdict);
-    });
-    asked.once('timeout', () => asked.destroy(new RollcallError('verifier_unreachable')));
-    refuseUpgrade(asked);
-    asked.on('error', (cause) => {
-      reject(cause instanceof RollcallError ? cause : new RollcallError('verifier_unreachable', {}, { cause }));
-    });
-    asked.end();
   });
 }

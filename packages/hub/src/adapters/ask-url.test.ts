@@ -7,7 +7,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { createAuthority, issueCertificate } from '@rollcall/x509';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { codeOf, DAY_MS, HOUR_MS } from '../hub.fixture.ts';
-import { askUrl } from './ask-verifiers.ts';
+import { askUrl } from './ask-url.ts';
 
 const generateKeyPair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const common = { commonName: 'billing', random: (n: number) => randomBytes(n), nowMs: Date.now() };
@@ -31,7 +31,10 @@ beforeAll(async () => {
   const key = privateKey.export({ format: 'pem', type: 'pkcs8' });
   server = createServer({ key, cert: leaf.certificatePem }, (request, response) => {
     headers = request.headers;
-    response.writeHead(Number(request.url?.slice(1)), { location: '/200' }).end();
+    if (request.url === '/102') {
+      const timer = setInterval(() => response.writeProcessing(), 100);
+      response.once('close', () => clearInterval(timer));
+    } else response.writeHead(Number(request.url?.slice(1)), { location: '/200' }).end();
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -73,6 +76,10 @@ describe('a verifier without an agent', () => {
     setDefaultCACertificates(systemRoots);
     expect(await codeOf(ask(200))).toBe('verifier_unreachable');
     expect(headers).toEqual({});
+  });
+
+  it('that only sends interim responses is unreachable', { timeout: 20_000 }, async () => {
+    expect(await codeOf(ask(102))).toBe('verifier_unreachable');
   });
 
   it('that does not answer is unreachable', async () => {
