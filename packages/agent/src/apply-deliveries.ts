@@ -87,7 +87,7 @@ function refusalLine(secret: string, { reason, times }: Refusal, what: unknown):
   return {
     type: 'log',
     level: times >= limits.refusalsBeforeError ? 'error' : 'warn',
-    message: 'a delivery was refused and not applied',
+    message: 'the agent rejected a delivery and keeps its current secrets; see `rollcall agent status`',
     fields: { code: reason, of: secret, times, ...(typeof what === 'string' ? { what } : {}) },
   };
 }

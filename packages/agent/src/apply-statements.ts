@@ -60,7 +60,7 @@ export function applyStatements(
       logs.push({
         type: 'log',
         level: 'warn',
-        message: 'rejected a statement from the hub',
+        message: 'the agent rejected a signed statement from the hub; look up the code in docs/reference/errors.md',
         fields: { code: error.code },
       });
     }

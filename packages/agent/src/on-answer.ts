@@ -227,7 +227,7 @@ function certificatesAfter(
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     const fields = { code: error.code, cause: String(error.details['reason'] ?? '') };
-    const message = 'rejected the certificate in the join response';
+    const message = 'the agent rejected the certificate in the join response; see `rollcall agent status`';
     return { certificates: kept, logs: [{ type: 'log', level: 'error', message, fields }] };
   }
 }

@@ -92,7 +92,10 @@ export function onKeyProofFailure(before: AgentState, now: Moment, code: ErrorCo
   const { memory } = requestOf(before);
   const failures = memory.failures + 1;
   const nextAtMs = now.monotonicMs + waitMs(failures, undefined, now);
-  const message = memory.purpose === 'recovery' ? 'failed to recover' : 'failed to rotate the host key';
+  const message =
+    memory.purpose === 'recovery'
+      ? 'the agent could not recover its credentials; retrying'
+      : 'failed to rotate the host key';
   const state = { ...before, keyProof: { ...memory, failures, nextAtMs, problem: code } };
   return wait(state, now.monotonicMs + waitMs(1, undefined, now), [
     { type: 'log', level: 'warn', message, fields: { code, hint: errorTable[code].hint, cause, failures } },

@@ -25,7 +25,7 @@ export const agentRows = {
   hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and its load.', 'retry'],
   hub_failed: [502, 1, 'The hub reported a failure of its own, such as a full disk.', 'The problem is on the hub, not on this host. Run `rollcall hub status` on the hub\'s machine, and read the hub\'s log.', 'retry'],
   pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or see `rollcall pin accept-first-use --help`.'],
-  pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. Approve the key there, or let the host rejoin.'],
+  pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. If you reinstalled or restored this host, or reset its key, approve the key there. Otherwise a copy of its disk may have replaced the pin: evict the host and rotate its shared tokens.'],
   pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
 
   // --- Agent: listener and services

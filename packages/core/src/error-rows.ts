@@ -88,7 +88,7 @@ export const rows = {
   // --- Pins
   malformed_fingerprint: [400, 2, 'Incomplete fingerprint.', 'Give all 64 lowercase hex digits, as `rollcall agent status` prints them on the host.'],
   fingerprint_mistyped: [409, 3, 'The fingerprint differs slightly from one that the host published.', 'Copy the whole fingerprint from `rollcall agent status` on the host.'],
-  fingerprint_mismatch: [409, 3, 'The pinned key has a different fingerprint.', 'Compare `rollcall pin show HOST` with `rollcall agent status` on the host. If they differ, the pinned key may be an attacker\'s. Replace it: `rollcall pin approve HOST --fingerprint FINGERPRINT`.'],
+  fingerprint_mismatch: [409, 3, 'The pinned key has a different fingerprint.', 'Compare `rollcall pin show HOST` with `rollcall agent status` on the host. If they differ, the pinned key may be an attacker\'s. Replace it: `rollcall pin approve HOST --fingerprint FINGERPRINT`. Then rotate the shared tokens of the host with --reason leak.'],
   pin_unchanged: [409, 3, 'This key is already pinned.', 'There is nothing to approve. Confirm a key that was pinned on first use with `rollcall pin confirm HOST --fingerprint FINGERPRINT`.'],
   pin_unconfirmed: [409, 3, 'The host\'s key was pinned on first use and is not confirmed.', 'Compare the fingerprint on the host, then run `rollcall pin confirm HOST --fingerprint FINGERPRINT`.'],
   host_key_frozen: [409, 3, 'The host key cannot change, because the host\'s disk was copied or restored.', 'On the hub, `rollcall pin show HOST` lists the next steps.'],

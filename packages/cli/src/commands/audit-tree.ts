@@ -78,7 +78,7 @@ const verify = defineVerb<{ readonly after?: string }>({
   usage: 'verify <export> [host-status...]',
   summary: 'Verify an export offline',
   details:
-    'Needs --hub-root-file, and no hub. Only the audit checkpoints of hosts show that the hub itself has not rewritten the log: add files with the output of `rollcall agent status --json`.',
+    'Needs --hub-root-file, and no hub. To check that the hub itself has not rewritten the log, also pass the output of `rollcall agent status --json` from some hosts.',
   examples: ['rollcall audit verify audit.jsonl web-1.json --hub-root-file hub-root.json'],
   options: [{ flags: '--after <seq>', description: 'accept an export that was made with this --after' }],
   run: async (context, [file = '', ...statusFiles], options) => {

@@ -105,7 +105,7 @@ const evict = defineVerb<YesOptions & { readonly ban?: boolean }>({
   usage: 'evict <host>',
   summary: 'Revoke all credentials of a host',
   details:
-    'Takes effect immediately, and deletes the pinned key. The host stays in the registry, and needs a new join token to return. So do hosts that share its join token and have not joined yet.',
+    'The hub refuses the host at once, and deletes the pinned key. Your programs still accept its shared tokens until you rotate them, and its certificates until they expire. The host stays in the registry, and needs a new join token to return. So do hosts that share its join token and have not joined yet.',
   examples: ['rollcall host evict agent-7', 'rollcall host evict agent-7 --ban --yes'],
   options: [{ flags: '--ban', description: 'also prevent the host from rejoining' }, yesOption],
   run: async (context, [id], options) => {

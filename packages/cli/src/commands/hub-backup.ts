@@ -83,7 +83,7 @@ function listLosses({ lost, lostAuditRecords }: Restored): string[] {
   if (lost === null) {
     return [
       ...losses,
-      `There is no readable trust record. Hosts that were evicted since are accepted again: evict them. ${advice}`,
+      `There is no readable trust record. The hub accepts hosts that you evicted after the backup: evict them again. ${advice}`,
       'Revoked operator tokens are valid again. Check `rollcall operator list`.',
     ];
   }

@@ -48,7 +48,7 @@ const unassign = defineVerb({
     const lines = [
       `${body.identity} is not assigned to ${body.hosts.length === 1 ? 'this host' : 'these hosts'} now.`,
       last === undefined
-        ? 'No certificate for it was valid there.'
+        ? 'These hosts had no valid certificate for this identity.'
         : `Each agent deletes its key after the next heartbeat. A copy of a key stays valid until ${last}.`,
     ];
     return { json: answer, text: lines.flatMap((line) => wrap(line, context.view.width)) };

@@ -120,6 +120,10 @@ function adviceOn(host: string, view: View): string[] {
       'The new key belongs to a reinstalled host or to an attacker. To find out, run `rollcall agent status` on the host and compare the fingerprints.',
       view.width,
     ),
+    ...wrap(
+      'If you did not reinstall or restore the host, or reset its key, a copy of its disk may have replaced the pin. Then evict the host and rotate its shared tokens.',
+      view.width,
+    ),
     'If the host has the new key, approve it with the full fingerprint:',
     `  rollcall pin approve ${host} --fingerprint FULL`,
     'Otherwise, reject it:',

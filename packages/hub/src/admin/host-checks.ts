@@ -42,7 +42,7 @@ export async function checkHosts(hub: HubData & HubMemory) {
     ...check(
       'hosts_ahead',
       [...new Set([...ahead.values()].flat())],
-      `Newer tokens of ${listNames([...ahead.keys()])} than the hub knows are reported by`,
+      `These hosts report newer versions of ${listNames([...ahead.keys()])} than the hub knows:`,
       next,
     ),
     ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),

@@ -103,7 +103,7 @@ function judgeOfflineKey({ offlineKey, certificateRoot, offlineKeyPath }: Observ
   if (about === undefined) return [];
   const word = paths.map(shellWord).join(' ');
   const text =
-    'The offline root key is still on this machine. Anyone who has it can create a hub that every host trusts.';
+    'The offline root key is still on this machine. Anyone who has it can create a hub that every host trusts. Store two offline copies before you delete it: you cannot replace this key.';
   return [
     {
       code: 'offline_key_present',

@@ -154,7 +154,7 @@ async function checkTrustRecord({ db, trust: { problem, writeFailure } }: HubDat
   // The `database` check reports a database that does not answer.
   const missing = await listMissingTriggers(db).catch(() => []);
   if (missing.length > 0) {
-    const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema. Then restore a backup into a new database.`;
+    const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema. Then restore a backup from before that change into a new database. Add --backup-only, because the checkpoint contains the changed rows.`;
     return { code, ok: false, hint, isWarning: true };
   }
   const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, planned rotations wait, and restoring an older database undoes new bans.`;
@@ -164,7 +164,8 @@ async function checkTrustRecord({ db, trust: { problem, writeFailure } }: HubDat
 const trustProblems: Readonly<Record<TrustProblem, string>> = {
   behind: 'The database is older than the trust record, because of a restore or a failover.',
   missing: 'The trust record is missing, so the hub cannot tell whether its database was restored from a copy.',
-  unreadable: 'The trust record cannot be read, so the hub cannot tell whether its database was restored from a copy.',
+  unreadable:
+    'The trust record cannot be read, so the hub cannot tell whether its database was restored from a copy. If you replaced the key-encryption key, do not accept: stop the hub and repeat `rollcall hub rotate-kek`.',
 };
 
 function checkCheckpoint(failure: string | null): HubCheck {

@@ -81,7 +81,7 @@ function assertNewKey({ paths }: HubStorage, { from, to }: KeyChange, file: stri
   if (from.fingerprint === to.fingerprint) throw refused('both files contain the same key', hint);
   const sample = new Uint8Array();
   if (!equalBytes(from.digest(sample), to.digest(sample)))
-    throw refused('this command did not create the new key for this hub', hint);
+    throw refused('the new key file was not created by `rollcall hub rotate-kek` for this hub', hint);
 }
 
 async function rotateDatabase({ database, clock }: HubStorage, tx: Tx, keys: KeyChange): Promise<number> {

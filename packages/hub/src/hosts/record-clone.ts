@@ -21,7 +21,7 @@ export async function recordClone(
   const now = hub.clock.monotonic();
   if (entry.cloneAlertedAt !== null && now - entry.cloneAlertedAt < limits.cloneAlertMs) return;
   entry.cloneAlertedAt = now;
-  hub.log.warn('two agent instances alternate under the same host identity', {
+  hub.log.warn('two agents use the same host identity; check that both addresses are yours', {
     host: entry.id,
     ...addresses,
   });

@@ -101,7 +101,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       writeFailure = null;
     } catch (error) {
       const { code = 'internal' } = error as { readonly code?: string };
-      if (writeFailure === null) log.error('the trust record cannot be written', { code });
+      if (writeFailure === null)
+        log.error('the hub cannot write its trust record; check the disk, owner and mode of the file', { code });
       writeFailure = code;
     }
   };
