@@ -118,7 +118,8 @@ const assign = defineVerb({
 const unassign = defineVerb({
   usage: 'unassign <secret> <host...>',
   summary: 'Remove a shared token from hosts or callers',
-  details: 'Hosts delete the token after their next heartbeat.',
+  details:
+    'Hosts delete the token after their next heartbeat. The token stays valid: if you do not trust a host, also rotate it.',
   examples: ['rollcall secret unassign fleet-token agent-7'],
   run: (context, [name, ...usedBy]) => changeParticipants(context, name, { remove: usedBy.map(parseParticipant) }),
 });

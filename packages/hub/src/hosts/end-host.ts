@@ -15,6 +15,7 @@ import { deleteInventory, writeCeilings } from '../registry/inventories.ts';
 import { refresh } from '../registry/refresh.ts';
 import { withdrawToken } from '../rotation/issue-assignments.ts';
 import { heldSecrets } from '../rotation/known-master.ts';
+import { findAssignments } from '../secrets/assignments.ts';
 import { listMasterVersions } from '../secrets/master-versions.ts';
 import { listTokensOf, removeParticipant } from '../secrets/participants.ts';
 import { findRunning, updateRotation } from '../secrets/rotations.ts';
@@ -65,7 +66,7 @@ async function end(
   decide: (tx: Tx, found: RepairedHost) => Promise<HostRecord>,
 ): Promise<HostChangeAnswer> {
   const { after, held, unrevocable, revoked } = await transact(hub.db, async (tx) => {
-    const tokens = await listTokensOf(tx, hub.vault, id);
+    const tokens = await listKnownTokens(hub, tx, id);
     // An operator must be able to remove a host whose rows are damaged.
     const host = await decide(tx, await repairRows(hub, tx, id));
     const ended: HostRecord = {
@@ -103,6 +104,13 @@ async function end(
     ...unrevocable,
     ...revoked,
   };
+}
+
+/** Includes tokens that were unassigned, because a stolen or compromised host does not delete them. */
+async function listKnownTokens({ vault }: HubData, tx: Tx, id: string): Promise<readonly string[]> {
+  const delivered = (await findAssignments(tx, vault, id)).map(({ secret }) => secret);
+  const names = new Set([...(await listTokensOf(tx, vault, id)), ...delivered]);
+  return [...names].filter((name) => name !== MASTER).sort();
 }
 
 /**

@@ -6,7 +6,7 @@ import { evictHost, removeHost } from '../hosts/end-host.ts';
 import { importHosts } from '../hosts/import-hosts.ts';
 import { showHost } from '../hosts/show-host.ts';
 import { createTestHub, DAY_MS, operator, type TestHub } from '../hub.fixture.ts';
-import { createSecret } from './create-secret.ts';
+import { changeParticipants, createSecret } from './create-secret.ts';
 import { retireRotation } from './retire.ts';
 import { rotateSecret } from './rotation.fixture.ts';
 import { showReadiness } from './show-rotation.ts';
@@ -14,6 +14,15 @@ import { showReadiness } from './show-rotation.ts';
 const start = (hub: TestHub) => rotateSecret(hub, { reason: 'leak', deadlineMs: hub.clock.now() + DAY_MS });
 const evict = async (hub: TestHub, id: string) => (await evictHost(hub, id, false, operator)).heldSecrets;
 const holding = async (hub: TestHub) => (await showReadiness(hub, [])).hostsHoldingMaster;
+
+it('eviction names a shared token that was unassigned, but none that the host never had', async () => {
+  const hub = await createTestHub();
+  await joinNew(hub, 'agent-1');
+  await joinNew(hub, 'agent-2');
+  await createSecret(hub, { name: 'pay', usedBy: ['agent-1'] }, operator);
+  await changeParticipants(hub, 'pay', { remove: ['agent-1'] }, operator);
+  expect([await evict(hub, 'agent-1'), await evict(hub, 'agent-2')]).toEqual([['pay'], []]);
+});
 
 describe('a host that existed before Rollcall', () => {
   it('knows the master key, which eviction reports and readiness counts', async () => {
