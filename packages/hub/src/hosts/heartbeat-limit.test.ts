@@ -1,6 +1,8 @@
 import { limits } from '@rollcall/core/limits';
 import { describe, expect, it } from 'vitest';
-import { createHeartbeatLimit, createUnlistedHeartbeatLimit } from './heartbeat-limit.ts';
+import type { Sender } from '../auth/authenticate.ts';
+import { createEntry } from '../registry/host-entry.ts';
+import { createHeartbeatLimit, createSenderLimit, createUnlistedHeartbeatLimit } from './heartbeat-limit.ts';
 
 /** Counts how many of `tries` simultaneous requests are accepted. */
 function passed(tries: number, take: (turn: number) => number): number {
@@ -21,6 +23,15 @@ describe('the heartbeats of a host', () => {
     expect(limit.take(y, 'one', HOME, 1_000)).toBe(0);
     // Each auth method has its own limit.
     expect(createHeartbeatLimit().take(x, 'one', HOME, 1_000)).toBe(0);
+  });
+
+  it('with its certificate are not limited by an attacker who has its token and instance id', () => {
+    const entry = createEntry('web-1');
+    const limit = createSenderLimit({ get: () => entry });
+    const attacker = { authMethod: 'host-token', entry, version: 1, certificate: null } as Sender;
+    const agent = { ...attacker, authMethod: 'mtls', certificate: { incarnation: entry.incarnation } } as Sender;
+    expect(passed(1_000, () => limit(attacker, 'one', HOME, 0))).toBe(limits.heartbeatsBurst);
+    expect(passed(1_000, () => limit(agent, 'one', HOME, 0))).toBe(limits.heartbeatsBurst);
   });
 
   it('are accepted during an hour-long flood from an attacker with its host token', () => {

@@ -7,6 +7,7 @@
 import { limits } from '@rollcall/core/limits';
 import { networkOf } from '@rollcall/protocol';
 import type { Sender } from '../auth/authenticate.ts';
+import { isOwnCertificate } from '../auth/strongest-credential.ts';
 import {
   admitNewClient,
   assignSlot,
@@ -26,11 +27,15 @@ export type SenderLimit = (sender: Sender, instance: string, from: string, nowMs
  * Each credential type has a separate limit, so an attacker with a weak credential cannot exhaust the agent's budget.
  */
 export function createSenderLimit(registry: Pick<Registry, 'get'>): SenderLimit {
-  const [derived, random, shared] = [createHeartbeatLimit(inEntries), createHeartbeatLimit(), createHeartbeatLimit()];
+  const certificate = createHeartbeatLimit(inEntries('certificateBudget'));
+  const derived = createHeartbeatLimit(inEntries('tokenBudget'));
+  const [random, shared] = [createHeartbeatLimit(), createHeartbeatLimit()];
   const unlisted = createUnlistedHeartbeatLimit();
   return (sender, instance, from, nowMs) => {
     if (sender.authMethod !== 'shared-token') {
-      return (sender.version === null ? random : derived).take(sender.entry, instance, from, nowMs);
+      const ofToken = sender.version === null ? random : derived;
+      const limit = isOwnCertificate(sender.entry, sender.certificate) ? certificate : ofToken;
+      return limit.take(sender.entry, instance, from, nowMs);
     }
     const { declaredHost } = sender;
     const entry = declaredHost === null ? undefined : registry.get(declaredHost);
@@ -71,13 +76,15 @@ interface Budgets<Host> {
   set(host: Host, budget: HeartbeatBudget): void;
 }
 
-/** Nearly every host uses its derived token, and a `WeakMap` of a whole fleet is slow to read and to collect. */
-const inEntries: Budgets<HostEntry> = {
-  get: (entry) => entry.budget,
-  set: (entry, budget) => {
-    entry.budget = budget;
-  },
-};
+/** For credentials that nearly every host uses, because a `WeakMap` of a whole fleet is slow to read and to collect. */
+function inEntries(field: 'tokenBudget' | 'certificateBudget'): Budgets<HostEntry> {
+  return {
+    get: (entry) => entry[field],
+    set: (entry, budget) => {
+      entry[field] = budget;
+    },
+  };
+}
 
 /** The budget of a removed host is garbage collected with its entry. */
 export function createHeartbeatLimit<Host extends object>(byHost: Budgets<Host> = new WeakMap()): HeartbeatLimit<Host> {

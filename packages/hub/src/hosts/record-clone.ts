@@ -6,10 +6,7 @@ import { transact } from '../database/transaction.ts';
 import type { HubData, HubPorts } from '../hub.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 
-export async function recordClone(
-  hub: HubData & HubPorts,
-  { sender, body, from, time }: ReceivedHeartbeat,
-): Promise<void> {
+export async function recordClone(hub: HubData & HubPorts, { sender, from, time }: ReceivedHeartbeat): Promise<void> {
   const { entry } = sender;
   // The registry follows the agent that started last, so a heartbeat that reveals a clone comes from the earlier one.
   // An agent with an outdated master key version is never followed, so the order of the starts is unknown then.
@@ -32,7 +29,8 @@ export async function recordClone(
       action: 'host.cloned',
       target: entry.id,
       outcome: 'refused',
-      details: { instance: body.instance, ...addresses },
+      // Without the instance id, with which a reader could use up the rate limit of the real agent.
+      details: addresses,
     }),
   );
 }

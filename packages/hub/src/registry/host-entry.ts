@@ -101,8 +101,9 @@ export interface HostLiveness {
   /** The hub's next TLS key, as the host last reported it. */
   nextSpki: string | undefined;
   usedVersions: UsedVersions | undefined;
-  /** The rate limit for heartbeats with the host's derived token. */
-  budget: HeartbeatBudget | undefined;
+  /** The rate limits for heartbeats with only the host's derived token, and with its certificate. */
+  tokenBudget: HeartbeatBudget | undefined;
+  certificateBudget: HeartbeatBudget | undefined;
 }
 
 export interface PeerCertificate extends ClientCertificate {
@@ -206,7 +207,8 @@ export function createEntry(id: string): HostEntry {
     cloneAlertedAt: null,
     tokenReuseAlertedAt: null,
     refusals: NONE,
-    budget: undefined,
+    tokenBudget: undefined,
+    certificateBudget: undefined,
   };
 }
 
