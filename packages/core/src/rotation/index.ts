@@ -111,7 +111,7 @@ export {
   type RotationTerms,
   type Side,
 } from './phases.ts';
-export { possiblyAccepted } from './possibly-accepted.ts';
+export { mayHaveReverted, possiblyAccepted } from './possibly-accepted.ts';
 export { isTrustedListener } from './probe-listener.ts';
 export { judgeProbeStatus } from './probe-status.ts';
 export { type HostProblemCode, type HubCheck, type Readiness, type ReadinessProblem, readiness } from './readiness.ts';

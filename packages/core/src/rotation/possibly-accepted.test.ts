@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type AcceptanceReport, possiblyAccepted } from './possibly-accepted.ts';
+import { type AcceptanceReport, mayHaveReverted, possiblyAccepted } from './possibly-accepted.ts';
 
 const wanted = { epoch: 1, revision: 6, accept: [2] };
 const confirmed: AcceptanceReport = { held: wanted, reloadedRevisions: [6, 6], probes: [] };
@@ -15,6 +15,17 @@ it.each<[string, Partial<AcceptanceReport>, number[]]>([
   ['only an earlier probe found the version', { probes: [{ revision: 4, accepts: [2, 1] }] }, [2]],
 ])('after version 1 is withdrawn and %s', (_, changes, versions) => {
   expect(possiblyAccepted([1, 2], wanted, { ...confirmed, ...changes })).toEqual(versions);
+});
+
+it.each([
+  ['has what it confirmed', { epoch: 1, revision: 5 }, [null], false],
+  ['has an earlier revision than it confirmed', { epoch: 1, revision: 4 }, [], true],
+  ['has lost its assignment', undefined, [], true],
+  ['still has a revision of an earlier epoch', { epoch: 0, revision: 4 }, [], false],
+  ['has a token file that someone changed', wanted, [null, 'token_file_drifted'], true],
+  ['cannot write a token file', wanted, ['token_file_disk_full'], false],
+])('a host that %s', (_, held, problems, expected) => {
+  expect(mayHaveReverted({ ...wanted, ackedRevision: 5 }, held, problems)).toBe(expected);
 });
 
 it('counts a version that the host has not confirmed receiving', () => {

@@ -13,6 +13,16 @@ export interface AcceptanceReport {
   readonly probes: readonly { readonly revision: number; readonly accepts: readonly number[] }[];
 }
 
+/** Whether the host may have returned to an earlier assignment, as after the restore of its state or a token file. */
+export function mayHaveReverted(
+  wanted: Revision & { readonly ackedRevision: number },
+  held: Revision | undefined,
+  fileProblems: readonly (string | null)[],
+): boolean {
+  if (fileProblems.includes('token_file_drifted') || fileProblems.includes('token_file_in_the_way')) return true;
+  return (held?.epoch ?? wanted.epoch) === wanted.epoch && (held?.revision ?? 0) < wanted.ackedRevision;
+}
+
 /**
  * A version counts from when the hub offers it, because the host may go offline before it confirms the delivery. It
  * stops counting when the agent and all token files have an assignment without it, unless a probe shows otherwise.

@@ -2,7 +2,7 @@
 
 import { decodeHex } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
-import { type HubTime, isAheadOf, possiblyAccepted, serviceId } from '@rollcall/core/rotation';
+import { type HubTime, isAheadOf, mayHaveReverted, possiblyAccepted, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { HeartbeatBody, ProbeReport, TokenReport } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../auth/authenticate.ts';
@@ -61,8 +61,18 @@ function followAccepted(hub: HubMemory, entry: HostTrust, { held }: HeartbeatBod
     const { secret, wanted } = assignment;
     const files = report.tokenFiles.filter((file) => file.secret === secret);
     if (secret === MASTER || (report.listener === null && files.length === 0)) return [];
-    const before = versionsOnHost(hub, entry, assignment);
-    if (wanted === undefined) return [{ secret, versions: before }];
+    const recorded = versionsOnHost(hub, entry, assignment);
+    if (wanted === undefined) return [{ secret, versions: recorded }];
+    // The hub cannot tell which earlier versions such a host has, so it names the newest.
+    const isReverted = mayHaveReverted(
+      wanted,
+      held[secret],
+      files.map(({ problem }) => problem),
+    );
+    const withdrawn = hub.secrets
+      .versions(secret)
+      .flatMap(({ version }) => (wanted.accept.includes(version) ? [] : version));
+    const before = isReverted && withdrawn.length > 0 ? [...recorded, Math.max(...withdrawn)] : recorded;
     const reloadedRevisions = files.map(({ problem, reloadedRevision }) =>
       isDrop(wanted) && problem === 'token_file_dropped' ? wanted.revision : reloadedRevision,
     );

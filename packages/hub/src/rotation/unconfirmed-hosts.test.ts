@@ -79,6 +79,17 @@ it('names each verifier until it has applied the withdrawal and reloaded its tok
   expect(await unconfirmed()).toEqual([]);
 });
 
+it('names a host again while its state or a token file is older than it confirmed', async () => {
+  await passDeadline();
+  for (const host of [a, b]) await confirm(host);
+  expect(await unconfirmed()).toEqual([]);
+  await beat(a, 'token_file_drifted');
+  await b.heartbeat(hub, { body: { listener, held: { fleet: { epoch: 1, revision: 1 } } }, lost: true });
+  expect(await unconfirmed()).toEqual(['1: a,b']);
+  for (const host of [a, b]) await confirm(host);
+  expect(await unconfirmed()).toEqual([]);
+});
+
 it('keeps an offline host during the next rotation, and on another replica', async () => {
   await passDeadline();
   await confirm(a);
