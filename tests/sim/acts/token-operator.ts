@@ -123,7 +123,7 @@ const acts: readonly TokenAct[] = [
     perform: async ({ world, tokens: { dice }, secret, running }, hub) => {
       const deadlineMs = hub.clock.now() + world.knobs.heartbeatMs * dice.between(8, 48);
       const input = { secret, reason: 'leak', deadlineMs, overwrite: true } as const;
-      const { supersedes } = await rotations.start(hub, { ...input, exclude: [] }, operator).catch((error) => {
+      const { supersedes } = await rotations.start(hub, { ...input, exclude: [] }, operator).catch((error: unknown) => {
         if (!isRollcallError(error, 'would_strand')) throw error;
         return rotations.start(hub, { ...input, exclude: error.details['hosts'] as string[] }, operator);
       });

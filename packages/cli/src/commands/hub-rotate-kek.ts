@@ -22,7 +22,7 @@ export const rotateKek: Verb = defineVerb<SettingOptions>({
     const question = `${file} already exists. Anyone who had access to that file may know its key. Use this key?`;
     const confirm = () => context.confirm(question, { yes: options['yes'] === true });
     const result = await hub.rotateHubKek(file, storage, confirm);
-    const { rows, kekFile, newKekFile, oldCopies } = result;
+    const { rows, newKekFile, oldCopies } = result;
     const isFirstReplica = storage.database !== undefined && rows !== null;
     const text = [
       ...(result.usedExistingKey ? [`Used the existing key in ${newKekFile}. No new key was created.`] : []),
@@ -32,7 +32,7 @@ export const rotateKek: Verb = defineVerb<SettingOptions>({
       ...oldCopies.map((copy) => `Delete this earlier copy of the database: ${copy}`),
       '',
       ...(isFirstReplica ? ['On every other replica: copy the new key there, and repeat this command.'] : []),
-      `Next: store a copy of both keys, move the new key to ${kekFile}, start the hub, and take a backup.`,
+      `Next: store a copy of both keys, give the hub the new key, start the hub, and take a backup.`,
     ];
     return { json: result, text };
   },

@@ -32,7 +32,9 @@ describe('a problem', () => {
     expect(format(suspended, other, { ...suspended, names: ['c'] })).toEqual([
       '  a, c',
       '    The host is suspended.',
-      '    Resume it: `rollcall host resume HOST`.',
+      '    If you trust it again, run `rollcall host resume HOST`. Otherwise, evict it,',
+      '    or continue without it:',
+      '    `rollcall rotation exclude master HOST --reason TEXT`.',
       '  b',
       '    The hub is waiting for a heartbeat from this host. Last seen: never.',
       '    Start its agent, or continue without the host:',

@@ -12,7 +12,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The host has not joined yet.',
     'Start its agent with the join token, or remove the host: `rollcall host remove HOST`.',
   ],
-  host_suspended: ['The host is suspended.', 'Resume it: `rollcall host resume HOST`.'],
+  host_suspended: [
+    'The host is suspended.',
+    'If you trust it again, run `rollcall host resume HOST`. Otherwise, evict it, or continue without it: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
+  ],
   host_key_missing: [
     'The hub has no pinned key for this host, so it cannot deliver anything.',
     'Rejoin the host: `rollcall host rejoin HOST`.',
