@@ -41,7 +41,7 @@ export function watchLease(clock: Pick<Clock, 'monotonic' | 'after'>, log: Pick<
     if (state !== last.state || fencingNumber !== last.fencingNumber) {
       if (state === 'held') log.info('acquired the lease', { fencingNumber });
       else
-        log.warn('lost the lease, because the hub did not renew it in time; run `rollcall agent status`', {
+        log.warn('the host lost the lease, because the hub did not renew it in time; run `rollcall agent status`', {
           fencingNumber,
         });
     }

@@ -106,7 +106,8 @@ async function persist({ persist: write, log }: LoopPorts, next: DurableState): 
   } catch (error) {
     // Another agent locked the directory while the disk was unwritable, so this agent must exit.
     if (isRollcallError(error, 'state_locked')) throw error;
-    if (!isRollcallError(error)) log.error('the state could not be encoded or written', { cause: causeOf(error) });
+    if (!isRollcallError(error))
+      log.error('the agent could not encode or write its state; report this as a bug', { cause: causeOf(error) });
     const code = isRollcallError(error, 'disk_full') ? 'disk_full' : 'state_unwritable';
     const cause = isRollcallError(error) ? String(error.details['cause'] ?? error.code) : causeOf(error);
     return { type: 'persist_failed', code, cause };
@@ -128,7 +129,10 @@ async function request(
         cause: String(error.details['reason'] ?? error.details['cause'] ?? ''),
       };
     }
-    log.error('a request to the hub failed with an internal error; the agent retries', { cause: causeOf(error) });
+    log.error(
+      'a request to the hub failed with an internal error; the agent retries; report this as a bug if it repeats',
+      { cause: causeOf(error) },
+    );
     return { type: 'failed', code: 'internal', cause: causeOf(error) };
   }
 }

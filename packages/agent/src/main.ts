@@ -173,7 +173,7 @@ async function serve(at: {
   // The new counter id tells the hub that some requests may not have been counted.
   const loseCounts = (error: unknown): undefined => {
     const code = isRollcallError(error) ? error.code : 'internal';
-    log.warn('cannot keep the request counts across a restart; counting from zero', { code });
+    log.warn('the agent cannot keep the request counts across a restart; check the disk', { code });
   };
   const keptCounters = await takeKeptCounters(place).catch(loseCounts);
   const listener = createHostListener(

@@ -72,7 +72,7 @@ export function onCertificateFailure(
   const level = isOverdue(before, use, now) ? 'error' : 'warn';
   const fields = { use, code, cause, failures, delayMs };
   return wait(state, now.monotonicMs + waitMs(1, undefined, now), [
-    { type: 'log', level, message: 'failed to obtain a certificate', fields },
+    { type: 'log', level, message: 'the agent failed to obtain a certificate; see `rollcall agent status`', fields },
   ]);
 }
 

@@ -95,7 +95,7 @@ export function onKeyProofFailure(before: AgentState, now: Moment, code: ErrorCo
   const message =
     memory.purpose === 'recovery'
       ? 'the agent could not recover its credentials; retrying'
-      : 'failed to rotate the host key';
+      : 'the agent failed to rotate the host key';
   const state = { ...before, keyProof: { ...memory, failures, nextAtMs, problem: code } };
   return wait(state, now.monotonicMs + waitMs(1, undefined, now), [
     { type: 'log', level: 'warn', message, fields: { code, hint: errorTable[code].hint, cause, failures } },

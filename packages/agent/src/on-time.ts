@@ -27,7 +27,12 @@ export function onTime(before: AgentState, now: Moment, body: Uint8Array): TickR
 /** Continues without a delay. If the hub is down, the next request reports that and backs off. */
 export function onTimeFailure(state: AgentState, now: Moment, code: ErrorCode, cause: string): TickResult {
   const level = code === 'unknown_hub_key' || code === 'bad_signature' ? 'warn' : 'debug';
-  const log: LogAction = { type: 'log', level, message: 'could not verify the hub’s time', fields: { code, cause } };
+  const log: LogAction = {
+    type: 'log',
+    level,
+    message: 'the agent could not verify the hub’s time; see `rollcall agent status`',
+    fields: { code, cause },
+  };
   return ask(state, now, [log]);
 }
 

@@ -49,7 +49,7 @@ export function onPersistFailed(
     sentEarly: false,
     refused: refuseUnwritten(before.refused, writing.refusedBefore, writing.secrets, code),
   };
-  const message = 'failed to write the state; keeping the previous state';
+  const message = 'the agent failed to write the state and keeps the previous one; check the disk';
   // A broken disk fails on every heartbeat. Log an error the first time, and whenever a delivery is lost.
   const isKnown = before.diskProblem === code && writing.secrets.length === 0;
   const log: LogAction = { type: 'log', level: isKnown ? 'debug' : 'error', message, fields: { code, cause } };

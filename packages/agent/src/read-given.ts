@@ -85,7 +85,7 @@ function withFile(error: unknown, file: string): unknown {
 export function tolerateAbsent({ absent }: ReadGiven, hasIdentity: boolean, log: Log): void {
   for (const error of absent) {
     if (!hasIdentity) throw error;
-    log.warn('a configured file is missing; continuing because this host already has an identity', {
+    log.warn('a configured file is missing, but this host already has an identity; remove the setting', {
       code: error.code,
       file: String(error.details['file']),
     });

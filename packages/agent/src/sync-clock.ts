@@ -18,6 +18,7 @@ export function createClockSync(
     const options = { environment: { PATH: SYSTEM_PATH }, timeoutMs: limits.clockSyncTimeoutMs, signal };
     const outcome = await processes.run(command, options);
     if (outcome.kind === 'exited' && outcome.status === 0) log.info('ran clock_sync_command');
-    else if (outcome.kind !== 'aborted') log.error('clock_sync_command failed', { code: state, ...outcome });
+    else if (outcome.kind !== 'aborted')
+      log.error('clock_sync_command failed; run it by hand to see why', { code: state, ...outcome });
   };
 }

@@ -100,5 +100,12 @@ function alarmLines(before: Witness, { kept, alarm }: Witness): LogAction[] {
 function resetLines(before: Witness, after: Witness): LogAction[] {
   if (after === before) return [];
   const fields = { formerRecords: before.kept?.size ?? 0, records: after.kept?.size ?? 0 };
-  return [{ type: 'log', level: 'warn', message: 'an operator reset the audit log with the hub root', fields }];
+  return [
+    {
+      type: 'log',
+      level: 'warn',
+      message: 'an operator reset the audit log with the hub root; check that your team signed the reset',
+      fields,
+    },
+  ];
 }

@@ -156,7 +156,9 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
   const failedOver = new Promise<void>((resolve) => {
     onFailover = resolve;
   });
-  void failedOver.then(() => log.warn('the hub is restarting because of a database failover'));
+  void failedOver.then(() =>
+    log.warn('the hub is restarting because of a database failover; check `rollcall hub status` afterward'),
+  );
   const guards = { onFailover, kekFingerprint: vault.fingerprint };
   const { db: opened, close } = await openDatabase(paths.database, { ...options, ...guards, create: false });
   const db = opened.withPlugin(yieldAfterPages);

@@ -125,7 +125,9 @@ export function createHostListener(
   /** Runs one check at a time, so that a listener is never closed while it is being opened. */
   const check = (): Promise<void> => {
     work = work.then(settle).catch((error: unknown) => {
-      log.error('the listener could not be opened or closed', { cause: causeOf(error) });
+      log.error('the agent could not open or close the listener; see `rollcall agent status`', {
+        cause: causeOf(error),
+      });
     });
     return work;
   };
@@ -161,7 +163,7 @@ export function createHostListener(
     problem = reason;
     if (reason === 'listener_not_configured') return;
     const fields = { code: reason, hint: errorTable[reason].hint, ...(cause === undefined ? {} : { cause }) };
-    log.warn(wasOpen ? 'the listener was closed' : errorTable[reason].text, fields);
+    log.warn(wasOpen ? 'the agent closed the listener' : errorTable[reason].text, fields);
   };
 
   const news = createWakeup();

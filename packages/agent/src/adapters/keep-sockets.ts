@@ -1,7 +1,8 @@
 /** Keeps configured sockets open. A socket that fails is retried and does not stop the agent. */
-import { type ErrorCode, errorTable, isRollcallError } from '@rollcall/core/errors';
+import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
 import type { SocketConfig } from '@rollcall/protocol';
+import { problemLine } from '../problem-line.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 
 export interface Sockets {
@@ -35,7 +36,7 @@ export function keepSockets<Config extends SocketConfig>(
       slot.failure = undefined;
     } catch (error) {
       const cause = isRollcallError(error) ? String(error.details['cause'] ?? error.code) : causeOf(error);
-      if (cause !== slot.failure) log.warn(errorTable[code].text, { code, socket: slot.config.socket, cause });
+      if (cause !== slot.failure) log.warn(...problemLine(code, { socket: slot.config.socket, cause }));
       slot.failure = cause;
       slot.opening = undefined;
     }

@@ -25,7 +25,8 @@ export async function serveWhenWritable(serve: () => Promise<StatusSocket>, log:
       if (!isUnwritable(error)) throw error;
       // Log only the first failure.
       const fields = { code: error.code, ...error.details };
-      if (problem === undefined) log.error('cannot create the status socket; running without it', fields);
+      if (problem === undefined)
+        log.error('the agent cannot create the status socket and runs without it; check the disk', fields);
       problem = error.code;
     }
   };

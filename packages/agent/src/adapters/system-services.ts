@@ -42,7 +42,7 @@ export async function createSystemServices(
   const transport = createTlsTransport({ clock, log });
   const kept = await readKeptCounters(place, SERVICES).catch((error: unknown) => {
     const code = isRollcallError(error) ? error.code : 'internal';
-    log.warn('cannot read the stored service usage; counting from zero', { code });
+    log.warn('the agent cannot read the stored service usage and counts from zero; check the disk', { code });
     return undefined;
   });
   const ports = {

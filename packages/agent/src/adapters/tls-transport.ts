@@ -210,7 +210,7 @@ function verifyPeer(socket: TLSSocket, judge: PeerTrust, clock: Clock, log: Log)
   // The certificate of a replaced key stays valid for a while, so a valid chain is not enough.
   judgeHubSpki({ leaf: chain[0] ?? new Uint8Array(), spki: knownSpki });
   if (!judged.datesTrusted) {
-    log.warn('the hub’s certificate is expired or not yet valid by this clock; accepting its known key', {
+    log.warn('the hub’s certificate is expired or not yet valid; the agent accepts its known key; check both clocks', {
       code: 'hub_certificate_dates',
     });
   }

@@ -1,10 +1,11 @@
 /** Probes one verifier on this host for each secret after each new assignment, and keeps the last report of each. */
 
-import { type ErrorCode, errorTable, isRollcallError } from '@rollcall/core/errors';
+import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, LogFields, Random } from '@rollcall/core/ports';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { ProbeReport } from '@rollcall/protocol';
+import { problemLine } from '../problem-line.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { MASTER } from './acceptance.ts';
 import { hasPassed, type ProbeOutcome, type ProbePlan, performProbe, planProbe } from './probe-plan.ts';
@@ -86,8 +87,7 @@ export function createProbes(
     const before = one.report;
     one.report = judged;
     if (before !== undefined && isSameFinding(before, judged)) return;
-    if (!judged.passed)
-      log.error(errorTable[failure].text, { ...about, code: failure, of: judged.secret, revision: judged.revision });
+    if (!judged.passed) log.error(...problemLine(failure, { ...about, of: judged.secret, revision: judged.revision }));
     onReport();
   };
   const run = async (): Promise<void> => {
@@ -105,7 +105,11 @@ export function createProbes(
       .catch((error: unknown) => {
         notBeforeMs = clock.monotonic() + limits.probeAgainMs;
         const code = isRollcallError(error) ? error.code : 'internal';
-        if (problem !== code) log.warn('a probe got no usable response; retrying', { ...about, cause: causeOf(error) });
+        if (problem !== code)
+          log.warn('the agent got no usable response to a probe and retries; see `rollcall agent status`', {
+            ...about,
+            cause: causeOf(error),
+          });
         problem = code;
       })
       .finally(() => {

@@ -125,7 +125,10 @@ export function continueTokenCounters(
   try {
     return createTokenCounters(random, kept, isNamed);
   } catch (error) {
-    log.warn('cannot read the stored request counts; counting from zero', { ...about, code: causeOf(error) });
+    log.warn('the agent cannot read the stored request counts and counts from zero; check the disk', {
+      ...about,
+      code: causeOf(error),
+    });
     return createTokenCounters(random, undefined, isNamed);
   }
 }

@@ -41,7 +41,8 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
       const { unread, isComplete } = result;
       log.info('searched this host for copies of shared tokens', { copies: copies.length, unread, isComplete });
     } catch (error) {
-      if (!signal.aborted) log.error('this host could not be searched for copies of tokens', { cause: causeOf(error) });
+      if (!signal.aborted)
+        log.error('the agent could not search for copies of tokens; check scan_paths', { cause: causeOf(error) });
     }
     isRunning = false;
     // A quick search gets a short pause, so that an operator who fixes a file can check it again at once.

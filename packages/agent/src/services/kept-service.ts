@@ -27,7 +27,10 @@ export function readKeptService(kept: JsonValue | undefined, log: Log, service: 
       log: place === undefined ? undefined : readPosition(place),
     };
   } catch (error) {
-    log.warn('cannot read the stored usage of a service; counting from zero', { service, cause: causeOf(error) });
+    log.warn('the agent cannot read the stored usage of a service and counts from zero; check the disk', {
+      service,
+      cause: causeOf(error),
+    });
     return undefined;
   }
 }

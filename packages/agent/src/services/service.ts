@@ -3,7 +3,7 @@
  * from the service's own reports, from checks that the agent does for it, or from the access log of the proxy in front of it.
  */
 import { encodeBase64url } from '@rollcall/core/bytes';
-import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
@@ -19,6 +19,7 @@ import type {
 import type { ProbeOutcome } from '../listener/probe-plan.ts';
 import { createProbes } from '../listener/probes.ts';
 import { continueTokenCounters, type SeenCaller } from '../listener/token-counters.ts';
+import { problemLine } from '../problem-line.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { createCallerAddress } from './caller-address.ts';
 import { type CheckAnswer, checkCaller } from './check-caller.ts';
@@ -122,7 +123,7 @@ export function createService(
 
   /** Logs a problem when it appears or changes. */
   const logProblem = (of: 'socket' | 'log', code: ErrorCode, cause: string): void => {
-    if (problems.get(of) !== code) log.warn(errorTable[code].text, { service: name, code, cause });
+    if (problems.get(of) !== code) log.warn(...problemLine(code, { service: name, cause }));
     problems.set(of, code);
   };
 
@@ -152,8 +153,7 @@ export function createService(
   const onLine = (line: string): void => {
     const logged = parseLogLine(line);
     if (logged === undefined) {
-      if (!hasMalformedLines)
-        log.warn(errorTable.service_log_malformed.text, { service: name, code: 'service_log_malformed' });
+      if (!hasMalformedLines) log.warn(...problemLine('service_log_malformed', { service: name }));
       hasMalformedLines = true;
       problems.set('lines', 'service_log_malformed');
       return;

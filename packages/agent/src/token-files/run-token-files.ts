@@ -2,7 +2,7 @@
  * Keeps the token files current without delaying the heartbeats. It runs at start, when an assignment or the configuration changes,
  * and once a minute to find changes by others. `plan-token-file.ts` decides what to do.
  */
-import { type ErrorCode, errorTable } from '@rollcall/core/errors';
+import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
@@ -10,6 +10,7 @@ import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
 import { type FindIdentity, stampOf } from '../identities/svid.ts';
 import type { ReportsPort } from '../loop.ts';
+import { problemLine } from '../problem-line.ts';
 import { createWakeup, wakingReport } from '../reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import {
@@ -211,7 +212,7 @@ export function createTokenFiles(
     if (before?.problem === status.problem) return;
     const fields = { tokenFile: status.name, state: status.state };
     if (status.problem === undefined) log.info('a token file has recovered', fields);
-    else log.warn(errorTable[status.problem].text, { ...fields, code: status.problem, cause: status.cause });
+    else log.warn(...problemLine(status.problem, { ...fields, cause: status.cause }));
   }
 
   return {
@@ -265,7 +266,7 @@ export function createTokenFiles(
         isDue = false;
         // A bug here must not stop the heartbeats.
         await pass(signal).catch((error: unknown) => {
-          log.error('updating the token files failed unexpectedly', { cause: causeOf(error) });
+          log.error('the agent could not update token files; report this as a bug', { cause: causeOf(error) });
         });
         if (!isDue && !signal.aborted) await sleep(nextWakeMs(memories, clock.monotonic(), isWaiting));
       }

@@ -111,7 +111,10 @@ async function startNewest(stateDir: string, keyFile: string | undefined, log: L
     handOver(await directory.verify(verifyUpgrade(state.current, await readKeys(keyFile), running)), 'start');
   } catch (error) {
     const details = isRollcallError(error) ? error.details : {};
-    log.error('cannot start the upgraded version; running the installed one', { ...details, code: causeOf(error) });
+    log.error(
+      'the agent cannot start the upgraded version and runs the installed one; see docs/operations/upgrade.md',
+      { ...details, code: causeOf(error) },
+    );
   }
   return state;
 }

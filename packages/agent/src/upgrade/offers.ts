@@ -40,7 +40,12 @@ export function createOffers(
         ? error
         : { code: 'internal' as const, details: { cause: causeOf(error) } };
       failures = rollout === last?.rollout && code === last.problem ? failures + 1 : 0;
-      if (failures === 0) log.warn('cannot upgrade', { ...details, code, version });
+      if (failures === 0)
+        log.warn('the agent cannot upgrade; look up the code in docs/reference/errors.md', {
+          ...details,
+          code,
+          version,
+        });
       retryAtMs = clock.monotonic() + backoffMs(failures, random);
       last = { rollout, problem: code };
     },

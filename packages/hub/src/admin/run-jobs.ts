@@ -178,7 +178,13 @@ function loop(hub: HubPorts, clock: Clock, name: JobName, round: () => Promise<n
       failuresInARow += 1;
       const { waitMs, isLogged } = retryJob(failuresInARow);
       const code = (error as { code?: string }).code ?? 'internal';
-      if (isLogged) hub.log.error('a job failed', { job: name, code, failures: failuresInARow, retryInMs: waitMs });
+      if (isLogged)
+        hub.log.error('a job failed; the hub retries; if it repeats, run `rollcall hub status`', {
+          job: name,
+          code,
+          failures: failuresInARow,
+          retryInMs: waitMs,
+        });
       return waitMs;
     } finally {
       durations.observe((clock.monotonic() - startedAt) / 1_000);

@@ -43,7 +43,12 @@ export function keepCheckpoint(hub: Hub, storage: HubStorage): Checkpoints {
         const { code = 'internal' } = error as { readonly code?: string };
         failure = code;
         const details = isRollcallError(error) ? error.details : {};
-        if (retryJob(failures).isLogged) hub.log.warn('cannot write the checkpoint', { ...details, code, failures });
+        if (retryJob(failures).isLogged)
+          hub.log.warn('the hub cannot write the checkpoint; run `rollcall hub status`', {
+            ...details,
+            code,
+            failures,
+          });
       }
       // Spend a twentieth of the time on checkpoints, but do not let one slow write postpone the next for long.
       const pauseMs = Math.min(limits.checkpointMaxWaitMs, 20 * (clock.monotonic() - startedAt));

@@ -123,11 +123,14 @@ function sign(hub: Issuer, asked: HostCertificateRequest, nowMs: number): Certif
     certificate: issued.certificateDer,
   };
   if (issued.clamped) {
-    hub.log.warn('a host certificate expires early, together with the certificate authority', {
-      code: 'authority_ends',
-      host: host.id,
-      notAfter: new Date(issued.notAfterMs).toISOString(),
-    });
+    hub.log.warn(
+      'a host certificate expires early, together with the certificate authority; replace the intermediate',
+      {
+        code: 'authority_ends',
+        host: host.id,
+        notAfter: new Date(issued.notAfterMs).toISOString(),
+      },
+    );
   }
   return record;
 }

@@ -119,7 +119,8 @@ export async function createReplicas(deps: Deps): Promise<Replicas> {
     if (dead.length === 0) return;
     for (const other of dead) {
       await tx.deleteFrom('replicas').where('id', '=', other.id).execute();
-      if (other.name !== name) log.warn('a silent replica was removed', { replica: other.name });
+      if (other.name !== name)
+        log.warn('the hub removed a silent replica; if it should run, read its log', { replica: other.name });
     }
     hasReplaced = true;
     for (const step of lossSteps) await step(tx);

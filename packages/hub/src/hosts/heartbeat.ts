@@ -90,7 +90,7 @@ function answerAudit({ auditCheckpoints }: Hub, host: string, size: unknown): st
 function deliveriesIfReadable(hub: Hub, { sender: { entry }, body }: ReceivedHeartbeat): Promise<readonly Envelope[]> {
   return dueDeliveries(hub, entry, body.held).catch((error: unknown) => {
     if (entry.pinState === 'unreadable') throw error;
-    return postpone(hub, 'cannot prepare a delivery', entry.id, error);
+    return postpone(hub, 'the hub cannot prepare a delivery', entry.id, error);
   });
 }
 
@@ -98,13 +98,16 @@ function deliveriesIfReadable(hub: Hub, { sender: { entry }, body }: ReceivedHea
 function takeRestartTurns(hub: Hub, { sender: { entry }, body }: ReceivedHeartbeat): Promise<readonly string[]> {
   return hub.restartTurns
     .take(entry, body)
-    .catch((error: unknown) => postpone(hub, 'cannot grant a restart', entry.id, error));
+    .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart', entry.id, error));
 }
 
 /** The jobs already report a database outage. A line for each heartbeat would flood the log. */
 function postpone({ log }: Hub, message: string, host: string, error: unknown): readonly never[] {
   const { code = 'internal' } = error as { code?: string };
-  log[findDatabaseFailure(code) === undefined ? 'error' : 'debug'](message, { host, code });
+  log[findDatabaseFailure(code) === undefined ? 'error' : 'debug'](`${message}; run \`rollcall hub status\``, {
+    host,
+    code,
+  });
   return [];
 }
 

@@ -37,10 +37,13 @@ export async function joinHost(hub: Hub, body: JoinBody, from: string): Promise<
   const { outcome, certificate } = await transact(hub.db, (tx) => redeem(hub, tx, body, from));
   const entry = await hub.registry.reload(body.host);
   if (outcome === 'spent') {
-    hub.log.warn('a machine tried to join with a used join token; check that its address is yours', {
-      host: body.host,
-      from,
-    });
+    hub.log.warn(
+      'a machine tried to join with a used join token; check that it and the machine that joined are yours',
+      {
+        host: body.host,
+        from,
+      },
+    );
     if (entry !== undefined) entry.tokenReuseAlertedAt = hub.clock.monotonic();
   }
   if (entry === undefined || outcome === 'spent' || outcome === 'spent again')
@@ -126,7 +129,11 @@ async function redeem(hub: Hub, tx: Tx, body: JoinBody, from: string): Promise<R
       replaced: held.pin.state === 'pinned' && held.pin.fingerprint !== key.fingerprint ? held.pin.fingerprint : null,
     },
   });
-  if (pinned.alert !== null) hub.log.warn('a pin was replaced by joining', { host: host.id, ...pinned.alert });
+  if (pinned.alert !== null)
+    hub.log.warn('a host replaced its pin by joining; check that you let it rejoin', {
+      host: host.id,
+      ...pinned.alert,
+    });
   return { outcome: 'joined', certificate: await certify(hub, tx, { host: after, request, from }) };
 }
 
@@ -169,7 +176,10 @@ async function certify(
     return unwrap((await issueHostCertificates(hub, tx, new Map([[host, wanted]]))).get(host));
   } catch (error) {
     if (!isRollcallError(error, 'unusable_authority') && !isRollcallError(error, 'hub_time_jumped')) throw error;
-    hub.log.warn('a host joined without the certificate it requested', { host: host.id, code: error.code });
+    hub.log.warn('a host joined without the certificate it requested; run `rollcall hub status`', {
+      host: host.id,
+      code: error.code,
+    });
     return undefined;
   }
 }

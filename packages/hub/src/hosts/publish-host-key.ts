@@ -135,7 +135,7 @@ async function recordPending(
     outcome: 'refused',
     details: { pinned: challenges, published: key.fingerprint, from },
   });
-  hub.log.warn('a host published a key that does not match its pin', {
+  hub.log.warn('a host published a key that does not match its pin; run `rollcall pin show HOST`', {
     host,
     pinned: challenges,
     published: key.fingerprint,

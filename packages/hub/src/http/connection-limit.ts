@@ -147,7 +147,7 @@ function createCloseLog({ listener, connections, clock, log }: ConnectionLimitOp
     const nowMs = clock.monotonic();
     if (nowMs < nextAtMs) return;
     nextAtMs = nowMs + limits.connectionsLogMs;
-    log.warn('connection limit reached; closing unauthenticated connections', {
+    log.warn('the hub is at its connection limit and closes unauthenticated connections; check who opens them', {
       code: 'connections_used_up',
       listener,
       connections,

@@ -37,9 +37,9 @@ export function toErrorAnswer(
   const known = toRollcallError(error);
   if (known.code === 'unauthenticated') return unauthenticatedAnswer;
   if (known.code === 'internal')
-    log.error('a request failed with an unexpected error', { ...at, error: describe(error) });
+    log.error('a request failed with an unexpected error; report this as a bug', { ...at, error: describe(error) });
   if (findDatabaseFailure(known.details['because']) !== undefined)
-    log.error('the database failed', { ...at, ...known.details });
+    log.error('the database failed; run `rollcall hub status`', { ...at, ...known.details });
   return {
     status: known.row.status,
     headers: {

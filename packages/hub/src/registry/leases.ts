@@ -132,7 +132,10 @@ export class Leases {
     try {
       await this.#write(entry, { host, change: { kind: 'acquire', holder } });
     } catch (error) {
-      log.warn('cannot store a lease', { host, code: (error as { code?: string }).code ?? 'internal' });
+      log.warn('the hub cannot store a lease; run `rollcall hub status`', {
+        host,
+        code: (error as { code?: string }).code ?? 'internal',
+      });
     }
     return this.renew(host, holder, clock.monotonic());
   }

@@ -33,7 +33,7 @@ export async function refresh(
       await renew();
     } catch (error) {
       const { code = 'internal' } = error as { readonly code?: string };
-      hub.log.error('the change is stored, but could not be read into memory yet', { code });
+      hub.log.error('the hub stored a change, but has not loaded it yet; run `rollcall hub status`', { code });
     }
   }
 }

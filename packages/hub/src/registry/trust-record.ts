@@ -119,7 +119,10 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     const auditTree = await readTree(tx, vault);
     const isRewritten = record.auditTree && !(await extendsTree(tx, toTree(record.auditTree), toTree(auditTree)));
     if (newest < record.changes || isRewritten || (await hasLostAudit(tx, record))) {
-      log.error('the database is older than the trust record', { recorded: record.changes, found: newest });
+      log.error('the database is older than the trust record; run `rollcall hub status`', {
+        recorded: record.changes,
+        found: newest,
+      });
       // New changes will eventually close the gap, so persist `isBehind` to keep the restore detectable.
       record = { ...record, isBehind: true };
     } else if (record.lacksCredentials) record = { ...(await withChanges(tx, record, 0)), lacksCredentials: false };
@@ -217,7 +220,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
   // If the disk is full, the hub still rejects what the record rejects. The jobs save the record later.
   await keeper.save().catch((error: unknown) => {
     const { code = 'internal' } = error as { readonly code?: string };
-    log.error('trust changes cannot be recorded yet', { code });
+    log.error('the hub cannot record trust changes yet; run `rollcall hub status`', { code });
   });
   return keeper;
 }
@@ -233,7 +236,7 @@ async function readRecord({
     if (bytes !== undefined) return { record: decodeTrustRecord(vault, bytes), fileProblem: null };
   } catch (error) {
     const { code = 'internal' } = error as { readonly code?: string };
-    log.error('the trust record cannot be read', { code });
+    log.error('the hub cannot read its trust record; run `rollcall hub status`', { code });
     return { record: emptyTrustRecord, fileProblem: 'unreadable' };
   }
   // A hub of an earlier version has no record yet.

@@ -133,7 +133,10 @@ async function probeDisabling(hub: HubMemory & HubPorts, rotation: Rotation): Pr
     hub.probes.write(secret, REPLICA, probedStateOf(rotation), found);
   } catch (error) {
     const { code = 'internal' } = error as { readonly code?: string };
-    hub.log.warn('the hub could not verify that it rejects the disabled auth method', { rotation: rotation.id, code });
+    hub.log.warn('the hub could not verify that it rejects the disabled auth method; run `rollcall hub status`', {
+      rotation: rotation.id,
+      code,
+    });
   }
 }
 

@@ -76,7 +76,7 @@ async function probeOne(
   } catch (error) {
     const cause = describeError(error);
     problem = cause.code;
-    hub.log.warn('a verifier could not be probed', { participant, ...cause });
+    hub.log.warn('the hub could not probe a verifier; check its address and certificate', { participant, ...cause });
   }
   hub.probes.noteFailure(secret, participant, state, hub.clock.monotonic(), problem);
 }

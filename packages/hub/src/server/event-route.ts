@@ -77,7 +77,8 @@ export function registerEventRoute(
       ]);
     } catch (error) {
       const code = isRollcallError(error) ? error.code : 'internal';
-      if (!ended.signal.aborted) hub.log.warn('closing an event stream', { operator: id, code });
+      if (!ended.signal.aborted)
+        hub.log.warn('the hub closed an event stream; the client must reconnect', { operator: id, code });
     } finally {
       ended.abort();
       streams.delete(response);

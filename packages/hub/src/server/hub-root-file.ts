@@ -11,7 +11,10 @@ export function keepHubRootFile({ keys, identity, log, settings }: Hub, file: st
     written = written
       .then(() => replaceSmallFile(file, utf8(encodeHubRootFile(identity.hubTrust)), 0o644))
       .catch((error: unknown) =>
-        log.warn('cannot update the hub-root file', { file, code: (error as { code?: string }).code }),
+        log.warn('the hub cannot update the hub-root file; check its disk, owner and mode', {
+          file,
+          code: (error as { code?: string }).code,
+        }),
       );
   };
   keys.onChange(write);

@@ -24,7 +24,9 @@ export function reloadDashboardTls(app: FastifyInstance, config: DashboardConfig
     if (tls !== undefined) setCertificate(app, tls);
   } catch (error) {
     const code = isRollcallError(error) ? error.code : 'internal';
-    log.error('cannot reload the certificate of the dashboard; keeping the current one', { code });
+    log.error('the hub cannot reload the certificate of the dashboard and keeps the current one; check the files', {
+      code,
+    });
   }
 }
 

@@ -46,7 +46,10 @@ export function registerOidcRoutes(app: FastifyInstance, hub: Hub, oidc: OidcSig
       limit(request.ip, '', hub.clock.monotonic());
       const location = await to(oidc, request, reply).catch((error: unknown) => {
         if (!isRollcallError(error)) throw error;
-        hub.log.warn('a sign-in with OpenID Connect failed', { code: error.code, ...error.details });
+        hub.log.warn('a sign-in with OpenID Connect failed; if it repeats, check the oidc settings and the provider', {
+          code: error.code,
+          ...error.details,
+        });
         return `/#sign-in-error=${error.code}`;
       });
       return reply.redirect(location, 303);

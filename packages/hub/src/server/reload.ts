@@ -47,7 +47,7 @@ export function createReload<Options extends LiveOptions>(
   let last = Promise.resolve();
   const once = async () => {
     if (started.reload === undefined)
-      return log.warn('there is no configuration file to reload', { code: 'config_absent' });
+      return log.warn('the hub has no configuration file to reload; start it with --config', { code: 'config_absent' });
     try {
       const next = await started.reload();
       const changes = compareConfig(
@@ -61,7 +61,7 @@ export function createReload<Options extends LiveOptions>(
       running = { ...running, ...liveOf(next) };
       log.info('configuration reloaded', { ...changes });
     } catch (error) {
-      log.error('configuration reload failed; keeping the current configuration', describe(error));
+      log.error('the hub keeps its current configuration; fix the file and reload again', describe(error));
     }
   };
   return () => {

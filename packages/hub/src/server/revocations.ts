@@ -21,7 +21,7 @@ export async function reread(hub: Hub, scope: string): Promise<boolean> {
       await read();
     } catch (error) {
       const { code = 'internal' } = error as { readonly code?: string };
-      log.error('the rows of a change cannot be read into memory', { code });
+      log.error('the hub cannot read the rows of a change; run `rollcall hub status`', { code });
       isRead = false;
     }
   }
@@ -43,7 +43,9 @@ export async function confirmRevocation<Answer>(
   const isInEffect = await expect();
   const answer = await revoke();
   if ((await reread(hub, scope)) && isInEffect(answer)) return answer;
-  hub.log.error('a revocation is committed, but not in effect', { scope });
+  hub.log.error('the hub stored a revocation, but it is not in effect; run `rollcall status`, then repeat it', {
+    scope,
+  });
   throw new RollcallError('revocation_unconfirmed');
 }
 
