@@ -3,8 +3,8 @@
 export const agentRows = {
   // --- Agent: state, startup and hub connection. A detail named `hint` replaces the hint of the row.
   agent_not_running: [503, 1, 'No agent runs with this state directory.', 'Start it: `rollcall agent start --state DIR`.', 'retry'],
-  state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`.'],
-  state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`.'],
+  state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
+  state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
   state_unreadable: [500, 1, 'The agent cannot read its state. Nothing was changed.', 'Fix the problem shown under `cause`. Do not delete the file: it holds this host\'s identity.'],
   state_torn: [500, 1, 'The agent\'s state is corrupt. Nothing was changed, and no new identity was created.', 'Restore the state directory from a backup. If you have none, move the directory aside and run `rollcall host rejoin HOST` on the hub.'],
   state_too_new: [500, 2, 'A newer version of the agent wrote this state.', 'Start that version or a newer one.'],
@@ -18,7 +18,7 @@ export const agentRows = {
   certificate_unusable: [502, 1, 'The agent rejected a certificate that the hub issued.', 'The agent keeps its current certificate and retries. Its log names the failed check.', 'retry'],
   identity_contradiction: [409, 2, 'The flags contradict the identity in the state directory.', 'Omit the flag to keep that identity, or use another state directory.'],
   malformed_hub_address: [400, 2, 'Invalid hub address.', 'Use https://NAME:PORT, without a path.'],
-  join_refused: [401, 1, 'The hub refused the join token.', 'It was used, has expired or was replaced. Create a new one on the hub: `rollcall host rejoin HOST`.'],
+  join_refused: [401, 1, 'The hub refused the join token.', 'It was used, has expired or was replaced. Create a new one on the hub: `rollcall host rejoin HOST`. If an unknown machine has joined as this host, first follow docs/guides/respond-to-a-leak.md.'],
   join_token_other_host: [409, 2, 'The join token is for other hosts.', 'If this machine is registered under a different name, pass it with --host ID.'],
   join_token_used: [409, 1, 'This join token has already been used. The agent keeps the identity from that join.', 'Remove the token from the configuration.'],
   commands_refused: [502, 1, 'The host\'s listener rejects commands from this hub.', 'The host may not have its keys yet. See `rollcall agent status` there.', 'retry'],
@@ -42,7 +42,7 @@ export const agentRows = {
   service_probe_unanswered: [409, 3, 'A service gave no usable response, so the agent does not know which tokens it accepts.', 'Check that the service is running and that probe_url is correct in the agent configuration.'],
   service_not_reporting: [409, 3, 'A service accepts the token but does not report who uses it.', 'Connect it as docs/guides/connect-a-service.md describes.'],
   service_socket_failed: [500, 1, 'The agent cannot open the socket of a service.', 'See the agent\'s log for the cause. Check that no other program uses the path or address.', 'retry'],
-  check_port_not_held: [500, 1, 'The agent does not hold the check port of a token file. Another program there could collect tokens and accept any caller.', 'See who listens with `ss -ltnpe`, and the cause in the agent\'s log. If an unknown program has the port, stop it and rotate the token with `--reason leak`.', 'retry'],
+  check_port_not_held: [500, 1, 'The agent does not hold the check port of a token file. Another program there could collect tokens and accept any caller.', 'See who listens with `ss -ltnpe`, and the cause in the agent\'s log. If an unknown program has the port, stop it and follow docs/guides/respond-to-a-leak.md for every token that callers sent there.', 'retry'],
   check_port_unprivileged: [409, 3, 'Any local user can take the check port of a token file while the agent is stopped, collect tokens and accept any caller.', 'Use the Unix socket and remove `listen` from the token file, or choose a privileged port (usually below 1024).'],
   service_log_unreadable: [500, 1, 'The agent cannot read the access log of a service.', 'Check access_log in the agent configuration, and that the agent may read the file.', 'retry'],
   service_log_malformed: [400, 2, 'A service\'s access log has lines in an unexpected format.', 'Use the log format in docs/guides/connect-a-service.md.'],

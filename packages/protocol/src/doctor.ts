@@ -67,7 +67,7 @@ export function judgePrivacy(
     findings.push({ code: foreign, about: path, text, remedy: `chown ${uid} ${word}` });
   }
   if ((info.mode & 0o077) !== 0) {
-    const text = `Other users can access it: its mode is ${info.mode.toString(8).padStart(4, '0')}.`;
+    const text = `Other users can access it: its mode is ${info.mode.toString(8).padStart(4, '0')}. If another user may have read its secrets, also follow docs/guides/respond-to-a-leak.md.`;
     const remedy = `chmod ${info.kind === 'directory' ? '700' : '600'} ${word}`;
     findings.push({ code: loose, about: path, text, remedy });
   }

@@ -152,7 +152,7 @@ export function formatUnreadable(host: string, tables: readonly string[], view: 
   return [
     '',
     ...wrap(
-      `The rows for ${host} in ${tables.join(', ')} are corrupt or were not written by this hub, so the hub does not trust them. Rejoin or remove the host:`,
+      `The rows for ${host} in ${tables.join(', ')} are corrupt or were not written by this hub, so the hub does not trust them. If someone changed them, follow docs/operations/backup.md#after-tampering. Otherwise, rejoin or remove the host:`,
       view.width,
     ).map(view.style.bad),
     `  rollcall host rejoin ${host}`,

@@ -58,8 +58,9 @@ function formatFrozen(host: string, view: View): string[] {
     ...wrap(text, view.width).map(view.style.bad),
     'If you restored the host, or have deleted all copies:',
     `  rollcall pin rotate ${host} --unfreeze`,
-    'Otherwise, evict the host and let the real machine rejoin:',
+    'Otherwise, evict the host and rotate its shared tokens:',
     `  rollcall host evict ${host}`,
+    '  docs/guides/respond-to-a-leak.md#one-host-leaked',
   ];
 }
 
@@ -128,6 +129,7 @@ function adviceOn(host: string, view: View): string[] {
     `  rollcall pin approve ${host} --fingerprint FULL`,
     'Otherwise, reject it:',
     `  rollcall pin reject ${host}`,
+    ...wrap('A rejection revokes no credential. Continue with docs/guides/recover-a-host.md#reinstalled.', view.width),
   ];
 }
 

@@ -23,7 +23,7 @@ export function formatRefusedCallers(
     ...(first.isLeaked === true
       ? [`Version ${first.version} counts as leaked. Give the current one only to callers that you know.`]
       : [
-          'Give them the current version. Until then, you can re-enable the old one:',
+          'If they are yours, give them the current version, or re-enable the old one:',
           `  rollcall secret enable ${printable(secret)} --version ${first.version} --for 24h`,
         ]),
   ];

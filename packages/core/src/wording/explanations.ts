@@ -23,16 +23,19 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   host_key_invalid: ['The host published an invalid key.', askAgent],
   key_change_pending: [
     'The host published a key that differs from its pinned key.',
-    'Compare both keys, then approve or reject the new one: `rollcall pin show HOST`.',
+    'See what to check before you approve or reject the new key: `rollcall pin show HOST`.',
   ],
-  host_data_damaged: ['The host’s database records are corrupt.', 'Rejoin the host: `rollcall host rejoin HOST`.'],
+  host_data_damaged: [
+    'The host’s database records are corrupt.',
+    'See the damage and the repair: `rollcall host show HOST`.',
+  ],
   host_offline: [
     'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
     'Start its agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
   ],
   certificate_not_presented: [
     'The host has used mTLS, but its heartbeats now have no certificate. The hub ignores their reports.',
-    'Run `rollcall agent status` on the host. If the agent is stopped, someone else has its host token. If it cannot use mTLS: `rollcall auth-method deny mtls --host HOST --reason TEXT`.',
+    'Run `rollcall agent status` on the host. If the agent is stopped, someone else has its host token: see docs/guides/respond-to-a-leak.md. If it cannot use mTLS: `rollcall auth-method deny mtls --host HOST --reason TEXT`.',
   ],
   host_ahead: [
     'The host has newer tokens than the hub knows, probably because the database was restored.',
@@ -40,7 +43,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   host_cloned: [
     'The host is cloned: the reports of the copy can replace those of the original.',
-    'Do not exclude the service, because that could hide its callers. Stop the agent of the copy. To find both machines, run `rollcall audit list --action host.cloned`.',
+    'Do not exclude the service, because that could hide its callers. Find both machines with `rollcall audit list --action host.cloned`, then follow docs/guides/recover-a-host.md#cloned.',
   ],
   delivery_refused: ['The host rejected its delivery{problem}.', askAgent],
 

@@ -16,7 +16,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'bad',
     label: 'Corrupt records',
     meaning: 'The hub does not trust its database records of the host.',
-    fix: 'Rejoin the host: `rollcall host rejoin HOST`.',
+    fix: 'See the damage and the repair: `rollcall host show HOST`.',
   },
   cloned: {
     tone: 'bad',
@@ -28,7 +28,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'bad',
     label: 'Copied disk',
     meaning: 'The host’s disk was copied or restored, so the hub froze its key.',
-    fix: 'If only one machine has the disk, run `rollcall pin rotate HOST --unfreeze`. Otherwise, evict the host.',
+    fix: 'If only one machine has the disk, run `rollcall pin rotate HOST --unfreeze`. Otherwise, evict the host and rotate its shared tokens.',
   },
   reverted: {
     tone: 'bad',
@@ -46,7 +46,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'warn',
     label: 'Key change',
     meaning: 'The host published a key that differs from its pinned key.',
-    fix: 'Compare the fingerprints, then approve or reject the new key.',
+    fix: 'Approve the key only if the host shows it, and you reinstalled the host, restored it or reset its key. Otherwise, follow docs/guides/recover-a-host.md#reinstalled.',
   },
   recovery_needs_approval: {
     tone: 'warn',

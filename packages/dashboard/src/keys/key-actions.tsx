@@ -17,6 +17,10 @@ export function approveKey(change: PendingPin): Action<'approvePin'> {
         <p>
           <Prose text="Run `rollcall agent status` on the host itself, and enter the fingerprint that it shows." />
         </p>
+        <p>
+          Approve only if you reinstalled the host, restored it or reset its key. Otherwise, a copy of its disk may have
+          replaced the pin: evict the host and rotate its shared tokens.
+        </p>
       </>
     ),
     isDangerous: true,
@@ -34,7 +38,8 @@ export function rejectKey({ host, new: fingerprint }: PendingPin): Action<'rejec
     effects: (
       <p>
         The hub forgets the key {fingerprintStart(fingerprint)} and keeps the pinned one. The sender of that key has a
-        valid credential of {host}. If that was an attacker, evict the host too.
+        valid credential of {host}. If that was an attacker, evict the host too, and rotate its shared tokens. The
+        master key may also have leaked.
       </p>
     ),
     route: 'rejectPin',

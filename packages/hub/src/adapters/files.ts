@@ -17,7 +17,7 @@ const KEK_BYTES = 32;
 /** Throws `kek_loose_mode` unless only the owner can read the file. */
 export function readKek(file: string): SecretBytes<'kek'> {
   const { mode, bytes } = readSecretFile(file, 'kek_unreadable');
-  if ((mode & 0o077) !== 0) throw new RollcallError('kek_loose_mode', { file, hint: `Run chmod 600 ${file}` });
+  if ((mode & 0o077) !== 0) throw new RollcallError('kek_loose_mode', { file, hint: looseHint(file) });
   return parseKek(file, bytes);
 }
 
@@ -33,7 +33,7 @@ export function readDatabasePassword(file: string): string {
 /** Drops the last line break. Throws `ifLoose` unless only the owner can read the file. */
 export function readPrivateText(file: string, ifLoose: ErrorCode = 'file_loose_mode'): string {
   const { mode, bytes } = readSecretFile(file, 'file_unreadable');
-  if ((mode & 0o077) !== 0) throw new RollcallError(ifLoose, { file, hint: `Run chmod 600 ${file}` });
+  if ((mode & 0o077) !== 0) throw new RollcallError(ifLoose, { file, hint: looseHint(file) });
   return Buffer.from(bytes)
     .toString()
     .replace(/\r?\n$/, '');
@@ -162,4 +162,8 @@ export function exists(path: string): boolean {
 /** Removes the socket of a hub that was killed. */
 export function removeStaleSocket(path: string): void {
   rmSync(path, { force: true });
+}
+
+function looseHint(file: string): string {
+  return `Run chmod 600 ${file} and, if another user may have read the file, follow docs/guides/respond-to-a-leak.md.`;
 }

@@ -130,7 +130,7 @@ async function checkHosts({
   });
   if (isAnyUnreadable(registry.fleetAuthMethods)) undecided.unshift('the fleet');
   const hint = isRead
-    ? `The database rows for ${listNames(damaged)} are damaged. Rejoin each host: \`rollcall host rejoin HOST\`.`
+    ? `The database rows for ${listNames(damaged)} are damaged. If someone changed them, follow docs/operations/backup.md#after-tampering. Otherwise, rejoin each host: \`rollcall host rejoin HOST\`.`
     : 'The hub cannot read its hosts and pinned keys. Check the disk, owner and mode of the database.';
   return [
     { code: 'pin_store', ok: isRead && damaged.length === 0, hint },
@@ -149,12 +149,13 @@ function isAnyUnreadable(policy: AuthMethodPolicy): boolean {
 /** A problem that needs an operator's decision takes precedence over a write failure. */
 async function checkTrustRecord({ db, trust: { problem, writeFailure } }: HubData): Promise<HubCheck> {
   const code = 'trust_record';
-  const next = 'The hub blocks all trust changes until an operator runs `rollcall hub accept-restore`.';
+  const next =
+    'The hub blocks all trust changes until an operator runs `rollcall hub accept-restore`. Unless you restored a backup, first read docs/operations/backup.md#before-you-accept.';
   if (problem !== null) return { code, ok: false, hint: `${trustProblems[problem]} ${next}` };
   // The `database` check reports a database that does not answer.
   const missing = await listMissingTriggers(db).catch(() => []);
   if (missing.length > 0) {
-    const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema. Then restore a backup from before that change into a new database. Add --backup-only, because the checkpoint contains the changed rows.`;
+    const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema, and follow docs/operations/backup.md#after-tampering.`;
     return { code, ok: false, hint, isWarning: true };
   }
   const hint = `The hub cannot write the trust record (${writeFailure}). Check its disk, owner and mode. Until then, planned rotations wait, and restoring an older database undoes new bans.`;
@@ -215,7 +216,7 @@ async function checkSecrets(hub: HubMemory): Promise<HubCheck> {
   const hint =
     unreadable.length === 0
       ? 'The hub cannot read its secrets. Check the disk and the file mode of the database.'
-      : `Database rows of ${listNames(unreadable)} are corrupt or were not written by this hub, so these secrets are unusable. Check that the hub has the key-encryption key of this database, or restore the database.`;
+      : `Database rows of ${listNames(unreadable)} are corrupt or were not written by this hub, so these secrets are unusable. Check that the hub has the key-encryption key of this database. If it has, follow docs/operations/backup.md#after-tampering.`;
   return { code: 'secret_store', ok: isRead && unreadable.length === 0, hint };
 }
 
