@@ -48,7 +48,7 @@ describe('a reload', () => {
     const { levels, lines, reload } = setup({ stateDir: '/s' }, bad, { stateDir: '/s', logLevel: 'warn' });
     await expect(reload()).rejects.toBe(bad);
     expect(levels).toEqual([]);
-    expect(lines).toEqual([[expect.stringContaining('stays'), { code: 'config_invalid', problems }]]);
+    expect(lines).toEqual([[expect.stringContaining('keeps'), { code: 'config_invalid', problems }]]);
     expect(await reload()).toMatchObject({ changed: ['log_level'] });
   });
 

@@ -266,7 +266,7 @@ export function createTokenFiles(
         isDue = false;
         // A bug here must not stop the heartbeats.
         await pass(signal).catch((error: unknown) => {
-          log.error('the agent could not update token files; report this as a bug', { cause: causeOf(error) });
+          log.error('the agent failed unexpectedly to update token files; report this bug', { cause: causeOf(error) });
         });
         if (!isDue && !signal.aborted) await sleep(nextWakeMs(memories, clock.monotonic(), isWaiting));
       }

@@ -73,5 +73,7 @@ it('repeated attempts with a used join token cause one audit record in ten minut
   expect(await reuse()).toBe('unauthenticated');
   expect(await recorded()).toHaveLength(2);
   expect((await hub.db.selectFrom('audit').selectAll().execute()).length - before).toBe(2);
-  expect(hub.logged.filter((line) => line.startsWith('warn a spent join token'))).toHaveLength(2);
+  expect(
+    hub.logged.filter((line) => line.startsWith('warn a machine tried to join with a used join token')),
+  ).toHaveLength(2);
 });

@@ -123,7 +123,9 @@ describe('a used join token', () => {
     const attacker = createTestHost('agent-7');
     expect(await join(attacker, token)).toBe('unauthenticated');
     expect(await auditOf(hub)).toContain('host.join_token_reused agent-7 refused');
-    expect(hub.logged.filter((line) => line.startsWith('warn a spent join token'))).toHaveLength(1);
+    expect(
+      hub.logged.filter((line) => line.startsWith('warn a machine tried to join with a used join token')),
+    ).toHaveLength(1);
     expect(pinOf('agent-7')).toBe(host.key.public.fingerprint);
     expect(await join(host, token)).toBe('done');
   });
