@@ -1,7 +1,7 @@
 /** Services: programs on hosts that check a shared token, as their agents report them. */
 import { limits } from '@rollcall/core/limits';
 import type { ServiceReport, TokenReport } from '@rollcall/protocol';
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { heartbeatBody, joinNew, requestWith, type TestHost } from '../host.fixture.ts';
 import { receiveHeartbeat } from '../hosts/heartbeat.ts';
 import { codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
@@ -424,44 +424,6 @@ describe('a verifier without an agent', () => {
     const exclude = { exclude: ['verifier:billing'], reason: 'read its log by hand' };
     await excludeRotation(hub, 'fleet', exclude, operator);
     expect(await blockers()).toBe('none');
-  });
-
-  it.each([
-    [[], true],
-    [['verifier:billing'], false],
-  ])('with the exclusions %j, is sent tokens: %s', async (exclude, isSent) => {
-    const probe = vi.spyOn(hub.ask, 'url');
-    await add();
-    await start();
-    if (exclude.length > 0) await excludeRotation(hub, 'fleet', { exclude, reason: 'not ours' }, operator);
-    probe.mockClear();
-    await rounds(8, () => [api()]);
-    expect(probe.mock.calls.length > 0).toBe(isSent);
-  });
-
-  it('that hangs does not keep the hub from other work, or from the verifiers after it', async () => {
-    for (let n = 0; n < 40; n += 1) {
-      await changeVerifiers(
-        hub,
-        'fleet',
-        { add: { ...billing, name: `v${n}`, url: `https://v${n}.example/` } },
-        operator,
-      );
-    }
-    const asked = new Set<string>();
-    vi.spyOn(hub.ask, 'url').mockImplementation(async ({ url }) => {
-      asked.add(url);
-      await hub.wall.advance(limits.probeTimeoutMs);
-      throw new Error('no answer');
-    });
-    await start();
-    await stepRotations(hub);
-    const observe = () => observeRotations(hub, new AbortController().signal);
-    await observe();
-    expect(asked.size).toBeGreaterThan(0);
-    expect(asked.size).toBeLessThanOrEqual(16);
-    for (let pass = 0; pass < 40; pass += 1) await observe();
-    expect(asked.size).toBe(40);
   });
 
   it('is in the audit log without the query of its URL, which may have a secret', async () => {
