@@ -27,8 +27,7 @@ it('reports a copied state directory as a clone once, and keeps the registry sta
     return found.length > 0 && found;
   });
   expect(record).toMatchObject({ target: 'agent-1', outcome: 'refused' });
-  expect(record?.details).toMatchObject({
-    instance: expect.any(String),
+  expect(record?.details).toEqual({
     startedFirst: '127.0.0.1',
     startedLater: '127.0.0.1',
   });

@@ -149,7 +149,7 @@ describe('instances of one host', () => {
     }
     expect(entry().address).toBe('198.51.100.1');
     expect(entry().cloneAlertedAt).not.toBeNull();
-    expect(hub.logged.filter((line) => line.includes('alternate'))).toHaveLength(1);
+    expect(hub.logged.filter((line) => line.includes('same host identity'))).toHaveLength(1);
     expect(hub.counts.read('instances').get('clone')).toBeGreaterThan(1);
   });
 
