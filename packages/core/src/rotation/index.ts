@@ -147,7 +147,13 @@ export { assertMayReturnTo, type RecordedPhase, recordedPhase, withoutRevoked } 
 export { secretKind } from './secret-kind.ts';
 export { canaryMs, isHalfOver, shortestDeadlineMs } from './shortest-deadline.ts';
 export { decideStart, type StartDecision, type StartRequest } from './start.ts';
-export { assertMayHandOver, decideHandover, findHandoverBlockers, isSuperseded } from './supersede.ts';
+export {
+  assertMayEndHandover,
+  assertMayHandOver,
+  decideHandover,
+  findHandoverBlockers,
+  isSuperseded,
+} from './supersede.ts';
 export {
   retireNow,
   type StartedSweep,

@@ -3,7 +3,13 @@ import { caller, participant, replica, tokenRotation } from './participant.fixtu
 import type { Participant } from './participant.ts';
 import { isRunning, type Phase, phases, type Rotation } from './phases.ts';
 import { shortestDeadlineMs } from './shortest-deadline.ts';
-import { assertMayHandOver, decideHandover, findHandoverBlockers, isSuperseded } from './supersede.ts';
+import {
+  assertMayEndHandover,
+  assertMayHandOver,
+  decideHandover,
+  findHandoverBlockers,
+  isSuperseded,
+} from './supersede.ts';
 import { decideTokenDeadline, hintAfterLeak } from './token-start.ts';
 
 const heartbeatMs = 1_000;
@@ -77,6 +83,20 @@ it.each<[string, Phase, Participant, switches: number, isNamed: boolean]>([
   const refusal = expect.objectContaining({ code: 'would_strand', details: { hosts: [one.id] } });
   if (isNamed) expect(start([])).toThrow(refusal);
   expect(start(isNamed ? [one.id] : [])).not.toThrow();
+});
+
+it.each<[string, Participant, isNamed: boolean]>([
+  ['an online host', behind(), true],
+  ['an offline host that has returned', behind(returned), false],
+  ['a host that has switched again', behind({ ...returned, sendsOld: true }), true],
+  ['a host whose program has not returned', behind({ ...returned, tokenFiles: [oldFile] }), true],
+  ['an evicted host', behind({ status: 'evicted' }), false],
+  ['the hub', replica(), false],
+])('an operator ends a handover early, and %s', (_name, one, isNamed) => {
+  const end = (excluded: string[]) => () => assertMayEndHandover(leak(10 * switchMs, excluded), [one]);
+  const details = { hosts: [one.id], hint: expect.stringContaining('rotation exclude api') };
+  if (isNamed) expect(end([])).toThrow(expect.objectContaining({ code: 'would_strand', details }));
+  expect(end(isNamed ? [one.id] : [])).not.toThrow();
 });
 
 it('a caller of the superseded version delays a leak rotation only until halfway to the deadline', () => {

@@ -2,6 +2,7 @@
  * A new rotation of a shared token can end a running one, and never reuses its version, which may have leaked too. At
  * most two versions are accepted, so callers of that version first return to the old one. This is the handover.
  */
+import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Blocker } from './blocker.ts';
 import type { Caller } from './callers.ts';
@@ -50,15 +51,32 @@ export function assertMayHandOver(
   if (isRehearsal(superseded) || !needsHandover(superseded)) return;
   const hasTime = endOfHandover(real, heartbeatMs) - real.startedAtMs >= shortestDeadlineMs(heartbeatMs);
   const stranded = participants.filter((participant) => {
-    const { kind, sends, status, provenVersion, sendsOld, tokenFiles, fresh, isSilent } = participant;
+    const { kind, fresh, isSilent } = participant;
     if (kind === 'caller') return true;
-    if (!sends || isEvicted(participant) || status === 'invited') return false;
-    const hasFiles = (tokenFiles ?? []).every(({ isCurrent, isReloaded }) => isCurrent && isReloaded);
-    if (provenVersion === superseded.from && !sendsOld && hasFiles) return false;
+    if (!mustStillReturn(participant, superseded)) return false;
     return !(hasTime && fresh && isSilent !== true && findObstacle(participant) === null);
   });
   const ids = stranded.map(({ id }) => id);
   coverExclude({ exclude: [], excluded: real.excluded }, ids, [], 'would_strand');
+}
+
+/** `secret disable` ends a handover early. Throws `would_strand` with the hosts that have not returned and are not excluded. */
+export function assertMayEndHandover(real: Rotation, participants: readonly Participant[]): void {
+  const excludedIds = new Set(real.excluded);
+  const hosts = participants
+    .filter((participant) => mustStillReturn(participant, real) && !isExcluded(participant.id, excludedIds))
+    .map(({ id }) => id);
+  if (hosts.length === 0) return;
+  const hint = `Wait for them, or continue without them: \`rollcall rotation exclude ${real.secret} HOST… --reason TEXT\`.`;
+  throw new RollcallError('would_strand', { hosts, hint });
+}
+
+/** Whether the host, or a program that reads its token files, may send another version than the old one. */
+function mustStillReturn(participant: Participant, { from }: Rotation): boolean {
+  const { sends, status, provenVersion, sendsOld, tokenFiles } = participant;
+  if (!sends || isEvicted(participant) || status === 'invited') return false;
+  const hasFiles = (tokenFiles ?? []).every(({ isCurrent, isReloaded }) => isCurrent && isReloaded);
+  return provenVersion !== from || sendsOld || !hasFiles;
 }
 
 /** `callers` last sent the version of the superseded rotation. They may be the attacker, so a deadline limits the wait. */

@@ -9,6 +9,7 @@ import { limits } from '@rollcall/core/limits';
 import {
   assertDestroyable,
   assertEnabled,
+  assertMayEndHandover,
   decideEnable,
   dueChange,
   type EnableRequest,
@@ -24,7 +25,7 @@ import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { writeLiftedBan } from '../registry/lifted-bans.ts';
 import { refresh } from '../registry/refresh.ts';
-import { listRotationsOf } from '../secrets/rotations.ts';
+import { findRotation, listRotationsOf } from '../secrets/rotations.ts';
 import {
   destroyVersion,
   disableVersion,
@@ -38,6 +39,7 @@ import { type IssueOptions, issueAssignments } from './issue-assignments.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { showSecret } from './show-secret.ts';
 import { assignableHostsOf } from './token-kind.ts';
+import { viewToken } from './view-token.ts';
 
 /** `secret enable`: verifiers accept the version again for a while. */
 export async function enableVersion(
@@ -64,10 +66,13 @@ export async function enableVersion(
   return showSecret(hub, hub.db, secret);
 }
 
-/** `secret disable`: disables a re-enabled version before it expires. */
+/** `secret disable`: disables a re-enabled version, or that of a superseded rotation, before it expires. */
 export function endEnabledVersion(hub: Hub, secret: string, wanted: number, actor: Actor): Promise<SecretRow> {
   return change(hub, secret, async (tx, versions) => {
     assertEnabled(versions, wanted, hub.clock.now());
+    const rotation = await findRotation(tx, hub.vault, secret);
+    if (rotation?.phase === 'planned')
+      assertMayEndHandover(rotation, (await viewToken(hub, tx, rotation)).participants);
     const version = withNumber(versions, wanted);
     await disableVersion(tx, hub.vault, version, hub.clock.now());
     await record(hub, tx, actor, 'version.disabled', version, { because: 'operator' });

@@ -1,8 +1,8 @@
 import { beforeEach, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
-import { pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
-import { enableVersion } from './disabled-versions.ts';
+import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
+import { enableVersion, endEnabledVersion } from './disabled-versions.ts';
 import { startRehearsal } from './rehearse.ts';
 import { importToken, probeHost, probeHub, rotateSecret } from './rotation.fixture.ts';
 import { observeRotations, rollBackRotation, stepRotation } from './rotation.ts';
@@ -152,4 +152,23 @@ it('accepts the version of the rollback while a program sends it, until halfway 
   }
   expect(await accepted([token])).toBe(false);
   await runUntil('observe');
+});
+
+it.each([
+  ['plan observe', 'rollback leak', 'returns'],
+  ['plan observe', 'rollback leak', 'is excluded'],
+  ['rehearse observe', 'plan', 'returns'],
+])('after "%s %s", secret disable is refused until the last host %s', async (before, after, way) => {
+  await reach(before);
+  const token = fleet[1]?.tokenText('fleet') ?? '';
+  asleep = ['b'];
+  await reach(`${after} round pause`);
+  const disable = () => endEnabledVersion(hub, 'fleet', 2, operator);
+  await expect(disable()).rejects.toMatchObject({ code: 'would_strand', details: { hosts: ['b'] } });
+  expect(await accepted([token])).toBe(true);
+  if (way === 'returns') asleep = [];
+  else await excludeRotation(hub, 'fleet', { exclude: ['b'], reason: 'in repair' }, operator);
+  await round();
+  await disable();
+  expect(await accepted([token])).toBe(false);
 });
