@@ -47,14 +47,21 @@ export function createCleanupOperator(world: World, tokens: TokenWorld): () => v
   };
 }
 
-/** Simulated hosts have no token files to adopt, so only a rollback ends a rotation that waits for hosts that are ahead. */
+/**
+ * Simulated hosts have no token files to adopt. So if a rotation waits for hosts that are ahead, the operator rolls it back, or excludes
+ * these hosts in its last phase.
+ */
 async function advance(hub: Hub, secret: string): Promise<unknown> {
   try {
     return await rotations.advance(hub, secret, undefined, operator);
   } catch (error) {
     const { rotation, blockers } = await showRotation(hub, secret);
-    if (rotation.phase !== 'switch' || !blockers.some(({ code }) => code === 'host_ahead')) throw error;
-    return rotations.rollBack(hub, secret, 'hosts are ahead', operator, { overwrite: true });
+    const { phase } = rotation;
+    const ahead = blockers.filter(({ code }) => code === 'host_ahead').map(({ who }) => who);
+    if (ahead.length === 0) throw error;
+    if (phase === 'switch') return rotations.rollBack(hub, secret, 'hosts are ahead', operator, { overwrite: true });
+    if (phase !== 'withdrawing' && phase !== 'disable') throw error;
+    return rotations.exclude(hub, secret, { exclude: ahead, reason: 'hosts are ahead' }, operator);
   }
 }
 
