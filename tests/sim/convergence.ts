@@ -168,9 +168,9 @@ function isStuckWithoutBlockers({ snapshot }: World): boolean {
  */
 export function isCutOff(world: World, machine: AgentMachine): boolean {
   const { snapshot, hub } = world;
-  // A copy may have asked for another pin just before faults stopped.
-  if (world.ledger.copied.has(machine.host) && machine.state !== undefined && !hasPinnedKey(world, machine))
-    return true;
+  // A copy, or an attacker with a stolen join token, may replace the pin after faults have stopped.
+  const hasRival = world.ledger.copied.has(machine.host) || world.agents.has(`${machine.host}~attacker`);
+  if (hasRival && machine.state !== undefined && !hasPinnedKey(world, machine)) return true;
   if (canRecover(world, machine)) return false;
   if (dependsOnRecovery.has(machine)) return true;
   const held = new Set(readDurable(machine)?.held.map(({ version }) => version));

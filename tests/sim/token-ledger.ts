@@ -31,6 +31,10 @@ export class TokenLedger {
   readonly ends = new Map<string, KnownValue & { readonly deadlineMs: number; readonly sinceMs: number }>();
   /** `secret version` for versions past their deadline. */
   readonly #ended = new Set<string>();
+  /** The ids of rotations that have reached the phase `disable`, even if a restore has undone that. */
+  readonly reachedDisable = new Set<string>();
+  /** By `secret version`: the expiry of the last `secret enable`, and when it left the database. */
+  readonly #enables = new Map<string, { readonly untilMs: number; readonly removedMs: number }>();
   /** How far the hub's wall clock was set forward, and when. */
   readonly hubJumps: { readonly atMs: number; readonly byMs: number }[] = [];
   /** Returns `undefined` while the hub is down. */
@@ -47,6 +51,7 @@ export class TokenLedger {
   read(snapshot: StoreSnapshot, nowMs: number, tainted: ReadonlySet<string>): void {
     for (const { secret, version, text } of snapshot.tokenVersions.values())
       if (text !== undefined) this.values.set(text, { secret, version });
+    this.#readDisabled(snapshot, nowMs);
     const revisions = [...snapshot.tokenAssignments.values()].map(keyOfRevision);
     const rotations = [...snapshot.tokenRotations.values()].map(({ id }) => id);
     for (const key of [...rotations, ...revisions]) if (!this.#began.has(key)) this.#began.set(key, nowMs);
@@ -68,6 +73,22 @@ export class TokenLedger {
       const isCutOff = !isUpToDate(snapshot, secret, host) && this.#isPastEnd(snapshot, secret);
       if (isCutOff || isReleased(snapshot, secret, host) || tainted.has(host)) this.covered.delete(key);
     }
+  }
+
+  #readDisabled({ tokenRotations, tokenVersions }: StoreSnapshot, nowMs: number): void {
+    for (const { id, phase } of tokenRotations.values())
+      if (phase === 'disable' || phase === 'done') this.reachedDisable.add(id);
+    for (const [key, { enabled_until: untilMs }] of tokenVersions) {
+      const last = this.#enables.get(key);
+      if (untilMs !== null) this.#enables.set(key, { untilMs, removedMs: Number.POSITIVE_INFINITY });
+      else if (last !== undefined) this.#enables.set(key, { ...last, removedMs: Math.min(last.removedMs, nowMs) });
+    }
+  }
+
+  /** Whether the database had the version as enabled at some time since `sinceMs`, with an expiry after `hubNowMs`. */
+  wasEnabled({ secret, version }: KnownValue, hubNowMs: number, sinceMs: number): boolean {
+    const last = this.#enables.get(`${secret} ${version}`);
+    return last !== undefined && hubNowMs < last.untilMs && last.removedMs >= sinceMs;
   }
 
   /** After a deadline, hosts that are behind are no longer covered, as callers or as verifiers. */

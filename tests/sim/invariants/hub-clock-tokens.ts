@@ -13,6 +13,10 @@ const expiredTokensAreRefused: Check = {
       if (known === undefined || rotation?.from_version !== known.version || rotation.phase === 'rolled_back') continue;
       // An operator may have enabled it again since.
       if (world.snapshot.tokenVersions.get(`${known.secret} ${known.version}`)?.enabled_until !== null) continue;
+      // The cache may not have seen `secret disable` yet.
+      if (ledger.wasEnabled(known, hubNowMs, nowMs - world.cacheAgeMs)) continue;
+      // A restore undoes a deadline, unless the hub had disabled the version.
+      if (rotation.deadline === null && !ledger.reachedDisable.has(rotation.id)) continue;
       const end = ledger.ends.get(rotation.id);
       // The cache may still have the previous, later deadline.
       const isOver = end !== undefined && hubNowMs >= end.deadlineMs && nowMs - end.sinceMs > world.cacheAgeMs;
