@@ -195,7 +195,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
     certificateRoot,
     authorities,
     withBundle: createWithBundle(() => hub),
-    challenges: createChallenges({ vault, random }),
+    challenges: createChallenges({ vault, hubSeed: () => keys.get().current.seed, random }),
     statements: createStatements({
       clock,
       keys,

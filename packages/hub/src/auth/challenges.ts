@@ -6,6 +6,7 @@
 import { createCipheriv, createDecipheriv, createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { concatBytes, decodeHex, encodeHex, joinNul, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import type { SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
 import {
@@ -49,9 +50,18 @@ export interface Challenges {
   ): ProvenChallenge;
 }
 
-export function createChallenges({ vault, random }: { readonly vault: Vault; readonly random: Random }): Challenges {
-  // Derived from the key-encryption key, so that a challenge stays valid after a restart.
-  const key = vault.mac('challenge_ids', { label: 'rollcall/challenge-id/v1' });
+interface ChallengeParts {
+  readonly vault: Vault;
+  /** The private half of the current hub key. */
+  readonly hubSeed: () => SecretBytes<'hub-key'>;
+  readonly random: Random;
+}
+
+export function createChallenges({ vault, hubSeed, random }: ChallengeParts): Challenges {
+  // Whoever can decrypt an id can answer for any host. So its key needs both the key-encryption key and a secret from
+  // the database. Both survive a restart, and all replicas have them.
+  const ofKek = vault.mac('challenge_ids', { label: 'rollcall/challenge-id/v2' });
+  const key = () => createHmac('sha256', ofKek).update(hubSeed().reveal()).digest();
   const decoys = {
     'x-wing': generateHostKey(random).public.bytes,
     x25519: generateHostKey(random, 'x25519').public.bytes,
@@ -65,10 +75,10 @@ export function createChallenges({ vault, random }: { readonly vault: Vault; rea
       const nonce = random(CHALLENGE_NONCE_BYTES);
       const expiresAtMs = nowMs + limits.challengeMs;
       const record = { host, purpose, fingerprint: recipient.fingerprint, nonce, expiresAtMs, counter };
-      return sealChallenge({ host, purpose, recipient, padWith, id: sealId(key, record, random), nonce, random });
+      return sealChallenge({ host, purpose, recipient, padWith, id: sealId(key(), record, random), nonce, random });
     },
     verify({ id, answer }, { host, subject, nowMs }) {
-      const record = openId(key, id);
+      const record = openId(key(), id);
       // For an invalid id, compare the answer with a random nonce, so that the response time is the same.
       verifyAnswer(answer, { nonce: record?.nonce ?? random(CHALLENGE_NONCE_BYTES), host, subject });
       const isMeant = record !== undefined && timingSafeEqual(record.claim, claimOf(host, subject.purpose));

@@ -131,7 +131,7 @@ export async function assembleHub(
     },
     authorities,
     withBundle: createWithBundle(() => hub),
-    challenges: createChallenges({ vault, random }),
+    challenges: createChallenges({ vault, hubSeed: () => keys.get().current.seed, random }),
     statements: createStatements({ clock, keys, epoch: () => hub.epoch, secrets, settings }),
     auditCheckpoints: new AuditCheckpoints({ ...shared, trust, trustDomain, hubKey: () => hub.hubKey }),
     counts: createCounts(),
