@@ -144,7 +144,7 @@ function judgeConnection({ url, failure }: ProbedHub, directory: string): Findin
   if (failure === null) return [];
   const address = url.replace(/^https:\/\//, '').replace(/\/+$/, '');
   if (failure.code === 'hub_untrusted') {
-    const text = `The server at this address could not be verified as this host’s hub (${failure.reason}). If the hub’s keys were rotated, start the agent: it fetches the new ones.`;
+    const text = `The server at this address did not prove that it is this host’s hub (${failure.reason}). If the hub’s keys were rotated, start the agent: it fetches the new ones.`;
     const remedy = `rollcall hub status --json | jq -c .hubRoot  # on the hub; compare it with the one in ${directory}`;
     return [{ code: 'hub_untrusted', about: url, text, remedy }];
   }

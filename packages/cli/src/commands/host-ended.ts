@@ -18,7 +18,7 @@ export function formatKnownSecrets(answer: HostChangeAnswer, view: View): string
     ...(knowsMaster
       ? [
           ...wrap(
-            `${host} has the master key, so it can still derive credentials for any host. Rotate the master key to lock it out:`,
+            `${host} has the master key, or keys that an eviction does not change (scheme hmac-sha256). Rotate the master key to lock it out:`,
             view.width,
           ).map(view.style.warn),
           '  rollcall rotation start master --reason leak',

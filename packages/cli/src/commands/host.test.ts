@@ -194,7 +194,7 @@ describe('commands that cannot be undone', () => {
   it('evict lists the secrets that the host still knows', async () => {
     const { stdout } = await transcript(['host', 'evict', 'agent-7', '--yes', '--ban'], { answers });
     const text = stdout.replaceAll('\n', ' ');
-    expect(text).toContain('agent-7 has the master key, so it can still derive credentials');
+    expect(text).toContain('agent-7 has the master key, or keys that an eviction does not change');
     expect(stdout).toContain('\n  rollcall rotation start master --reason leak\n');
     expect(text).not.toContain('still know');
     const shared = { ...answers.evictHost, heldSecrets: ['ci-token'] };

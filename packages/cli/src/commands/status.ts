@@ -31,7 +31,7 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
   usage: 'status',
   summary: 'Summarize the hub, running rotations and the local agent',
   details:
-    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation or an agent problem.',
+    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation, an agent problem, or hosts that are ahead of the hub or may still accept a disabled token.',
   examples: ['rollcall status', 'rollcall status --dir ./hub --state ./agent-1'],
   options: [{ flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' }, stateOption],
   run: async (context, _args, options) => {

@@ -122,7 +122,7 @@ function adviceOn(host: string, view: View): string[] {
       view.width,
     ),
     ...wrap(
-      'If you did not reinstall or restore the host, or reset its key, a copy of its disk may have replaced the pin. Then evict the host and rotate its shared tokens.',
+      'If you did not reinstall or restore the host, or reset its key, a copy of its disk may have replaced the pin. In that case, evict the host and rotate its shared tokens.',
       view.width,
     ),
     'If the host has the new key, approve it with the full fingerprint:',

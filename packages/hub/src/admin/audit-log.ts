@@ -20,7 +20,9 @@ export async function showAuditCheckpoint(hub: Hub, after = 0): Promise<AuditChe
   const omitted = subtreesOf(0, after).map((subtree) => [subtree]);
   const subtrees = after > tree.size ? undefined : await readHashes(hub.db, omitted, [tree]);
   if (subtrees === undefined) {
-    throw new RollcallError('not_found', { hint: 'Set --after to the number of a record that the hub has.' });
+    throw new RollcallError('not_found', {
+      hint: 'The hub has no audit record with this number. Choose a lower --after.',
+    });
   }
   return { size: tree.size, root: encodeBase64url(tree.root), checkpoint, subtrees: subtrees.map(encodeBase64url) };
 }

@@ -186,7 +186,7 @@ function judgeContents({ nowMs, hubRoot, running }: ObservedHub, about: string, 
           {
             code: 'rows_unreadable',
             about,
-            text: `Damaged rows in the database: ${rows.map(([table, count]) => `${count} in ${table}`).join(', ')}${contents.unreadableHosts.length === 0 ? '' : ` (${listNames(contents.unreadableHosts)})`}. If someone changed them, follow docs/operations/backup.md#after-tampering instead.`,
+            text: `Damaged rows in the database: ${rows.map(([table, count]) => `${count} in ${table}`).join(', ')}${contents.unreadableHosts.length === 0 ? '' : ` (${listNames(contents.unreadableHosts)})`}. If someone changed them, skip the fix below and follow docs/operations/backup.md#after-tampering.`,
             remedy: `rollcall host rejoin ${shellWord(contents.unreadableHosts[0] ?? 'HOST')}  # repeat for each affected host, or remove the host`,
           },
         ]

@@ -2,7 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { parseVerifierUrl, verifierId } from '@rollcall/core/keys';
-import { secretKind } from '@rollcall/core/rotation';
+import { isRehearsal, type Rotation, secretKind } from '@rollcall/core/rotation';
 import type { VerifierRow, VerifiersBody } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { transact } from '../database/transaction.ts';
@@ -31,11 +31,8 @@ export async function changeVerifiers(
     if (remove !== undefined) {
       if (!before.some(({ name }) => name === remove))
         throw new RollcallError('no_such_participant', { secret, participant: verifierId(remove) });
-      // The verifier may still have only the old version. `rotation exclude` records the decision to continue without
-      // it. After a restore, the operator must be able to repeat a removal that the database has lost.
-      if (hub.trust.problem === null && (await findRunning(tx, hub.vault, secret)) !== undefined) {
-        throw new RollcallError('rotation_running', { hosts: [] });
-      }
+      // After a restore, the operator must be able to repeat a removal that the database has lost.
+      if (hub.trust.problem === null) assertNotAwaited(await findRunning(tx, hub.vault, secret), verifierId(remove));
     }
     const kept = before.filter(({ name }) => name !== remove && name !== add?.name);
     const verifiers = add === undefined ? kept : [...kept, add];
@@ -60,4 +57,14 @@ export async function changeVerifiers(
   });
   hub.nudgeRotation();
   return showVerifiers(hub, secret);
+}
+
+/**
+ * The verifier may still have only the old version, so the operator must record the decision to continue without it. A
+ * rehearsal never disables that version.
+ */
+function assertNotAwaited(running: Rotation | undefined, id: string): void {
+  if (running === undefined || isRehearsal(running) || running.excluded.includes(id)) return;
+  const hint = `Exclude the verifier first: \`rollcall rotation exclude ${running.secret} ${id} --reason TEXT\`.`;
+  throw new RollcallError('rotation_running', { hint });
 }

@@ -2,7 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { beforeEach, expect, it } from 'vitest';
 import { joinNew } from '../host.fixture.ts';
-import { createTestHub, operator, type TestHub } from '../hub.fixture.ts';
+import { codeOf, createTestHub, operator, type TestHub } from '../hub.fixture.ts';
 import { excludeRotation } from './change-rotation.ts';
 import { changeVerifiers } from './change-verifiers.ts';
 import { importToken, probeHub, rotateSecret } from './rotation.fixture.ts';
@@ -23,11 +23,11 @@ beforeEach(async () => {
   await importToken(hub);
 });
 
-async function startWith(names: readonly string[]): Promise<void> {
+async function startWith(names: readonly string[], reason: 'planned' | 'rehearsal' = 'planned'): Promise<void> {
   for (const name of names) {
     await changeVerifiers(hub, 'fleet', { add: { name, url: `https://${name}/`, header: 'X-Node-Token' } }, operator);
   }
-  await rotateSecret(hub, { secret: 'fleet' });
+  await rotateSecret(hub, { secret: 'fleet', reason });
   await stepRotations(hub);
 }
 
@@ -40,6 +40,19 @@ it('sends no token to an excluded verifier', async () => {
   await excludeRotation(hub, 'fleet', { exclude: ['verifier:unknown'], reason: 'not ours' }, operator);
   await observe(3);
   expect([...asked]).toEqual(['billing']);
+});
+
+it('removes a verifier during a rotation only after its exclusion', async () => {
+  await startWith(['unknown']);
+  const remove = () => codeOf(changeVerifiers(hub, 'fleet', { remove: 'unknown' }, operator));
+  expect(await remove()).toBe('rotation_running');
+  await excludeRotation(hub, 'fleet', { exclude: ['verifier:unknown'], reason: 'not ours' }, operator);
+  expect(await remove()).toBe('done');
+});
+
+it('removes a verifier during a rehearsal', async () => {
+  await startWith(['unknown'], 'rehearsal');
+  expect(await changeVerifiers(hub, 'fleet', { remove: 'unknown' }, operator)).toEqual({ verifiers: [] });
 });
 
 it('ends a pass early if verifiers hang, and reaches the others in later passes', async () => {
