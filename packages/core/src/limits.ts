@@ -183,7 +183,7 @@ export const limits = {
   keyProofsBurst: 20,
   resealMs: 60_000,
   /** How many heartbeats the hub handles step by step together. A larger group no longer fits the processor's cache. */
-  heartbeatsPerGroup: 32,
+  heartbeatsPerGroup: 64,
 
   // Pins
   pendingPinsPerHost: 4,
