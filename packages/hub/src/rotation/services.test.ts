@@ -445,10 +445,10 @@ describe('a verifier without an agent', () => {
     expect(await codeOf(remove())).toBe('no_such_participant');
   });
 
-  it('is listed without its query string', async () => {
-    await add(`${billing.url}?api_key=hidden`);
+  it.each(['?', '#'])('is listed without what follows %s in its URL', async (mark) => {
+    await add(`${billing.url}${mark}api_key=hidden`);
     expect(await showVerifiers(hub, 'fleet')).toEqual({
-      verifiers: [{ ...billing, url: `${billing.url}?[redacted]` }],
+      verifiers: [{ ...billing, url: `${billing.url}${mark}[redacted]` }],
     });
   });
 

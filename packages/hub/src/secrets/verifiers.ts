@@ -10,9 +10,9 @@ export async function listVerifiers(db: Db, vault: Vault, secret: string): Promi
   return text === undefined ? [] : (JSON.parse(text) as VerifierRow[]);
 }
 
-/** For responses and audit records. Omits the query string, which may contain a secret. */
+/** For responses and audit records. Omits the query string and the fragment, which may contain a secret. */
 export function redactVerifier(verifier: VerifierRow): VerifierRow {
-  return { ...verifier, url: verifier.url.replace(/\?.*/s, '?[redacted]') };
+  return { ...verifier, url: verifier.url.replace(/([?#]).*/s, '$1[redacted]') };
 }
 
 export async function writeVerifiers(
