@@ -28,6 +28,12 @@ it.each([
   expect(mayHaveReverted({ ...wanted, ackedRevision: 5 }, held, problems)).toBe(expected);
 });
 
+it('a host that no longer reports an unassigned token has not reverted, unless it reports an earlier revision', () => {
+  const unassigned = { ...wanted, ackedRevision: 6, accept: [] };
+  expect(mayHaveReverted(unassigned, undefined, [])).toBe(false);
+  expect(mayHaveReverted(unassigned, { epoch: 1, revision: 5 }, [])).toBe(true);
+});
+
 it('counts a version that the host has not confirmed receiving', () => {
   expect(possiblyAccepted([2], { ...wanted, revision: 7, accept: [3, 2] }, confirmed)).toEqual([2, 3]);
 });

@@ -15,12 +15,14 @@ export interface AcceptanceReport {
 
 /** Whether the host may have returned to an earlier assignment, as after the restore of its state or a token file. */
 export function mayHaveReverted(
-  wanted: Revision & { readonly ackedRevision: number },
+  wanted: Revision & { readonly ackedRevision: number; readonly accept: readonly number[] },
   held: Revision | undefined,
   fileProblems: readonly (string | null)[],
 ): boolean {
   if (fileProblems.includes('token_file_drifted') || fileProblems.includes('token_file_in_the_way')) return true;
-  return (held?.epoch ?? wanted.epoch) === wanted.epoch && (held?.revision ?? 0) < wanted.ackedRevision;
+  // A host need not report a token that was unassigned.
+  if (held === undefined) return wanted.ackedRevision > 0 && wanted.accept.length > 0;
+  return held.epoch === wanted.epoch && held.revision < wanted.ackedRevision;
 }
 
 /**
