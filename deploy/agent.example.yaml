@@ -10,7 +10,7 @@ join: /etc/rollcall/join-token
 # Hub URLs, separated by commas and tried in order. Overrides all addresses from the hub. Variable: ROLLCALL_HUB_URL.
 #hub_url: https://hub.example.org:7443
 
-# Host id. Set it without a join token, or if the hostname matches no host in a shared join token. Variable: ROLLCALL_HOST.
+# Host id. Required if there is no join token, or if a multi-host join token does not contain the hostname. Variable: ROLLCALL_HOST.
 #host: agent-7
 
 # The hub-root file from `rollcall hub init`, for a host without a join token. Variable: ROLLCALL_HUB_ROOT_FILE.

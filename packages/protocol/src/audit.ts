@@ -104,11 +104,6 @@ const lostChange = Type.Object({
 });
 export type LostChange = Static<typeof lostChange>;
 
-/**
- * `problem`: why the hub needs an operator (`behind`, `missing` or `unreadable`). `recorded`, `found`: the sequence
- * number of the latest trust change in the trust record and in the database. `hosts`, `versions`: what the database
- * accepts but the trust record rejects.
- */
 const holders = { holders: Type.Array(participant()), unlisted: count() };
 
 const grants = Type.Object({
@@ -119,6 +114,11 @@ const grants = Type.Object({
 });
 export type Grants = Static<typeof grants>;
 
+/**
+ * `problem`: why the hub needs an operator (`behind`, `missing` or `unreadable`). `recorded`, `found`: the sequence
+ * number of the latest trust change in the trust record and in the database. `hosts`, `versions`: what the database
+ * accepts but the trust record rejects.
+ */
 export const restoreAnswer = Type.Object({
   problem: Type.Union([word(), Type.Null()]),
   recorded: count(),

@@ -200,7 +200,7 @@ export const showHostAnswer = Type.Object({
   tokenFileProblems: Type.Optional(Type.Array(tokenFileProblem)),
   /** Absent if the host has not reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
-  /** Versions of shared tokens that the hub rejects, and that the host may still accept. Absent if there are none. */
+  /** Disabled versions of shared tokens that the host may still accept. Omitted if the list is empty. */
   unconfirmed: Type.Optional(Type.Array(Type.Object({ secret: name(), version: count(1) }))),
   /** What the responding replica has refused since it started, newest first. Older hubs omit this field. */
   refusedRequests: Type.Optional(Type.Array(refusedRequest)),

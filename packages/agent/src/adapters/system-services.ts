@@ -1,10 +1,11 @@
 /** Connects this host's services to real sockets, files and the network. */
-import { errorTable, isRollcallError } from '@rollcall/core/errors';
+import { isRollcallError } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
 import { parseListenAddress, type TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import type { AgentState } from '../agent-state.ts';
+import { problemLine } from '../problem-line.ts';
 import type { ServiceRequests, ServiceTokenFile } from '../services/service.ts';
 import { createServices, type Services } from '../services/services.ts';
 import { createHostVerifier } from '../services/verify-host.ts';
@@ -55,8 +56,7 @@ export async function createSystemServices(
       const sockets = await openServiceSockets(systemAccounts, tokenFile, requests);
       const { listen } = tokenFile.service;
       if (listen !== undefined && !(await isPrivilegedPort(parseListenAddress(listen).port))) {
-        const { text, hint } = errorTable.check_port_unprivileged;
-        log.warn(text, { service: tokenFile.name, code: 'check_port_unprivileged', address: listen, hint });
+        log.warn(...problemLine('check_port_unprivileged', { service: tokenFile.name, address: listen }));
       }
       return sockets;
     },

@@ -31,7 +31,7 @@ export function decideHandover(superseded: Rotation, real: Rotation, heartbeatMs
   const { startedAtMs, terms } = real;
   if (terms.deadlineMs === null) return startedAtMs + limits.enabledVersionMaxMs;
   const latestMs = endOfHandover(real, heartbeatMs);
-  // Nobody was asked to copy the version of a rehearsal, so its callers need only the time in which hosts switch.
+  // Only token files have the version of a rehearsal, so its callers return as fast as hosts switch.
   const untilMs = isRehearsal(superseded)
     ? Math.min(startedAtMs + shortestDeadlineMs(heartbeatMs), latestMs)
     : latestMs;

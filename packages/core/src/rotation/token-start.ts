@@ -31,7 +31,7 @@ export interface TokenStartRequest {
 /**
  * Throws `rotation_running` (each secret has only one rotation at a time), `deadline_missing`, `window_out_of_bounds`,
  * `no_participant`, or `hosts_without_pin` with their names. `latest` is the newest rotation of this secret, running or
- * ended; `null` if there is none, or if this one supersedes it.
+ * ended; pass `null` for a first rotation, or if the new rotation supersedes the running one.
  */
 export function decideTokenStart(
   latest: Rotation | null,

@@ -58,8 +58,8 @@ interface ChallengeParts {
 }
 
 export function createChallenges({ vault, hubSeed, random }: ChallengeParts): Challenges {
-  // Whoever can decrypt an id can answer for any host. So its key needs both the key-encryption key and a secret from
-  // the database. Both survive a restart, and all replicas have them.
+  // An attacker who decrypts an id can answer for any host. So the key depends on both the key-encryption key and a
+  // secret from the database. Both survive a restart, and all replicas have them.
   const ofKek = vault.mac('challenge_ids', { label: 'rollcall/challenge-id/v2' });
   const key = () => createHmac('sha256', ofKek).update(hubSeed().reveal()).digest();
   const decoys = {

@@ -53,7 +53,7 @@ export const agentConfigTable = {
     key: 'host',
     kind: host,
     isLive: false,
-    about: 'Host id. Set it without a join token, or if the hostname matches no host in a shared join token.',
+    about: 'Host id. Required if there is no join token, or if a multi-host join token does not contain the hostname.',
     example: 'agent-7',
   },
   hubRootFile: {
