@@ -1,4 +1,5 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chmodSync,
   mkdirSync,
@@ -30,8 +31,9 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'rc-host-'));
   children = [];
 });
-afterEach(() => {
-  for (const child of children) child.kill('SIGKILL');
+afterEach(async () => {
+  // Wait, or the next search finds the token in a process that is still exiting.
+  for (const child of children) if (child.kill('SIGKILL')) await once(child, 'exit');
   rmSync(dir, { recursive: true, force: true });
 });
 
