@@ -1,6 +1,6 @@
 /** A service behind nginx, HAProxy and Caddy, as docs/guides/connect-a-service.md sets them up, while its token is rotated under load. */
 import type { ChildProcess } from 'node:child_process';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { Agent, createServer, request, type Server } from 'node:http';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -155,10 +155,17 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
     // nginx and Caddy may close a kept connection while the next request arrives. HAProxy needs no reload.
     const mayClose = ['nginx, kept', 'caddy, kept'];
     const lost = calls.filter(({ status, to }) => status === undefined && !mayClose.includes(to));
-    expect(lost).toEqual([]);
+    // Without the kernel setting from the guide, each of Caddy's three reloads can reset the connection that waits.
+    const reset = migratesConnections() ? [] : lost.filter(({ to }) => to === 'caddy').slice(0, 3);
+    expect(lost).toEqual(reset);
     for (const { name } of targets) expect(acceptedBy(calls, name)).toBeGreaterThan(50);
   });
 });
+
+function migratesConnections(): boolean {
+  const setting = '/proc/sys/net/ipv4/tcp_migrate_req';
+  return existsSync(setting) && readFileSync(setting, 'utf8').trim() === '1';
+}
 
 function ask(
   name: Name,
