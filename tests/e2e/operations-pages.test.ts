@@ -54,7 +54,11 @@ it('starts over with a new hub, and the token file keeps its token', async () =>
     (umask 077; head -c 48 /dev/urandom | base64 > ./token)
     echo "token_files: [{name: api, path: $PWD/fleet-token, secret: fleet-token}]" > ./agent.yaml`);
   await joinWithTokenFile('./before');
-  const token = await waitUntil('the token file exists', () => hub.sh('cat ./fleet-token/send'));
+  await waitUntil('the token file exists', () => hub.sh('cat ./fleet-token/send'));
+  // The new hub starts at version 1, so the old file needs a higher version.
+  await hub.sh('rollcall rotation start fleet-token --auto');
+  await expect.poll(() => hub.sh('cat ./fleet-token/version'), { timeout: 60_000 }).toBe('2');
+  const token = await hub.sh('cat ./fleet-token/send');
 
   await hub.stop('./before');
   await hub.sh(`
@@ -63,6 +67,7 @@ it('starts over with a new hub, and the token file keeps its token', async () =>
     cat ./fleet-token/send > ./token
     ${START_HUB}`);
   await joinWithTokenFile('./after');
+  await expect.poll(() => hub.sh('cat ./fleet-token/version'), { timeout: 60_000 }).toBe('1');
   expect(await hub.sh('cat ./fleet-token/send')).toBe(token);
   await hub.sh('rollcall rotation start fleet-token --auto');
   await expect.poll(() => hub.sh('cat ./fleet-token/send'), { timeout: 60_000 }).not.toBe(token);

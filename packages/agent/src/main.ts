@@ -112,6 +112,7 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
         accounts: systemAccounts,
         processes: systemProcesses,
         directory,
+        hubRoot: initial.durable.hubRoot,
         takeLock: lock.take,
       },
       options.tokenFiles ?? [],

@@ -11,6 +11,7 @@ import { inspectTokenFile, type LiveTokenFile, readLiveToken } from './live-toke
 import {
   highestKnownToHub,
   isAsWritten,
+  isOfFormerHub,
   planTokenFile,
   type TokenFileDecision,
   type TokenFileRecord,
@@ -18,7 +19,7 @@ import {
   wantedKey,
 } from './plan-token-file.ts';
 import type { TokenFileStorage } from './ports.ts';
-import { newDirectoryName, parentOf } from './token-file-names.ts';
+import { hubPrefixOf, newDirectoryName, parentOf } from './token-file-names.ts';
 import { findUnsafeDirectory } from './unsafe-directory.ts';
 import { clearLeftovers, makeDirectory, removeTokenFile, switchLink } from './write-token-file.ts';
 
@@ -36,6 +37,7 @@ export interface TokenFileState extends Pick<TokenFileReport, 'name' | 'secret' 
 
 export interface AttemptPorts extends DesiredPorts {
   readonly random: Random;
+  readonly hubRoot: Uint8Array;
   /** Stores a record durably. On `token_file_record_unusable`, the previous record remains. */
   readonly remember: (record: TokenFileRecord) => Promise<void>;
 }
@@ -63,7 +65,9 @@ export async function attemptTokenFile(
   try {
     live = await inspectTokenFile(ports.files, tokenFile.path);
     const wanted = await desiredState(ports, tokenFile, at.held ?? at.identity);
-    const decision = planTokenFile(wanted, record, live, highestKnownToHub(at.held, at.isConfirmed));
+    const isObsolete = at.isConfirmed && isOfFormerHub(live, record, hubPrefixOf(tokenFile.path, ports.hubRoot));
+    const knownToHub = isObsolete ? Number.POSITIVE_INFINITY : highestKnownToHub(at.held, at.isConfirmed);
+    const decision = planTokenFile(wanted, record, live, knownToHub);
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
     if (decision === 'write' && wanted !== undefined) {
@@ -143,7 +147,7 @@ async function write(
   const { name, path } = tokenFile;
   const { projection } = wanted;
   await assertUsableParent(ports, path);
-  const directory = newDirectoryName(path, ports.random);
+  const directory = newDirectoryName(path, ports.hubRoot, ports.random);
   const isOther = live.kind !== 'link' || live.content?.digest !== projection.digest;
   const isReloadDue = tokenFile.reload !== undefined && (isOther || record?.isReloadDue === true);
   const templates = [...new Set([...(record?.templates ?? []), ...templateNames(tokenFile)])];

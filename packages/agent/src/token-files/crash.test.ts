@@ -2,7 +2,7 @@
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import type { Assignment } from '@rollcall/core/seal';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../fleet.fixture.ts';
+import { hubRoot, seededRandom } from '../fleet.fixture.ts';
 import { type Fault, PowerLossDisk } from '../state/power-loss-disk.fixture.ts';
 import { type Attempt, attemptTokenFile } from './attempt-token-file.ts';
 import type { TokenFileRecord } from './plan-token-file.ts';
@@ -26,7 +26,14 @@ async function start(disk: PowerLossDisk, held: Assignment): Promise<Attempt> {
     records.set(record.name, record);
   };
   const accounts = { userId: async () => undefined, groupId: async () => undefined };
-  const ports = { files: disk, accounts, random: seededRandom(`crash ${starts.count}`), uid: 0, remember };
+  const ports = {
+    files: disk,
+    accounts,
+    hubRoot: hubRoot.public,
+    random: seededRandom(`crash ${starts.count}`),
+    uid: 0,
+    remember,
+  };
   const attempt = await attemptTokenFile(ports, tokenFile, {
     held,
     record: records.get(tokenFile.name),

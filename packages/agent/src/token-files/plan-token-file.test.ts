@@ -1,7 +1,13 @@
 /** The decision table for token files. Each row changes one input. */
 import { describe, expect, it } from 'vitest';
 import type { LiveTokenFile } from './live-token-file.ts';
-import { planTokenFile, type TokenFileRecord, type WantedTokenFile, wantedKey } from './plan-token-file.ts';
+import {
+  isOfFormerHub,
+  planTokenFile,
+  type TokenFileRecord,
+  type WantedTokenFile,
+  wantedKey,
+} from './plan-token-file.ts';
 import type { Projection } from './project-assignment.ts';
 
 const projection: Projection = {
@@ -116,4 +122,13 @@ describe('a token file', () => {
     expect(planTokenFile(want, remembered, live, 2)).toBe(before);
     expect(planTokenFile(want, remembered, live, 4)).toBe(after);
   });
+});
+
+it.each<readonly [string, LiveTokenFile, TokenFileRecord | undefined, boolean]>([
+  ['of another hub', olderTarget, undefined, true],
+  ['of another hub after an interrupted first write', olderTarget, firstWriting, true],
+  ['of this hub', link, undefined, false],
+  ['without the name of this hub, at a path that this state has written', olderTarget, record, false],
+])('a directory %s', (_what, live, remembered, isFormer) => {
+  expect(isOfFormerHub(live, remembered, '.web.rollcall-01234567')).toBe(isFormer);
 });

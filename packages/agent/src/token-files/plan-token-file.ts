@@ -82,6 +82,14 @@ export function highestKnownToHub(held: Assignment | undefined, isConfirmed: boo
   return Math.max(held.send ?? 0, ...beforeAccepted, ...(held.refuse ?? []).map(({ version }) => version));
 }
 
+/**
+ * Whether the file is left over from a hub that this host used before. Each hub numbers its versions from 1, so the
+ * file's version means nothing. A state that has written to the path has already replaced any such file.
+ */
+export function isOfFormerHub(live: LiveTokenFile, record: TokenFileRecord | undefined, hubPrefix: string): boolean {
+  return live.kind === 'link' && record?.written === undefined && !live.target.startsWith(hubPrefix);
+}
+
 /** A later version in a directory that the record does not know suggests that the state comes from a backup. */
 function isNewer(known: number, record: TokenFileRecord | undefined, live: LiveTokenFile): boolean {
   if (live.kind !== 'link' || live.target === record?.written?.directory || live.target === record?.writing)

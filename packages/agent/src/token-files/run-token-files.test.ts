@@ -287,6 +287,26 @@ describe('a token file changed outside the agent', () => {
     fourth.tokenFiles.confirm();
     await fourth.until('web', { state: 'reloaded', version: 1 });
   });
+
+  it('to a higher version of another hub is replaced once the new hub has answered, without a gap', async () => {
+    const first = run([web()], [tokenAssignment({ versions: [3], revision: 9 })]);
+    await first.until('web', { state: 'reloaded', version: 3 });
+    await first.stop();
+    unlinkSync(join(place.state, 'tokenFiles.json'));
+    const removed: string[] = [];
+    const remove = (path: string) => {
+      removed.push(path);
+      return systemTokenFileStorage.remove(path);
+    };
+    const joined = run([web()], [], { hubRoot: new Uint8Array(32), files: { ...systemTokenFileStorage, remove } });
+    joined.tokenFiles.confirm();
+    await joined.nextMinute();
+    expect(contentAt(place.path)).toMatchObject({ send: tokenText(3) });
+    joined.tokenFiles.hold(holding(one));
+    await joined.until('web', { state: 'reloaded', version: 1 });
+    expect(contentAt(place.path)).toMatchObject({ send: tokenText(1), version: '1' });
+    expect(removed).not.toContain(place.path);
+  });
 });
 
 describe('a foreign entry', () => {

@@ -2,7 +2,6 @@
  * Keeps the token files current without delaying the heartbeats. It runs at start, when an assignment or the configuration changes,
  * and once a minute to find changes by others. `plan-token-file.ts` decides what to do.
  */
-import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
@@ -24,7 +23,7 @@ import { idOf } from './desired-token-file.ts';
 import type { TokenFileRecord } from './plan-token-file.ts';
 import type { Accounts, Processes, TokenFileStorage } from './ports.ts';
 import { type Failure, failureOf, reloadProgram } from './reload-program.ts';
-import { freshMemory, type Memory, needsTurn, nextWakeMs } from './token-file-memory.ts';
+import { freshMemory, type Memory, needsTurn, nextWakeMs, PERMANENT, WAITING } from './token-file-memory.ts';
 import { loadRecords, saveRecords } from './token-file-record.ts';
 
 export interface TokenFilePorts {
@@ -36,6 +35,8 @@ export interface TokenFilePorts {
   readonly processes: Processes;
   /** The state directory, which holds the records of what was written. */
   readonly directory: string;
+  /** Identifies the hub that the assignments come from. */
+  readonly hubRoot: Uint8Array;
   /** Called before each write to the state directory. Rejects while this agent may not write there. */
   readonly takeLock?: () => Promise<void>;
 }
@@ -65,7 +66,7 @@ export function createTokenFiles(
   configured: readonly TokenFileConfig[],
   initial: HeldAssignments,
 ): TokenFiles {
-  const { clock, log, files } = ports;
+  const { clock, log, files, hubRoot } = ports;
   let held = initial;
   let findIdentity: FindIdentity = () => undefined;
   let memories: readonly Memory[] = configured.map(freshMemory);
@@ -100,7 +101,7 @@ export function createTokenFiles(
     userId: cached('user', ports.accounts.userId),
     groupId: cached('group', ports.accounts.groupId),
   };
-  const attemptPorts = { files, accounts, random: ports.random, uid: ports.processes.self.uid, remember };
+  const attemptPorts = { files, accounts, hubRoot, random: ports.random, uid: ports.processes.self.uid, remember };
 
   const isWaiting = (config: TokenFileConfig) => needsTurn(config) && !turns.includes(config.name);
 
@@ -281,17 +282,6 @@ export function createTokenFiles(
     wake = () => undefined;
   }
 }
-
-/** Problems that no retry can fix. */
-const PERMANENT: ReadonlySet<ErrorCode> = new Set([
-  'token_file_drifted',
-  'token_file_newer',
-  'token_file_in_the_way',
-  'token_file_dropped',
-  'identity_not_assigned',
-]);
-
-const WAITING: Failure = { problem: 'token_file_restart_waiting', cause: 'another host' };
 
 /** The link's target, or an empty string after the files were removed. */
 function directoryOf(record: TokenFileRecord | undefined): string {

@@ -9,7 +9,7 @@ import type { TokenFileConfig } from '@rollcall/protocol';
 import { expect } from 'vitest';
 import { systemAccounts } from '../adapters/system-accounts.ts';
 import { systemTokenFileStorage } from '../adapters/token-file-storage.ts';
-import { seededRandom } from '../fleet.fixture.ts';
+import { hubRoot, seededRandom } from '../fleet.fixture.ts';
 import type { TokenFileState } from './attempt-token-file.ts';
 import type { Processes, RunOutcome, TokenFileStorage } from './ports.ts';
 import { createTokenFiles, type HeldAssignments, type TokenFiles } from './run-token-files.ts';
@@ -48,7 +48,7 @@ export function runTokenFiles(
   place: Place,
   configured: readonly TokenFileConfig[],
   held: readonly Assignment[],
-  ports: { readonly files?: TokenFileStorage; readonly processes?: Processes } = {},
+  ports: { readonly files?: TokenFileStorage; readonly processes?: Processes; readonly hubRoot?: Uint8Array } = {},
 ): Running {
   const clock = new FakeClock();
   const log: { message: string; fields: LogFields | undefined }[] = [];
@@ -63,6 +63,7 @@ export function runTokenFiles(
       accounts: systemAccounts,
       processes: ports.processes ?? new FakeProcesses(),
       directory: place.state,
+      hubRoot: ports.hubRoot ?? hubRoot.public,
     },
     configured,
     holding(...held),

@@ -1,4 +1,5 @@
 /** In-memory state of token files, and when to check them next. */
+import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { TokenFileState } from './attempt-token-file.ts';
@@ -23,6 +24,17 @@ interface ReloadMemory {
   failures: number;
   retryAtMs: number;
 }
+
+/** Problems that no retry can fix. */
+export const PERMANENT: ReadonlySet<ErrorCode> = new Set([
+  'token_file_drifted',
+  'token_file_newer',
+  'token_file_in_the_way',
+  'token_file_dropped',
+  'identity_not_assigned',
+]);
+
+export const WAITING: Failure = { problem: 'token_file_restart_waiting', cause: 'another host' };
 
 export function freshMemory(config: TokenFileConfig): Memory {
   return { config, isSwept: false, failures: 0, retryAtMs: 0, reload: { failures: 0, retryAtMs: 0 } };
