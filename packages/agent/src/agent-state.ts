@@ -5,7 +5,7 @@ import type { ErrorCode } from '@rollcall/core/errors';
 import type { CsrUse, SecretBytes } from '@rollcall/core/keys';
 import type { HostClock } from '@rollcall/core/liveness';
 import type { LogFields, Random, TransportAnswer, TransportRequest } from '@rollcall/core/ports';
-import type { HostKeyPair } from '@rollcall/core/seal';
+import type { Assignment, HostKeyPair } from '@rollcall/core/seal';
 import type { HeartbeatBody, PinState, ScanReport, UpgradeOffer } from '@rollcall/protocol';
 import type { BearerMemory } from './bearer.ts';
 import type { Confirmation } from './listener/decide-listener.ts';
@@ -58,6 +58,10 @@ export interface AgentState {
   readonly askedAt?: Pick<Moment, 'wallMs' | 'monotonicMs'> | undefined;
   /** Deliveries in the last response that were not applied, by secret. */
   readonly refused: ReadonlyMap<string, Refusal>;
+  /** Set while a delivery is later than the stored assignment. Read it with `assignmentsInUse`. */
+  readonly narrowed?:
+    | { readonly unstored: ReadonlyMap<string, Assignment>; readonly assignments: ReadonlyMap<string, Assignment> }
+    | undefined;
   /** Time of the latest statement of each kind. May be newer than the times on disk. */
   readonly statements: ReadonlyMap<string, StatementTime>;
   readonly audit: AuditMemory;

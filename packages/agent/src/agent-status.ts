@@ -4,6 +4,7 @@ import { attributeProblem } from '@rollcall/core/liveness';
 import { isDrop } from '@rollcall/core/seal';
 import type { AgentStatusAnswer, HeldToken, ListenerStatus, PinState } from '@rollcall/protocol';
 import type { AgentState, Moment } from './agent-state.ts';
+import { assignmentsInUse } from './assignments-in-use.ts';
 import { incarnationOf, wantedCertificates } from './certificates.ts';
 import { alarmCode, describeAudit } from './witness-audit.ts';
 
@@ -59,8 +60,8 @@ export function withAttributedProblems(status: AgentStatusAnswer): AgentStatusAn
   };
 }
 
-function heldTokens({ durable }: AgentState): HeldToken[] {
-  return [...durable.assignments.values()]
+function heldTokens(state: AgentState): HeldToken[] {
+  return [...assignmentsInUse(state).values()]
     .filter((held) => held.secret !== 'master' && !isDrop(held))
     .map(({ secret, accept, send }) => ({
       secret,

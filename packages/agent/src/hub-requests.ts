@@ -19,6 +19,7 @@ import {
   version,
 } from '@rollcall/protocol';
 import type { AgentState, Moment } from './agent-state.ts';
+import { assignmentsInUse } from './assignments-in-use.ts';
 import { isAnyOverdue, isReissuing } from './certificates.ts';
 import { currentHostKey, findHostKey, keyToPublish } from './host-keys.ts';
 import { hubAddress, knownHubs } from './hub-addresses.ts';
@@ -54,7 +55,7 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     ...(nextSpki === undefined ? {} : { nextSpki: encodeBase64url(nextSpki) }),
     ...(isAnyOverdue(state, now) || hasBlockedRenewal(now.tokenFiles ?? []) ? { renewalOverdue: true } : {}),
     ...now.reports,
-    ...reportTokenFiles(now.tokenFiles ?? [], key, state.durable.assignments),
+    ...reportTokenFiles(now.tokenFiles ?? [], key, assignmentsInUse(state)),
   };
   const complete = withScan(body, state, now);
   const { seq, sentAt, ...report } = complete;
@@ -98,10 +99,11 @@ function refusals({ refused, diskProblem, durable }: AgentState): HeartbeatBody[
  * last response is recent: a token may have been disabled since. The hub would then reject the heartbeat, and the host
  * would never receive the new token.
  */
-function tokensToSend({ durable, lastAnswer, failures }: AgentState, now: Moment): readonly string[] {
+function tokensToSend(state: AgentState, now: Moment): readonly string[] {
+  const { lastAnswer, failures } = state;
   const isUpToDate = lastAnswer !== undefined && now.monotonicMs - lastAnswer.monotonicMs <= limits.tokensKnownForMs;
   if (!isUpToDate || failures > 0) return [];
-  return [...durable.assignments.values()].map(presentedToken).filter((text) => text !== undefined);
+  return [...assignmentsInUse(state).values()].map(presentedToken).filter((text) => text !== undefined);
 }
 
 /** Contains only the nonce, so it may go to an unverified server. */

@@ -1,5 +1,5 @@
 /** The whole agent with a listener: real sockets, a real disk, and a hub that confirms its version and delivers shared tokens. */
-import { cp, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,11 +12,13 @@ import { systemFiles } from './adapters/system-files.ts';
 import { callTls, type Headers } from './adapters/tls-call.fixture.ts';
 import { probeAgent, readAgentStatus } from './control/main.ts';
 import { delivery, durableState, hubKey } from './fleet.fixture.ts';
-import { holding, tokenRevision, tokenText } from './listener/listener.fixture.ts';
-import { runAgent } from './main.ts';
+import { dropOf, dropping, holding, tokenRevision, tokenText } from './listener/listener.fixture.ts';
+import { type AgentOptions, runAgent } from './main.ts';
 import { encodeDurableState } from './state/durable-state.ts';
+import { TEMPORARY_NAME } from './state/files-on-disk.ts';
 import { createPersist } from './state/persist.ts';
 import { issueHubCertificate, makeAuthority, serveHub } from './tls-hub.fixture.ts';
+import { tokenFileConfig } from './token-files/token-file.fixture.ts';
 
 const authority = makeAuthority();
 const hubCertificate = issueHubCertificate(authority);
@@ -84,9 +86,9 @@ async function writeState(stateDir: string, hubUrl: string, ...tokens: readonly 
   await createPersist(systemFiles, stateDir, undefined)(encodeDurableState(state));
 }
 
-function start(stateDir: string) {
+function start(stateDir: string, more: Partial<AgentOptions> = {}) {
   const stopping = new AbortController();
-  const options = { stateDir, logLevel: 'silent', listen: '127.0.0.1:0' } as const;
+  const options = { stateDir, logLevel: 'silent', listen: '127.0.0.1:0', ...more } as const;
   const stopped = runAgent(options, { signal: stopping.signal });
   stopped.catch(() => undefined);
   const stop = () => {
@@ -223,3 +225,73 @@ it('keeps its counts across a clean stop, and starts a new counter after a kill'
   await until(() => counted().count === 1);
   expect(counted().counter).not.toBe(counter);
 });
+
+it('stops accepting a disabled or withdrawn token while it cannot store that, and acknowledges nothing', async () => {
+  const hub = await startHub();
+  const [stateDir, path, socket, told] = ['state', 'web', 'web.sock', 'told'].map((name) => join(directory, name)) as [
+    string,
+    string,
+    string,
+    string,
+  ];
+  await writeState(stateDir, hub.url, tokenRevision(1, [1, 2], 1));
+  const service = { probeUrl: 'http://127.0.0.1:1/', header: 'X-Node-Token', trustedProxies: [], socket };
+  const reload = { by: 'command', command: ['/bin/sh', '-c', `printf x >> ${told}`], timeoutMs: 5_000 } as const;
+  start(stateDir, { tokenFiles: [tokenFileConfig(path, { secret: 'api', service, reload })] });
+  const port = await portOf(stateDir);
+  const check = (version: number) =>
+    new Promise((resolve, reject) => {
+      const options = {
+        socketPath: socket,
+        path: '/v1/check',
+        headers: { 'X-Node-Token': tokenText(version) },
+        agent: false,
+      };
+      request(options, (answer) => resolve(answer.resume().statusCode))
+        .once('error', reject)
+        .end();
+    });
+  const read = (file: string) => readFile(file, 'utf8').catch(() => '');
+  /** Whether the listener, the check call and the token file accept the version. */
+  const accepts = async (version: number) => [
+    (await callTls(port, '/v1/echo', token(version))).status === 200,
+    (await check(version)) === 200,
+    (await read(join(path, 'accept'))).includes(tokenText(version)),
+  ];
+  const expectAccepted = async (versions: readonly number[], reloads: number) => {
+    const seen = async () => [await Promise.all([1, 2, 3].map(accepts)), (await read(told)).length];
+    const expected = [1, 2, 3].map((version) => Array.from({ length: 3 }, () => versions.includes(version)));
+    await expect.poll(seen, { timeout: 10_000 }).toEqual([expected, reloads]);
+  };
+  const moreHeartbeats = async () => {
+    const sent = hub.heartbeats.length;
+    await until(() => hub.heartbeats.length > sent + 2);
+  };
+  await expectAccepted([1, 2], 1);
+  await until(() => hub.heartbeats.at(-1)?.tokenFiles?.[0]?.state === 'reloaded');
+
+  // Even root cannot replace a directory with a file.
+  const obstacles = [TEMPORARY_NAME, 'tokenFiles.tmp'].map((name) => join(stateDir, name));
+  for (const obstacle of obstacles) await expect.poll(() => mkdir(obstacle)).toBeUndefined();
+  hub.wanted = [dropping(tokenRevision(3, [2, 3]), 1)];
+  await expectAccepted([2], 2);
+  expect(await read(join(path, 'send'))).toBe(tokenText(2));
+
+  // A replayed delivery is later than the stored one, but must not bring version 1 back.
+  hub.wanted = [tokenRevision(2, [1, 2], 2)];
+  await moreHeartbeats();
+  await expectAccepted([2], 2);
+  expect(hub.heartbeats.at(-1)).toMatchObject({
+    held: { api: { revision: 1 } },
+    refused: expect.arrayContaining([{ secret: 'api', reason: 'state_unwritable' }]),
+    tokenFiles: [{ revision: 1, version: 2, state: 'reloaded' }],
+  });
+
+  hub.wanted = [dropOf(4)];
+  await expectAccepted([], 3);
+  expect(hub.heartbeats.at(-1)?.held['api']?.revision).toBe(1);
+
+  hub.wanted = [tokenRevision(5, [2, 3])];
+  for (const obstacle of obstacles) await rmdir(obstacle);
+  await expectAccepted([2, 3], 4);
+}, 30_000);

@@ -37,6 +37,7 @@ import { systemTokenFileStorage } from './adapters/token-file-storage.ts';
 import { createWorkloadSockets } from './adapters/workload-sockets.ts';
 import type { AgentState } from './agent-state.ts';
 import { describeAgent, withAttributedProblems } from './agent-status.ts';
+import { assignmentsInUse } from './assignments-in-use.ts';
 import { findIdentity } from './identities/held-identities.ts';
 import { createInventory } from './inventory.ts';
 import { leaseHolderOf, watchLease } from './lease.ts';
@@ -246,7 +247,7 @@ async function serve(at: {
           listener.update(next);
           // Update services before token files, because a program may report a version as soon as it can read it.
           services.update(next);
-          tokenFiles.hold(next.durable.assignments);
+          tokenFiles.hold(assignmentsInUse(next));
           if (isStateConfirmed(next)) tokenFiles.confirm();
           tokenFiles.holdIdentities((identity) => findIdentity(next, identity));
           workloads.update();

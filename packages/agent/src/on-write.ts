@@ -3,6 +3,7 @@ import { limits } from '@rollcall/core/limits';
 import { isDrop, NOTHING } from '@rollcall/core/seal';
 import type { AgentEvent, AgentState, LogAction, Moment, TickResult, Write } from './agent-state.ts';
 import { refuseUnwritten } from './apply-deliveries.ts';
+import { narrowAfterWrite } from './assignments-in-use.ts';
 import { freshBearerMemory } from './bearer.ts';
 import { rememberWrite } from './certificates.ts';
 import { hubIndexFor } from './hub-addresses.ts';
@@ -17,6 +18,7 @@ export function onPersisted(before: AgentState, now: Moment): TickResult {
   const state: AgentState = {
     ...rest,
     durable: writing.next,
+    narrowed: narrowAfterWrite(before, writing, writing.next.assignments),
     onDisk: true,
     hubIndex: hubIndexFor(before, writing.next),
     ...(isBegun ? {} : { toRedeem }),
@@ -44,6 +46,7 @@ export function onPersistFailed(
   const state: AgentState = {
     ...before,
     ...(durable === before.durable ? {} : { durable, checksDisk: true, renewals: rememberWrite(before, durable, now) }),
+    narrowed: narrowAfterWrite(before, writing, durable.assignments),
     diskProblem: code,
     hubIndex: hubIndexFor(before, durable),
     sentEarly: false,

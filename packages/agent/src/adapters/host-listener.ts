@@ -11,6 +11,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import { type AgentProbeAnswer, type ListenAddress, type ListenerStatus, ownAddress } from '@rollcall/protocol';
 import type { AgentState, HeartbeatReports } from '../agent-state.ts';
+import { assignmentsInUse } from '../assignments-in-use.ts';
 import { type Acceptance, createAcceptance } from '../listener/acceptance.ts';
 import { decideListener, type ListenerDecision } from '../listener/decide-listener.ts';
 import { createProbes, type ProbedVerifier } from '../listener/probes.ts';
@@ -72,7 +73,7 @@ export function createHostListener(
   const counters = continueTokenCounters(ports, keptCounters);
   const nonce = encodeBase64url(random(NONCE_BYTES));
   let state = initial;
-  let acceptance: Acceptance = createAcceptance(state.durable.assignments);
+  let acceptance: Acceptance = createAcceptance(assignmentsInUse(state));
   let confirmedAtSuspendedMs = 0;
   let opened: (TlsHostServer & { readonly certificate: HeldCertificate }) | undefined;
   let problem: ListenerStatus['reason'] = null;
@@ -180,7 +181,7 @@ export function createHostListener(
   const probes = createProbes({ clock, random, log }, target);
 
   counters.hold(acceptance.tokens);
-  if (listen !== undefined) probes.hold(state.durable.assignments);
+  if (listen !== undefined) probes.hold(assignmentsInUse(state));
   let stopTimer = () => {};
   const tick = (): void => {
     void check();
@@ -211,10 +212,10 @@ export function createHostListener(
       const before = state;
       state = next;
       if (next.confirmation !== before.confirmation) confirmedAtSuspendedMs = suspendedMs();
-      if (next.durable.assignments !== before.durable.assignments) {
-        acceptance = createAcceptance(next.durable.assignments);
+      if (assignmentsInUse(next) !== assignmentsInUse(before)) {
+        acceptance = createAcceptance(assignmentsInUse(next));
         counters.hold(acceptance.tokens);
-        if (listen !== undefined) probes.hold(next.durable.assignments);
+        if (listen !== undefined) probes.hold(assignmentsInUse(next));
       }
       const isSame =
         next.durable === before.durable &&
@@ -230,7 +231,7 @@ export function createHostListener(
       await check();
       if (opened === undefined) throw new RollcallError(isReason(problem) ? problem : 'listener_not_configured');
       const address = ownAddress(opened.address).text;
-      return { address, probes: [...(await probes.now(state.durable.assignments))] };
+      return { address, probes: [...(await probes.now(assignmentsInUse(state)))] };
     },
     async close() {
       isClosing = true;

@@ -5,6 +5,7 @@ import { parseListenAddress, type TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import type { AgentState } from '../agent-state.ts';
+import { assignmentsInUse } from '../assignments-in-use.ts';
 import { problemLine } from '../problem-line.ts';
 import type { ServiceRequests, ServiceTokenFile } from '../services/service.ts';
 import { createServices, type Services } from '../services/services.ts';
@@ -67,12 +68,12 @@ export async function createSystemServices(
     },
   };
   const { hold, run, ...services } = createServices(ports, configured, kept);
-  hold(initial.durable.assignments);
+  hold(assignmentsInUse(initial));
   return {
     ...services,
     update: (next) => {
       state = next;
-      hold(next.durable.assignments);
+      hold(assignmentsInUse(next));
     },
     run: async (signal) => {
       await run(signal);

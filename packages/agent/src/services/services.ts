@@ -23,7 +23,7 @@ interface ServicesPorts extends ServicePorts {
 }
 
 export interface Services {
-  /** Sets the host's assignments, which must already be on disk. */
+  /** Sets the host's assignments. Every accepted version must already be on disk. */
   readonly hold: (assignments: ReadonlyMap<string, Assignment>) => void;
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
   readonly reports: ReportsPort;

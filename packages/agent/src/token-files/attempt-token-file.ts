@@ -12,6 +12,7 @@ import {
   highestKnownToHub,
   isAsWritten,
   isOfFormerHub,
+  isRevoking,
   planTokenFile,
   type TokenFileDecision,
   type TokenFileRecord,
@@ -38,8 +39,11 @@ export interface TokenFileState extends Pick<TokenFileReport, 'name' | 'secret' 
 export interface AttemptPorts extends DesiredPorts {
   readonly random: Random;
   readonly hubRoot: Uint8Array;
-  /** Stores a record durably. On `token_file_record_unusable`, the previous record remains. */
-  readonly remember: (record: TokenFileRecord) => Promise<void>;
+  /**
+   * Stores a record durably. On `token_file_record_unusable`, the previous record remains. With `isOptional`, the new
+   * record is kept in memory instead.
+   */
+  readonly remember: (record: TokenFileRecord, options?: { readonly isOptional: boolean }) => Promise<void>;
 }
 
 export interface Attempt {
@@ -124,7 +128,7 @@ async function drop(
     await assertSafeParent(ports, path);
     await removeTokenFile(ports.files, path, live.kind === 'link' && live.isOurName, record?.templates);
     record = { name, path, templates: [], isReloadDue: reload !== undefined };
-    await ports.remember(record);
+    await ports.remember(record, { isOptional: true });
   }
   const status = await stateOf(ports, tokenFile, { ...at, record, decision: 'failed' });
   const isDue = record?.isReloadDue === true && reload !== undefined;
@@ -149,11 +153,15 @@ async function write(
   await assertUsableParent(ports, path);
   const directory = newDirectoryName(path, ports.hubRoot, ports.random);
   const isOther = live.kind !== 'link' || live.content?.digest !== projection.digest;
-  const isReloadDue = tokenFile.reload !== undefined && (isOther || record?.isReloadDue === true);
+  // After a write that could not be recorded, the program may still use the recorded content.
+  const isUnrecorded = record?.written !== undefined && record.written.digest !== projection.digest;
+  const isReloadDue = tokenFile.reload !== undefined && (isOther || isUnrecorded || record?.isReloadDue === true);
+  // A full state directory must not keep a disabled token valid.
+  const recording = { isOptional: isRevoking(wanted, live) };
   const templates = [...new Set([...(record?.templates ?? []), ...templateNames(tokenFile)])];
   // Recorded before anything is written, so that the next start can finish or clean up after a crash.
   try {
-    await ports.remember({ name, path, ...writtenOf(record), writing: directory, templates, isReloadDue });
+    await ports.remember({ name, path, ...writtenOf(record), writing: directory, templates, isReloadDue }, recording);
   } catch (error) {
     if (live.kind !== 'absent' || record?.written?.wanted !== wantedKey(wanted)) throw error;
     return restoreFiles(files, tokenFile, { wanted, record, directory: record.written.directory });
@@ -165,7 +173,7 @@ async function write(
     const former = live.kind === 'link' && live.isOurName ? { former: live.target } : {};
     const written = { epoch, revision, version, directory, digest, looks, wanted: wantedKey(wanted), ...former };
     const next = { name, path, written, templates, isReloadDue };
-    await ports.remember(next);
+    await ports.remember(next, recording);
     await sweepTokenFile(ports, path, next);
     return next;
   } catch (error) {

@@ -6,7 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import { systemCode } from '../state/files-on-disk.ts';
 import { fileNames } from './file-formats.ts';
 import type { Permissions, TokenFileStorage } from './ports.ts';
-import { contentDigest } from './project-assignment.ts';
+import { acceptedDigests, contentDigest } from './project-assignment.ts';
 import { isDirectoryName, parentOf } from './token-file-names.ts';
 
 export type LiveTokenFile =
@@ -27,6 +27,8 @@ export interface LiveContent {
   readonly looks: string;
   /** The number in the file `version`, if there is one. */
   readonly version?: number;
+  /** Digests of the tokens in the file `accept`. */
+  readonly accepted?: readonly string[];
 }
 
 /** Rejects with the system error if the path exists but is unreadable. */
@@ -57,7 +59,12 @@ export async function inspectDirectory(files: TokenFileStorage, directory: strin
     content.set(name, bytes);
   }
   const version = Number(decodeUtf8(content.get('version') ?? new Uint8Array()));
-  return { digest: contentDigest(content), looks: looks.join(' '), ...(version > 0 ? { version } : {}) };
+  return {
+    digest: contentDigest(content),
+    looks: looks.join(' '),
+    accepted: acceptedDigests(content),
+    ...(version > 0 ? { version } : {}),
+  };
 }
 
 /** Reads the token in `send` as a program would, following the link. Returns `null` if that fails. */

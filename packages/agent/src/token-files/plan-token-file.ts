@@ -2,7 +2,7 @@
 
 import type { Assignment } from '@rollcall/core/seal';
 import type { LiveTokenFile } from './live-token-file.ts';
-import type { Projection } from './project-assignment.ts';
+import { acceptedDigests, type Projection } from './project-assignment.ts';
 
 export interface WantedTokenFile {
   readonly projection: Projection;
@@ -95,6 +95,12 @@ function isNewer(known: number, record: TokenFileRecord | undefined, live: LiveT
   if (live.kind !== 'link' || live.target === record?.written?.directory || live.target === record?.writing)
     return false;
   return (live.content?.version ?? 0) > known;
+}
+
+/** Whether the files on disk accept a token that they must no longer accept. */
+export function isRevoking({ projection }: WantedTokenFile, live: LiveTokenFile): boolean {
+  const wanted = acceptedDigests(projection.content);
+  return live.kind === 'link' && live.content?.accepted?.some((digest) => !wanted.includes(digest)) === true;
 }
 
 export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boolean {

@@ -63,6 +63,12 @@ export function contentDigest(content: TokenFileContent): string {
   return hash('sha256', parts.join(''), 'hex');
 }
 
+/** Digests of the tokens that a directory accepts. Senders and identities have none. */
+export function acceptedDigests(content: TokenFileContent): readonly string[] {
+  const tokens = decodeUtf8(content.get('accept') ?? new Uint8Array())?.match(/\S+/g) ?? [];
+  return tokens.map((token) => hash('sha256', token, 'hex'));
+}
+
 function readToken(
   { version, value }: { readonly version: number; readonly value: AssignmentValue },
   purpose: string | undefined,

@@ -44,7 +44,7 @@ export interface TokenFilePorts {
 export type HeldAssignments = ReadonlyMap<string, Assignment>;
 
 export interface TokenFiles {
-  /** Sets the host's assignments, which must already be on disk. */
+  /** Sets the host's assignments. Every accepted version must already be on disk. */
   readonly hold: (held: HeldAssignments) => void;
   /** Notes that the hub has confirmed the assignments. Until then, a file with a newer version is not overwritten. */
   readonly confirm: () => void;
@@ -84,11 +84,13 @@ export function createTokenFiles(
     wake();
   };
 
-  const remember = async (record: TokenFileRecord): Promise<void> => {
+  const remember = async (record: TokenFileRecord, { isOptional = false } = {}): Promise<void> => {
     const names = new Set(memories.map(({ config }) => config.name));
     const kept = [...(records ?? [])].filter(([name]) => names.has(name));
     const next = new Map(kept).set(record.name, record);
-    await saveRecords(files, ports.directory, next, ports.takeLock);
+    await saveRecords(files, ports.directory, next, ports.takeLock).catch((error: unknown) => {
+      if (!isOptional) throw error;
+    });
     records = next;
   };
 
@@ -192,16 +194,12 @@ export function createTokenFiles(
     reload.retryAtMs = clock.monotonic() + backoffMs(reload.failures - 1, ports.random);
   }
 
-  /** If the record cannot be written, the program is reloaded again, which is harmless. */
-  async function recordReload(name: string, directory: string): Promise<Failure | 'superseded' | undefined> {
+  /** If the record cannot be written, the program may be reloaded again after the agent restarts, which is harmless. */
+  async function recordReload(name: string, directory: string): Promise<'superseded' | undefined> {
     const record = records?.get(name);
     if (record === undefined || directoryOf(record) !== directory) return 'superseded';
-    try {
-      await remember({ ...record, isReloadDue: false });
-      return undefined;
-    } catch (error) {
-      return failureOf(error);
-    }
+    await remember({ ...record, isReloadDue: false }, { isOptional: true });
+    return undefined;
   }
 
   /** Logs a problem when it appears, changes or ends. */

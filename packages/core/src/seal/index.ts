@@ -46,6 +46,7 @@ export {
   type VerifiedHubKey,
   verifyHubKeyRecord,
 } from './hub-key.ts';
+export { narrowAssignment } from './narrow-assignment.ts';
 export { type DeliveryContext, type OpenedDelivery, openDelivery } from './open-delivery.ts';
 export { type SealDeliveryInput, sealDelivery } from './seal-delivery.ts';
 export {

@@ -83,6 +83,13 @@ describe('a program that has to restart', () => {
     expect(await take(two, waiting)).toEqual(['api']);
   });
 
+  it('gets no turn for an outdated assignment, because its host could keep the turn forever', async () => {
+    const { take, wait } = await start();
+    wait();
+    const behind = { tokenFiles: [{ ...waiting.tokenFiles?.[0], revision: 4 }] } as unknown as HeartbeatBody;
+    expect([await take(one, behind), await take(one, waiting)]).toEqual([[], ['api']]);
+  });
+
   it('gets no turn for a token that its host does not have', async () => {
     const { take, wait } = await start();
     wait();

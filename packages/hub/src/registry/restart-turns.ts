@@ -48,6 +48,8 @@ export async function createRestartTurns({
 
   const mayBegin = (entry: HostTrust, tokenFile: TokenFile): boolean => {
     if (tokenFile.problem !== 'token_file_restart_waiting' || !hasToken(entry, tokenFile)) return false;
+    // A turn ends with the current revision. A host that cannot store that revision would block all other restarts.
+    if (tokenFile.revision !== wantedOf(entry, tokenFile)?.revision) return false;
     const holder = restarting.get(keyOf(tokenFile));
     const isFree = holder === undefined || registry.get(holder)?.status !== 'active';
     return isFree && clock.monotonic() - startedMs >= limits.tokenFileReloadTimeoutMaxMs;
@@ -93,17 +95,18 @@ function hasToken({ assignments }: HostTrust, { secret }: TokenFile): boolean {
   return assignments.some((assignment) => assignment.secret === secret);
 }
 
+function wantedOf({ assignments }: HostTrust, { secret }: TokenFile) {
+  return assignments.find((assignment) => assignment.secret === secret)?.wanted;
+}
+
 function keyOf({ secret, name }: { readonly secret: string; readonly name: string }): string {
   return `${secret} ${name}`;
 }
 
 /** Whether the program was restarted for the current revision, and its service has passed the probe since. */
-function isInForce(
-  { assignments }: HostTrust,
-  { services = [] }: HeartbeatBody,
-  { secret, name, state, revision }: TokenFile,
-): boolean {
-  const wanted = assignments.find((assignment) => assignment.secret === secret)?.wanted;
+function isInForce(entry: HostTrust, { services = [] }: HeartbeatBody, tokenFile: TokenFile): boolean {
+  const { name, state, revision } = tokenFile;
+  const wanted = wantedOf(entry, tokenFile);
   const probe = services.find((service) => service.name === name)?.probe;
   if (state !== 'reloaded' || wanted === undefined || revision !== wanted.revision || probe?.revision !== revision)
     return false;
