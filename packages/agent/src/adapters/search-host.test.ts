@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { limits } from '@rollcall/core/limits';
+import { readPieces } from '@rollcall/protocol/adapters/search-files';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { SearchResult, TokenCopy } from '../scan/search.ts';
 import { searchHost } from './search-host.ts';
@@ -129,6 +130,30 @@ describe('a search', () => {
     expect(placesOf(after)).toEqual([]);
     expect(after.unread).toBe(before.unread + 1);
     expect(after.skipped[0]).toEqual({ place: large, reason: 'too_large' });
+  });
+
+  it('lists paths that are too long to open, and does not let them block a rotation', () => {
+    const name = 'x'.repeat(250);
+    const script = `for n in $(seq 20); do mkdir ${name}; touch ${name}-f; ln -s ${name}-f link; cd -P ${name}; done`;
+    write('cron', OLD);
+    try {
+      execFileSync('bash', ['-ec', script], { cwd: dir });
+      const result = search();
+      expect(placesOf(result)).toEqual(['1 /cron']);
+      const reasons = result.skipped.filter(({ place }) => place.startsWith(dir)).map(({ reason }) => reason);
+      expect(reasons).toEqual(['too_large', 'too_large']);
+    } finally {
+      execFileSync('rm', ['-rf', join(dir, name)]);
+    }
+  });
+
+  it('ignores a file that its owner replaces after it was listed, but not a search path that is no file', () => {
+    const read = (name: string) => readPieces(join(dir, name), { maxBytes: 100, overlap: 1 }, () => false);
+    symlinkSync(write('file', 'x'), join(dir, 'link'));
+    execFileSync('mkfifo', [join(dir, 'pipe')]);
+    mkdirSync(join(dir, 'directory'));
+    expect(['file', 'link', 'pipe', 'directory'].map(read)).toEqual(['read', 'gone', 'gone', 'gone']);
+    expect(search([join(dir, 'pipe')]).skipped[0]).toEqual({ place: join(dir, 'pipe'), reason: 'unreadable' });
   });
 
   it('survives directories that disappear and reappear', async () => {

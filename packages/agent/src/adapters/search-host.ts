@@ -82,10 +82,11 @@ function* listSources(roots: readonly string[], excluded: readonly string[], ski
     UNLIKELY.test(path) || remote.has(path) || excluded.some((beginning) => path.startsWith(beginning));
   for (const root of roots) {
     for (const { kind, path } of listFiles(realPathOf(root) ?? root, isSkipped)) {
-      if (kind === 'unread') skip(path, 'unreadable');
+      const isUnread = kind === 'unread' || kind === 'too_large';
+      if (isUnread) skip(path, kind === 'unread' ? 'unreadable' : kind);
       // A symlink may point outside the searched directories.
       const file = kind === 'link' ? linkedFile(path) : path;
-      const isSearched = kind !== 'unread' && file !== undefined && !isSkipped(file);
+      const isSearched = !isUnread && file !== undefined && !isSkipped(file);
       yield { files: isSearched ? [file] : [], describe: () => ({ place: file ?? path }) };
     }
   }
@@ -126,9 +127,14 @@ function realPathOf(path: string): string | undefined {
   }
 }
 
+/** Never throws, because the owner of the link can change its target at any time. */
 function linkedFile(link: string): string | undefined {
-  const path = realPathOf(link);
-  return path !== undefined && statSync(path, { throwIfNoEntry: false })?.isFile() ? path : undefined;
+  try {
+    const path = realpathSync(link);
+    return statSync(path).isFile() ? path : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 const WORK_MS = 20;

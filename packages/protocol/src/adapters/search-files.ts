@@ -2,17 +2,17 @@
  * Read-only file search on a live system, where files may disappear, grow, or turn out to be pipes or devices.
  * Synchronous, with one file open at a time.
  */
-import { closeSync, constants, fstatSync, opendirSync, openSync, readSync } from 'node:fs';
+import { closeSync, constants, fstatSync, lstatSync, opendirSync, openSync, readSync } from 'node:fs';
 import { codeOf } from './file-info.ts';
 
 export interface FoundEntry {
-  readonly kind: 'file' | 'link' | 'unread';
+  readonly kind: 'file' | 'link' | 'unread' | 'too_large';
   readonly path: string;
 }
 
 /**
  * Everything below `root`, or `root` itself if it is a file. Links are listed and not followed, so a loop does no harm. `unread`: a
- * directory that exists, but cannot be read.
+ * directory that exists, but cannot be read. `too_large`: a directory whose path is too long.
  */
 export function* listFiles(root: string, isSkipped: (path: string) => boolean): Generator<FoundEntry> {
   const waiting = isSkipped(root) ? [] : [root];
@@ -24,9 +24,18 @@ export function* listFiles(root: string, isSkipped: (path: string) => boolean): 
         else yield { kind: entry.kind, path: entry.path };
       }
     } catch (error) {
-      if (codeOf(error) === 'ENOTDIR' && directory === root) yield { kind: 'file', path: root };
-      else if (!isGone(error)) yield { kind: 'unread', path: directory };
+      const kind = directory === root && codeOf(error) !== 'ENOENT' ? kindOfRoot(root) : outcomeOf(error);
+      if (kind !== 'gone') yield { kind, path: directory };
     }
+  }
+}
+
+/** An operator chose the root, so a root that cannot be searched is always reported, unless it does not exist. */
+function kindOfRoot(root: string): 'file' | 'unread' | 'gone' {
+  try {
+    return lstatSync(root).isFile() ? 'file' : 'unread';
+  } catch (error) {
+    return ['ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? 'gone' : 'unread';
   }
 }
 
@@ -54,7 +63,7 @@ export interface ReadLimits {
 
 /**
  * Calls `visit` with the content of a file, piece by piece, until it returns `true`. A newline is added before and after the content.
- * `gone`: the file or its process does not exist anymore.
+ * `gone`: the file or its process does not exist anymore, or something other than a file has replaced it.
  */
 export function readPieces(
   path: string,
@@ -66,7 +75,7 @@ export function readPieces(
     // Without O_NONBLOCK, opening a pipe would wait for a writer.
     file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     const stat = fstatSync(file);
-    if (!stat.isFile()) return 'unread';
+    if (!stat.isFile()) return 'gone';
     if (stat.size > maxBytes) return 'too_large';
     const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, Math.max(stat.size, MIN_BYTES)) + overlap + 2);
     piece[0] = NEWLINE;
@@ -88,7 +97,7 @@ export function readPieces(
     }
     return 'too_large';
   } catch (error) {
-    return isGone(error) ? 'gone' : 'unread';
+    return outcomeOf(error);
   } finally {
     if (file !== undefined) closeSync(file);
   }
@@ -99,6 +108,12 @@ const PIECE_BYTES = 1_048_576;
 const MIN_BYTES = 16_384;
 const NEWLINE = 0x0a;
 
-function isGone(error: unknown): boolean {
-  return ['ENOENT', 'ESRCH', 'ENOTDIR'].includes(codeOf(error));
+/**
+ * `unread` blocks rotations, so it excludes errors that any user can cause with the shape of their own directories: an
+ * overlong path, or an entry that was replaced with a link (`ELOOP`) or a socket (`ENXIO`) after it was listed.
+ */
+function outcomeOf(error: unknown): 'unread' | 'too_large' | 'gone' {
+  const code = codeOf(error);
+  if (code === 'ENAMETOOLONG') return 'too_large';
+  return ['ENOENT', 'ESRCH', 'ENOTDIR', 'ELOOP', 'ENXIO'].includes(code) ? 'gone' : 'unread';
 }
