@@ -1,11 +1,34 @@
 import { RollcallError } from '@rollcall/core/errors';
+import { type AttentionReason, attentionReasons } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { agentStatus, done, hubStatus, leaked, notReady, ready, switching } from '../answers.fixture.ts';
 import type { Answers } from '../fake-operator.fixture.ts';
 import type { AgentPackage } from '../ports.ts';
 import { type Given, systemError, transcript } from '../transcript.fixture.ts';
 
+/** A fleet in which the given number of hosts needs attention for one reason. */
+function fleetWith(reason?: AttentionReason, matching = 1): NonNullable<Answers['fleet']> {
+  const attention = reason === undefined ? {} : { any: matching, [reason]: matching };
+  const certificates = { lifetimeMs: 1, expired: 0, expiring: [] };
+  const totals = { hosts: 12, status: {}, liveness: {}, authMethod: {}, attention, certificates };
+  const row = {
+    status: 'active',
+    liveness: 'fresh',
+    authMethod: null,
+    lastSeenAt: null,
+    certificateExpiresAt: null,
+    agentVersion: null,
+  } as const;
+  return ({ path }) => {
+    const query = new URLSearchParams(path.split('?')[1]);
+    const length = query.get('attention') === reason ? Math.min(matching, Number(query.get('limit'))) : 0;
+    const hosts = Array.from({ length }, (_, at) => ({ ...row, id: `web-${at + 1}`, attention: [] }));
+    return { time: '2026-03-01T12:00:00Z', hosts, matching, totals };
+  };
+}
+
 const answers: Answers = {
+  fleet: fleetWith(),
   hubStatus: { ...hubStatus, checks: [] },
   readiness: ready,
   listRotations: { rotations: [switching.rotation, done.rotation] },
@@ -61,4 +84,20 @@ it.each([
   expect(shown.exit).toBe(exit);
   expect(shown.stdout).toContain('hub-1 (this replica): version 0.2.0, leader, current');
   expect(shown.stdout).toContain(`hub-2: version 0.2.1, ${state}; lacks trust bundle`);
+});
+
+it.each(attentionReasons)('names the hosts that need attention because of %s', async (reason) => {
+  const { exit, stdout } = await transcript(['status'], { answers: { ...answers, fleet: fleetWith(reason) } });
+  expect(stdout).toContain(`${reason}: web-1\n`);
+  expect(exit).toBe(reason === 'stale' ? 0 : 3);
+});
+
+it('names only a few of many such hosts', async () => {
+  const given = { answers: { ...answers, fleet: fleetWith('token_file_problem', 900) } };
+  expect((await transcript(['status'], given)).stdout).toContain(
+    'token_file_problem: web-1, web-2, web-3 and 897 more',
+  );
+  expect((await transcript(['status', '--json'], given)).json).toMatchObject({
+    hosts: { state: 'attention', attention: { token_file_problem: 900 } },
+  });
 });

@@ -2,7 +2,7 @@
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { countOf, formatAge } from '@rollcall/core/wording';
-import { type RotationStatus, routes } from '@rollcall/protocol';
+import { attentionReasons, type RotationStatus, routes } from '@rollcall/protocol';
 import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../agent-state.ts';
 import { describeFailure, failureJson } from '../failure.ts';
 import { loadAgent } from '../optional-package.ts';
@@ -31,7 +31,7 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
   usage: 'status',
   summary: 'Summarize the hub, running rotations and the local agent',
   details:
-    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation, an agent problem, or hosts that are ahead of the hub or may still accept a disabled token.',
+    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation, an agent problem, a host that needs attention (unless it is only offline), or hosts that are ahead of the hub or may still accept a disabled token.',
   examples: ['rollcall status', 'rollcall status --dir ./hub --state ./agent-1'],
   options: [{ flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' }, stateOption],
   run: async (context, _args, options) => {
@@ -47,8 +47,10 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
       throw new RollcallError('hub_unreachable', { reason: 'found no hub or agent on this machine', hint });
     }
     const isHubUp = hub.state === 'ok' || hub.state === 'attention';
-    const rotations = isHubUp ? { rotations: await readRotations(hubContext).catch(failed) } : {};
-    const sections = Object.entries<Section>({ hub, ...rotations, agent });
+    const fleet = isHubUp
+      ? { hosts: await readHosts(hubContext).catch(failed), rotations: await readRotations(hubContext).catch(failed) }
+      : {};
+    const sections = Object.entries<Section>({ hub, ...fleet, agent });
     const states = sections.map(([, { state }]) => state);
     const fields = sections.flatMap(([name, { lines }]) =>
       lines.map((line, at) => [at === 0 ? name : '', line] as const),
@@ -83,6 +85,26 @@ async function readHub({ hub, view }: Context): Promise<Section> {
 function isHubAbsent(error: unknown, { global, io }: Context, { dir }: StatusOptions): boolean {
   const isNamed = Boolean(dir ?? global.hub ?? io.env['ROLLCALL_HUB']);
   return !isNamed && isRollcallError(error, 'hub_unreachable') && error.details['system'] === 'ENOENT';
+}
+
+const HOSTS_NAMED = 3;
+
+/** The hosts that need attention, as in the dashboard. Most fleets have offline hosts, so those do not change the exit code. */
+async function readHosts({ hub, view }: Context): Promise<Section> {
+  const { attention } = (await hub().call(routes.fleet, { query: { limit: '0' } })).totals;
+  const reasons = attentionReasons.filter((reason) => attention[reason] !== undefined);
+  const lines: Cell[] = [];
+  for (const reason of reasons) {
+    const query = { attention: reason, limit: String(HOSTS_NAMED) };
+    const { hosts, matching } = await hub().call(routes.fleet, { query });
+    const more = matching > hosts.length ? ` and ${matching - hosts.length} more` : '';
+    lines.push({ text: `${reason}: ${hosts.map(({ id }) => id).join(', ')}${more}`, paint: view.style.warn });
+  }
+  return {
+    state: reasons.some((reason) => reason !== 'stale') ? 'attention' : 'ok',
+    json: { attention },
+    lines: lines.length === 0 ? [] : [...lines, 'details: `rollcall host list`, `rollcall host show HOST`'],
+  };
 }
 
 async function readRotations(context: Context): Promise<Section> {
