@@ -5,12 +5,13 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { RecoveryPolicy } from '@rollcall/core/pins';
 import { type DashboardConfig, type Examination, parseListenAddress, version } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
-import { freeBytes } from '@rollcall/protocol/adapters/file-info';
+import { freeBytes, readFileInfo } from '@rollcall/protocol/adapters/file-info';
 import { createLog, type LogLevel } from '@rollcall/protocol/adapters/log';
 import { generateP256KeyPair, systemRandom } from '@rollcall/protocol/adapters/random';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
 import { createTrustStorage, exists, readKek } from './adapters/files.ts';
 import { hubPaths } from './adapters/hub-paths.ts';
+import { assertDataDirectoryOwner, hubUserId } from './adapters/hub-user.ts';
 import { readOpenFilesLimit } from './adapters/open-files.ts';
 import { replicaNameOf } from './adapters/replica-name.ts';
 import { tuneHeap } from './adapters/tune-heap.ts';
@@ -73,7 +74,8 @@ export interface RunOptions extends DatabaseOptions, DashboardConfig {
 /** Applies to all files that the process creates, such as the database and the operator socket. */
 const OWNER_ONLY = 0o177;
 
-export function initHub(options: InitOptions): Promise<InitResult> {
+export async function initHub(options: InitOptions): Promise<InitResult> {
+  assertDataDirectoryOwner(options.dir, hubUserId(readFileInfo(options.dir)));
   process.umask(OWNER_ONLY);
   return initHubWith(options, {
     clock: createSystemClock(),
@@ -149,6 +151,7 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
   const paths = hubPaths(options.dir, options.kekFile, options.trustRecord);
   const log = createLog(options.logLevel ?? DEFAULT_LOG_LEVEL);
   const clock = createSystemClock();
+  assertDataDirectoryOwner(paths.dir);
   if (options.database === undefined) assertSqliteExists(paths);
   else if (!exists(paths.dir)) throw new RollcallError('hub_missing', { dir: paths.dir });
   const vault = createVault(readKek(paths.kek), systemRandom);

@@ -1,6 +1,7 @@
 /** With wrong files or addresses, a hub does not start. It fails with a clear code, and changes nothing. */
 import {
   chmodSync,
+  chownSync,
   cpSync,
   mkdirSync,
   mkdtempSync,
@@ -83,6 +84,24 @@ function dump(file = database()): string {
     db.close();
   }
 }
+
+// Skipped for other users than root, who cannot give files away.
+it.skipIf(process.getuid?.() !== 0)('refuses a data directory of another user, and writes nothing there', async () => {
+  const [dir, fresh] = [join(work, 'hub'), join(work, 'fresh')];
+  const before = dump();
+  chownSync(dir, 4242, 0);
+  expect(await start()).toMatchObject({ code: 'data_dir_wrong_owner', details: { dir, owner: 4242, user: 0 } });
+  expect(dump()).toBe(before);
+  chownSync(dir, 0, 0);
+  expect((await start()).code).toBe('done');
+
+  const init = () => initHub({ dir: fresh }).finally(() => process.umask(umask));
+  mkdirSync(fresh);
+  chownSync(fresh, 4242, 0);
+  await expect(init()).rejects.toMatchObject({ code: 'data_dir_wrong_owner' });
+  chownSync(fresh, 0, 0);
+  await init();
+});
 
 describe('the key-encryption key', () => {
   const cases: readonly [string, string, (file: string) => void][] = [
