@@ -46,7 +46,7 @@ export const trustBugs: readonly Bug[] = [
     name: 'incarnation-does-not-rise',
     description: 'a host that joins again stays in its former incarnation',
     file: 'hub/dist/hosts/set-pin.js',
-    from: 'incarnation: Math.max(taken.raisesIncarnation ? host.incarnation + 1 : host.incarnation, hub.trust.lowestIncarnation(host.id)),',
+    from: 'incarnation: Math.max(taken.raisesIncarnation ? host.incarnation + 1 : host.incarnation, hub.trust.lowestIncarnation(host.id), unused),',
     to: 'incarnation: taken.raisesIncarnation && BUG() ? host.incarnation : host.incarnation,',
     breaks: 'no trust from a bearer',
   },

@@ -19,6 +19,7 @@ import { listRegistry } from '../registry/hosts.ts';
 import { findRepairs } from '../registry/recorded-credentials.ts';
 import { refresh } from '../registry/refresh.ts';
 import { readVersions } from '../registry/trust-seen.ts';
+import { skipLostIncarnations } from '../registry/unused-incarnation.ts';
 import { actionForRevoked, moveRestoredRotations } from '../rotation/restored-rotations.ts';
 import { issuingOf, listAuthorities, writeAuthority } from '../secrets/authorities.ts';
 import { endTemporaryAccess } from './accept-time.ts';
@@ -73,6 +74,7 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
     const repairs = await findRepairs(tx, hub.vault, hub.trust.record);
     for (const { write } of repairs) await write(tx);
     await writeMeta(tx, hub.vault, 'epoch', String(epoch));
+    await skipLostIncarnations(tx, hub.vault, hub.clock);
     // SPIFFE clients may have seen a later sequence number of the trust bundle. The hub's own time is that of the backup.
     await writeAuthority(tx, hub.vault, issuingOf(await listAuthorities(tx, hub.vault)), hub.clock.wallTime().nowMs);
     await appendAudit(tx, {

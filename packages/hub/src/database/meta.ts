@@ -9,6 +9,8 @@ export type MetaKey =
   | 'trust_domain'
   | 'kek_fingerprint'
   | 'epoch'
+  /** See `registry/unused-incarnation.ts`. Absent until the first restore. */
+  | 'unused_incarnation'
   | 'clock'
   | 'job_lease'
   | 'hub_root'

@@ -13,6 +13,7 @@ import { deleteHostKeys } from '../registry/host-keys.ts';
 import { type HostRecord, listHostsIgnoringCase, updateHost } from '../registry/hosts.ts';
 import { createJoinTokenId, insertJoinTokens, revokeJoinTokens } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
+import { readUnusedIncarnation } from '../registry/unused-incarnation.ts';
 import { ensureMasterKey } from '../rotation/create-secret.ts';
 import { createHostToken } from './issue-host-token.ts';
 import { createHostValidator, registerHosts } from './register-hosts.ts';
@@ -61,7 +62,8 @@ export async function rejoinHost(
       outcome: 'done',
       details: { expiresAt: token.expiresAt, repaired },
     });
-    const incarnation = host.status === 'invited' ? host.incarnation : host.incarnation + 1;
+    const next = host.status === 'invited' ? host.incarnation : host.incarnation + 1;
+    const incarnation = Math.max(next, await readUnusedIncarnation(tx, hub.vault));
     return { host: id, incarnation, ...token, ...revoked };
   });
   await refresh(hub);

@@ -27,6 +27,7 @@ import {
   type JoinTokenRecord,
   spendJoinToken,
 } from '../registry/join-tokens.ts';
+import { readUnusedIncarnation } from '../registry/unused-incarnation.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { toHeldPins } from './held-pins.ts';
 import { isOutdated } from './outdated-host.ts';
@@ -91,7 +92,8 @@ async function redeem(hub: Hub, tx: Tx, body: JoinBody, from: string): Promise<R
     .update(asked === undefined ? '' : createHash('sha256').update(asked.csr).digest())
     .digest();
   const request = asked === undefined ? undefined : { ...verifyCertificateRequest(asked.csr), use: asked.csrUse };
-  const isCurrent = isTokenCurrent(token, host) && !(await isOutdated(hub, tx, host));
+  const unused = await awaitOrUnavailable(readUnusedIncarnation(tx, hub.vault));
+  const isCurrent = isTokenCurrent(token, host, unused) && !(await isOutdated(hub, tx, host));
   if (token.state === 'used') {
     const outcome = await answerUsed(hub, tx, { token, host, isCurrent, usedBy, from, now });
     return outcome === 'repeated'

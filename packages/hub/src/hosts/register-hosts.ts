@@ -7,6 +7,7 @@ import { type Actor, appendAudits } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import type { HubData } from '../hub.ts';
 import { type HostRecord, listHostsIgnoringCase, putHosts } from '../registry/hosts.ts';
+import { readUnusedIncarnation } from '../registry/unused-incarnation.ts';
 import { includeAgain } from '../rotation/include-again.ts';
 import { issueAssignments } from '../rotation/issue-assignments.ts';
 import { NAMED_ROTATIONS } from '../rotation/kind-of.ts';
@@ -24,6 +25,7 @@ export type ValidateNewHost = (body: AddHostBody) => HostRecord;
 /** `ids`: the ids of all hosts that will be checked, valid or not. */
 export async function createHostValidator(hub: HubData, tx: Tx, ids: readonly string[]): Promise<ValidateNewHost> {
   const known = versionKnownByFleet(await listMasterVersions(tx, hub.vault));
+  const unused = await readUnusedIncarnation(tx, hub.vault);
   const formers = new Map<string, HostRecord>();
   const taken = new Map<string, string>();
   for (const { id, host } of await listHostsIgnoringCase(tx, hub.vault, ids)) {
@@ -38,7 +40,9 @@ export async function createHostValidator(hub: HubData, tx: Tx, ids: readonly st
     if (known === null && body.existing === true) throw new RollcallError('master_missing');
     taken.set(id.toLowerCase(), id);
     const host = newHost(body, id, { former: formers.get(id), known, nowMs: hub.clock.now() });
-    return { ...host, incarnation: Math.max(host.incarnation, hub.trust.lowestIncarnation(id)) };
+    // An existing host assumes incarnation 1. It has the master key, so its old disks can derive any token anyway.
+    const lowest = Math.max(hub.trust.lowestIncarnation(id), body.existing === true ? 1 : unused);
+    return { ...host, incarnation: Math.max(host.incarnation, lowest) };
   };
 }
 

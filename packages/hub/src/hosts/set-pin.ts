@@ -8,6 +8,7 @@ import type { Hub } from '../hub.ts';
 import { deleteHostKeys, findIntactPin, writePin } from '../registry/host-keys.ts';
 import { deleteHostTokens } from '../registry/host-tokens.ts';
 import { type HostRecord, updateHost } from '../registry/hosts.ts';
+import { readUnusedIncarnation } from '../registry/unused-incarnation.ts';
 import { issueAllAssignments } from '../rotation/issue-assignments.ts';
 import { readCurrentMasterVersion } from '../secrets/master-versions.ts';
 import { isOutdated } from './outdated-host.ts';
@@ -24,6 +25,8 @@ export async function setPin(
   const replaced = await findIntactPin(tx, hub.vault, host.id);
   if (isDowngrade(replaced?.public, key)) throw new RollcallError('host_key_downgrade');
   const now = hub.clock.now();
+  // An approval cannot skip numbers, because the host fetches its new token with that of the previous incarnation.
+  const unused = taken.trustSource === 'join-token' ? await readUnusedIncarnation(tx, hub.vault) : 1;
   const after: HostRecord = {
     ...host,
     // Joining makes a host active. Approving the key of a suspended host does not.
@@ -31,6 +34,7 @@ export async function setPin(
     incarnation: Math.max(
       taken.raisesIncarnation ? host.incarnation + 1 : host.incarnation,
       hub.trust.lowestIncarnation(host.id),
+      unused,
     ),
     // After an approval, the host still has credentials of its former incarnation. It needs them to fetch what is
     // encrypted to the new key.

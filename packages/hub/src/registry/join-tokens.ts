@@ -39,12 +39,13 @@ export function createJoinTokenId(random: Random, host: HostState, { id, authMet
  * A live token is valid only until the host joins or its incarnation changes. A used token belongs to the incarnation
  * that it started. So a token that someone puts back into the database does not outlive an eviction.
  */
-export function isTokenCurrent({ id, state }: JoinTokenRecord, host: HostState): boolean {
+export function isTokenCurrent({ id, state }: JoinTokenRecord, host: HostState, unusedIncarnation: number): boolean {
   const stored = id.slice(STATE_AT, ISSUER_AT - 1);
   // Earlier releases did not store the state. Their tokens work only for the first join of a new host.
   const issuedFor = /^[ir]/.test(stored) ? stored : stateOf({ status: 'invited', incarnation: 1 });
   if (state !== 'used') return issuedFor === stateOf(host);
-  return Number.parseInt(issuedFor.slice(1), 16) + (issuedFor.startsWith('i') ? 0 : 1) === host.incarnation;
+  const next = Number.parseInt(issuedFor.slice(1), 16) + (issuedFor.startsWith('i') ? 0 : 1);
+  return Math.max(next, unusedIncarnation) === host.incarnation;
 }
 
 export function issuerOf({ id }: JoinTokenRecord): string | null {
