@@ -77,6 +77,21 @@ it.concurrent('with `recovery: operator` a host waits for approval, and a rejoin
   await hasProblem(at, 'copy', 'challenge_unopenable');
 });
 
+it.concurrent('with `recovery: operator` an old copy of an online host is reported, and a new key locks it out', async (test) => {
+  const at = await setUp(test, '--recovery', 'operator');
+  at.startAgent('web');
+  await rotateMaster(at, ['awake', 'web']);
+  at.startAgent('copy');
+  await at.waitUntil('the copy is reported', async () => (await at.host('web')).flags.includes('copied_disk'));
+  const shown = await succeed(at, 'pin', 'show', 'web');
+  test.expect(shown).toContain('rollcall host evict web');
+  test.expect(shown).not.toContain('rollcall host recover');
+  await succeed(at, 'pin', 'rotate', 'web');
+  await hasRotated(at);
+  await hasProblem(at, 'copy', 'challenge_unopenable');
+  test.expect(await at.host('web')).toMatchObject({ authMethod: 'mtls', flags: [] });
+});
+
 it.concurrent.for([
   { trustRecord: 'kept', rotationsAgain: 0 },
   { trustRecord: 'lost', rotationsAgain: 1 },

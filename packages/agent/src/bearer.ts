@@ -57,7 +57,7 @@ export function noteRefused(
 }
 
 /** Lists the assigned version first, and skips versions without a heartbeat key. */
-function bearersOf(master: Assignment | undefined): readonly Bearer[] {
+export function bearersOf(master: Assignment | undefined): readonly Bearer[] {
   if (master === undefined) return [];
   const bearers = master.accept.flatMap(({ version, value }) => {
     const key = 'keys' in value ? value.keys['heartbeat'] : undefined;

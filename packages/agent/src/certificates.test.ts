@@ -138,12 +138,12 @@ describe('a host with a listener and no certificate', () => {
     expect(agent.waitMs).toBe(10_000);
   });
 
-  it('sends no bearer, and verifies the hub’s certificate chain', () => {
+  it('sends its bearer only with the answer, and verifies the hub’s certificate chain', () => {
     const agent = new ListeningAgent(joined()).wake().persisted();
     for (const type of ['post_challenge', 'post_certificate']) {
       expect(agent.effect.type).toBe(type);
       const { request } = agent.effect as Extract<Effect, { request: unknown }>;
-      expect(request.headers).not.toHaveProperty('authorization');
+      expect('authorization' in request.headers).toBe(type === 'post_certificate');
       expect(request.judge).toMatchObject({ kind: 'chain', roots });
       if (type === 'post_challenge') agent.challenged();
     }

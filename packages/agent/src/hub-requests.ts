@@ -20,6 +20,7 @@ import {
 } from '@rollcall/protocol';
 import type { AgentState, Moment } from './agent-state.ts';
 import { assignmentsInUse } from './assignments-in-use.ts';
+import { bearersOf } from './bearer.ts';
 import { isAnyOverdue, isReissuing } from './certificates.ts';
 import { currentHostKey, findHostKey, keyToPublish } from './host-keys.ts';
 import { hubAddress, knownHubs } from './hub-addresses.ts';
@@ -150,7 +151,7 @@ export function challengeRequest(
 }
 
 export function keyProofRequest(state: AgentState, body: KeyProofBody): TransportRequest {
-  return proofRequest(state, routes.proveKey.path, body);
+  return answerRequest(state, routes.proveKey.path, body);
 }
 
 export function certificateRequest(
@@ -158,7 +159,7 @@ export function certificateRequest(
   proof: { readonly id: Uint8Array; readonly answer: Uint8Array; readonly csr: Uint8Array; readonly use: CsrUse },
   now: Moment,
 ): TransportRequest {
-  return proofRequest(state, routes.issueCertificate.path, {
+  return answerRequest(state, routes.issueCertificate.path, {
     host: state.durable.host,
     id: encodeBase64url(proof.id),
     answer: encodeBase64url(proof.answer),
@@ -166,6 +167,19 @@ export function certificateRequest(
     use: proof.use,
     sentAt: new Date(now.wallMs).toISOString(),
   });
+}
+
+/**
+ * Adds the bearers, by which a hub with `recovery: operator` tells this host from an old copy of its disk. Sends both,
+ * because a host whose heartbeats are refused for an expired certificate cannot find out which one is valid.
+ */
+function answerRequest(state: AgentState, path: string, body: CertificateBody | KeyProofBody): TransportRequest {
+  const request = proofRequest(state, path, body);
+  const master = state.durable.assignments.get('master');
+  const bearers = master === undefined && state.fleet !== undefined ? [state.fleet] : bearersOf(master);
+  if (bearers.length === 0) return request;
+  const authorization = `Bearer ${bearers.map(({ key }) => encodeToken('rcb', key.reveal())).join('.')}`;
+  return { ...request, headers: { ...request.headers, authorization } };
 }
 
 /** These routes need no client certificate. The agent presents it to stay on the connection of its heartbeats. */

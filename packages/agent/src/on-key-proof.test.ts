@@ -95,6 +95,14 @@ describe.each([
   });
 });
 
+it('sends both bearers with its answer, because either may be the valid one', () => {
+  const pair = new Pair();
+  pair.agent = new DrivenAgent(durableState({ assignments: new Map([['master', assignment({ versions: [1, 2] })]]) }));
+  pair.hub.rotate = true;
+  for (let steps = 0; steps < 20 && pair.agent.effect.type !== 'post_key_proof'; steps += 1) pair.step();
+  expect(pair.agent.request.headers['authorization']).toBe(`${bearer(1)}.${bearer(2).replace('Bearer ', '')}`);
+});
+
 describe('a host with an X25519 key', () => {
   function oldPair(nextSuite?: string): Pair {
     const key = generateHostKey(random, 'x25519');

@@ -94,7 +94,7 @@ export const rows = {
   host_key_frozen: [409, 3, 'The host key cannot change, because the host\'s disk was copied or restored.', 'On the hub, `rollcall pin show HOST` lists the next steps.'],
   host_key_downgrade: [409, 3, 'The pinned key of this host is post-quantum, and the new key is not.', 'Upgrade the agent, and give it a new join token or the current hub-root file. To keep an old agent, evict the host and let it rejoin.'],
   recovery_needs_approval: [409, 3, 'The host needs an operator\'s approval to recover.', 'A stolen disk can send the same request. On the hub, `rollcall pin show HOST` shows who asked, and the next step.'],
-  recovery_required: [409, 3, 'The host missed a rotation of the master key and must recover first.', 'The agent does this automatically. If the error stays, check `rollcall pin show HOST` on the hub.'],
+  recovery_required: [409, 3, 'The host has no valid host token and must recover first.', 'The agent does this automatically. If the error stays, check `rollcall pin show HOST` on the hub.'],
   pin_absent: [409, 3, 'The host has no pinned key.', 'Create a join token with `rollcall host rejoin HOST`, and start the agent with it.'],
   pin_not_pending: [404, 1, 'No such key change is pending for this host.', 'See `rollcall pin list`.'],
   host_not_joined: [409, 3, 'This host must join first.', 'Create a join token with `rollcall host rejoin HOST`, and start the agent with it.'],

@@ -49,7 +49,15 @@ export const showPinAnswer = Type.Object({
   /** The host sent an outdated counter, so its disk was copied or restored. */
   frozen: Type.Optional(Type.Boolean()),
   /** A recovery that waits for approval. `because`: `policy`, `excluded_after_leak` or `copied_disk`. */
-  recovery: Type.Optional(Type.Object({ since: time(), from: networkAddress(), because: word() })),
+  recovery: Type.Optional(
+    Type.Object({
+      since: time(),
+      from: networkAddress(),
+      because: word(),
+      /** The host is online or was seen since, so the request probably came from a copy of its disk. Do not approve it. */
+      otherMachine: Type.Optional(Type.Boolean()),
+    }),
+  ),
   /** Approved by an operator. Takes effect when the host publishes the key. */
   approved: nullable(fingerprint()),
   pending: Type.Array(pendingPin),

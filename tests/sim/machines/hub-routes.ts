@@ -36,6 +36,7 @@ export async function handle(
 
 function route(hub: Hub, request: Request): Promise<unknown> {
   const { path, body, from } = request;
+  const call = { authorization: request.headers['authorization'], from, checkRateLimit: () => undefined };
   switch (path) {
     case '/v1/join':
       return joinHost(hub, readJson(body) as Parameters<typeof joinHost>[1], from);
@@ -44,9 +45,9 @@ function route(hub: Hub, request: Request): Promise<unknown> {
     case '/v1/challenge':
       return receiveChallengeRequest(hub, readJson(body) as ChallengeBody);
     case '/v1/certificates':
-      return certifyHost(hub, { body: readJson(body) as CertificateBody, from, checkRateLimit: () => undefined });
+      return certifyHost(hub, { body: readJson(body) as CertificateBody, ...call });
     case '/v1/key-proof':
-      return proveKey(hub, { body: readJson(body) as KeyProofBody, from, checkRateLimit: () => undefined });
+      return proveKey(hub, { body: readJson(body) as KeyProofBody, ...call });
     case '/v1/whoami':
       return whoAmI(hub, requestOf(request, socketOf(hub, request)));
     case '/v1/trust-bundle':

@@ -53,11 +53,13 @@ export function formatPin(answer: ShowPinAnswer, view: View): string[] {
 
 function formatFrozen(host: string, view: View): string[] {
   const text = 'The key is frozen: a machine proved it with an outdated counter, so the disk was copied or restored.';
+  return ['', ...wrap(text, view.width).map(view.style.bad), ...adviceOnCopy(host, ' --unfreeze')];
+}
+
+function adviceOnCopy(host: string, flags = ''): string[] {
   return [
-    '',
-    ...wrap(text, view.width).map(view.style.bad),
     'If you restored the host, or have deleted all copies:',
-    `  rollcall pin rotate ${host} --unfreeze`,
+    `  rollcall pin rotate ${host}${flags}`,
     'Otherwise, evict the host and rotate its shared tokens:',
     `  rollcall host evict ${host}`,
     '  docs/guides/respond-to-a-leak.md#one-host-leaked',
@@ -70,10 +72,15 @@ const approvalReasons: Readonly<Record<string, string>> = {
   copied_disk: 'the key is frozen',
 };
 
-function formatRecovery(host: string, { recovery }: ShowPinAnswer, view: View): string[] {
+function formatRecovery(host: string, { recovery, frozen }: ShowPinAnswer, view: View): string[] {
   if (recovery === undefined) return [];
   const { from, since, because } = recovery;
-  const text = `${from} asked to recover ${formatAge(since, view.nowMs)}. This needs approval because ${approvalReasons[because] ?? because}.`;
+  const asked = `${from} asked to recover ${formatAge(since, view.nowMs)}`;
+  if (recovery.otherMachine === true) {
+    const warning = `${asked} with the host key and an expired token, but another machine sends heartbeats as ${host}. The disk was probably copied. Do not approve the recovery.`;
+    return ['', ...wrap(printable(warning), view.width).map(view.style.bad), ...(frozen ? [] : adviceOnCopy(host))];
+  }
+  const text = `${asked}. This needs approval because ${approvalReasons[because] ?? because}.`;
   return [
     '',
     ...wrap(printable(text), view.width).map(view.style.warn),

@@ -17,12 +17,14 @@ export {
 export {
   type ApprovalReason,
   decideKeyProof,
+  judgeWaitingRecovery,
   keyRotationDueMs,
   noProofs,
   type ProofDecision,
   type ProofHistory,
   type RecoveryPolicy,
   unfreeze,
+  type WaitingRecovery,
 } from './key-proof.ts';
 export {
   type ApprovalDecision,

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { limits } from '../limits.ts';
 import {
   decideKeyProof,
+  judgeWaitingRecovery,
   type KeyProof,
   keyRotationDueMs,
   noProofs,
@@ -57,4 +58,13 @@ it('asks for a new key within the last day of its lifetime, unless the key must 
   expect(keyRotationDueMs({ ...pin, trustSource: 'first-use' }, history)).toBeNull();
   expect(keyRotationDueMs(pin, { ...history, ...frozen })).toBeNull();
   expect(keyRotationDueMs(pin, unfreeze({ ...history, ...frozen }))).toBe(0);
+});
+
+it.each([
+  [true, 100, 'waiting'],
+  [false, 100, 'waiting'],
+  [true, 101, 'copied'],
+  [false, 101, 'ended'],
+])('a recovery at 100 (lacks a token: %s) with a heartbeat at %i is %s', (lacksToken, seenAtMs, expected) => {
+  expect(judgeWaitingRecovery({ atMs: 100, from: '', because: 'policy', lacksToken }, seenAtMs)).toBe(expected);
 });

@@ -23,8 +23,25 @@ export interface ProofHistory {
   readonly isFrozen: boolean;
   readonly isRotationRequested: boolean;
   /** A recovery that was refused until an operator approves it. */
-  readonly waiting: { readonly atMs: number; readonly from: string; readonly because: ApprovalReason } | null;
+  readonly waiting: WaitingRecovery | null;
   readonly approvedAtMs: number | null;
+}
+
+export interface WaitingRecovery {
+  readonly atMs: number;
+  readonly from: string;
+  readonly because: ApprovalReason;
+  /** The machine that asked had no valid host token, so its agent cannot send heartbeats until it has recovered. */
+  readonly lacksToken?: boolean;
+}
+
+/**
+ * What a refused recovery means, given the host's last accepted heartbeat. `ended`: the machine that asked may have sent
+ * that heartbeat. `copied`: another machine has sent it, so two machines have the host key.
+ */
+export function judgeWaitingRecovery(waiting: WaitingRecovery, lastSeenAtMs: number): 'waiting' | 'ended' | 'copied' {
+  if (waiting.atMs >= lastSeenAtMs) return 'waiting';
+  return waiting.lacksToken === true ? 'copied' : 'ended';
 }
 
 export const noProofs: ProofHistory = {

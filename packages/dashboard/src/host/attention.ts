@@ -27,7 +27,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
   copied_disk: {
     tone: 'bad',
     label: 'Copied disk',
-    meaning: 'The host’s disk was copied or restored, so the hub froze its key.',
+    meaning: 'A machine with outdated state proved the host’s key, so the disk was copied or restored.',
     fix: 'If only one machine has the disk, run `rollcall pin rotate HOST --unfreeze`. Otherwise, evict the host and rotate its shared tokens.',
   },
   reverted: {
@@ -52,7 +52,7 @@ export const attentions: Readonly<Record<AttentionReason, Attention>> = {
     tone: 'warn',
     label: 'Recovery requested',
     meaning: 'A machine with the host’s key asks for current credentials.',
-    fix: 'Approve the recovery if the machine is yours, and its disk was not stolen.',
+    fix: 'Approve the recovery only if the host is offline, the machine is yours, and its disk was not stolen.',
   },
   refuses_delivery: {
     tone: 'warn',

@@ -9,7 +9,9 @@ import { approveRecovery } from './host-actions.tsx';
 export function HostProblems({ answer, keys }: { readonly answer: ShowHostAnswer; readonly keys: ShowPinAnswer }) {
   const { id, flags, status } = answer.host;
   const fill = (part: string) => part.replace('HOST', id);
-  const recover = keys.recovery && <ActionButton action={approveRecovery(id, keys.recovery.from)} />;
+  const recover = keys.recovery && !keys.recovery.otherMachine && (
+    <ActionButton action={approveRecovery(id, keys.recovery.from)} />
+  );
   return (
     <>
       {answer.reverted?.map((row) => {

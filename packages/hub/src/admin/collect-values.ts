@@ -112,7 +112,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
   const ofRunning = rotation === null ? undefined : await viewRotation(hub, hub.db, rotation);
   const { sweep } = ofRunning ?? (await viewRegistry(hub, hub.db, null));
   const hosts = await countHosts(hub);
-  const { waiting, frozen, overdue, reverted } = await findHostProblems(hub);
+  const { waiting, copied, overdue, reverted } = await findHostProblems(hub);
   const { rollcall_hosts: byStatus, rollcall_hosts_by_auth_method: byAuthMethod } = metricTable;
   const ofMaster = (value: number): Sample => ({ labels: { secret: MASTER }, value });
   const tokens = await viewTokens(hub);
@@ -150,7 +150,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     ],
     rollcall_recoveries_waiting: [{ value: waiting.length }],
     rollcall_leases: byLabel('state', metricTable.rollcall_leases.labels.state, hosts.byLease),
-    rollcall_frozen_host_keys: [{ value: frozen.length }],
+    rollcall_frozen_host_keys: [{ value: copied.length }],
     rollcall_pending_pins: [{ value: sweep.pendingPins }],
     rollcall_deliveries_due: [
       ofMaster(hosts.deliveriesDue.get(MASTER) ?? 0),

@@ -2,9 +2,10 @@
 import { limits } from '@rollcall/core/limits';
 import { describeReverted, describeUnconfirmed } from '@rollcall/core/wording';
 import { hasOverdueRenewal } from '../hosts/overdue-renewal.ts';
+import { isDiskCopied, recoveryOf } from '../hosts/show-host.ts';
 import { listNames } from '../http/list-names.ts';
 import type { HubData, HubMemory } from '../hub.ts';
-import { type HostEntry, waitingRecovery } from '../registry/host-entry.ts';
+import type { HostEntry } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
 import { isMajorityAhead, listHostsAhead } from '../rotation/hosts-ahead.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
@@ -13,13 +14,13 @@ import { listUnconfirmedAfterRotation } from '../rotation/unconfirmed-hosts.ts';
 /** Reads only the cache, because overdue renewals matter most while the database is down. */
 export async function findHostProblems({ clock, registry, secrets }: HubData & HubMemory) {
   const time = clock.read();
-  const found: Record<'waiting' | 'frozen' | 'overdue', string[]> = { waiting: [], frozen: [], overdue: [] };
+  const found: Record<'waiting' | 'copied' | 'overdue', string[]> = { waiting: [], copied: [], overdue: [] };
   const reverted: HostEntry[] = [];
   await inSlices(clock, registry.entries(), (entry) => {
     if (reversionsOf({ secrets }, entry).length > 0) reverted.push(entry);
     if (entry.status !== 'active') return;
-    if (waitingRecovery(entry) !== null) found.waiting.push(entry.id);
-    if (entry.proofs.isFrozen) found.frozen.push(entry.id);
+    if (recoveryOf({ clock }, entry) === 'waiting') found.waiting.push(entry.id);
+    if (isDiskCopied({ clock }, entry)) found.copied.push(entry.id);
     if (hasOverdueRenewal(entry, time)) found.overdue.push(entry.id);
   });
   return { ...found, reverted };
@@ -27,7 +28,7 @@ export async function findHostProblems({ clock, registry, secrets }: HubData & H
 
 /** Failed checks for `status` and `doctor`. */
 export async function checkHosts(hub: HubData & HubMemory) {
-  const { waiting, frozen, overdue, reverted } = await findHostProblems(hub);
+  const { waiting, copied, overdue, reverted } = await findHostProblems(hub);
   const check = (name: string, hosts: readonly string[], fact: string, next = 'See `rollcall pin show HOST`.') =>
     hosts.length === 0 ? [] : [{ name, ok: false, detail: `${fact} ${listNames(hosts)}. ${next}` }];
   const askAgent = 'Run `rollcall agent status` there to see the cause.';
@@ -46,7 +47,7 @@ export async function checkHosts(hub: HubData & HubMemory) {
       next,
     ),
     ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),
-    ...check('copied_disks', frozen, 'The disks of these hosts were copied or restored:'),
+    ...check('copied_disks', copied, 'The disks of these hosts were copied or restored:'),
     ...check('host_certificates', overdue, 'Certificate renewal is overdue on', askAgent),
     ...(await checkReverted(hub, reverted)),
     ...(await checkUnconfirmed(hub)),

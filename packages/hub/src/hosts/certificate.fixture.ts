@@ -58,8 +58,8 @@ export function proofBody(
   };
 }
 
-export function certify(hub: TestHub, body: CertificateBody): Promise<CertificateAnswer> {
-  return certifyHost(hub, { body, from: '192.0.2.1', checkRateLimit: () => undefined });
+export function certify(hub: TestHub, body: CertificateBody, authorization?: string): Promise<CertificateAnswer> {
+  return certifyHost(hub, { body, authorization, from: '192.0.2.1', checkRateLimit: () => undefined });
 }
 
 export function leafOf({ certificate = [] }: { readonly certificate?: readonly string[] }): ParsedCertificate {

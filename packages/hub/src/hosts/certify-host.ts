@@ -46,6 +46,7 @@ export function challengeHost(hub: Hub, { host, purpose, suite }: ChallengeBody,
 
 export interface CertificateCall {
   readonly body: CertificateBody;
+  readonly authorization?: string | undefined;
   readonly from: string;
   /**
    * Throws `too_many_requests`. Called after the proof, so that an attacker cannot use up the rate limit of the host.
@@ -59,7 +60,7 @@ export interface CertificateCall {
  */
 export async function certifyHost(
   hub: Hub,
-  { body, from, checkRateLimit }: CertificateCall,
+  { body, authorization, from, checkRateLimit }: CertificateCall,
 ): Promise<CertificateAnswer> {
   const use = parseCsrUse(body.use);
   const { host } = body;
@@ -68,15 +69,18 @@ export async function certifyHost(
   const presented = { id: bytesOf(body.id), answer: bytesOf(body.answer) };
   const proven = hub.challenges.verify(presented, { host, subject, nowMs: hub.clock.now() });
   checkRateLimit(host);
+  // Another replica may have delivered the token, or ended its version.
+  if (hub.settings.recovery === 'operator') await hub.secrets.catchUp();
   const issue =
     queues.get(hub) ?? shareTransactions(hub.db, (tx, calls: readonly ProvenCall[]) => issueAll(hub, tx, calls));
   queues.set(hub, issue);
-  const chain = await issue({ id: host, proven, use, csr, from, sentAt: body.sentAt });
+  const chain = await issue({ id: host, proven, use, csr, authorization, from, sentAt: body.sentAt });
   return { certificate: chain.map(encodeBase64url) };
 }
 
 interface ProvenCall extends AnsweredChallenge, Pick<HostCertificateRequest, 'use' | 'from'> {
   readonly csr: Uint8Array;
+  readonly authorization: string | undefined;
   readonly sentAt: string;
 }
 
@@ -91,7 +95,7 @@ async function issueAll(hub: Hub, tx: Tx, calls: readonly ProvenCall[]): Promise
     const { use, csr, from, sentAt } = call;
     try {
       const acting = actingHost(call);
-      await assertNotExpired(hub, tx, acting);
+      await assertNotExpired(hub, tx, acting, call.authorization);
       const request = verifyCertificateRequest(csr);
       const behindMs = use === 'client' ? 0 : lagOf(hub, sentAt);
       requests.set(call, { host: acting.host, use, request, proof: 'pinned-key', from, behindMs });

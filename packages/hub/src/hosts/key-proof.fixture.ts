@@ -12,6 +12,7 @@ interface Asked {
   /** The byte that fills the attempt. */
   readonly attempt?: number;
   readonly next?: HostKeyPair;
+  readonly bearer?: string;
 }
 
 export function keyProofBody(hub: TestHub, { id: host, key }: TestHost, asked: Asked = {}): KeyProofBody {
@@ -30,13 +31,13 @@ export function keyProofBody(hub: TestHub, { id: host, key }: TestHost, asked: A
   };
 }
 
-export function sendProof(hub: TestHub, body: KeyProofBody): Promise<KeyProofAnswer> {
-  return proveKey(hub, { body, from: '192.0.2.1', checkRateLimit: () => undefined });
+export function sendProof(hub: TestHub, body: KeyProofBody, authorization?: string): Promise<KeyProofAnswer> {
+  return proveKey(hub, { body, authorization, from: '192.0.2.1', checkRateLimit: () => undefined });
 }
 
 /** Sends the proof, and applies the response to the host. */
 export async function prove(hub: TestHub, host: TestHost, asked: Asked = {}): Promise<void> {
-  const { deliveries } = await sendProof(hub, keyProofBody(hub, host, asked));
+  const { deliveries } = await sendProof(hub, keyProofBody(hub, host, asked), asked.bearer && `Bearer ${asked.bearer}`);
   host.key = asked.next ?? host.key;
   for (const opened of deliveries.map((delivery) => open(hub, host, delivery))) {
     if (opened.kind === 'new') host.assignment = opened.assignment;

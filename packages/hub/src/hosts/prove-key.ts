@@ -1,6 +1,7 @@
-/** `POST /v1/key-proof`: a host proves its pinned key to recover, or to replace that key. Bearers play no part. */
+/** `POST /v1/key-proof`: a host proves its pinned key to recover, or to replace that key. A bearer is never enough. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { isHostFresh } from '@rollcall/core/liveness';
 import { decideKeyProof, type ProofDecision, type ProofHistory } from '@rollcall/core/pins';
 import { type HostPublicKey, isDowngrade, keyProofSubject, parseHostPublicKey } from '@rollcall/core/seal';
 import type { KeyProofAnswer, KeyProofBody } from '@rollcall/protocol';
@@ -8,26 +9,27 @@ import { type AuditEntry, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
-import { waitingRecovery } from '../registry/host-entry.ts';
 import { deleteHostKeys, findHostKeys, historyOf, writePin } from '../registry/host-keys.ts';
-import { NEVER } from '../registry/never.ts';
 import { refresh } from '../registry/refresh.ts';
 import { issueAssignments } from '../rotation/issue-assignments.ts';
 import { readCurrentMasterVersion } from '../secrets/master-versions.ts';
 import { listRotationsOf } from '../secrets/rotations.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { dueDeliveries } from './due-deliveries.ts';
-import { actingHost, assertNotExpired, bytesOf, newestVersionOf, type ProvenHost } from './proven-host.ts';
+import { actingHost, assertNotExpired, bytesOf, lacksToken, newestVersionOf, type ProvenHost } from './proven-host.ts';
+import { recoveryOf } from './show-host.ts';
 
 export interface KeyProofCall {
   readonly body: KeyProofBody;
+  readonly authorization?: string | undefined;
   readonly from: string;
   /** Throws `too_many_requests`. Called after the proof, so that an attacker cannot use up the host's limit. */
   readonly checkRateLimit: (host: string) => void;
 }
 
 /** Throws `unauthenticated` unless the caller proves the pinned key of an active host. After that, errors are specific. */
-export async function proveKey(hub: Hub, { body, from, checkRateLimit }: KeyProofCall): Promise<KeyProofAnswer> {
+export async function proveKey(hub: Hub, call: KeyProofCall): Promise<KeyProofAnswer> {
+  const { body, authorization, from, checkRateLimit } = call;
   const { host, counter, attempt } = body;
   const next = body.nextKey === undefined ? undefined : parseHostPublicKey(body.nextKey);
   const subject = keyProofSubject({ counter, attempt: bytesOf(attempt) }, next);
@@ -43,7 +45,7 @@ export async function proveKey(hub: Hub, { body, from, checkRateLimit }: KeyProo
     // A restored database may have a key that the host has replaced since.
     if (hub.trust.problem !== null) throw new RollcallError('unavailable', { because: 'trust_frozen' });
     if (next !== undefined && isDowngrade(acting.pin.public, next)) throw new RollcallError('host_key_downgrade');
-    if (next !== undefined) await assertNotExpired(hub, tx, acting);
+    if (next !== undefined) await assertNotExpired(hub, tx, acting, authorization);
     const decided = decideKeyProof(
       historyOf(acting.pin),
       { wants, counter, attempt, counterAtChallenge: proven.counter },
@@ -53,7 +55,7 @@ export async function proveKey(hub: Hub, { body, from, checkRateLimit }: KeyProo
         nowMs: hub.clock.now(),
       },
     );
-    await store({ hub, tx, ...acting, from, counter }, decided, next);
+    await store({ hub, tx, ...acting, authorization, from, counter }, decided, next);
     return decided;
   });
   hub.counts.add(wants === 'recovery' ? 'recoveries' : 'key_rotations', decision.kind);
@@ -84,6 +86,7 @@ async function isExcludedAfterLeak({ vault }: Hub, tx: Tx, acting: ProvenHost): 
 interface Change extends ProvenHost {
   readonly hub: Hub;
   readonly tx: Tx;
+  readonly authorization: string | undefined;
   readonly from: string;
   /** The counter in the request. */
   readonly counter: number;
@@ -104,11 +107,17 @@ async function store(change: Change, decision: ProofDecision, next: HostPublicKe
     await (next === undefined ? recover(change, history) : rotate(change, history, next));
   if (decision.kind !== 'needs_approval') return;
   const { because } = decision;
+  const asked = { because, lacksToken: lacksToken(hub, change, change.authorization) };
+  const entry = hub.registry.get(host.id);
+  const state = entry === undefined ? 'ended' : recoveryOf(hub, entry, history);
+  const lackedToken = history.waiting?.lacksToken === true;
+  // A request without a valid token may be the only evidence of a copied disk, so a request with one never replaces it.
+  if (lackedToken && !asked.lacksToken) return;
   // A waiting host asks every minute. One record is enough.
-  const lastSeenAt = hub.registry.get(host.id)?.lastSeenAt ?? NEVER;
-  if (waitingRecovery({ proofs: history, lastSeenAt })?.because === because) return;
-  await writePin(tx, hub.vault, pin, { ...history, waiting: { atMs: hub.clock.now(), from, because } });
-  await record(change, 'host.recovery_requested', 'refused', { because });
+  if (state !== 'ended' && history.waiting?.because === because && lackedToken === asked.lacksToken) return;
+  await writePin(tx, hub.vault, pin, { ...history, waiting: { atMs: hub.clock.now(), from, ...asked } });
+  const hostOnline = entry !== undefined && isHostFresh(entry, hub.clock.monotonic());
+  await record(change, 'host.recovery_requested', 'refused', { ...asked, hostOnline });
 }
 
 async function recover(change: Change, history: ProofHistory): Promise<void> {
@@ -139,6 +148,8 @@ async function rotate(change: Change, history: ProofHistory, next: HostPublicKey
     ...history,
     generation: (history.generation ?? 0) + 1,
     isRotationRequested: false,
+    // A copy cannot use the new key. But the evidence of that copy stays until an operator has acted.
+    waiting: history.isRotationRequested ? null : history.waiting,
   });
   await record(change, 'pin.rotated', 'done', { fingerprint, replaces: pin.fingerprint });
 }

@@ -1,13 +1,14 @@
 /** Checks for requests that answer a challenge. Call them in the transaction that acts on the answer. */
 import { decodeBase64url } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { liveMasterVersions } from '@rollcall/core/rotation';
+import { suiteOf } from '@rollcall/core/seal';
 import type { ProvenChallenge } from '../auth/challenges.ts';
 import { useChallenges } from '../auth/used-challenges.ts';
 import { onlyHosts } from '../database/host-filter.ts';
 import type { Tx } from '../database/schema.ts';
 import { awaitOrUnavailable } from '../database/trust-row.ts';
-import type { HubData, HubMemory } from '../hub.ts';
+import type { Hub, HubData, HubMemory } from '../hub.ts';
 import { findKeysWhere, historyOf, keysInState, type PinnedKey } from '../registry/host-keys.ts';
 import { findHosts, type HostRecord } from '../registry/hosts.ts';
 import { newestPin } from '../registry/recorded-credentials.ts';
@@ -65,14 +66,41 @@ export function newestVersionOf({ host, pin }: ProvenHost): number {
 }
 
 /**
- * Throws `recovery_required` if the host missed a rotation of the master key. A certificate or a new key would let it
- * bypass the counter and the operator's approval.
+ * Throws `recovery_required` if the caller missed a rotation of the master key. A certificate or a new key would let it
+ * bypass the counter and the operator's approval. Call it for every proof except that of a recovery.
  */
-export async function assertNotExpired(hub: HubData & HubMemory, tx: Tx, acting: ProvenHost): Promise<void> {
+export async function assertNotExpired(hub: Hub, tx: Tx, acting: ProvenHost, authorization?: string): Promise<void> {
+  // The rows describe only the machine that is furthest ahead. A copy of its disk may have missed the rotation.
+  if (hub.settings.recovery === 'operator' && lacksToken(hub, acting, authorization)) {
+    throw new RollcallError('recovery_required');
+  }
   const newest = newestVersionOf(acting);
   if (hub.secrets.isAccepted(MASTER, newest)) return;
   const live = liveMasterVersions(await awaitOrUnavailable(listMasterVersions(tx, hub.vault)), hub.clock.now());
   if (!live.some(({ version }) => version === newest)) throw new RollcallError('recovery_required');
+}
+
+/**
+ * Whether the caller sent no valid host token with its proof. During a rotation it has two, and cannot know which one
+ * is valid. Auth method rules do not apply, because a host that must use mTLS has to replace an expired certificate.
+ */
+export function lacksToken(hub: HubData & HubMemory, { host, pin }: ProvenHost, authorization = ''): boolean {
+  // Agents of release 0.1.0 send no token with a proof. They replace their X25519 key after their upgrade.
+  if (suiteOf(pin.public) === 'x25519') return false;
+  const bearers = /^Bearer ([^.]+)(?:\.([^.]+))?$/.exec(authorization)?.slice(1) ?? [];
+  // After an operator approved its key, the host may need a certificate to fetch the token of its new incarnation.
+  const isFormerLive = hub.clock.now() < (host.former_incarnation_until ?? 0);
+  for (const incarnation of isFormerLive ? [host.incarnation, host.incarnation - 1] : [host.incarnation]) {
+    for (const bearer of bearers) {
+      try {
+        hub.secrets.verifyBearer(host.id, incarnation, bearer ?? '');
+        return false;
+      } catch (error) {
+        if (!isRollcallError(error, 'unauthenticated')) throw error;
+      }
+    }
+  }
+  return true;
 }
 
 export function bytesOf(text: string): Uint8Array {

@@ -4,13 +4,13 @@ import { authMethods, noPolicy } from '@rollcall/core/auth-methods';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { hasWitness, isAuthFailing, isHostFresh, isUnsynchronized, witnessForMs } from '@rollcall/core/liveness';
+import { judgeWaitingRecovery } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import type { HostRow, ListHostsAnswer, ShowHostAnswer } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { Hub, HubMemory } from '../hub.ts';
-import { waitingRecovery } from '../registry/host-entry.ts';
 import { keysInState } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
 import { findJoinToken, issuerOf } from '../registry/join-tokens.ts';
@@ -159,8 +159,8 @@ export const hostFlags = {
   renewal_overdue: (_, entry, time) => hasOverdueRenewal(entry, time),
   unusable_key: (_, entry) => entry.unusableKey,
   weaker_credential_seen: (_, entry) => entry.weakerCredentialSeenAt !== null,
-  copied_disk: (_, entry) => entry.proofs.isFrozen,
-  recovery_needs_approval: (_, entry) => waitingRecovery(entry) !== null,
+  copied_disk: isDiskCopied,
+  recovery_needs_approval: (hub, entry) => recoveryOf(hub, entry) === 'waiting',
   cloned: (_, entry) => entry.cloneAlertedAt !== null,
   reverted: (hub, entry) => reversionsOf(hub, entry).length > 0,
   refuses_delivery: (hub, entry) => refusedBy(hub, entry).length > 0,
@@ -176,6 +176,16 @@ function flagsOf(hub: Hub, entry: HostEntry): string[] {
 export function lastSeenAt({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): number | null {
   if (!hasWitness(entry, nowMs)) return nullIfNever(entry.lastSeenAt);
   return Math.max(entry.lastSeenAt, clock.now() - witnessForMs(entry.intervalMs));
+}
+
+export function recoveryOf(hub: Pick<Hub, 'clock'>, entry: HostEntry, { waiting } = entry.proofs) {
+  // The status and the metrics ask this for every host.
+  if (waiting === null) return 'ended';
+  return judgeWaitingRecovery(waiting, lastSeenAt(hub, entry, hub.clock.monotonic()) ?? 0);
+}
+
+export function isDiskCopied(hub: Pick<Hub, 'clock'>, entry: HostEntry): boolean {
+  return entry.proofs.isFrozen || recoveryOf(hub, entry) === 'copied';
 }
 
 /** A replica that is behind declares no further host stale. */

@@ -1,16 +1,16 @@
 /** Shows operators the pinned keys, and the pending keys with the evidence for a decision. */
 
-import { isFresh } from '@rollcall/core/liveness';
+import { isFresh, isHostFresh } from '@rollcall/core/liveness';
 import { suiteOf } from '@rollcall/core/seal';
 import type { ListPinsAnswer, PendingPin, ShowPinAnswer } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
 import { toTime, toTimeOrNull } from '../http/to-time.ts';
 import type { HubData, HubMemory } from '../hub.ts';
-import { waitingRecovery } from '../registry/host-entry.ts';
 import { findHostKeys, keysInState, listHostKeys, type PendingKey } from '../registry/host-keys.ts';
 import { readHost } from '../registry/hosts.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { listUnreadableRows } from './repair-rows.ts';
+import { recoveryOf } from './show-host.ts';
 
 export async function listPendingPins(hub: HubData & HubMemory): Promise<ListPinsAnswer> {
   const byHost = [...(await listHostKeys(hub.db, hub.vault, 'pending'))];
@@ -55,13 +55,17 @@ function describeProofs(
   const entry = hub.registry.get(id);
   if (entry === undefined) return {};
   const dueMs = entry.keyRotationDueMs;
-  const waiting = waitingRecovery(entry);
+  const state = recoveryOf(hub, entry);
+  const waiting = state === 'ended' ? null : entry.proofs.waiting;
+  // An operator must not approve a copy in the seconds before the next heartbeat of the host.
+  const isOnline = waiting?.lacksToken === true && isHostFresh(entry, hub.clock.monotonic());
+  const other = state === 'copied' || isOnline ? { otherMachine: true } : {};
   return {
     ...(dueMs === null ? {} : { rotatesAt: toTime(Math.max(dueMs, entry.pinSince)) }),
     ...(entry.proofs.isFrozen ? { frozen: true } : {}),
     ...(waiting === null
       ? {}
-      : { recovery: { since: toTime(waiting.atMs), from: waiting.from, because: waiting.because } }),
+      : { recovery: { since: toTime(waiting.atMs), from: waiting.from, because: waiting.because, ...other } }),
   };
 }
 

@@ -223,11 +223,6 @@ export function statusOf({ status, isOutdated }: Pick<HostTrust, 'status' | 'isO
   return status === 'unreadable' || isOutdated ? 'active' : status;
 }
 
-/** A host that has sent an accepted heartbeat since it asked no longer waits. */
-export function waitingRecovery({ proofs: { waiting }, lastSeenAt }: Pick<HostEntry, 'proofs' | 'lastSeenAt'>) {
-  return waiting !== null && waiting.atMs >= lastSeenAt ? waiting : null;
-}
-
 /** Whether the host has never used a credential that proves its identity. */
 export function isUnproven({ pinState, provenVersion, wasSeenByToken }: HostTrust): boolean {
   return pinState === 'none' && provenVersion === null && !wasSeenByToken;

@@ -127,10 +127,11 @@ function registerChallenges(app: FastifyInstance, hub: Hub): void {
   register(
     app,
     routes.issueCertificate,
-    async ({ body, request: { ip } }) => {
+    async ({ body, request: { ip, headers } }) => {
       // Requests that arrived together then share a transaction.
       await afterReads();
-      return certifyHost(hub, { body, from: ip, checkRateLimit: limitCertificates }).catch(countWrong(ip, body.host));
+      const call = { body, authorization: headers.authorization, from: ip, checkRateLimit: limitCertificates };
+      return certifyHost(hub, call).catch(countWrong(ip, body.host));
     },
     { bodyLimit: limits.joinBodyBytes },
   );
@@ -138,8 +139,10 @@ function registerChallenges(app: FastifyInstance, hub: Hub): void {
   register(
     app,
     routes.proveKey,
-    ({ body, request: { ip } }) =>
-      proveKey(hub, { body, from: ip, checkRateLimit: limitKeyProofs }).catch(countWrong(ip, body.host)),
+    ({ body, request: { ip, headers } }) => {
+      const call = { body, authorization: headers.authorization, from: ip, checkRateLimit: limitKeyProofs };
+      return proveKey(hub, call).catch(countWrong(ip, body.host));
+    },
     { bodyLimit: limits.joinBodyBytes },
   );
 }
