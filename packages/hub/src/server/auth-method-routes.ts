@@ -12,7 +12,7 @@ export function registerAuthMethodRoutes(on: OperatorRegister, hub: Hub): void {
   on(
     routes.decideAuthMethod,
     async ({ name, body, actor }) => decideAuthMethodRule(hub, parseAuthMethod(name), body, actor),
-    ({ name, body }) => expectAuthMethodRule(hub, name, body),
+    { expect: ({ name, body }) => expectAuthMethodRule(hub, name, body) },
   );
   on(routes.clearAuthMethod, async ({ name, body, actor }) =>
     clearAuthMethodRule(hub, parseAuthMethod(name), body, actor),

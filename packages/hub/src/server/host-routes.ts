@@ -1,5 +1,5 @@
 /** The routes for hosts and their pins. */
-import { routes } from '@rollcall/protocol';
+import { type HostChangeAnswer, routes } from '@rollcall/protocol';
 import { acceptFirstUse, showExposure } from '../hosts/accept-first-use.ts';
 import { addHost, issueJoinToken, rejoinHost } from '../hosts/add-host.ts';
 import { changeIdentity, listIdentities } from '../hosts/assign-identity.ts';
@@ -17,7 +17,11 @@ import type { OperatorRegister } from './register-operator.ts';
 import { expectEndedHost, expectRevokedHostToken } from './revocations.ts';
 
 export function registerHostRoutes(on: OperatorRegister, hub: Hub): void {
-  const isEnded = () => expectEndedHost(hub);
+  const isEnded = {
+    expect: () => expectEndedHost(hub),
+    amend: (answer: HostChangeAnswer) =>
+      hub.trust.writeFailure === null ? answer : { ...answer, trustRecordError: hub.trust.writeFailure },
+  };
 
   on(routes.listHosts, async ({ query }) => listHosts(hub, query.after, query.fresh && query.fresh === 'true'));
   on(routes.addHost, async ({ body, actor }) => addHost(hub, body, actor));
@@ -27,11 +31,9 @@ export function registerHostRoutes(on: OperatorRegister, hub: Hub): void {
   on(routes.rejoinHost, async ({ host, body, actor }) => rejoinHost(hub, host, body.tokenLifetimeMs, actor));
   on(routes.issueJoinToken, async ({ body, actor }) => issueJoinToken(hub, body, actor));
   on(routes.issueHostToken, async ({ host, actor }) => issueHostToken(hub, host, actor));
-  on(
-    routes.revokeHostToken,
-    async ({ host, name, actor }) => revokeHostToken(hub, host, name, actor),
-    ({ host, name }) => expectRevokedHostToken(hub, host, name),
-  );
+  on(routes.revokeHostToken, async ({ host, name, actor }) => revokeHostToken(hub, host, name, actor), {
+    expect: ({ host, name }) => expectRevokedHostToken(hub, host, name),
+  });
   on(routes.suspendHost, async ({ host, actor }) => suspendHost(hub, host, actor), isEnded);
   on(routes.resumeHost, async ({ host, actor }) => resumeHost(hub, host, actor));
   on(routes.evictHost, async ({ host, body, actor }) => evictHost(hub, host, body.ban === true, actor), isEnded);
@@ -41,7 +43,9 @@ export function registerHostRoutes(on: OperatorRegister, hub: Hub): void {
 
   on(routes.listIdentities, async () => listIdentities(hub));
   on(routes.assignIdentity, async ({ body, actor }) => changeIdentity(hub, 'assign', body, actor));
-  on(routes.unassignIdentity, async ({ body, actor }) => changeIdentity(hub, 'unassign', body, actor));
+  on(routes.unassignIdentity, async ({ body, actor }) => changeIdentity(hub, 'unassign', body, actor), {
+    isOpenDuringRestore: true,
+  });
 
   on(routes.listPins, async () => listPendingPins(hub));
   on(routes.showPin, async ({ host }) => showPin(hub, host));

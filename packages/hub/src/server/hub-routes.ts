@@ -24,7 +24,7 @@ export function registerHubRoutes(on: OperatorRegister, hub: Hub, checks: SelfCh
   on(routes.createHubKeys, async ({ actor }) => createHubKeys(hub, actor));
   on(routes.activateHubKeys, async ({ body, actor }) => activateHubKeys(hub, body, actor));
   on(routes.restore, async () => showRestore(hub));
-  on(routes.acceptRestore, async ({ actor }) => acceptRestore(hub, actor));
+  on(routes.acceptRestore, async ({ actor }) => acceptRestore(hub, actor), { isOpenDuringRestore: true });
   on(routes.readiness, async () => showReadiness(hub, await checks()));
   on(routes.listAudit, async ({ query }) => ({ records: await searchAudit(hub, query) }));
   on(routes.auditCheckpoint, async ({ query }) => showAuditCheckpoint(hub, Number(query.after ?? 0)));
@@ -34,14 +34,10 @@ export function registerHubRoutes(on: OperatorRegister, hub: Hub, checks: SelfCh
   on(routes.resetAudit, async ({ body, actor }) => resetAudit(hub, body.reset, actor));
   on(routes.listOperators, async () => ({ operators: (await listOperators(hub.db, hub.vault)).map(toOperatorRow) }));
   on(routes.addOperator, async ({ body, actor }) => addOperator(hub, body.name, body.role, actor));
-  on(
-    routes.removeOperator,
-    async ({ name, actor }) => removeOperator(hub, name, actor),
-    ({ name }) => expectRevokedOperator(hub, name),
-  );
-  on(
-    routes.rotateOperatorToken,
-    async ({ name, actor }) => rotateOperatorToken(hub, name, actor),
-    ({ name }) => expectRevokedOperator(hub, name),
-  );
+  on(routes.removeOperator, async ({ name, actor }) => removeOperator(hub, name, actor), {
+    expect: ({ name }) => expectRevokedOperator(hub, name),
+  });
+  on(routes.rotateOperatorToken, async ({ name, actor }) => rotateOperatorToken(hub, name, actor), {
+    expect: ({ name }) => expectRevokedOperator(hub, name),
+  });
 }

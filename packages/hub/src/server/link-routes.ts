@@ -17,11 +17,9 @@ export function registerLinkRoutes(on: OperatorRegister, hub: Hub): void {
     const { code, expiresAt } = await createLink(hub, actor, body.role);
     return { url: `${hub.dashboardUrl}/#sign-in=${code}`, expiresAt };
   });
-  on(
-    routes.endSessions,
-    async ({ body, actor }) => endSessions(hub, body.name, actor),
-    ({ body }) => expectEndedSessions(hub, body.name),
-  );
+  on(routes.endSessions, async ({ body, actor }) => endSessions(hub, body.name, actor), {
+    expect: ({ body }) => expectEndedSessions(hub, body.name),
+  });
 }
 
 /** A link is the only write that a viewer can cause. The returned function throws `too_many_requests`. */

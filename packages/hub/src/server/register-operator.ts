@@ -1,7 +1,7 @@
 /** Registers the routes for operators. Each handler gets the operator who sent the request. */
 import { parseHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { type AnswerOf, hostChangeAnswer, type Route, routes } from '@rollcall/protocol';
+import { type AnswerOf, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Operator } from '../auth/operators.ts';
 import { EVERY_HOST } from '../database/changes.ts';
@@ -23,9 +23,17 @@ export interface OperatorCall<R extends Route> extends Call<R> {
 export type OperatorRegister = <R extends Route>(
   route: R,
   handler: (call: OperatorCall<R>) => Promise<AnswerOf<R>>,
-  /** For a route that revokes something: how to check the outcome. */
-  expect?: (call: OperatorCall<R>) => Expectation<AnswerOf<R>>,
+  options?: RouteOptions<R>,
 ) => void;
+
+interface RouteOptions<R extends Route> {
+  /** For a route that revokes something: how to check the outcome. */
+  readonly expect?: (call: OperatorCall<R>) => Expectation<AnswerOf<R>>;
+  /** Completes the response after that check. */
+  readonly amend?: (answer: AnswerOf<R>) => AnswerOf<R>;
+  /** The route also works while the hub waits for `hub accept-restore`. */
+  readonly isOpenDuringRestore?: boolean;
+}
 
 /** A control plane checks its cache against one host, and the dashboard reads the others once after each change. */
 const uncached = new Set([
@@ -36,23 +44,15 @@ const uncached = new Set([
   routes.auditCheckpoint.path,
 ]);
 
-/** An operator removes the grants that a restore brought back before accepting it. A body with `add` is still rejected. */
-const openDuringRestore = new Set([
-  routes.acceptRestore.path,
-  routes.changeVerifiers.path,
-  routes.changeParticipants.path,
-  routes.unassignIdentity.path,
-]);
-
 /**
  * In a large fleet, concurrent readers share one serialized response, because serializing it for each would delay
- * heartbeats. While the hub waits for `hub accept-restore`, it rejects changes other than the removal of grants.
+ * heartbeats. While the hub waits for `hub accept-restore`, it rejects changes unless their route is open.
  */
 export function createOperatorRegister(app: FastifyInstance, identify: Identify, hub: Hub): OperatorRegister {
   const { reads, trust, replicas } = hub;
   const actors = new WeakMap<FastifyRequest, Operator>();
   const limitSearches = createSearchLimit();
-  return (route, handler, expect) => {
+  return (route, handler, { expect, amend, isOpenDuringRestore = false } = {}) => {
     const known = Object.keys((route.query as { readonly properties?: object }).properties ?? {});
     const withOperator = (call: Call<typeof route>): OperatorCall<typeof route> => ({
       ...call,
@@ -66,7 +66,6 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
     const change = async (call: Call<typeof route>) => {
       // The sender decides how long the body takes. `appendAudits` checks once more, under the write lock.
       await actors.get(call.request)?.assertStillAccepted?.(hub.db);
-      if ((call.body as { readonly add?: unknown } | undefined)?.add !== undefined) trust.assertConfirmed();
       try {
         const scope = scopeOf(call);
         if (expect !== undefined) {
@@ -76,10 +75,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
             () => expect(withOperator(call)),
             () => answer(call),
           );
-          const mustWarn = trust.writeFailure !== null && route.answer === hostChangeAnswer;
-          return mustWarn
-            ? ({ ...(confirmed as object), trustRecordError: trust.writeFailure } as typeof confirmed)
-            : confirmed;
+          return amend?.(confirmed) ?? confirmed;
         }
         const result = await answer(call);
         if (route.auth !== 'viewer') await reread(hub, scope);
@@ -105,7 +101,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
         actors.set(request, await identify(request, route.auth));
         // The operator's last request may have gone to another replica. Status must also work without the database.
         if (replicas.others().length > 0) await catchUp(hub).catch(() => undefined);
-        if (route.method !== 'GET' && !openDuringRestore.has(route.path)) trust.assertConfirmed();
+        if (route.method !== 'GET' && !isOpenDuringRestore) trust.assertConfirmed();
       },
     });
   };

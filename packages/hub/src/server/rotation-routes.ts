@@ -22,30 +22,39 @@ import type { OperatorRegister } from './register-operator.ts';
 import { expectRefusedVersion } from './revocations.ts';
 
 export function registerRotationRoutes(on: OperatorRegister, hub: Hub): void {
+  const onlyRemovalsDuringRestore = <Body extends { readonly add?: unknown }>(body: Body): Body => {
+    if (body.add !== undefined) hub.trust.assertConfirmed();
+    return body;
+  };
+
   on(routes.listSecrets, async () => ({ secrets: await listSecretRows(hub) }));
   on(routes.showSecret, async ({ name }) => showSecret(hub, hub.db, name));
   on(routes.createSecret, async ({ body, actor }) => createSecret(hub, body, actor));
-  on(routes.changeParticipants, async ({ name, body, actor }) => changeParticipants(hub, name, body, actor));
+  on(
+    routes.changeParticipants,
+    async ({ name, body, actor }) => changeParticipants(hub, name, onlyRemovalsDuringRestore(body), actor),
+    { isOpenDuringRestore: true },
+  );
   on(routes.listOwners, async ({ name }) => showOwners(hub, name));
   on(routes.changeOwners, async ({ name, body, actor }) => changeOwners(hub, name, body, actor));
   on(routes.listVerifiers, async ({ name }) => showVerifiers(hub, name));
-  on(routes.changeVerifiers, async ({ name, body, actor }) => changeVerifiers(hub, name, body, actor));
+  on(
+    routes.changeVerifiers,
+    async ({ name, body, actor }) => changeVerifiers(hub, name, onlyRemovalsDuringRestore(body), actor),
+    { isOpenDuringRestore: true },
+  );
 
   on(routes.showScan, async ({ name }) => showScan(hub, name));
   on(routes.scanHosts, async ({ name, actor }) => scanHosts(hub, name, actor));
   on(routes.dismissCopy, async ({ name, body, actor }) => dismissCopy(hub, name, body, actor));
   on(routes.tokenDigests, async ({ name }) => digestToken(hub, name));
   on(routes.enableVersion, async ({ name, body, actor }) => enableVersion(hub, name, body, actor));
-  on(
-    routes.disableVersion,
-    async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor),
-    ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'disabled'),
-  );
-  on(
-    routes.destroyVersion,
-    async ({ name, body, actor }) => destroyDisabledVersion(hub, name, body.version, actor),
-    ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'destroyed'),
-  );
+  on(routes.disableVersion, async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor), {
+    expect: ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'disabled'),
+  });
+  on(routes.destroyVersion, async ({ name, body, actor }) => destroyDisabledVersion(hub, name, body.version, actor), {
+    expect: ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'destroyed'),
+  });
   on(routes.adoptTokens, async ({ name, body, actor }) => adoptTokens(hub, name, body, actor));
   on(routes.deleteSecret, async ({ name, actor }) => deleteSecret(hub, name, actor));
 
