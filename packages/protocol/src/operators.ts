@@ -32,6 +32,8 @@ export const removedOperator = Type.Object({
   ...operatorRow.properties,
   /** Hosts that need a new join token, because this operator had issued theirs. Absent if there are none. */
   revokedJoinTokens: Type.Optional(Type.Array(hostId())),
+  /** Hosts for which this operator had approved a key that was not pinned yet. Absent if there are none. */
+  withdrawnApprovals: Type.Optional(Type.Array(hostId())),
   /** All verifiers without an agent, whoever added them. They receive new tokens. Absent if there are none. */
   verifiers: Type.Optional(Type.Array(Type.Object({ secret: name(), ...verifierRow.properties }))),
 });

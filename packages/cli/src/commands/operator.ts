@@ -51,13 +51,13 @@ const remove = defineVerb<{ readonly yes?: boolean }>({
   usage: 'remove <name>',
   summary: 'Remove an operator and revoke their token',
   details:
-    'Also revokes the unused join tokens that the operator has issued, and lists the verifier URLs that receive shared tokens.',
+    'Also revokes the unused join tokens and host key approvals of the operator, and lists the verifier URLs that receive shared tokens.',
   examples: ['rollcall operator remove ada', 'rollcall operator remove ada --yes'],
   options: [yesOption],
   run: async (context, [text], options) => {
     const name = operatorName(text);
     await context.confirm(
-      `Remove operator ${name}? Their token and their unused join tokens stop working immediately.`,
+      `Remove operator ${name}? Their token, unused join tokens and unused key approvals stop working immediately.`,
       options,
     );
     const answer = await context.hub().call(routes.removeOperator, { params: { name } });
@@ -70,6 +70,7 @@ const remove = defineVerb<{ readonly yes?: boolean }>({
       text: [
         `Removed operator ${name}.`,
         ...formatRevokedJoinTokens(answer, context.view),
+        ...(answer.withdrawnApprovals ?? []).map((host) => `Withdrew the unused approval of a host key for ${host}.`),
         ...(verifiers.length === 0 ? [] : [warning, ...verifiers]),
       ],
     };

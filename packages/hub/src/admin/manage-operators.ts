@@ -13,6 +13,7 @@ import { transact } from '../database/transaction.ts';
 import { revokeTokensOfOperator } from '../hosts/revoke-join-tokens.ts';
 import { toTime } from '../http/to-time.ts';
 import type { Hub, HubData } from '../hub.ts';
+import { deleteApprovedKeys } from '../registry/host-keys.ts';
 import { listHostsInvitedBy } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
 import { listAllVerifiers } from './list-grants.ts';
@@ -38,10 +39,20 @@ export async function removeOperator(hub: Hub, name: string, actor: Actor): Prom
   return change(hub, async (tx) => {
     const operator = await readOperator(hub, tx, name);
     const revoked = await revokeTokensOfOperator(hub, tx, name, actor);
+    const hosts = await deleteApprovedKeys(tx, name);
+    for (const target of hosts) {
+      const details = { approvedBy: name };
+      await appendAudit(tx, { at: hub.clock.now(), actor, action: 'pin.rejected', target, outcome: 'done', details });
+    }
     await record(hub, tx, 'operator.removed', operator, actor);
     await deleteOperator(tx, name);
     const verifiers = await listAllVerifiers(hub, tx);
-    return { ...toOperatorRow(operator), ...revoked, ...(verifiers.length === 0 ? {} : { verifiers }) };
+    return {
+      ...toOperatorRow(operator),
+      ...revoked,
+      ...(hosts.length === 0 ? {} : { withdrawnApprovals: hosts }),
+      ...(verifiers.length === 0 ? {} : { verifiers }),
+    };
   });
 }
 

@@ -11,6 +11,7 @@ import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub, HubData } from '../hub.ts';
 import {
+  approvalBy,
   deleteHostKeys,
   findHostKeys,
   findPin,
@@ -40,8 +41,10 @@ export async function approvePin(hub: Hub, id: string, fingerprint: string, acto
       // The dashboard approves the key that it showed. Someone may have rejected that key since.
       if (actor.authMethod === 'session') throw new RollcallError('pin_not_pending');
       if (held.approved !== null) await deleteHostKeys(tx, id, held.approved);
+      // A name that was claimed over the socket is not that of an operator.
+      const proofs = actor.authMethod === 'operator-token' ? approvalBy(actor.id) : null;
       await writeHostKeys(tx, hub.vault, [
-        { host: id, fingerprint: decision.approved, state: 'approved', since: hub.clock.now() },
+        { host: id, fingerprint: decision.approved, state: 'approved', since: hub.clock.now(), proofs },
       ]);
       await record(hub, tx, {
         action: 'pin.approved',

@@ -50,6 +50,8 @@ export interface ObservedKey extends HostKey {
 /** An operator approved this key before the host published it. A host has at most one. */
 export interface ApprovedKey extends HostKey {
   readonly state: 'approved';
+  /** From `approvalBy`. A new column would invalidate the MACs of existing rows. */
+  readonly proofs?: string | null;
 }
 
 export type HostKeyRecord = PinnedKey | PendingKey | ObservedKey | ApprovedKey;
@@ -165,8 +167,14 @@ export async function deleteHostKeys(tx: Tx, host: string, fingerprint?: string)
   await (fingerprint === undefined ? query : query.where('fingerprint', '=', fingerprint)).execute();
 }
 
-/** Withdraws every approval of a key that its host has not published yet. Returns the hosts. */
-export async function deleteApprovedKeys(tx: Tx): Promise<string[]> {
-  const rows = await tx.deleteFrom('host_keys').where('state', '=', 'approved').returning('host').execute();
+export function approvalBy(operator: string): string {
+  return JSON.stringify({ approvedBy: operator });
+}
+
+/** Withdraws the approvals of keys that their hosts have not published yet: all, or those of one operator. Returns the hosts. */
+export async function deleteApprovedKeys(tx: Tx, operator?: string): Promise<string[]> {
+  const all = tx.deleteFrom('host_keys').where('state', '=', 'approved');
+  const query = operator === undefined ? all : all.where('proofs', '=', approvalBy(operator));
+  const rows = await query.returning('host').execute();
   return rows.map(({ host }) => host).sort();
 }
