@@ -119,8 +119,8 @@ describe('a shared token that was rotated after the backup', () => {
     );
     at.startAgent('web', '--config', config, '--join', at.write('web.join', await at.addHost('web')));
     const sent = () => readFileSync(join(path, 'send'), 'utf8').trim();
-    const rotate = async () => {
-      await succeed(at, 'rotation', 'start', 'api', '--auto=all');
+    const rotate = async (...more: readonly string[]) => {
+      await succeed(at, 'rotation', 'start', 'api', '--auto=all', ...more);
       const isDone = async () => {
         await (await fetch(service.probe_url, { headers: { 'x-node-token': sent() } })).text();
         // The service's evidence is self-reported, so only an operator can disable the old token.
@@ -157,7 +157,9 @@ describe('a shared token that was rotated after the backup', () => {
       expect(sent()).toBe(second);
       const seen = new Set<string>();
       const watch = setInterval(() => seen.add(sent()), 20);
-      const third = await rotate().finally(() => clearInterval(watch));
+      const overwrite = flags.includes('--backup-only') ? ['--overwrite'] : [];
+      if (overwrite.length > 0) expect((await at.rollcall('rotation', 'start', 'api')).stderr).toContain('hosts_ahead');
+      const third = await rotate(...overwrite).finally(() => clearInterval(watch));
       expect([first, second]).not.toContain(third);
       expect([...seen], 'the disabled token never returns').not.toContain(first);
       await expectAccepted(at, ['old', 'web']);

@@ -531,6 +531,8 @@ export const limits = {
   trustRecordBytes: 67_108_864, // 64 MiB
   /** The trust record keeps this many rotated host keys, because every trust change rewrites the whole record. */
   recordedPins: 5_000,
+  /** The trust record keeps this many removed verifier URLs and assignments, for the same reason. */
+  recordedRemovals: 5_000,
   configFileMaxBytes: 65_536, // 64 KiB
 
   // Doctor

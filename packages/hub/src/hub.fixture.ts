@@ -151,7 +151,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
   const logged: string[] = [];
   const log = listTo(logged);
   const replicas = await createReplicas({ db, vault, clock, random, log, name: parts.name });
-  const trust = await createTrustKeeper({ db, vault, log, random, storage: parts.trustStorage });
+  const trust = await createTrustKeeper({ db, vault, clock, log, random, storage: parts.trustStorage });
   const keys = createLiveHubKeys(await loadHubKeys({ db, vault, clock }, trust.record));
   const authorities = await createLiveAuthorities({ db, vault, trust });
   const secrets = createLiveSecrets({ db, vault, clock, trust });

@@ -104,6 +104,14 @@ const lostChange = Type.Object({
 });
 export type LostChange = Static<typeof lostChange>;
 
+/** `of`: the secret or the service identity. `holder`: the verifier's name, or the participant. */
+const removedGrant = Type.Object({
+  kind: Type.Enum(['verifier', 'token', 'identity']),
+  of: sentence(),
+  holder: sentence(),
+});
+export type RemovedGrant = Static<typeof removedGrant>;
+
 const holders = { holders: Type.Array(participant()), unlisted: count() };
 
 const grants = Type.Object({
@@ -136,9 +144,13 @@ export const restoreAnswer = Type.Object({
       action: Type.Optional(Type.Enum(['finish', 'roll_back', 'adopt', 'rotate', 'disable', 'none'])),
     }),
   ),
+  /** Versions that end earlier than the database says. */
+  deadlines: Type.Optional(Type.Array(Type.Object({ secret: name(), version: count(1), until: time() }))),
   /** Changes that the hub repeats from the trust record. */
   lost: Type.Optional(Type.Array(lostChange)),
-  /** Access that the database grants, and that the trust record cannot confirm. */
+  /** Access that an operator had removed, and that the hub removes again. */
+  removedGrants: Type.Optional(Type.Array(removedGrant)),
+  /** All access that the database grants, including `removedGrants`. */
   grants: Type.Optional(grants),
 });
 export type RestoreAnswer = Static<typeof restoreAnswer>;

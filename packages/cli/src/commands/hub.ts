@@ -1,14 +1,16 @@
 /** `rollcall hub`: creates, runs and inspects a hub. */
 
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { RollcallError } from '@rollcall/core/errors';
 import { formatClock, formatInstant } from '@rollcall/core/wording';
-import { type HubStatusAnswer, type RestoreAnswer, readHubConfig, routes, shellWord } from '@rollcall/protocol';
+import { type HubStatusAnswer, readHubConfig, routes, shellWord } from '@rollcall/protocol';
 import { databaseOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
 import { formatGrants } from '../output/grants.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { formatReadiness } from '../output/readiness.ts';
 import { formatReplicas } from '../output/replicas.ts';
+import { formatRestore } from '../output/restore.ts';
 import { formatTable } from '../output/table.ts';
 import type { HubPackage, Io } from '../ports.ts';
 import { usageError } from '../usage-error.ts';
@@ -134,12 +136,18 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
   usage: 'accept-restore',
   summary: 'Review and accept a restored database',
   details:
-    'Lists the trust changes that the database is missing, and who receives tokens and service certificates. Then asks for confirmation. Remove unwanted verifiers and assignments before you confirm.',
+    'Lists the trust changes that the database is missing, and who receives tokens and service certificates. Then asks for confirmation. The hub removes verifiers and assignments again if the trust record has their removal. Without that record, --yes fails while the database has verifier URLs.',
   examples: ['rollcall hub accept-restore', 'rollcall hub accept-restore --yes'],
   options: [dirOption, yesOption],
   run: async (context, _args, { dir, yes }) => {
     const client = context.hub({ dir });
     const found = await client.call(routes.restore);
+    const isUnrecorded = found.problem === 'missing' || found.problem === 'unreadable';
+    if (yes === true && isUnrecorded && (found.grants?.verifiers.length ?? 0) > 0) {
+      const hint =
+        'Without the trust record, the hub could send tokens to verifier URLs that were removed. Review them: repeat the command in a terminal, without --yes. In a script, remove all verifiers first.';
+      throw new RollcallError('confirmation_required', { hint });
+    }
     const differences = [...formatRestore(found), ...formatGrants(found.grants, context.view)];
     const question = [
       ...differences,
@@ -155,38 +163,6 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
     };
   },
 });
-
-const repeatedChanges = {
-  host_key: 'pin the host key',
-  host_token: 'revoke the host token',
-  auth_method: 'set the later rule for',
-} as const;
-
-function adviseRevoked({ secret, version, action = 'none' }: RestoreAnswer['versions'][number]): string {
-  return {
-    finish: 'The hub moves its rotation to the disable phase.',
-    roll_back: 'The hub rolls its rotation back.',
-    adopt: `Next, run \`rollcall secret adopt ${secret} --file tokens.json\`. If no host has that file, rotate ${secret}.`,
-    rotate: `Next, rotate ${secret}.`,
-    disable: `Next, run \`rollcall secret disable ${secret} --version ${version}\`.`,
-    none: 'The hub keeps rejecting it.',
-  }[action];
-}
-
-function formatRestore({ problem, recorded, found, hosts, operators, versions, lost = [] }: RestoreAnswer): string[] {
-  return [
-    problem === 'missing' || problem === 'unreadable'
-      ? `The trust record is ${problem}, so the hub cannot tell what it had revoked.`
-      : `The last trust change is number ${found} in the database, and number ${recorded} in the trust record.`,
-    ...hosts.map(
-      ({ host, status, action }) =>
-        `  ${action} ${host}: it is ${status} in the database, but was later ${action === 'suspend' ? 'suspended' : 'banned or rejoined'}.`,
-    ),
-    ...lost.map(({ kind, host, name }) => `  ${host ?? 'the fleet'}: ${repeatedChanges[kind]} ${name} again.`),
-    ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
-    ...versions.map((row) => `  ${row.secret} version ${row.version} was later revoked. ${adviseRevoked(row)}`),
-  ];
-}
 
 export const hubNoun: Noun = {
   name: 'hub',

@@ -2,19 +2,33 @@ import type { RestoreAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { transcript } from '../transcript.fixture.ts';
 
+const restore: RestoreAnswer = {
+  ...{ problem: 'behind', recorded: 9, found: 7, hosts: [], operators: [], versions: [] },
+  grants: {
+    verifiers: [{ secret: 'fleet', name: 'billing', url: 'https://billing.example/', header: 'X-Node-Token' }],
+    tokens: [{ secret: 'fleet', holders: ['web-1'], unlisted: 30 }],
+    identities: [{ identity: '/service/db', holders: ['db-1'], unlisted: 0 }],
+    unlistedIdentities: 2,
+  },
+  removedGrants: [{ kind: 'verifier', of: 'fleet', holder: 'billing' }],
+};
+
 it('rollcall hub accept-restore lists grants, and how to remove them', async () => {
-  const restore: RestoreAnswer = {
-    ...{ problem: 'behind', recorded: 9, found: 7, hosts: [], operators: [], versions: [] },
-    grants: {
-      verifiers: [{ secret: 'fleet', name: 'billing', url: 'https://billing.example/', header: 'X-Node-Token' }],
-      tokens: [{ secret: 'fleet', holders: ['web-1'], unlisted: 30 }],
-      identities: [{ identity: '/service/db', holders: ['db-1'], unlisted: 0 }],
-      unlistedIdentities: 2,
-    },
-  };
   const answers = { restore, acceptRestore: restore };
   const { stdout } = await transcript(['hub', 'accept-restore', '--yes'], { answers });
+  expect(stdout).toContain('  remove the verifier billing of fleet again.\n');
   expect(stdout).toContain('  https://billing.example/\n    rollcall secret verifier remove fleet billing\n');
   expect(stdout).toContain('  fleet: web-1 and 30 more (see `rollcall secret show fleet`)\n');
   expect(stdout).toContain('  /service/db: db-1\n  … and 2 more (see `rollcall identity list`)\n');
+});
+
+it.each(['missing', 'unreadable'])('--yes accepts no verifier while the trust record is %s', async (problem) => {
+  const run = (found: RestoreAnswer) =>
+    transcript(['hub', 'accept-restore', '--yes'], { answers: { restore: found, acceptRestore: found } });
+  expect(await run({ ...restore, problem })).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('without --yes'),
+  });
+  const grants = { verifiers: [], tokens: [], identities: [], unlistedIdentities: 0 };
+  expect((await run({ ...restore, problem, grants })).stdout).toContain('The hub accepted');
 });

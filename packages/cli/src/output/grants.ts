@@ -32,7 +32,7 @@ export function formatGrants(grants: Grants | undefined, view: View): string[] {
     ]),
   ];
   if (lines.length === 0) return [];
-  const warning = 'Review this access. The hub cannot tell whether an operator removed any of it after the backup.';
+  const warning = 'Review the access in this database. The hub removes only the entries that are named above.';
   return ['', ...wrap(warning, view.width).map(view.style.warn), ...lines, ''];
 }
 

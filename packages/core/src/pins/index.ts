@@ -59,6 +59,7 @@ export {
   type AuditTreeMark,
   decideRestoredHost,
   emptyTrustRecord,
+  findLostDeadline,
   isOutdatedHost,
   lowestIncarnation,
   type RecordedVersion,
@@ -66,6 +67,7 @@ export {
   recordResumed,
   recordSessions,
   recordTrust,
+  refusalAt,
   type TrustRecord,
   type TrustSeen,
 } from './trust-record.ts';

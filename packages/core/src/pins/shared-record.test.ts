@@ -50,3 +50,11 @@ it.each<[string, Fields, Fields, Fields | undefined]>([
   const reported = reportRecord(of(own), of({ ...shared, reports: ['x'] }));
   expect(reported).toEqual(expected && of({ ...expected, isBehind: true, reports: ['x', 'y'], hubKeySerial: 1 }));
 });
+
+it('a replica adopts the deadlines and removals that only another one has seen', () => {
+  const version = { secret: 'fleet', version: 1, refused: null };
+  const ends = { ...version, expiresAtMs: 10, plannedDeadlineMs: 20 };
+  const own = { ...emptyTrustRecord, versions: new Map([['aa', version]]), removedGrants: ['a'] };
+  const other = { ...own, versions: new Map([['aa', ends]]), removedGrants: ['b'], isBehind: true, reports: ['x'] };
+  expect(adoptRecord(own, other)).toMatchObject({ versions: other.versions, removedGrants: ['a', 'b'] });
+});

@@ -3,7 +3,7 @@
  * report their rejections in the database. All others adopt them, and wait for the same `hub accept-restore`.
  */
 import { mergeCredentials } from './recorded-credentials.ts';
-import { emptyTrustRecord, type TrustRecord } from './trust-record.ts';
+import { emptyTrustRecord, stricterVersion, type TrustRecord } from './trust-record.ts';
 
 /**
  * The row with the reported rejections. `reports` has the ids of all reports so far. `isBehind` ends when an operator
@@ -43,16 +43,23 @@ function mergeRejections(record: TrustRecord, other: TrustRecord): TrustRecord {
     else if (lowest > before) suspended.add(host);
   }
   const revoked = [...other.operatorTokens].filter(([, state]) => state === 'revoked');
-  const refused = [...other.versions].filter(([digest, version]) => {
-    return version.refused !== null && record.versions.get(digest)?.refused !== 'destroyed';
-  });
+  const versions = new Map(record.versions);
+  for (const [digest, version] of other.versions) {
+    if ((version.refused ?? version.expiresAtMs ?? version.plannedDeadlineMs) === undefined) continue;
+    const own = versions.get(digest);
+    const deadlines = [own?.plannedDeadlineMs, version.plannedDeadlineMs].filter((ms) => ms !== undefined);
+    const planned = deadlines.length > 0 && { plannedDeadlineMs: Math.min(...deadlines) };
+    versions.set(digest, { ...stricterVersion(own, version), ...planned });
+  }
+  const removedGrants = [...new Set([...(record.removedGrants ?? []), ...(other.removedGrants ?? [])])];
   return {
     ...record,
     ...mergeCredentials(record, other),
     lowestIncarnations,
     suspended,
     operatorTokens: new Map([...record.operatorTokens, ...revoked]),
-    versions: new Map([...record.versions, ...refused]),
+    versions,
+    ...(removedGrants.length > 0 && { removedGrants }),
     hubKeySerial: Math.max(record.hubKeySerial ?? 1, other.hubKeySerial ?? 1),
   };
 }

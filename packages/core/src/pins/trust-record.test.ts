@@ -3,12 +3,14 @@ import { noCredentials } from './recorded-credentials.ts';
 import {
   decideRestoredHost,
   emptyTrustRecord,
+  findLostDeadline,
   isOutdatedHost,
   lowestIncarnation,
   recordEnabled,
   recordResumed,
   recordSessions,
   recordTrust,
+  refusalAt,
   type TrustSeen,
 } from './trust-record.ts';
 
@@ -30,6 +32,30 @@ const version = (number: number, digest: string, refused: TrustSeen['versions'][
 };
 
 describe('the trust record', () => {
+  it('moves an expiry later only after the version was enabled again', () => {
+    const until = (expiresAtMs?: number) =>
+      seen({ versions: [{ ...version(1, 'aa', null), ...(expiresAtMs && { expiresAtMs }) }] });
+    const refusals = (record: typeof first) => [9, 10, 20].map((nowMs) => refusalAt(record.versions.get('aa'), nowMs));
+    const first = recordTrust(emptyTrustRecord, until(10));
+    expect(refusals(recordTrust(first, until(20)))).toEqual([null, 'disabled', 'disabled']);
+    expect(refusals(recordTrust(first, until()))).toEqual([null, 'disabled', 'disabled']);
+    expect(refusals(recordTrust(recordEnabled(first, 'aa'), until(20)))).toEqual([null, null, 'disabled']);
+  });
+
+  it.each([
+    [{}, {}, undefined],
+    [{ expiresAtMs: 10 }, {}, 10],
+    [{ expiresAtMs: 10 }, { expiresAtMs: 10 }, undefined],
+    [{ expiresAtMs: 10 }, { plannedDeadlineMs: 90 }, 10],
+    [{ expiresAtMs: 10 }, { refused: 'disabled' }, undefined],
+    [{ plannedDeadlineMs: 10 }, {}, 50],
+    [{ plannedDeadlineMs: 60 }, { plannedDeadlineMs: 90 }, 60],
+    [{ plannedDeadlineMs: 10 }, { plannedDeadlineMs: 40 }, undefined],
+  ] as const)('with %j, and %j in the database, has the lost deadline %s', (recorded, stored, untilMs) => {
+    const base = version(1, 'aa', null);
+    expect(findLostDeadline({ ...base, ...recorded }, { ...base, ...stored }, 50)).toBe(untilMs);
+  });
+
   it.each([
     ['active', 2, 'active', 2, false],
     ['active', 2, 'active', 3, false],

@@ -33,6 +33,8 @@ export interface TrustRecord extends RecordedCredentials {
   readonly sessions?: readonly RecordedSession[];
   /** Versions of secrets by the keyed digest of their values. After a restore, a number can get another value. */
   readonly versions: ReadonlyMap<string, RecordedVersion>;
+  /** Verifier URLs and assignments that operators have removed. Only `hub accept-restore` uses them. */
+  readonly removedGrants?: readonly string[];
   /** The highest serial of a hub key that was activated. Absent before the first rotation. */
   readonly hubKeySerial?: number;
   /** The newest hub keys that this replica has used, encrypted. They are never part of a report. */
@@ -61,6 +63,10 @@ export interface RecordedVersion {
   readonly version: number;
   /** `destroyed` is final. `null`: it is not refused. */
   readonly refused: 'disabled' | 'destroyed' | null;
+  /** The end of `secret enable`, or the deadline after a leak. Only another `secret enable` moves it later. */
+  readonly expiresAtMs?: number;
+  /** The deadline of a planned rotation. It does not apply by itself, because hosts cannot switch during a restore. */
+  readonly plannedDeadlineMs?: number;
 }
 
 /** Changes in the database since the last record. */
@@ -70,6 +76,8 @@ export interface TrustSeen extends CredentialsSeen {
   /** The digests of all operator tokens in the database, changed or not. */
   readonly operatorTokens: readonly string[];
   readonly versions: readonly (RecordedVersion & { readonly digest: string })[];
+  /** The whole list, if it was read. */
+  readonly removedGrants?: readonly string[] | undefined;
 }
 
 interface RecordedHost {
@@ -108,13 +116,41 @@ export function recordTrust(record: TrustRecord, seen: TrustSeen): TrustRecord {
     if (host.status !== 'suspended' && lowest >= before) suspended.delete(host.id);
   }
   const versions = new Map(record.versions);
-  for (const { digest, secret, version, refused } of seen.versions) {
-    const before = versions.get(digest)?.refused ?? null;
-    versions.set(digest, { secret, version, refused: before === 'destroyed' ? before : (refused ?? before) });
-  }
+  for (const { digest, ...version } of seen.versions)
+    versions.set(digest, stricterVersion(versions.get(digest), version));
   const operatorTokens = recordOperatorTokens(record.operatorTokens, seen.operatorTokens);
   const credentials = recordCredentials(record, seen);
-  return { ...record, ...credentials, changes: seen.changes, lowestIncarnations, suspended, operatorTokens, versions };
+  const { changes, removedGrants } = seen;
+  const grants = removedGrants && { removedGrants };
+  return { ...record, ...credentials, ...grants, changes, lowestIncarnations, suspended, operatorTokens, versions };
+}
+
+/** `later`, with the refusal and the expiry of `before` if those are stricter. */
+export function stricterVersion(before: RecordedVersion | undefined, later: RecordedVersion): RecordedVersion {
+  if (before === undefined) return later;
+  const refused = before.refused === 'destroyed' ? before.refused : (later.refused ?? before.refused);
+  const expiries = [before.expiresAtMs, later.expiresAtMs].filter((ms) => ms !== undefined);
+  return { ...later, refused, ...(expiries.length > 0 && { expiresAtMs: Math.min(...expiries) }) };
+}
+
+/** Why the record refuses a version at `nowMs`; `null` if it does not. */
+export function refusalAt(version: RecordedVersion | undefined, nowMs: number): RecordedVersion['refused'] {
+  return version?.refused ?? (version?.expiresAtMs !== undefined && nowMs >= version.expiresAtMs ? 'disabled' : null);
+}
+
+/**
+ * When a version must end, if a restored database would accept it for longer. A planned deadline is postponed to
+ * `soonestMs`, as after any other downtime of the hub.
+ */
+export function findLostDeadline(
+  recorded: RecordedVersion | undefined,
+  stored: RecordedVersion,
+  soonestMs: number,
+): number | undefined {
+  if (recorded?.refused !== null || stored.refused !== null) return undefined;
+  const never = Number.POSITIVE_INFINITY;
+  const untilMs = Math.min(recorded.expiresAtMs ?? never, Math.max(recorded.plannedDeadlineMs ?? never, soonestMs));
+  return untilMs < (stored.expiresAtMs ?? stored.plannedDeadlineMs ?? never) ? untilMs : undefined;
 }
 
 /** A token is revoked once it has left the database. */
@@ -162,11 +198,12 @@ export function decideRestoredHost(
   return status === 'active' ? 'suspend' : 'evict';
 }
 
-/** Accepts a disabled version again. */
+/** Accepts a disabled version again, and forgets the expiry of an earlier `secret enable`. */
 export function recordEnabled(record: TrustRecord, digest: string): TrustRecord {
   const before = record.versions.get(digest);
-  if (before?.refused !== 'disabled') return record;
-  return { ...record, versions: new Map(record.versions).set(digest, { ...before, refused: null }) };
+  if (before === undefined || before.refused === 'destroyed') return record;
+  const { secret, version } = before;
+  return { ...record, versions: new Map(record.versions).set(digest, { secret, version, refused: null }) };
 }
 
 /** Accepts a suspended host again in its current incarnation. */

@@ -11,7 +11,7 @@ import { isRunning, type Rotation } from './phases.ts';
 /** A version that the host accepts, compared with what the hub has under this number. */
 export interface OfferedVersion {
   readonly version: number;
-  readonly stored: 'unknown' | 'accepted' | 'disabled' | 'destroyed' | 'other_value';
+  readonly stored: 'unknown' | 'accepted' | 'expiring' | 'disabled' | 'destroyed' | 'other_value';
 }
 
 /** An active host that has the secret, online or not. */
@@ -48,6 +48,7 @@ export function decideAdoption({ send, offered, highest, holders, rotations }: A
     if (stored === 'destroyed') throw new RollcallError('version_destroyed', { version });
     if (stored === 'other_value') throw mismatch(`the hub has another value for version ${version}`);
     if (stored === 'disabled') throw mismatch(`the hub has disabled version ${version}`);
+    if (stored === 'expiring') throw mismatch(`version ${version} has a deadline; rotate with --reason leak instead`);
     if (version > highest + limits.lostVersions) throw mismatch(`version ${version} is too high`);
   }
   if (rotations.some((rotation) => rotation.reason === 'leak' && isRunning(rotation))) {

@@ -168,8 +168,10 @@ export {
   decideTokenDeadline,
   decideTokenStart,
   hasEveryoneSwitched,
+  isBeforeDisable,
   isDisableDue,
   oldTokenVerifies,
   shortenDeadline,
   type TokenStartRequest,
+  withDeadline,
 } from './token-start.ts';

@@ -187,7 +187,7 @@ function isStranded(participant: Participant, { to }: Rotation): boolean {
   return participant.kind === 'caller' || (participant.sends && participant.provenVersion !== to);
 }
 
-function isBeforeDisable(phase: Phase): boolean {
+export function isBeforeDisable(phase: Phase): boolean {
   return phase === 'planned' || phases[phase].rollback !== null;
 }
 

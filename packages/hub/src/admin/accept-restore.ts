@@ -3,7 +3,7 @@
  * that were banned since the copy was made stay locked out.
  */
 
-import { decideRestoredHost } from '@rollcall/core/pins';
+import { decideRestoredHost, refusalAt } from '@rollcall/core/pins';
 import type { RestoreAnswer } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { deleteOperator } from '../auth/operators.ts';
@@ -13,6 +13,7 @@ import { writeMeta } from '../database/meta.ts';
 import { transact } from '../database/transaction.ts';
 import { evictHost } from '../hosts/end-host.ts';
 import { suspendHost } from '../hosts/suspend-host.ts';
+import { toTime } from '../http/to-time.ts';
 import type { Hub, HubData } from '../hub.ts';
 import { deleteApprovedKeys } from '../registry/host-keys.ts';
 import { listRegistry } from '../registry/hosts.ts';
@@ -20,17 +21,23 @@ import { findRepairs } from '../registry/recorded-credentials.ts';
 import { refresh } from '../registry/refresh.ts';
 import { readVersions } from '../registry/trust-seen.ts';
 import { skipLostIncarnations } from '../registry/unused-incarnation.ts';
-import { actionForRevoked, moveRestoredRotations } from '../rotation/restored-rotations.ts';
+import {
+  actionForRevoked,
+  listLostDeadlines,
+  moveRestoredRotations,
+  repeatDeadlines,
+} from '../rotation/restored-rotations.ts';
 import { issuingOf, listAuthorities, writeAuthority } from '../secrets/authorities.ts';
 import { endTemporaryAccess } from './accept-time.ts';
 import { listGrants } from './list-grants.ts';
 import { stopRollout } from './manage-releases.ts';
+import { listLostRemovals, repeatRemovals } from './repeat-removals.ts';
 
 /**
  * Lists the hosts, operators, versions and credentials that the database accepts but the trust record rejects,
  * and the access that the record cannot confirm.
  */
-export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
+export async function showRestore(hub: Hub): Promise<RestoreAnswer> {
   const { problem, record, lowestIncarnation } = hub.trust;
   const registry = (await listRegistry(hub.db, hub.vault)).filter((host) => host.status !== 'unreadable');
   const hosts = registry.flatMap((host) => {
@@ -41,12 +48,28 @@ export async function showRestore(hub: HubData): Promise<RestoreAnswer> {
   const operators = await listRevokedOperators(hub);
   const versions: RestoreAnswer['versions'] = [];
   for (const { secret, version, refused, digest } of await readVersions(hub, hub.clock.now())) {
-    if (refused !== null || (record.versions.get(digest)?.refused ?? null) === null) continue;
+    if (refused !== null || refusalAt(record.versions.get(digest), hub.clock.now()) === null) continue;
     versions.push({ secret, version, action: await actionForRevoked(hub, secret, version) });
   }
+  const deadlines = (await listLostDeadlines(hub, hub.db)).map(({ untilMs, ...of }) => ({
+    ...of,
+    until: toTime(untilMs),
+  }));
   const lost = (await findRepairs(hub.db, hub.vault, record)).map((repair) => repair.lost);
   const [found, grants] = [await readLastChange(hub.db), await listGrants(hub, registry)];
-  return { problem, recorded: record.changes, found, hosts, operators, versions, lost, grants };
+  const removedGrants = await listLostRemovals(hub, registry);
+  return {
+    problem,
+    recorded: record.changes,
+    found,
+    hosts,
+    operators,
+    versions,
+    deadlines,
+    lost,
+    removedGrants,
+    grants,
+  };
 }
 
 /** Safe to retry: the hub keeps waiting for confirmation until this succeeds. */
@@ -54,7 +77,7 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
   // Includes the latest reports of other replicas.
   await hub.trust.save();
   const differences = await showRestore(hub);
-  const { problem, recorded, found, hosts, operators, versions } = differences;
+  const { problem, recorded, found, hosts, operators, versions, deadlines = [] } = differences;
   const hostsTo = (wanted: string) => hosts.filter(({ action }) => action === wanted).map(({ host }) => host);
   const [evicted, suspended] = [hostsTo('evict'), hostsTo('suspend')];
   for (const host of evicted) await evictHost(hub, host, false, actor);
@@ -94,12 +117,18 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
         removedOperators: operators,
         repeated: repairs.map(({ lost }) => `${lost.kind} ${lost.host ?? 'fleet'} ${lost.name}`),
         refused: versions.map(({ secret, version }) => `${secret} ${version}`),
+        deadlines: deadlines.map(({ secret, version, until }) => `${secret} ${version} ends ${until}`),
       },
     });
   });
   hub.epoch = epoch;
   hub.keys.set({ ...hub.keys.get(), pending: undefined });
+  // Lists them again, because evictions have removed some.
+  const remaining = (await listRegistry(hub.db, hub.vault)).filter((host) => host.status !== 'unreadable');
+  await repeatRemovals(hub, await listLostRemovals(hub, remaining), actor);
   await moveRestoredRotations(hub, actor);
+  // After the rotations have moved, because a rollback must not get a deadline.
+  await transact(hub.db, (tx) => repeatDeadlines(hub, tx));
   await hub.trust.accept();
   await refresh(hub);
   hub.nudgeRotation();

@@ -95,6 +95,7 @@ export async function initHub(options: InitOptions, ports: InitPorts): Promise<I
       await createFile(paths.offlineKeyLocation, utf8(`${offlineKeyFile}\n`), 0o600);
     await storeInitialData(db, vault, initialData);
     await createTrustKeeper({
+      clock,
       random,
       db,
       vault,

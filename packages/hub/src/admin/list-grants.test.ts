@@ -1,4 +1,4 @@
-/** A restore brings back access that the trust record does not cover. The operator sees it, and can remove it in time. */
+/** A restore brings back access. The hub repeats recorded removals, and the operator can remove the rest in time. */
 import { copyFileSync, rmSync } from 'node:fs';
 import { limits } from '@rollcall/core/limits';
 import type { RestoreAnswer } from '@rollcall/protocol';
@@ -10,6 +10,7 @@ import { approvePin, rejectPin } from '../hosts/decide-pin.ts';
 import { showPin } from '../hosts/show-pins.ts';
 import { createTestHub, operator, type TestHub } from '../hub.fixture.ts';
 import { changeVerifiers } from '../rotation/change-verifiers.ts';
+import { changeParticipants } from '../rotation/create-secret.ts';
 import { retireRotation } from '../rotation/retire.ts';
 import { importToken, rotateSecret } from '../rotation/rotation.fixture.ts';
 import { observeRotations, stepRotations } from '../rotation/rotation.ts';
@@ -17,6 +18,7 @@ import { showReadiness, showRotation } from '../rotation/show-rotation.ts';
 import { showSecret } from '../rotation/show-secret.ts';
 import { createOperatorSocket } from '../server/operator-listener.ts';
 import { acceptRestore, showRestore } from './accept-restore.ts';
+import { addOperator, removeOperator } from './manage-operators.ts';
 import { createTestChecks } from './self-checks.fixture.ts';
 
 let hub: TestHub;
@@ -98,6 +100,72 @@ it('lets the operator remove grants before a restored rotation sends them a toke
   expect(hosts.map((host) => host.tokens.get('fleet')?.accept.length ?? 0)).toEqual([2, 0]);
   expect(await post('/v1/secrets/fleet/verifiers', { remove: 'good' })).toBe('rotation_running');
   expect(await post('/v1/secrets/fleet/participants', { remove: ['web-1'] })).toBe('rotation_running');
+});
+
+it('removes again what an operator had removed since the backup', async () => {
+  const add = (name: string, changes = {}) =>
+    changeVerifiers(hub, 'fleet', { add: { ...verifier(name), ...changes } }, operator);
+  for (const name of ['back', 'evil', 'good', 'moved']) await add(name);
+  await changeIdentity(hub, 'assign', identity, operator);
+  await restoreAfter(async () => {
+    for (const remove of ['back', 'evil']) await changeVerifiers(hub, 'fleet', { remove }, operator);
+    await add('back');
+    await add('moved', { url: 'https://elsewhere.example/' });
+    await changeParticipants(hub, 'fleet', { remove: ['web-2'] }, operator);
+    await changeIdentity(hub, 'unassign', identity, operator);
+  });
+  const kept = { verifiers: [{ name: 'back' }, { name: 'good' }], tokens: [{ holders: ['web-1'] }], identities: [] };
+  expect(Buffer.from(hub.trustStorage.bytes ?? []).toString()).not.toContain('evil.example');
+  expect((await acceptRestore(hub, operator)).removedGrants).toEqual([
+    { kind: 'verifier', of: 'fleet', holder: 'evil' },
+    { kind: 'verifier', of: 'fleet', holder: 'moved' },
+    { kind: 'token', of: 'fleet', holder: 'web-2' },
+    { kind: 'identity', of: identity.identity, holder: 'web-2' },
+  ]);
+  expect(await getGrants()).toMatchObject(kept);
+  await rotateSecret(hub, { secret: 'fleet' });
+  await heartbeats();
+  await probe();
+  expect([...probed].sort()).toEqual(['back.example', 'good.example']);
+  expect(hosts.map((host) => host.tokens.get('fleet')?.accept.length ?? 0)).toEqual([2, 0]);
+});
+
+it.each([
+  [
+    ['web-1', 'web-2'],
+    [{ add: ['all'] }, { remove: ['web-2'] }],
+    ['web-1', 'web-2'],
+  ],
+  [
+    ['web-1', 'web-2'],
+    [{ remove: ['web-2'] }, { add: ['all'] }],
+    ['web-1', 'web-2'],
+  ],
+  [
+    ['web-1', 'web-2'],
+    [{ remove: ['web-2'] }, { add: ['web-2'] }],
+    ['web-1', 'web-2'],
+  ],
+  [['all'], [{ add: ['web-1'] }, { remove: ['all'] }], ['all']],
+  [['all'], [{ remove: ['all'] }, { add: ['web-1'] }], ['all']],
+  [['all'], [{ remove: ['all'] }], []],
+])('takes a token from no host that still had it: %j, then %j', async (add, lost, holders) => {
+  await changeParticipants(hub, 'fleet', { remove: ['web-1', 'web-2'], add }, operator);
+  await restoreAfter(async () => {
+    for (const body of lost) await changeParticipants(hub, 'fleet', body, operator);
+  });
+  await acceptRestore(hub, operator);
+  expect((await getGrants())?.tokens).toMatchObject([{ holders }]);
+});
+
+it('withdraws the unused approvals of a removed operator, and no others', async () => {
+  const fingerprint = 'a'.repeat(64);
+  await addOperator(hub, 'ada', 'operator', operator);
+  await approvePin(hub, 'web-1', fingerprint, { ...operator, id: 'ada', authMethod: 'operator-token' });
+  await approvePin(hub, 'web-2', fingerprint, { ...operator, id: 'ada', authMethod: 'unix-socket' });
+  const { withdrawnApprovals } = await removeOperator(hub, 'ada', operator);
+  const approved = [(await showPin(hub, 'web-1')).approved, (await showPin(hub, 'web-2')).approved];
+  expect([approved, withdrawnApprovals]).toEqual([[null, fingerprint], ['web-1']]);
 });
 
 it.each([

@@ -1,4 +1,4 @@
-/** Who receives tokens and service certificates. The trust record has none of this, so an operator must review it. */
+/** Who receives tokens and service certificates. An operator reviews this after a restore. */
 import { ALL_HOSTS } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Grants } from '@rollcall/protocol';

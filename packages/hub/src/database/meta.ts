@@ -22,6 +22,8 @@ export type MetaKey =
   | 'shared_trust_record'
   /** A resumed host or an enabled version, keyed by change number. */
   | `lifted ${string}`
+  /** See `registry/removed-grants.ts`. */
+  | 'removed_grants'
   | 'rollout'
   /** The size and the newest hashes of the audit log's tree. */
   | 'audit_tree'

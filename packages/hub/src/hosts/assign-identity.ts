@@ -8,6 +8,7 @@ import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { identitiesOf, readHost, updateHost } from '../registry/hosts.ts';
 import { refresh } from '../registry/refresh.ts';
+import { noteGrants } from '../registry/removed-grants.ts';
 
 /** Changes all of the hosts or none, and returns their rows. Repeating a change has no effect. */
 export async function changeIdentity(
@@ -20,13 +21,16 @@ export async function changeIdentity(
   const hosts = new Set(body.hosts);
   const action = change === 'assign' ? 'identity.assigned' : 'identity.unassigned';
   await transact(hub.db, async (tx) => {
+    const changed = new Set<string>();
     for (const id of hosts) {
       const host = await readHost(tx, hub.vault, id);
       const next = decideIdentities({ ...host, identities: identitiesOf(host) }, change, identity);
       if (next === undefined) continue;
+      changed.add(`identity ${identity} ${id}`);
       await updateHost(tx, hub.vault, { ...host, identities: next.length === 0 ? null : next.join(' ') });
       await appendAudit(tx, { at: hub.clock.now(), actor, action, target: id, outcome: 'done', details: { identity } });
     }
+    await noteGrants(tx, hub.vault, [...changed], (grant) => change === 'assign' && changed.has(grant));
   });
   await refresh(hub);
   hub.nudgeRotation();

@@ -13,6 +13,7 @@ import {
   adoptRecord,
   emptyTrustRecord,
   recordTrust,
+  refusalAt,
   reportRecord,
   type SharedRecord,
   type TrustRecord,
@@ -69,6 +70,7 @@ export interface TrustKeeper extends RefusedValues {
 interface Deps {
   readonly db: Db;
   readonly vault: Vault;
+  readonly clock: { now(): number };
   readonly log: Log;
   readonly random: Random;
   readonly storage: TrustStorage;
@@ -77,7 +79,7 @@ interface Deps {
 const SHARED = 'shared_trust_record';
 
 export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
-  const { db, vault, log, random, storage } = deps;
+  const { db, vault, clock, log, random, storage } = deps;
   let { record, fileProblem } = await readRecord(deps);
   let written = record;
   let writeFailure: string | null = null;
@@ -200,13 +202,18 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
         if (fileProblem === null) await write();
       }),
     lowestIncarnation: (host) => record.lowestIncarnations.get(host) ?? 1,
-    refuses: (value) => (record.versions.get(digestOf(vault, value))?.refused ?? null) !== null,
+    refuses: (value) => refusalAt(record.versions.get(digestOf(vault, value)), clock.now()) !== null,
+    expiryOf: (digest) => record.versions.get(encodeHex(digest))?.expiresAtMs,
     refusesOperator: (tokenDigest) => record.operatorTokens.get(encodeHex(tokenDigest)) === 'revoked',
     refusesSession: (digest) => record.sessions?.some((one) => one.digest === digest && one.hasEnded) === true,
     save: (scope) => serialized(() => save(scope)),
     readLiftedBans: async (tx) => {
       if (record.isBehind) return;
-      record = (await listLiftedBans(tx, vault, record.changes)).reduce(liftBan, record);
+      const { changes } = record;
+      const lifted = await listLiftedBans(tx, vault, changes);
+      // A save may have recorded a new expiry in the meantime, which lifting again would erase.
+      if (record.changes !== changes) return keeper.readLiftedBans(tx);
+      record = lifted.reduce(liftBan, record);
     },
     onAdopted: (reload) => void reloads.push(reload),
     saveHubKeys: (hubKeys) =>

@@ -1,8 +1,16 @@
 /** Reads from the database what the trust record keeps. */
 import { hash } from 'node:crypto';
 import { encodeHex } from '@rollcall/core/bytes';
-import { recordSessions, type TrustRecord, type TrustSeen } from '@rollcall/core/pins';
-import { AUTHORITY, endOfVersion, isEnabled, isWindowOpen, type Rotation, secretKind } from '@rollcall/core/rotation';
+import { type RecordedVersion, recordSessions, type TrustRecord, type TrustSeen } from '@rollcall/core/pins';
+import {
+  AUTHORITY,
+  endOfVersion,
+  isBeforeDisable,
+  isEnabled,
+  isWindowOpen,
+  type Rotation,
+  secretKind,
+} from '@rollcall/core/rotation';
 import { EVERY_HOST, listChanges } from '../database/changes.ts';
 import { NO_FLOOR, readStoredTime } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
@@ -14,6 +22,7 @@ import { findRotation } from '../secrets/rotations.ts';
 import { listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
 import { listHostsIgnoringCase } from './hosts.ts';
 import { readCredentials } from './recorded-credentials.ts';
+import { listRemovedGrants } from './removed-grants.ts';
 
 interface Deps {
   readonly db: Db;
@@ -37,6 +46,7 @@ export async function readSeen(deps: Deps, after: number, scope?: string): Promi
     hosts: rows.flatMap(({ host }) => (host === 'unreadable' ? [] : [host])),
     operatorTokens: operators.map(({ token_digest }) => encodeHex(token_digest)),
     versions: scopes.includes(EVERY_HOST) ? await readVersions(deps, endedByMs) : [],
+    removedGrants: scopes.includes(EVERY_HOST) ? await listRemovedGrants(db, vault) : undefined,
   };
 }
 
@@ -64,7 +74,8 @@ export async function readVersions({ db, vault }: Deps, nowMs: number): Promise<
     if (versions === 'unreadable' || rotation === 'unreadable') continue;
     for (const stored of versions) {
       const { version, digest } = stored;
-      found.push({ secret, version, refused: whyRefused(stored, rotation, nowMs), digest: encodeHex(digest) });
+      const refused = whyRefused(stored, rotation, nowMs);
+      found.push({ secret, version, refused, ...deadlineOf(stored, rotation), digest: encodeHex(digest) });
     }
   }
   const authorities = await awaitOrUnreadable(listAuthorities(db, vault));
@@ -84,6 +95,17 @@ function whyRefused(
   if (version.state === 'disabled') return isEnabled(version, nowMs) ? null : 'disabled';
   if (rotation === undefined || !isRetired(version.version, rotation, nowMs)) return null;
   return endOfVersion(rotation);
+}
+
+function deadlineOf(
+  { version, enabledUntilMs }: VersionRecord,
+  rotation: Rotation | undefined,
+): Pick<RecordedVersion, 'expiresAtMs' | 'plannedDeadlineMs'> {
+  if (enabledUntilMs !== null) return { expiresAtMs: enabledUntilMs };
+  if (rotation?.from !== version || !isBeforeDisable(rotation.phase)) return {};
+  const { deadlineMs } = rotation.terms;
+  if (deadlineMs === null) return {};
+  return rotation.reason === 'leak' ? { expiresAtMs: deadlineMs } : { plannedDeadlineMs: deadlineMs };
 }
 
 function isRetired(version: number, { secret, phase, from, to, terms }: Rotation, nowMs: number): boolean {

@@ -2,6 +2,7 @@
 import { decodeHex, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import { refusalAt } from '@rollcall/core/pins';
 import {
   decideAdoption,
   isRehearsal,
@@ -45,13 +46,18 @@ export async function adoptTokens(
   actor: Actor,
 ): Promise<AdoptTokensAnswer> {
   const { send } = body;
-  const offered = readOffered(hub, secret, body);
+  // Hosts that are ahead keep accepting an expired version. Adopting only the other one takes it from them.
+  const isExpired = ({ digest }: VersionRecord) => (hub.trust.expiryOf(digest) ?? Number.NaN) <= hub.clock.now();
+  const offered = readOffered(hub, secret, body).filter((one) => one.version === send || !isExpired(one));
   const second = offered.find(({ version }) => version !== send);
   const confirmations = await transact(hub.db, async (tx) => {
     await readSecret(hub, tx, secret);
     const before = await listVersions(tx, hub.vault, secret);
     const rotations = await listRotationsOf(tx, hub.vault, secret);
-    const compared = offered.map((version) => ({ version: version.version, stored: compare(hub, version, before) }));
+    const compared = offered.map((version) => ({
+      version: version.version,
+      stored: compare(hub, version, before, send),
+    }));
     // Only an import can create a weak version, and a secret has no import after its first version.
     for (const { version, token } of body.accept) {
       const isStored = before.some((stored) => stored.version === version);
@@ -99,13 +105,20 @@ function readOffered({ vault, clock }: Hub, secret: string, { send, accept }: Ad
   return accept.map(({ version, token }) => createVersion(vault, utf8(token.trim()), { ...fields, version }));
 }
 
-function compare({ trust }: Hub, offered: VersionRecord, versions: readonly VersionRecord[]): OfferedVersion['stored'] {
+function compare(
+  { trust, clock }: Hub,
+  offered: VersionRecord,
+  versions: readonly VersionRecord[],
+  send: number,
+): OfferedVersion['stored'] {
   const digest = encodeHex(offered.digest);
   const stored = versions.find(({ version }) => version === offered.version);
   if (stored !== undefined && encodeHex(stored.digest) !== digest) return 'other_value';
-  const states = [stored?.state, trust.record.versions.get(digest)?.refused];
+  const states = [stored?.state, refusalAt(trust.record.versions.get(digest), clock.now())];
   if (states.includes('destroyed')) return 'destroyed';
   if (states.includes('disabled')) return 'disabled';
+  // The current version must not expire.
+  if (offered.version === send && trust.expiryOf(offered.digest) !== undefined) return 'expiring';
   return stored === undefined ? 'unknown' : 'accepted';
 }
 
@@ -165,7 +178,7 @@ async function storeVersions(hub: Hub, tx: Tx, secret: string, offered: readonly
     const current = { ...version, createdAtMs: stored?.createdAtMs ?? nowMs };
     if (version.version === send) await writeVersion(tx, hub.vault, current);
     else {
-      const enabledUntilMs = nowMs + limits.adoptedVersionEnabledMs;
+      const enabledUntilMs = hub.trust.expiryOf(version.digest) ?? nowMs + limits.adoptedVersionEnabledMs;
       await writeVersion(tx, hub.vault, { ...current, state: 'disabled', disabledAtMs: nowMs, enabledUntilMs });
     }
   }

@@ -7,6 +7,8 @@ import type { VerifierRow, VerifiersBody } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
+import { refresh } from '../registry/refresh.ts';
+import { noteGrants, verifierGrant } from '../registry/removed-grants.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import { listVerifiers, redactVerifier, writeVerifiers } from '../secrets/verifiers.ts';
 import { readSecret } from './create-secret.ts';
@@ -42,6 +44,10 @@ export async function changeVerifiers(
       secret,
       verifiers.sort((a, b) => (a.name < b.name ? -1 : 1)),
     );
+    const grantsOf = (rows: readonly VerifierRow[]): string[] =>
+      rows.map((row) => verifierGrant(hub.vault, secret, row));
+    const granted = new Set(grantsOf(verifiers));
+    await noteGrants(tx, hub.vault, grantsOf(before), (grant) => granted.has(grant));
     await appendAudit(tx, {
       at: hub.clock.now(),
       actor,
@@ -55,6 +61,7 @@ export async function changeVerifiers(
       },
     });
   });
+  await refresh(hub);
   hub.nudgeRotation();
   return showVerifiers(hub, secret);
 }

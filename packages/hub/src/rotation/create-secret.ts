@@ -21,7 +21,14 @@ import { transact } from '../database/transaction.ts';
 import type { Hub, HubData, HubPorts } from '../hub.ts';
 import { findHost, listRegistry } from '../registry/hosts.ts';
 import { refresh } from '../registry/refresh.ts';
-import { ANY_HOST, addParticipant, listTokensOf, removeParticipant } from '../secrets/participants.ts';
+import { noteGrants } from '../registry/removed-grants.ts';
+import {
+  ANY_HOST,
+  addParticipant,
+  listParticipants,
+  listTokensOf,
+  removeParticipant,
+} from '../secrets/participants.ts';
 import { findRunning } from '../secrets/rotations.ts';
 import {
   createVersion,
@@ -70,6 +77,7 @@ async function storeSecret(
   await writeSecret(tx, hub.vault, { name, weak, createdAtMs: now });
   await writeVersion(tx, hub.vault, version);
   const participants = await addParticipants(hub, tx, name, body.usedBy ?? []);
+  await noteParticipants(hub, tx, name, []);
   await appendAudit(tx, {
     at: now,
     actor,
@@ -103,6 +111,7 @@ export async function changeParticipants(
     }
     const added = await addParticipants(hub, tx, secret, body.add ?? []);
     if (removed.length > 0) await withdrawToken(hub, tx, secret);
+    await noteParticipants(hub, tx, secret, removed.map(parseStored));
     await appendAudit(tx, {
       at: hub.clock.now(),
       actor,
@@ -178,6 +187,19 @@ async function addParticipants(
   await includeAgain(hub, tx, [secret], [...hosts, ...participants]);
   await issueAssignments(hub, tx, secret, hosts);
   return participants;
+}
+
+/**
+ * A restore repeats removals, but not additions. So a change between `all` and a list of hosts is no removal: repeating
+ * it would take the token from hosts that still need it.
+ */
+async function noteParticipants({ vault }: HubData, tx: Tx, secret: string, removed: readonly string[]): Promise<void> {
+  const prefix = `token ${secret} `;
+  const present = new Set(await listParticipants(tx, vault, secret));
+  const hasHost = [...present].some((participant) => !participant.startsWith(CALLER_PREFIX));
+  const isCovered = (holder: string) => present.has(holder) || (holder === ANY_HOST ? hasHost : present.has(ANY_HOST));
+  const grants = removed.map((participant) => prefix + participant);
+  await noteGrants(tx, vault, grants, (grant) => grant.startsWith(prefix) && isCovered(grant.slice(prefix.length)));
 }
 
 async function assertExists(hub: HubData, tx: Tx, participant: string): Promise<void> {

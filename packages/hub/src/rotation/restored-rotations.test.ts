@@ -30,7 +30,7 @@ async function heartbeats(): Promise<void> {
 const phase = async () => (await findRotation(hub.db, hub.vault, 'fleet'))?.phase;
 const accepted = (by = host) => by.tokens.get('fleet')?.accept.map(({ version }) => version);
 /** Excludes the hub as a verifier, which other tests cover. */
-const start = () => rotateSecret(hub, { secret: 'fleet', exclude: ['replica:local'] });
+const start = (overwrite = false) => rotateSecret(hub, { secret: 'fleet', exclude: ['replica:local'], overwrite });
 const rollBack = () => rollBackRotation(hub, 'fleet', 'a test', operator, { overwrite: true });
 const backUp = () => hub.tamper(`vacuum into '${hub.file}.backup'`);
 
@@ -103,7 +103,8 @@ it('gives no host the current version if a lost rotation has disabled it', async
   await heartbeats();
   expect([accepted(), accepted(joined)]).toEqual([undefined, undefined]);
   expect(await codeOf(startRehearsal(hub, { secret: 'fleet' }, operator))).toBe('version_revoked');
-  const { to } = await start();
+  expect(await codeOf(start())).toBe('hosts_ahead');
+  const { to } = await start(true);
   expect(await codeOf(rollBack())).toBe('version_revoked');
   await heartbeats();
   await joined.heartbeat(hub);

@@ -1,17 +1,28 @@
 /** After a restore, moves rotations of shared tokens to where the trust record says they were. */
-import { isRunning, type RecordedPhase, type Rotation, recordedPhase } from '@rollcall/core/rotation';
+import { findLostDeadline } from '@rollcall/core/pins';
+import {
+  isBeforeDisable,
+  isRehearsal,
+  isRunning,
+  type RecordedPhase,
+  type Rotation,
+  recordedPhase,
+  shortestDeadlineMs,
+  withDeadline,
+} from '@rollcall/core/rotation';
 import type { RestoreAnswer } from '@rollcall/protocol';
 import type { Actor } from '../audit/audit.ts';
-import type { Db } from '../database/schema.ts';
+import type { Db, Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import { awaitOrUnreadable } from '../database/trust-row.ts';
 import type { Hub, HubData } from '../hub.ts';
+import { readVersions } from '../registry/trust-seen.ts';
 import { refusedOf } from '../secrets/accepted-versions.ts';
 import { findRunning } from '../secrets/rotations.ts';
-import { listTokenNames, listVersions, MASTER } from '../secrets/secrets.ts';
+import { listTokenNames, listVersions, MASTER, writeVersion } from '../secrets/secrets.ts';
 import { endRotation } from './adopt-tokens.ts';
 import { tokenKind } from './token-kind.ts';
-import { enterPhase } from './write.ts';
+import { enterPhase, storeRotation } from './write.ts';
 
 interface Comparison {
   readonly current: number | undefined;
@@ -30,7 +41,10 @@ async function compareWithRecord({ vault, trust }: HubData, db: Db, secret: stri
     (recorded) => recorded.secret === secret && recorded.version > highest && recorded.refused === null,
   );
   const current = versions.find(({ state }) => state === 'current')?.version;
-  const phase = running === undefined ? null : recordedPhase(running, revoked, hasLostVersion);
+  // If the new version has an expiry, it was rolled back or replaced since.
+  const expiring = versions.filter(({ version, digest }) => version === running?.to && trust.expiryOf(digest));
+  const ended = [...revoked, ...expiring.map(({ version }) => version)];
+  const phase = running === undefined ? null : recordedPhase(running, ended, hasLostVersion);
   return { current, running, revoked, hasLostVersion, phase };
 }
 
@@ -45,7 +59,45 @@ export async function actionForRevoked(
   if (phase === 'disable') return 'finish';
   if (phase === 'withdrawing') return 'roll_back';
   if (hasLostVersion || revoked.includes((phase === 'done' ? running?.to : current) ?? version)) return 'adopt';
-  return running === undefined ? 'disable' : 'none';
+  // The hub itself disables a version that has only expired.
+  const isDisabled = [...hub.trust.record.versions.values()].some(
+    (recorded) => recorded.secret === secret && recorded.version === version && recorded.refused !== null,
+  );
+  return running === undefined && isDisabled ? 'disable' : 'none';
+}
+
+/** Versions that end earlier according to the trust record than according to the database. */
+export async function listLostDeadlines({ vault, trust, clock, settings }: Hub, db: Db) {
+  const nowMs = clock.now();
+  const soonestMs = nowMs + shortestDeadlineMs(settings.heartbeatMs);
+  const lost: { secret: string; version: number; untilMs: number }[] = [];
+  for (const stored of await readVersions({ db, vault }, nowMs)) {
+    const { secret, version, digest } = stored;
+    const recorded = trust.record.versions.get(digest);
+    const untilMs = findLostDeadline(recorded, stored, soonestMs);
+    if (untilMs === undefined) continue;
+    // A planned deadline needs its rotation. The record itself enforces an expiry.
+    if (recorded?.expiresAtMs !== undefined || isEndedBy(await findRunning(db, vault, secret), version))
+      lost.push({ secret, version, untilMs });
+  }
+  return lost;
+}
+
+/** Stores the lost deadlines, so that hosts also stop accepting those versions. */
+export async function repeatDeadlines(hub: Hub, tx: Tx): Promise<void> {
+  for (const { secret, version, untilMs } of await listLostDeadlines(hub, tx)) {
+    const running = await findRunning(tx, hub.vault, secret);
+    if (running !== undefined && isEndedBy(running, version))
+      await storeRotation(hub, tx, { ...running, terms: withDeadline(running.terms, untilMs) }, running.phase);
+    for (const stored of await listVersions(tx, hub.vault, secret)) {
+      if (stored.version === version && stored.enabledUntilMs !== null)
+        await writeVersion(tx, hub.vault, { ...stored, enabledUntilMs: untilMs });
+    }
+  }
+}
+
+function isEndedBy(running: Rotation | undefined, version: number): boolean {
+  return running?.from === version && isBeforeDisable(running.phase) && !isRehearsal(running);
 }
 
 /** Call in the new epoch, so that hosts apply the assignments. Skips secrets with damaged rows. Safe to repeat. */

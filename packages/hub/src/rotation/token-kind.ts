@@ -82,8 +82,9 @@ export const tokenKind: RotationKind<TokenView> = {
     const decided = decideTokenStart(before, from, highest, request, participants, hub.clock.read());
     const ahead = (await listHostsAhead(hub)).get(secret) ?? [];
     if (isRehearsal(input)) assertMayReturnTo(current.version, hub.secrets.refused(secret));
-    // If the trust record rejects the old version, hosts get only the new one, so none of them moves back.
-    if (!hub.secrets.refused(secret).includes(from)) assertMayOverwrite(ahead, input);
+    // If the trust record rejects the old version, all hosts have a later one, even those that have not reported it yet.
+    const isLost = ahead.length === 0 && hub.secrets.refused(secret).includes(from);
+    assertMayOverwrite(isLost ? assignableHostsOf(participants) : ahead, input);
     const rotation = superseded === null ? decided : await takeOver(hub, tx, superseded, decided, participants);
     const fields = { secret, version: rotation.to, state: 'next', scheme: null, createdAtMs: hub.clock.now() } as const;
     await writeVersion(tx, hub.vault, createVersion(hub.vault, newTokenValue(hub), fields));

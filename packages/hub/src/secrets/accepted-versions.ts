@@ -83,7 +83,7 @@ export function prepareAccepted(secrets: Iterable<SecretRows>, nowMs: number, tr
       versions.set(name, slot.versions);
       tokens.push(slot);
     }
-    for (const endMs of endsOf(rows)) if (isWindowOpen(endMs, nowMs)) untilMs = Math.min(untilMs, endMs);
+    for (const endMs of endsOf(rows, trust)) if (isWindowOpen(endMs, nowMs)) untilMs = Math.min(untilMs, endMs);
   }
   const live = masterVersions.filter(({ version }) => versions.get(MASTER)?.includes(version));
   return { versions, masterVersions, verifyBearer: createBearerVerifier(live.map(toMasterKey)), tokens, untilMs };
@@ -97,10 +97,9 @@ export function stateOf(rows: SecretRows | undefined, accepted: readonly number[
 }
 
 /** When versions of this secret stop being accepted. */
-export function endsOf({ versions, rotation }: SecretRows): readonly number[] {
-  return [rotation?.terms.deadlineMs, ...versions.map(({ enabledUntilMs }) => enabledUntilMs)].filter(
-    (ms): ms is number => typeof ms === 'number',
-  );
+export function endsOf({ versions, rotation }: SecretRows, trust: RefusedValues): readonly number[] {
+  const expiries = versions.flatMap(({ enabledUntilMs, digest }) => [enabledUntilMs, trust.expiryOf(digest)]);
+  return [rotation?.terms.deadlineMs, ...expiries].filter((ms) => typeof ms === 'number');
 }
 
 export function refusedOf(versions: readonly VersionRecord[], trust: RefusedValues): readonly number[] {

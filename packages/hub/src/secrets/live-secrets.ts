@@ -139,7 +139,7 @@ export function createLiveSecrets(deps: {
   /** Persists the time before an expired version is refused, so that a restart cannot revive the version. */
   const recordEnds = async () => {
     const now = clock.now();
-    const deadlines = rows().flatMap(endsOf);
+    const deadlines = rows().flatMap((secret) => endsOf(secret, trust));
     if (deadlines.some((ms) => ms > clock.savedMs && ms <= now)) await clock.save(db);
   };
 

@@ -82,7 +82,7 @@ export async function assembleHub(
   const { replicaName: name, isExclusive } = options;
   const replicas = await createReplicas({ db, vault, clock, random, log, name, isExclusive });
   // Created first, because the trust record may refuse what the database accepts.
-  const trust = await createTrustKeeper({ db, vault, log, random, storage: trustStorage });
+  const trust = await createTrustKeeper({ db, vault, clock, log, random, storage: trustStorage });
   const authorities = await createLiveAuthorities({ db, vault, trust });
   const keys = createLiveHubKeys(await loadHubKeys({ db, vault, clock }, trust.record));
   await recordHubKeys({ vault, trust }, keys.get());

@@ -1,0 +1,41 @@
+/** What `hub accept-restore` changes in a restored database. */
+import type { RestoreAnswer } from '@rollcall/protocol';
+
+const repeatedChanges = {
+  host_key: 'pin the host key',
+  host_token: 'revoke the host token',
+  auth_method: 'set the later rule for',
+} as const;
+
+function adviseRevoked({ secret, version, action = 'none' }: RestoreAnswer['versions'][number]): string {
+  return {
+    finish: 'The hub moves its rotation to the disable phase.',
+    roll_back: 'The hub rolls its rotation back.',
+    adopt: `Next, run \`rollcall secret adopt ${secret} --file tokens.json\`. If no host has that file, rotate ${secret} with --overwrite.`,
+    rotate: `Next, rotate ${secret}.`,
+    disable: `Next, run \`rollcall secret disable ${secret} --version ${version}\`.`,
+    none: 'The hub keeps rejecting it.',
+  }[action];
+}
+
+export function formatRestore(answer: RestoreAnswer): string[] {
+  const { problem, recorded, found, hosts, operators, versions, deadlines = [], lost = [] } = answer;
+  return [
+    problem === 'missing' || problem === 'unreadable'
+      ? `The trust record is ${problem}, so the hub cannot tell what it had revoked.`
+      : `The last trust change is number ${found} in the database, and number ${recorded} in the trust record.`,
+    ...hosts.map(
+      ({ host, status, action }) =>
+        `  ${action} ${host}: it is ${status} in the database, but was later ${action === 'suspend' ? 'suspended' : 'banned or rejoined'}.`,
+    ),
+    ...lost.map(({ kind, host, name }) => `  ${host ?? 'the fleet'}: ${repeatedChanges[kind]} ${name} again.`),
+    ...(answer.removedGrants ?? []).map(({ kind, of, holder }) =>
+      kind === 'verifier'
+        ? `  remove the verifier ${holder} of ${of} again.`
+        : `  unassign ${of} from ${holder} again.`,
+    ),
+    ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
+    ...versions.map((row) => `  ${row.secret} version ${row.version} was later revoked. ${adviseRevoked(row)}`),
+    ...deadlines.map(({ secret, version, until }) => `  ${secret} version ${version} is accepted only until ${until}.`),
+  ];
+}
