@@ -12,7 +12,8 @@ import { measureStart } from './scale/start.ts';
 
 const LARGE = 100_000;
 const SMALL = 1_000;
-const ROUNDS = 20;
+/** A full garbage collection of the large hub costs as much as a round or two. In a short run, it would decide the result. */
+const ROUNDS = 60;
 
 export async function benchScale(): Promise<BenchResult[]> {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-bench-'));
