@@ -13,7 +13,10 @@ export function pinnedKeyOf({ snapshot }: World, host: string): Uint8Array | und
   return pinOf(snapshot, host)?.public ?? undefined;
 }
 
-export function hasPinnedKey({ snapshot }: World, { host, state }: AgentMachine): boolean {
+/** A replayed pin of an earlier incarnation does not count, even if the host rejoined with the same key. */
+export function hasPinnedKey({ snapshot, ledger }: World, { host, state }: AgentMachine): boolean {
+  const isEarlier = () => (pinOf(snapshot, host)?.incarnation ?? 1) < (snapshot.hosts.get(host)?.incarnation ?? 1);
+  if (ledger.putBack.has(host) && isEarlier()) return false;
   return state?.durable.hostKeys.some((key) => key.public.fingerprint === snapshot.pins.get(host)) === true;
 }
 
