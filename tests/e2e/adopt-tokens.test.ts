@@ -39,6 +39,16 @@ async function backUpDuringRotation(world: TokenFleet, backUp: () => Promise<unk
   await world.waitForPhase('done');
 }
 
+/** Only a backup with these rows makes the restored hub require certificates. The hub writes them with a delay. */
+function countMtlsHosts(file: string): unknown {
+  const database = new DatabaseSync(file, { readOnly: true });
+  try {
+    return database.prepare('select count(certificate_expires_at) as hosts from liveness').get()?.['hosts'];
+  } finally {
+    database.close();
+  }
+}
+
 it.each([
   { lost: 'a whole rotation', act: rotate, highest: 2, isSwitching: false },
   { lost: 'a rotation and all certificates', act: rotate, highest: 2, isSwitching: false, losesCertificates: true },
@@ -65,6 +75,7 @@ it.each([
   const show = () => fleet.ask<SecretRow>('GET', '/v1/secrets/fleet');
   const ahead = async () => (await show()).ahead ?? [];
 
+  await fleet.waitUntil('all hosts have used mTLS', async () => countMtlsHosts(fleet.files.database) === hosts.length);
   await backUp();
   await row.act(world, backUp);
   const toHosts = callAll(listening);

@@ -24,7 +24,7 @@ import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 import { recordClone } from './record-clone.ts';
 import { noteOldVersions, recordDeclaredLiveness, recordLiveness, recordWeakerLiveness } from './record-liveness.ts';
 import { recordProofs } from './record-proofs.ts';
-import { recordReport, recordScan } from './record-report.ts';
+import { recordAhead, recordReport, recordScan } from './record-report.ts';
 import { recordVersions } from './record-versions.ts';
 import { seeHostToken } from './see-host-token.ts';
 
@@ -155,7 +155,10 @@ async function recordHeartbeat(hub: Hub, heartbeat: ReceivedHeartbeat): Promise<
   const isBelieved = strength === 'strongest';
   noteOldVersions(heartbeat, isBelieved);
   if (isBelieved) await recordClaims(hub, heartbeat, instance.moves);
-  else if (instance.moves) recordWeakerLiveness(hub, heartbeat);
+  else if (instance.moves) {
+    await recordAhead(hub, heartbeat);
+    recordWeakerLiveness(hub, heartbeat);
+  }
   // Another instance leaves signs of a clone, which other replicas need too.
   entry.dirty = true;
   return { pin, isFollowed: instance.moves && isBelieved };

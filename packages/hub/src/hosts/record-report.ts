@@ -10,10 +10,11 @@ import type { Hub, HubMemory, HubPorts } from '../hub.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 import { nullIfNever } from '../registry/never.ts';
 import { noteClaimedVersion } from '../registry/used-versions.ts';
-import { fileDigestOf } from '../rotation/hosts-ahead.ts';
+import { fileDigestOf, reportsAhead } from '../rotation/hosts-ahead.ts';
 import { versionsOnHost } from '../rotation/unconfirmed-hosts.ts';
 import { emptyReport, type HostReport, type ReportedService, type TokenFileReport } from '../secrets/host-reports.ts';
 import { MASTER } from '../secrets/secrets.ts';
+import { isBehind } from './follow-instance.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 
 type ReportHub = HubMemory & HubPorts & Pick<Hub, 'clock'>;
@@ -53,6 +54,21 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
   };
   const mayAccept = followAccepted(hub, entry, body, report);
   await hub.reports.write(id, incarnation, mayAccept.length === 0 ? report : { ...report, mayAccept });
+}
+
+/**
+ * Records only that a host without its certificate is ahead, because a restore may have lost that certificate. This can
+ * delay a rotation, but never advances one, so it only adds to the last report.
+ */
+export async function recordAhead(hub: HubMemory, { sender, body }: ReceivedHeartbeat): Promise<void> {
+  const { entry, version } = sender;
+  // Requires a derived token, so that retiring its master key version ends the claim. A write would hide a damaged report.
+  if (version === null || isBehind(entry, version) || hub.reports.isDamaged(entry.id)) return;
+  const known = reportsAhead(hub, entry).map(({ lostVersions: _lostVersions, ...report }) => report);
+  const added = findAhead(sender, body)?.filter(({ secret }) => !known.some((report) => report.secret === secret));
+  if (added === undefined || added.length === 0) return;
+  const last = hub.reports.of(entry.id, entry.incarnation);
+  await hub.reports.write(entry.id, entry.incarnation, { ...last, ahead: [...known, ...added] });
 }
 
 /** Call before the new report is stored, because the result builds on the previous one. */

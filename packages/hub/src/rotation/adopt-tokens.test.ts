@@ -75,6 +75,24 @@ it('forgets a report without a certificate when its master key version is retire
   expect(await ahead()).toEqual(['a']);
 });
 
+it('names a host that has used mTLS as ahead without its certificate, but only while its agent is silent', async () => {
+  const ahead = async () => (await showSecret(hub, hub.db, 'fleet')).ahead;
+  for (const host of [a, b]) await host.heartbeat(hub, { certificate: await certificateOf(host) });
+  await report([a, b], lost, undefined, { mtls: false });
+  expect(await ahead()).toBeUndefined();
+  await hub.wall.advance(HOUR_MS);
+  await report([a, b], lost, undefined, { mtls: false });
+  expect([await ahead(), await adopt(lost)]).toEqual([['a', 'b'], 'no_host_ahead']);
+  expect(await codeOf(rotateSecret(hub, { secret: 'fleet' }))).toBe('hosts_ahead');
+
+  await report([a, b], lost);
+  await hub.wall.advance(HOUR_MS);
+  // Without the certificate, a heartbeat neither replaces nor withdraws a report.
+  await report([a], forged, undefined, { mtls: false });
+  await b.heartbeat(hub);
+  expect([await ahead(), await adopt(lost)]).toEqual([['a', 'b'], 'done']);
+});
+
 it('neither suggests nor adopts the token of one host', async () => {
   await report([a], lost);
   expect([await isSuggested(), await adopt(lost)]).toEqual([[false, false], 'tokens_unconfirmed']);
