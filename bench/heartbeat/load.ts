@@ -106,7 +106,17 @@ function send(connection: Connection): void {
 }
 
 const REPORT = `x-rollcall-report: ${'a'.repeat(43)}`;
-const SENT_AT = new Date().toISOString();
+const SENT_AT = '"sentAt":"';
+let sentAt = '';
+
+/** If the clocks of the hosts stood still, the hub would store a new skew for each of them in every round. */
+function setClocks(held: readonly Connection[]): void {
+  sentAt = new Date().toISOString();
+  for (const { request } of held) {
+    const at = request.indexOf(SENT_AT);
+    if (at >= 0) request.write(sentAt, at + SENT_AT.length, 'latin1');
+  }
+}
 
 /** Like an agent: sends the body once, and then only its digest. */
 function sendDigest(connection: Connection): void {
@@ -116,7 +126,7 @@ function sendDigest(connection: Connection): void {
     connection.socket.write(text.replace('\r\n', `\r\n${REPORT}\r\n`));
   } else {
     connection.seq += 1;
-    connection.socket.write(`${connection.unchanged} ${connection.seq} ${SENT_AT}\r\n\r\n`, 'latin1');
+    connection.socket.write(`${connection.unchanged} ${connection.seq} ${sentAt}\r\n\r\n`, 'latin1');
   }
 }
 
@@ -132,6 +142,7 @@ function run(held: readonly Connection[], ms: number, sendOne: typeof send): Pro
     let heartbeats = 0;
     let onTheWay = held.length;
     let endedAt: number | undefined;
+    setClocks(held);
     const startedAt = performance.now();
     onFailure = reject;
     const onAnswer = (connection: Connection) => {
