@@ -42,11 +42,11 @@ export const rows = {
   delivery_replayed: [400, 1, 'The delivery is older than the one this host has already applied.', 'Nothing was applied. If the hub was restored from a backup, finish the steps in docs/operations/backup.md.'],
   delivery_unknown_hub_key: [400, 1, 'The pinned hub root did not sign the hub key of this delivery.', 'Nothing was applied. Check if the hub was restored with old keys: docs/operations/hub-keys.md.'],
   delivery_bad_signature: [400, 1, 'The delivery has an invalid signature.', 'Nothing was applied. Check the proxies between hub and host.'],
-  delivery_unopenable: [400, 1, 'The delivery cannot be decrypted for this host, secret and version.', 'Nothing was applied. Check the proxies between hub and host.'],
+  delivery_unopenable: [400, 1, 'The agent cannot decrypt the delivery for this host, secret and version.', 'Nothing was applied. Check the proxies between hub and host.'],
   delivery_contradicts: [400, 1, 'The decrypted delivery contradicts its envelope.', 'Nothing was applied. Compare the versions of hub and agent.'],
   statement_malformed: [400, 1, 'Invalid signed statement.', 'Compare it with docs/reference/protocol.md.'],
-  challenge_malformed: [400, 1, 'Invalid challenge.', 'Compare it with docs/reference/protocol.md.'],
-  challenge_unopenable: [400, 1, 'The challenge cannot be decrypted for this host and purpose.', 'Compare `rollcall pin show HOST` with `rollcall agent status`.'],
+  challenge_malformed: [400, 1, 'The agent received an invalid challenge.', 'Compare the versions of hub and agent, and check the proxies between them.'],
+  challenge_unopenable: [400, 1, 'The challenge cannot be decrypted for this host and purpose.', 'The hub may have pinned another key. Before you rejoin, follow docs/guides/recover-a-host.md#another-key-is-pinned.'],
 
   // --- Certificates
   malformed_certificate: [400, 2, 'Invalid certificate.', 'Send one X.509 v3 certificate in DER, without duplicate or unknown critical extensions.'],
@@ -74,7 +74,7 @@ export const rows = {
   not_confirmed: [400, 1, 'Canceled.', 'Nothing was changed.'],
   hub_address_unsupported: [400, 2, 'The hub requires TLS.', 'Use --hub unix:PATH on the hub\'s machine, or --hub https://HOST:PORT with --operator-token-file and --hub-root-file.'],
   hub_unreachable: [503, 1, 'The hub cannot be reached.', 'Check the address and the network. Run `rollcall hub status` on the hub\'s machine to see if the hub is running.', 'retry'],
-  hub_no_answer: [504, 1, 'The hub received the request but did not answer.', 'The request may have succeeded. Check before you retry.'],
+  hub_no_answer: [504, 1, 'The hub received the request but did not answer.', 'The request may have succeeded. Check `rollcall audit list --last 10` before you retry.'],
   hub_answer_unusable: [502, 1, 'The hub sent an unexpected response.', 'Compare `rollcall --version` with the version of the hub, and check that the socket belongs to a hub.'],
   hub_refused: [502, 1, 'The hub refused the request.', 'Compare `rollcall --version` with the version of the hub.'],
   package_missing: [500, 2, 'A required Rollcall package is not installed.', 'Use the `rollcall` executable, which contains all parts: docs/operations/install.md.'],
@@ -136,7 +136,7 @@ export const rows = {
   schedule_unknown: [404, 1, 'This secret has no schedule.', 'See `rollcall rotation calendar`.'],
   hosts_without_pin: [409, 3, 'Some hosts have not joined, so the hub cannot send them the new version.', 'Start their agents with a join token, remove the hosts (`rollcall host remove HOST`), or continue without them: --exclude HOST….'],
   hosts_ahead: [409, 3, 'Some hosts have newer tokens than the hub knows, probably because the database was restored. This would move them back to a version that may have been disabled since.', 'Restore a newer backup if you have one. Otherwise adopt their tokens: `rollcall secret adopt NAME --file FILE` (docs/operations/backup.md). As a last resort, add --overwrite: requests can then fail. If nothing was restored, suspend these hosts and examine them.'],
-  no_host_ahead: [409, 3, 'No host that is ahead of the hub has reported a token file of this secret with its client certificate.', 'If `rollcall hub status` names no such host, there is nothing to adopt. After a restore, wait until the hosts have sent a heartbeat with mTLS: see `rollcall host list`.'],
+  no_host_ahead: [409, 3, 'The hub cannot adopt a token: no host has reported a newer token file of this secret over mTLS.', 'If `rollcall hub status` names no such host, there is nothing to adopt. After a restore, wait until the hosts have sent a heartbeat with mTLS: see `rollcall host list`.'],
   tokens_unconfirmed: [409, 3, 'Too few hosts confirm a version in the file. More than half of the hosts that have the secret must confirm it.', 'After a restore, wait for offline hosts, or use the file of another host. If nothing was restored, or no host confirms the version, the file may be forged: examine its host.'],
   tokens_mismatch: [409, 3, 'The file does not match the tokens that the fleet uses.', 'Copy tokens.json again, from a host that is online. If only a few hosts differ, examine them, and suspend them to continue.'],
   would_strand: [409, 3, 'This would cut off hosts.', 'Wait for them, or continue without them: --exclude NAME….'],
@@ -163,7 +163,7 @@ export const rows = {
 
   // --- Hub: database and startup
   store_unreadable: [503, 1, 'A database row is damaged, or this hub did not write it.', 'Nothing was changed. Run `rollcall doctor --config FILE` on the hub. It works while the hub is down.'],
-  database_unreadable: [500, 1, 'The database cannot be opened.', 'Check the path, owner and mode of the database file.'],
+  database_unreadable: [500, 1, 'The hub cannot open its database.', 'Check the path, owner and mode of the database file.'],
   database_password_loose_mode: [500, 2, 'Other users can read the database password file.', 'Run chmod 600 FILE. If another user may have read it, change the password.'],
   database_not_durable: [500, 2, 'The database would lose commits in a power failure.', 'SQLite needs WAL, synchronous=FULL, version 3.51.3 or newer, and a local disk. PostgreSQL needs fsync, full_page_writes and synchronous_commit.'],
   database_in_use: [409, 1, 'Another hub uses this database or data directory.', 'Stop it first.'],

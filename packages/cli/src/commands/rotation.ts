@@ -114,7 +114,7 @@ async function confirmDisable(context: Context, id: string, options: AdvanceOpti
 const retire = defineVerb<RetireOptions>({
   usage: 'retire [rotation]',
   summary: 'Permanently destroy the old version of the master key',
-  details: 'The name is optional. Exits 3 and lists the blockers if there are any.',
+  details: 'You can omit `master`. Exits 3 and lists the blockers if there are any.',
   examples: ['rollcall rotation retire', 'rollcall rotation retire master --now --exclude agent-9 --yes'],
   options: [
     { flags: '--now', description: 'retire before the deadline, unless that locks out a host' },

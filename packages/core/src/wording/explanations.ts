@@ -183,7 +183,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'Wait, or set an earlier deadline: `rollcall rotation set-deadline SECRET --until TIME`.',
   ],
   empty_registry: ['No hosts are registered.', 'Add the first one: `rollcall host add NAME`.'],
-  token_unassigned: ['No host or caller has this token.', 'Assign it: `rollcall secret assign SECRET NAME`.'],
+  token_unassigned: ['No host or caller has this token.', 'Assign it: `rollcall secret assign SECRET HOST`.'],
 };
 
 /** Overrides for problems that concern a service rather than a host's listener. */
