@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { adoptRecord, reportRecord } from './shared-record.ts';
+import { adoptRecord, mayAccept, reportRecord } from './shared-record.ts';
 import { emptyTrustRecord, type RecordedVersion, type TrustRecord } from './trust-record.ts';
 
 type Fields = Partial<TrustRecord>;
@@ -57,4 +57,12 @@ it('a replica adopts the deadlines and removals that only another one has seen',
   const own = { ...emptyTrustRecord, versions: new Map([['aa', version]]), removedGrants: ['a'] };
   const other = { ...own, versions: new Map([['aa', ends]]), removedGrants: ['b'], isBehind: true, reports: ['x'] };
   expect(adoptRecord(own, other)).toMatchObject({ versions: other.versions, removedGrants: ['a', 'b'] });
+});
+
+it.each<[string, Fields, boolean]>([
+  ['all reports were repeated', { isBehind: true, reports: ['x'] }, true],
+  ['another report has arrived', { isBehind: true, reports: ['x', 'y'] }, false],
+  ['the reports are already accepted', { reports: ['x'] }, false],
+])('decides on a confirmation if %s', (_what, shared, isAccepted) => {
+  expect(mayAccept(of(shared), ['x'])).toBe(isAccepted);
 });

@@ -31,6 +31,11 @@ export function adoptRecord(record: TrustRecord, shared: SharedRecord): TrustRec
   return { ...merged, isBehind: false, changes: shared.changes, reports: [...settled, ...unsettled] };
 }
 
+/** Whether an operator's confirmation ends the wait. `repeated`: the reports whose revocations the database has again. */
+export function mayAccept({ isBehind, reports = [] }: SharedRecord, repeated: readonly string[]): boolean {
+  return isBehind && reports.every((id) => repeated.includes(id));
+}
+
 /** The result rejects everything that either record rejects. */
 function mergeRejections(record: TrustRecord, other: TrustRecord): TrustRecord {
   const lowestIncarnations = new Map(record.lowestIncarnations);

@@ -38,6 +38,12 @@ import { listLostRemovals, repeatRemovals } from './repeat-removals.ts';
  * and the access that the record cannot confirm.
  */
 export async function showRestore(hub: Hub): Promise<RestoreAnswer> {
+  // Includes the latest reports of other replicas.
+  await hub.trust.save();
+  return listDifferences(hub);
+}
+
+async function listDifferences(hub: Hub): Promise<RestoreAnswer> {
   const { problem, record, lowestIncarnation } = hub.trust;
   const registry = (await listRegistry(hub.db, hub.vault)).filter((host) => host.status !== 'unreadable');
   const hosts = registry.flatMap((host) => {
@@ -74,9 +80,10 @@ export async function showRestore(hub: Hub): Promise<RestoreAnswer> {
 
 /** Safe to retry: the hub keeps waiting for confirmation until this succeeds. */
 export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnswer> {
-  // Includes the latest reports of other replicas.
   await hub.trust.save();
-  const differences = await showRestore(hub);
+  // The steps below may miss the revocations of a report that arrives later, so only these reports are accepted.
+  const { mergedReports } = hub.trust;
+  const differences = await listDifferences(hub);
   const { problem, recorded, found, hosts, operators, versions, deadlines = [] } = differences;
   const hostsTo = (wanted: string) => hosts.filter(({ action }) => action === wanted).map(({ host }) => host);
   const [evicted, suspended] = [hostsTo('evict'), hostsTo('suspend')];
@@ -129,8 +136,9 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
   await moveRestoredRotations(hub, actor);
   // After the rotations have moved, because a rollback must not get a deadline.
   await transact(hub.db, (tx) => repeatDeadlines(hub, tx));
-  await hub.trust.accept();
+  await hub.trust.accept(mergedReports);
   await refresh(hub);
+  hub.trust.assertConfirmed();
   hub.nudgeRotation();
   return differences;
 }

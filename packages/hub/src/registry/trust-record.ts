@@ -12,6 +12,7 @@ import type { SecretBytes } from '@rollcall/core/keys';
 import {
   adoptRecord,
   emptyTrustRecord,
+  mayAccept,
   recordTrust,
   refusalAt,
   reportRecord,
@@ -63,8 +64,13 @@ export interface TrustKeeper extends RefusedValues {
   save(scope?: string): Promise<void>;
   /** Ignores keys that are not newer than the recorded ones. */
   saveHubKeys(keys: NonNullable<TrustRecord['hubKeys']>): Promise<void>;
-  /** Call when an operator has confirmed the database. The rejections in the record still apply. */
-  accept(): Promise<void>;
+  /** The ids of the reports that `record` includes. */
+  readonly mergedReports: readonly string[];
+  /**
+   * Call when an operator has confirmed the database, and the database has the revocations of `reports`. If there is
+   * another report, the problem remains. The rejections in the record still apply.
+   */
+  accept(reports: readonly string[]): Promise<void>;
 }
 
 interface Deps {
@@ -148,7 +154,6 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
   };
 
   const save = async (scope?: string): Promise<void> => {
-    if (fileProblem !== null) return;
     await readSnapshot(db, async (tx) => {
       if (!record.isBehind) await readChanges(tx);
       if (!record.isBehind && scope !== undefined) {
@@ -158,7 +163,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       if (record.isBehind && record.openReport === undefined) record = { ...record, openReport: encodeHex(random(8)) };
       await readReports(tx);
     });
-    if (record !== written || writeFailure !== null) {
+    // An operator may still repair a missing or unreadable file, so the record stays in memory until `accept`.
+    if (fileProblem === null && (record !== written || writeFailure !== null)) {
       await write();
       if (writeFailure === null && !(await wasKept(deps))) await writeMeta(db, vault, 'trust_record', 'kept');
     }
@@ -171,13 +177,13 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     });
   };
 
-  const accept = async (): Promise<void> => {
+  const accept = async (reports: readonly string[]): Promise<void> => {
     fileProblem = null;
     areCachesStale = true;
     await save();
     await transact(db, async (tx) => {
       const reported = await findShared(tx, vault);
-      if (reported?.isBehind !== true) return;
+      if (reported === undefined || !mayAccept(reported, reports)) return;
       await writeShared(tx, vault, { ...reported, isBehind: false, changes: await readLastChange(tx) });
     });
     await save();
@@ -192,6 +198,9 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     },
     get record() {
       return record;
+    },
+    get mergedReports() {
+      return [shared?.reports ?? [], record.openReport ?? []].flat();
     },
     assertConfirmed: () => {
       const { problem } = keeper;
@@ -222,7 +231,7 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
         record = { ...record, hubKeys, hubKeySerial: Math.max(hubKeys.serial, record.hubKeySerial ?? 1) };
         await write();
       }),
-    accept: () => serialized(accept),
+    accept: (reports) => serialized(() => accept(reports)),
   };
   // If the disk is full, the hub still rejects what the record rejects. The jobs save the record later.
   await keeper.save().catch((error: unknown) => {
