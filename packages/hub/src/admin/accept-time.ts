@@ -29,7 +29,7 @@ import { revokeJoinTokens } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
 import { NAMED_ROTATIONS } from '../rotation/kind-of.ts';
 import { findRotation, updateRotation } from '../secrets/rotations.ts';
-import { listSecretNames, MASTER } from '../secrets/secrets.ts';
+import { listSecretNames, listVersions, MASTER, writeVersion } from '../secrets/secrets.ts';
 
 type Change = Pick<TimeChange, 'beforeMs' | 'afterMs'>;
 
@@ -58,6 +58,7 @@ async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer>
     running = await listWithDeadline(hub, tx);
     const moved = await moveDeadlines(hub, tx, running, change);
     if (isBack) await rewindRotations(hub, tx, accepted.nowMs);
+    if (isBack) await rewindEnabledVersions(hub, tx, change);
     // Access granted while the clock was ahead would last too long.
     const hosts = isBack ? await endTemporaryAccess(hub, tx) : [];
     // A forward jump is saved below, after it takes effect. Until then, other code could overwrite it with the old
@@ -164,6 +165,20 @@ async function rewindRotations(hub: HubData, tx: Tx, nowMs: number): Promise<voi
     if (!isRunning(rotation) || rotation.phaseStartedAtMs <= nowMs) continue;
     const times = { startedAtMs: Math.min(rotation.startedAtMs, nowMs), phaseStartedAtMs: nowMs };
     await updateRotation(tx, hub.vault, { ...rotation, ...times }, rotation.phase);
+  }
+}
+
+/**
+ * An enabled version keeps its remaining time, because ending it would lock out its callers. The trust record adopts
+ * the earlier expiry. Skips corrupt rows, which must not block a clock correction.
+ */
+async function rewindEnabledVersions({ vault }: HubData, tx: Tx, { beforeMs, afterMs }: Change): Promise<void> {
+  for (const name of await listSecretNames(tx)) {
+    const versions = await awaitOrUnreadable(listVersions(tx, vault, name));
+    for (const version of versions === 'unreadable' ? [] : versions) {
+      if (version.enabledUntilMs === null) continue;
+      await writeVersion(tx, vault, { ...version, enabledUntilMs: version.enabledUntilMs - beforeMs + afterMs });
+    }
   }
 }
 
