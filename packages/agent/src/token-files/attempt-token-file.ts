@@ -6,8 +6,8 @@ import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity, type TokenFileConfig, type TokenFileReport } from '@rollcall/protocol';
 import type { HeldIdentity } from '../identities/svid.ts';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
-import { type DesiredPorts, desiredState, templateNames } from './desired-token-file.ts';
-import { inspectTokenFile, type LiveTokenFile, readLiveToken } from './live-token-file.ts';
+import { type DesiredPorts, type DesiredTokenFile, desiredState, templateNames } from './desired-token-file.ts';
+import { hasPermissionsOf, inspectTokenFile, type LiveTokenFile, readLiveToken } from './live-token-file.ts';
 import {
   highestKnownToHub,
   isAsWritten,
@@ -74,15 +74,16 @@ export async function attemptTokenFile(
     const decision = planTokenFile(wanted, record, live, knownToHub);
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
-    if (decision === 'write' && wanted !== undefined) {
+    // An unusable template must not keep a disabled token valid. Every other change waits for the repair.
+    if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || isRevoking(wanted, live))) {
       if (!at.mayWrite) return 'later';
       const written = await write(ports, tokenFile, { wanted, record, live });
-      return {
-        status: await stateOf(ports, tokenFile, { decision, record: written, live: undefined, revision }),
-        hasWritten: true,
-      };
+      const status = await stateOf(ports, tokenFile, { decision, record: written, live: undefined, revision });
+      return { status: withFallback(status, wanted), hasWritten: true };
     }
-    return { status: await stateOf(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
+    const outcome = decision === 'write' ? 'failed' : decision;
+    const status = await stateOf(ports, tokenFile, { decision: outcome, record, live, revision });
+    return { status: withFallback(status, wanted), hasWritten: false };
   } catch (error) {
     const failure = failureOf(error);
     return {
@@ -170,7 +171,8 @@ async function write(
     const { digest, looks } = await makeDirectory(files, `${parentOf(path)}/${directory}`, wanted);
     await switchLink(files, path, { directory, isAbsent: live.kind === 'absent' });
     const { epoch, revision, version } = projection;
-    const former = live.kind === 'link' && live.isOurName ? { former: live.target } : {};
+    // The previous directory may contain the current token, so it must not outlast its permissions.
+    const former = live.kind === 'link' && hasPermissionsOf(live.content, looks) ? { former: live.target } : {};
     const written = { epoch, revision, version, directory, digest, looks, wanted: wantedKey(wanted), ...former };
     const next = { name, path, written, templates, isReloadDue };
     await ports.remember(next, recording);
@@ -239,6 +241,14 @@ async function stateOf(
   if (decision === 'in_the_way') return { ...status, state: 'unwritten', problem: 'token_file_in_the_way' };
   if (decision === 'failed' || !isInPlace) return { ...status, state: 'unwritten' };
   return { ...status, state: record?.isReloadDue === true && reload !== undefined ? 'unreloaded' : 'reloaded' };
+}
+
+/** Reports an unusable template. Allows a reload only with a rendered file, because a program may not start without it. */
+function withFallback(status: TokenFileState, wanted: DesiredTokenFile | undefined): TokenFileState {
+  if (wanted?.fallback === undefined) return status;
+  const { error, hasTemplate } = wanted.fallback;
+  const state = hasTemplate && status.state === 'unreloaded' ? 'unreloaded' : 'unwritten';
+  return { ...status, state, ...failureOf(error) };
 }
 
 function failureOf(error: unknown): { readonly problem: ErrorCode; readonly cause: string } {

@@ -33,6 +33,7 @@ async function start(disk: PowerLossDisk, held: Assignment): Promise<Attempt> {
     random: seededRandom(`crash ${starts.count}`),
     uid: 0,
     remember,
+    usableTemplates: new Map(),
   };
   const attempt = await attemptTokenFile(ports, tokenFile, {
     held,

@@ -17,27 +17,57 @@ export interface DesiredPorts {
   readonly accounts: Accounts;
   /** The user that the agent runs as. */
   readonly uid: number;
+  /** The last template that each token file could use, by the path of the token file. */
+  readonly usableTemplates: Map<string, FilledTemplate>;
+}
+
+export interface DesiredTokenFile extends WantedTokenFile {
+  /** Set if the template is unusable. The projection then has the last usable template, or none, and may only revoke. */
+  readonly fallback?: { readonly error: RollcallError; readonly hasTemplate: boolean };
 }
 
 export async function desiredState(
   ports: DesiredPorts,
-  { owner, group, mode, template, ...formats }: TokenFileConfig,
+  tokenFile: TokenFileConfig,
   held: Assignment | HeldIdentity,
-): Promise<WantedTokenFile | 'dropped' | undefined> {
+): Promise<DesiredTokenFile | 'dropped' | undefined> {
   if (held === undefined) return undefined;
   if (held === 'unassigned' || ('send' in held && isDrop(held))) return 'dropped';
   const { accounts } = ports;
+  const { owner, group, mode, secret } = tokenFile;
   const uid = owner === undefined ? undefined : await idOf(owner, accounts.userId);
   const gid = group === undefined ? undefined : await idOf(group, accounts.groupId);
   return {
-    projection:
-      'send' in held
-        ? projectAssignment(held, formats, await readTemplate(ports, template))
-        : projectSvid(formats.secret, held),
+    ...('send' in held ? await project(ports, tokenFile, held) : { projection: projectSvid(secret, held) }),
     mode,
     ...(uid === undefined ? {} : { uid }),
     ...(gid === undefined ? {} : { gid }),
   };
+}
+
+async function project(
+  ports: DesiredPorts,
+  tokenFile: TokenFileConfig,
+  held: Assignment,
+): Promise<Pick<DesiredTokenFile, 'projection' | 'fallback'>> {
+  const { usableTemplates } = ports;
+  try {
+    const template = await readTemplate(ports, tokenFile.template);
+    const projection = projectAssignment(held, tokenFile, template);
+    if (template === undefined) usableTemplates.delete(tokenFile.path);
+    else usableTemplates.set(tokenFile.path, template);
+    return { projection };
+  } catch (error) {
+    if (!isRollcallError(error, 'token_file_template_unusable')) throw error;
+    const last = usableTemplates.get(tokenFile.path);
+    try {
+      const projection = projectAssignment(held, tokenFile, last);
+      return { projection, fallback: { error, hasTemplate: last !== undefined } };
+    } catch {
+      // No template can take a token with unsupported characters.
+      return { projection: projectAssignment(held, tokenFile), fallback: { error, hasTemplate: false } };
+    }
+  }
 }
 
 /** A template that another user can replace could make the agent copy any file that it can read. */

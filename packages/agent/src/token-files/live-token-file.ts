@@ -78,6 +78,12 @@ export async function readLiveToken(files: TokenFileStorage, path: string): Prom
   }
 }
 
+/** Whether a directory has no other owners and modes than those in `looks`. The names of the files may differ. */
+export function hasPermissionsOf(content: LiveContent | null, looks: string): boolean {
+  const listed = (text: string): readonly string[] => text.match(/=\d+:\d+:\d+/g) ?? [];
+  return content !== null && listed(content.looks).every((permissions) => listed(looks).includes(permissions));
+}
+
 function permissionsOf(name: string, { mode, uid, gid }: Permissions): string {
   return `${name}=${mode.toString(8)}:${uid}:${gid}`;
 }

@@ -23,6 +23,7 @@ import { fileNames } from './file-formats.ts';
 import type { TokenFileStorage } from './ports.ts';
 import {
   contentAt,
+  FakeProcesses,
   holding,
   makePlace,
   type Place,
@@ -134,6 +135,14 @@ describe('a token file', () => {
     expect(names()).toHaveLength(3);
   });
 
+  it('removes the previous directory when the permissions change', async () => {
+    const running = run([web()], [one]);
+    await running.until('web', { state: 'reloaded' });
+    running.tokenFiles.configure([{ ...web(), mode: 0o600 }]);
+    await running.until('web', { state: 'reloaded' });
+    expect(ours().map((name) => statSync(join(place.directory, name, 'send')).mode & 0o777)).toEqual([0o600]);
+  });
+
   it('waits for a secret that the host does not have, and keeps existing files', async () => {
     const running = run([web()], []);
     await running.until('web', { state: 'unwritten', version: null, live: null });
@@ -186,6 +195,52 @@ describe('a template', () => {
     running.tokenFiles.hold(holding({ ...one, revision: 2, accept: [], send: 0 }));
     await running.until('web', { problem: 'token_file_dropped' });
     expect(names()).toEqual([]);
+  });
+
+  describe('that has become unusable', () => {
+    const broken = { state: 'unwritten', problem: 'token_file_template_unusable' } as const;
+    const revoking = tokenAssignment({ versions: [2], revision: 3 });
+    const reload = { by: 'command', command: ['tell'], timeoutMs: 1_000 } as const;
+
+    async function breakTemplate() {
+      const [template, processes] = [join(place.state, 'app.conf.tmpl'), new FakeProcesses()];
+      const start = (held = one) => run([{ ...withTemplate(template), reload }], [held], { processes });
+      const repair = () => writeFileSync(template, 'allow {{accept}}\n');
+      repair();
+      const running = start();
+      await running.until('web', { state: 'reloaded' });
+      rmSync(template);
+      running.tokenFiles.hold(holding(two));
+      await running.until('web', { ...broken, version: 1 });
+      return { running, processes, start, repair };
+    }
+
+    it('does not delay a revocation, which uses the last usable template', async () => {
+      const { running, processes } = await breakTemplate();
+      running.tokenFiles.hold(holding(revoking));
+      await expect.poll(() => processes.ran).toHaveLength(2);
+      await running.nextMinute();
+      await running.until('web', { ...broken, version: 2 });
+      expect(contentAt(place.path)).toMatchObject({
+        accept: `${tokenText(2)}\n`,
+        'app.conf': `allow ${tokenText(2)}\n`,
+      });
+    });
+
+    it('is left out of a revocation after a restart, and the reload waits for the repair', async () => {
+      const { running: first, processes, start, repair } = await breakTemplate();
+      await first.stop();
+      const running = start(revoking);
+      await running.until('web', { ...broken, version: 2 });
+      await running.nextMinute();
+      await running.until('web', broken);
+      expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
+      expect(processes.ran).toHaveLength(1);
+      repair();
+      await running.nextMinute();
+      await running.until('web', { state: 'reloaded', version: 2 });
+      expect([contentAt(place.path)?.['app.conf'], processes.ran.length]).toEqual([`allow ${tokenText(2)}\n`, 2]);
+    });
   });
 
   it('is refused if other users can modify it, because it could expose any file', async () => {

@@ -103,7 +103,8 @@ export function createTokenFiles(
     userId: cached('user', ports.accounts.userId),
     groupId: cached('group', ports.accounts.groupId),
   };
-  const attemptPorts = { files, accounts, hubRoot, random: ports.random, uid: ports.processes.self.uid, remember };
+  const { uid } = ports.processes.self;
+  const attemptPorts = { files, accounts, hubRoot, random: ports.random, uid, remember, usableTemplates: new Map() };
 
   const isWaiting = (config: TokenFileConfig) => needsTurn(config) && !turns.includes(config.name);
 
