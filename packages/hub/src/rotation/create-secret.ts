@@ -1,6 +1,6 @@
 /** Creates or imports secrets: the master key, and tokens that several hosts share. */
 
-import { decodeBase64url, decodeUtf8, utf8 } from '@rollcall/core/bytes';
+import { decodeBase64url, decodeUtf8, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import {
   ALL_HOSTS,
@@ -12,6 +12,7 @@ import {
   parseSecretName,
 } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import { refusalAt } from '@rollcall/core/pins';
 import { AUTHORITY } from '@rollcall/core/rotation';
 import { createTokenVerifier } from '@rollcall/core/verify';
 import type { CreateSecretBody, ParticipantsBody, SecretRow } from '@rollcall/protocol';
@@ -74,6 +75,9 @@ async function storeSecret(
   const version = createVersion(hub.vault, value, fields);
   const otherName = await findSecretByDigest(tx, version.digest);
   if (otherName !== undefined) throw new RollcallError('secret_value_known', { secret: otherName });
+  // The trust record outlives a deleted secret, and would reject this value now or at its recorded expiry.
+  const recorded = hub.trust.record.versions.get(encodeHex(version.digest));
+  if (refusalAt(recorded, Number.POSITIVE_INFINITY) !== null) throw new RollcallError('secret_value_revoked');
   await writeSecret(tx, hub.vault, { name, weak, createdAtMs: now });
   await writeVersion(tx, hub.vault, version);
   const participants = await addParticipants(hub, tx, name, body.usedBy ?? []);

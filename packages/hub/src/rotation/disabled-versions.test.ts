@@ -2,13 +2,17 @@
  * After a rotation, the old version of a shared token is rejected but retained, so that an operator can re-enable it.
  */
 import { limits } from '@rollcall/core/limits';
+import { FakeClock } from '@rollcall/core/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { acceptTime } from '../admin/accept-time.ts';
 import { EVERY_HOST } from '../database/changes.ts';
 import { joinNew, requestWith, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { confirmRevocation, expectRefusedVersion } from '../server/revocations.ts';
 import { whoAmI } from '../server/who-am-i.ts';
+import { changeParticipants, createSecret } from './create-secret.ts';
+import { deleteSecret } from './delete-secret.ts';
 import { destroyDisabledVersion, enableVersion, endEnabledVersion } from './disabled-versions.ts';
 import type { StartInput } from './kind.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from './rotation.fixture.ts';
@@ -273,3 +277,33 @@ it.each([
   expect(await confirm(() => revoke(hub, 'fleet', 1, operator))).toBe('done');
   expect(hub.secrets.accepts('fleet')).toEqual([2]);
 });
+
+it('an enabled version keeps only its remaining time when the time is set back', async () => {
+  await rotate();
+  const rightMs = hub.clock.now();
+  hub = await hub.restart(new FakeClock(rightMs + 20 * DAY_MS));
+  await acceptTime(hub, operator);
+  await enableVersion(hub, 'fleet', { version: 1, forMs: HOUR_MS }, operator);
+  hub = await hub.restart(new FakeClock(rightMs));
+  await acceptTime(hub, operator);
+  expect([...hub.trust.record.versions.values()]).toContainEqual(
+    expect.objectContaining({ version: 1, expiresAtMs: rightMs + HOUR_MS }),
+  );
+  await hub.wall.advance(HOUR_MS - 1);
+  expect(await probeHub(hub, OLD_TOKEN)).toBe('accepted');
+  await hub.wall.advance(1);
+  expect(await probeHub(hub, OLD_TOKEN)).toBe('refused');
+});
+
+it.each(['disabled', 'enabled'])(
+  'a version that was %s when its secret was deleted cannot be imported',
+  async (state) => {
+    await rotate();
+    if (state === 'enabled') await enableVersion(hub, 'fleet', { version: 1, forMs: HOUR_MS }, operator);
+    await changeParticipants(hub, 'fleet', { remove: ['all'] }, operator);
+    await heartbeats();
+    await deleteSecret(hub, 'fleet', operator);
+    expect(await codeOf(importToken(hub))).toBe('secret_value_revoked');
+    expect(await codeOf(createSecret(hub, { name: 'fleet' }, operator))).toBe('done');
+  },
+);
