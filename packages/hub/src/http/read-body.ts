@@ -4,12 +4,18 @@ import { RollcallError } from '@rollcall/core/errors';
 
 const JSON_TYPE = /^application\/json *(?:;|$)/i;
 
-/** Throws `unsupported_media_type` or `too_large`. The server's timeouts handle a body that never finishes. */
-export function readBody(request: IncomingMessage, maxBytes: number): Promise<Buffer> {
+/**
+ * Returns a promise only if part of the body is still to come. Throws `unsupported_media_type` or `too_large`. The
+ * server's timeouts handle a body that never finishes.
+ */
+export function readBody(request: IncomingMessage, maxBytes: number): Buffer | Promise<Buffer> {
+  const { headers } = request;
+  if (!JSON_TYPE.test(headers['content-type'] ?? '')) throw new RollcallError('unsupported_media_type');
+  const announced = Number(headers['content-length'] ?? 0);
+  if (announced > maxBytes) throw new RollcallError('too_large');
+  // A heartbeat usually arrives in one piece, and stream events cost more than parsing it.
+  if (announced > 0 && request.readableLength === announced) return request.read(announced) as Buffer;
   return new Promise((resolve, reject) => {
-    const { headers } = request;
-    if (!JSON_TYPE.test(headers['content-type'] ?? '')) throw new RollcallError('unsupported_media_type');
-    if (Number(headers['content-length'] ?? 0) > maxBytes) throw new RollcallError('too_large');
     const parts: Buffer[] = [];
     let length = 0;
     request.on('data', (part: Buffer) => {
@@ -17,6 +23,6 @@ export function readBody(request: IncomingMessage, maxBytes: number): Promise<Bu
       if (length <= maxBytes) parts.push(part);
       else reject(new RollcallError('too_large'));
     });
-    request.on('end', () => resolve(parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)));
+    request.on('end', () => resolve(Buffer.concat(parts)));
   });
 }

@@ -46,10 +46,12 @@ export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck)
       let body = reports.restore(request, sender);
       let nowMs = clock.monotonic();
       if (body === undefined) {
-        const waitsFrom = nowMs;
-        const bytes = await readBody(request, limits.heartbeatBodyBytes);
-        nowMs = clock.monotonic();
-        waitedMs = nowMs - waitsFrom;
+        let bytes = readBody(request, limits.heartbeatBodyBytes);
+        if (bytes instanceof Promise) {
+          bytes = await bytes;
+          waitedMs = clock.monotonic() - nowMs;
+          nowMs += waitedMs;
+        }
         body = parseBody(parse, bytes);
         const digest = reports.store(request, sender, body, bytes.length);
         if (digest !== undefined) response.setHeader(REPORT_HEADER, digest);
