@@ -16,6 +16,7 @@ import {
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { createLog, type LogLevel } from '@rollcall/protocol/adapters/log';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
+import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
 import { makeCertificateRequest } from './adapters/certificate-key.ts';
 import { createHostListener } from './adapters/host-listener.ts';
@@ -81,6 +82,7 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
   const log = createLog(options.logLevel ?? 'info');
   const listen = options.listen === undefined ? undefined : parseListenAddress(options.listen);
   const read = await readGiven(options, readInputFile);
+  await assertSafeForRoot(options.stateDir);
   const directory = await resolveDirectory(options.stateDir);
   const place = { files: systemFiles, directory, uid: process.getuid?.() ?? 0 };
   await prepareDirectory(place);

@@ -169,6 +169,7 @@ export const rows = {
   database_in_use: [409, 1, 'Another hub uses this database or data directory.', 'Stop it first.'],
   schema_newer: [500, 2, 'A newer version of Rollcall wrote this database.', 'Upgrade this hub to that version. To go back instead, which loses later changes, follow docs/operations/backup.md#schema-migrations.'],
   kek_unreadable: [500, 2, 'The key-encryption key cannot be read.', 'Pass the file with --kek-file. It must contain 32 or 64 bytes in base64url and have mode 0600.'],
+  directory_unsafe: [500, 2, 'Another user can replace the state or data directory, and could take over this process.', 'Every directory above it must belong to root, and must not be writable by others. Move the directory, fix its parents, or run the command as the user who owns them.'],
   data_dir_wrong_owner: [500, 2, 'The data directory belongs to another user.', 'Run the hub as that user, or change the owner with `chown -R`. If you do not trust that user, follow docs/guides/respond-to-a-leak.md.'],
   kek_loose_mode: [500, 2, 'Other users can read the key-encryption key.', 'Run chmod 600 FILE. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
   kek_wrong: [409, 2, 'This key-encryption key belongs to another database.', 'Find the file whose key has the expected fingerprint. Nothing was changed.'],

@@ -8,6 +8,7 @@ import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { freeBytes, readFileInfo } from '@rollcall/protocol/adapters/file-info';
 import { createLog, type LogLevel } from '@rollcall/protocol/adapters/log';
 import { generateP256KeyPair, systemRandom } from '@rollcall/protocol/adapters/random';
+import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
 import { createTrustStorage, exists, readKek } from './adapters/files.ts';
 import { hubPaths } from './adapters/hub-paths.ts';
@@ -75,6 +76,7 @@ export interface RunOptions extends DatabaseOptions, DashboardConfig {
 const OWNER_ONLY = 0o177;
 
 export async function initHub(options: InitOptions): Promise<InitResult> {
+  await assertSafeForRoot(options.dir);
   assertDataDirectoryOwner(options.dir, hubUserId(readFileInfo(options.dir)));
   process.umask(OWNER_ONLY);
   return initHubWith(options, {
@@ -151,6 +153,7 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
   const paths = hubPaths(options.dir, options.kekFile, options.trustRecord);
   const log = createLog(options.logLevel ?? DEFAULT_LOG_LEVEL);
   const clock = createSystemClock();
+  await assertSafeForRoot(paths.dir);
   assertDataDirectoryOwner(paths.dir);
   if (options.database === undefined) assertSqliteExists(paths);
   else if (!exists(paths.dir)) throw new RollcallError('hub_missing', { dir: paths.dir });

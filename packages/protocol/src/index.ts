@@ -45,4 +45,5 @@ export * from './secrets.ts';
 export { isOpenToSessions } from './sign-in.ts';
 export * as textKinds from './text-kinds.ts';
 export * from './time.ts';
+export { findUnsafeDirectory, type PathInspector, type UnsafeDirectory } from './unsafe-directory.ts';
 export { version } from './version.ts';

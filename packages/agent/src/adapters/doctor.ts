@@ -9,6 +9,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Clock, PeerTrust, Transport } from '@rollcall/core/ports';
 import { parseListenAddress, routes } from '@rollcall/protocol';
 import { codeOf, freeBytes, readFileInfo, whyUnwritable } from '@rollcall/protocol/adapters/file-info';
+import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
 import type {
   AgentIdentity,
   GivenFile,
@@ -21,11 +22,9 @@ import { knownHubs } from '../hub-addresses.ts';
 import { type DurableState, parseDurableState } from '../state/durable-state.ts';
 import { SOCKET_NAME, slotPath } from '../state/files-on-disk.ts';
 import { parseSlot, type Slot } from '../state/slot.ts';
-import { findUnsafeDirectory } from '../token-files/unsafe-directory.ts';
 import { isPrivilegedPort } from './privileged-port.ts';
 import { askStatus } from './status-socket.ts';
 import { systemFiles } from './system-files.ts';
-import { systemTokenFileStorage } from './token-file-storage.ts';
 
 export interface DoctorOptions {
   /** Input files from the configuration. */
@@ -34,7 +33,7 @@ export interface DoctorOptions {
   readonly tokenFiles?: readonly {
     readonly name: string;
     readonly path: string;
-    readonly service?: { readonly listen?: string };
+    readonly service?: { readonly listen?: string; readonly socket?: string };
   }[];
   /** Overrides the hub addresses in the state. */
   readonly hubs?: readonly string[];
@@ -77,8 +76,19 @@ export async function observeAgent(
     unprivilegedPorts: await findUnprivilegedPorts(
       running === null ? tokenFiles.map(({ name, service }) => ({ name, ...service })) : (running.services ?? []),
     ),
+    unsafeSockets: await findUnsafeSockets(tokenFiles, agentUid),
     running,
   };
+}
+
+async function findUnsafeSockets(tokenFiles: NonNullable<DoctorOptions['tokenFiles']>, uid: number) {
+  const found = tokenFiles
+    .flatMap(({ service }) => service?.socket ?? [])
+    .map(async (socket) => {
+      const unsafe = await findUnsafePath(dirname(socket), uid).catch(() => undefined);
+      return unsafe === undefined ? [] : [{ socket, ...unsafe }];
+    });
+  return (await Promise.all(found)).flat();
 }
 
 async function findUnprivilegedPorts(services: readonly { readonly name: string; readonly listen?: string }[]) {
@@ -156,7 +166,7 @@ function rootOf(path: string): string | null {
 async function tokenFileOf({ name, path }: { name: string; path: string }, uid: number): Promise<GivenTokenFile> {
   const parent = dirname(path);
   // An inaccessible path is not a finding, because the agent may run as another user.
-  const unsafe = (await findUnsafeDirectory(systemTokenFileStorage, parent, uid).catch(() => undefined)) ?? null;
+  const unsafe = (await findUnsafePath(parent, uid).catch(() => undefined)) ?? null;
   return { name, path, kind: kindAt(path), hasParent: readFileInfo(parent).state !== 'absent', unsafe };
 }
 

@@ -1,15 +1,17 @@
 /** Access logs and their rotated files. */
+
 import { constants } from 'node:fs';
-import { open, readdir } from 'node:fs/promises';
-import { basename, dirname, extname, join } from 'node:path';
+import { type FileHandle, open, readdir, readlink, realpath } from 'node:fs/promises';
+import { basename, dirname, extname, join, resolve } from 'node:path';
+import { limits } from '@rollcall/core/limits';
+import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
 import type { LogFile, LogFiles } from '../services/follow-log.ts';
 import { systemCode } from '../state/files-on-disk.ts';
 
 export const systemLogFiles: LogFiles = {
   async open(path) {
     try {
-      // Without O_NONBLOCK, opening a pipe would wait for a writer.
-      const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+      const handle = await openLog(path);
       const stat = await handle.stat();
       if (!stat.isFile()) {
         await handle.close();
@@ -44,6 +46,18 @@ export const systemLogFiles: LogFiles = {
     return names.filter((name) => isRotated(name, basename(path))).map((name) => join(dirname(path), name));
   },
 };
+
+/** The proxy's user often owns the log directory, and must not choose which file or device a privileged agent opens. */
+async function openLog(path: string, links = 0): Promise<FileHandle> {
+  try {
+    // Without O_NONBLOCK, opening a pipe would wait for a writer.
+    return await open(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
+  } catch (error) {
+    if (systemCode(error) !== 'ELOOP' || links >= limits.tokenFilePathLinks) throw error;
+    if ((await findUnsafePath(dirname(path))) !== undefined) throw error;
+    return openLog(resolve(await realpath(dirname(path)), await readlink(path)), links + 1);
+  }
+}
 
 /** Matches logrotate's `access.log.1` and `access.log-20260131`, and Caddy's `access-2026-01-31T14-00-00.000.log`. */
 function isRotated(name: string, log: string): boolean {

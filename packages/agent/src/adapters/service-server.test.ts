@@ -1,6 +1,6 @@
 /** Tests a service's socket: permissions, stale sockets, and malformed input. */
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -119,7 +119,7 @@ it('replaces the socket of a killed agent, and nothing else', async () => {
   execFileSync('mkdir', ['-p', join(dir, 'deep', 'er')]);
   const other = spawn(process.execPath, ['-e', script]);
   await new Promise((resolve) => other.stdout.once('data', resolve));
-  await expect(open()).rejects.toMatchObject({ code: 'service_socket_failed', details: { cause: 'EADDRINUSE' } });
+  await expect(open()).rejects.toMatchObject({ code: 'service_socket_failed', details: { cause: 'EEXIST' } });
   const ended = new Promise((resolve) => other.once('exit', resolve));
   other.kill('SIGKILL');
   await ended;
@@ -128,6 +128,24 @@ it('replaces the socket of a killed agent, and nothing else', async () => {
   await opened.pop()?.close();
   writeFileSync(socket, 'an unrelated file');
   await expect(open()).rejects.toMatchObject({ code: 'service_socket_failed' });
+});
+
+it('refuses a directory in which another user could replace the socket', async () => {
+  socket = join(dir, 'api.sock');
+  chmodSync(dir, 0o770);
+  const unsafe = { code: 'socket_directory_unsafe' };
+  await expect(open()).rejects.toMatchObject({ ...unsafe, details: { cause: expect.stringContaining('chmod go-w') } });
+  chmodSync(dir, 0o700);
+  if (process.getuid?.() === 0) {
+    chownSync(dir, 33, 34);
+    await expect(open({ owner: 'web' })).rejects.toMatchObject(unsafe);
+    chownSync(dir, 0, 0);
+  }
+  expect(existsSync(socket)).toBe(false);
+  await open();
+  expect(await ask('/v1/check')).toBe('200 checked');
+  await opened.pop()?.close();
+  expect(existsSync(socket)).toBe(false);
 });
 
 it('names a check port that another program has taken', async () => {

@@ -1,8 +1,7 @@
 /** Serves token checks and usage reports on a service's Unix socket, and checks on its optional loopback address. */
-import { mkdir } from 'node:fs/promises';
+import { once } from 'node:events';
+import { unlink } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
-import type { ListenOptions } from 'node:net';
-import { dirname } from 'node:path';
 import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { parseListenAddress } from '@rollcall/protocol';
@@ -11,9 +10,8 @@ import type { ServiceRequests, ServiceSockets, ServiceTokenFile } from '../servi
 import { causeOf } from '../state/files-on-disk.ts';
 import type { Accounts } from '../token-files/ports.ts';
 import { harden, httpOptions } from './host-server.ts';
+import { listenPrivately } from './listen-privately.ts';
 import { readBody } from './read-body.ts';
-import { grantAccess, removeStaleSocket } from './socket-file.ts';
-import { assertSocketPath } from './unix-socket-path.ts';
 
 /** Rejects with `service_socket_failed`, `check_port_not_held`, or a specific error for a bad path or owner. */
 export async function openServiceSockets(
@@ -23,29 +21,26 @@ export async function openServiceSockets(
 ): Promise<ServiceSockets> {
   const { socket, listen } = tokenFile.service;
   const servers: Server[] = [];
-  const serve = async (at: ListenOptions, answered: AnsweredRequests): Promise<void> => {
-    const server = createServer(httpOptions, createServiceHandler(answered));
+  let isLinked = false;
+  const serve = async (answered: AnsweredRequests, bind: (server: Server) => Promise<unknown>): Promise<void> => {
+    const server = createServer(httpOptions, createServiceHandler(answered)).on('error', () => undefined);
     harden(server);
     servers.push(server);
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen(at, resolve);
-    });
-    server.removeAllListeners('error').on('error', () => undefined);
+    await bind(server);
   };
   const close = async () => {
+    if (isLinked) await unlink(socket).catch(() => undefined);
+    isLinked = false;
     await Promise.all(servers.map((server) => closeServer(server)));
   };
   try {
-    assertSocketPath(socket);
-    await mkdir(dirname(socket), { recursive: true, mode: 0o755 });
-    await removeStaleSocket(socket);
-    await serve({ path: socket }, requests);
-    await grantAccess(socket, tokenFile, accounts);
+    await serve(requests, (server) => listenPrivately(server, { ...tokenFile, socket }, accounts));
+    isLinked = true;
     if (listen !== undefined) {
       const { host, port } = parseListenAddress(listen);
       // No usage reports over TCP: any local user could connect and invent callers that block a rotation.
-      await serve({ host, port }, { check: requests.check }).catch((error: unknown) => {
+      const bind = (server: Server) => once(server.listen({ host, port }), 'listening');
+      await serve({ check: requests.check }, bind).catch((error: unknown) => {
         throw new RollcallError('check_port_not_held', { cause: causeOf(error) }, { cause: error });
       });
     }

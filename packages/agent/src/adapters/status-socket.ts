@@ -60,7 +60,7 @@ export async function serveStatus(directory: string, agent: StatusAgent): Promis
 /** Serves only the inventory and the lease, to a program that must not enter the state directory. */
 export async function serveDaemon(config: SocketConfig, agent: StatusAgent): Promise<StatusSocket> {
   const server = createLocalServer(agent, daemonRoutes).on('error', () => undefined);
-  await listenPrivately(server, config, 'service_socket_failed');
+  await listenPrivately(server, config);
   return { close: () => close(server, config.socket) };
 }
 

@@ -20,7 +20,7 @@ export const systemFiles: Files = {
   },
   makeDirectory: async (path, mode) => {
     await mkdir(path, { mode });
-    await withDirectory(path, (handle) => handle.chmod(mode));
+    await withDirectory(path, (handle) => handle.chmod(mode), constants.O_NOFOLLOW);
   },
   rename,
   remove: unlink,
@@ -51,8 +51,8 @@ export async function readWithPermissions(path: string, maxBytes: number) {
   }
 }
 
-async function withDirectory(path: string, task: (handle: FileHandle) => Promise<void>): Promise<void> {
-  const handle = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
+async function withDirectory(path: string, task: (handle: FileHandle) => Promise<void>, flags = 0): Promise<void> {
+  const handle = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | flags);
   try {
     await task(handle);
   } finally {

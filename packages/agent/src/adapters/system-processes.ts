@@ -1,8 +1,10 @@
 /** Implements the `Processes` port with proc(5) and signals. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { systemCode } from '../state/files-on-disk.ts';
+import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
+import { causeOf, systemCode } from '../state/files-on-disk.ts';
 import type { Processes, RunOptions, RunOutcome } from '../token-files/ports.ts';
 
 export const systemProcesses: Processes = {
@@ -18,7 +20,14 @@ export const systemProcesses: Processes = {
   signal: (pid, signal) => {
     process.kill(pid, `SIG${signal}`);
   },
-  run,
+  run: async (command, options) => {
+    // A user who can replace the program could run code as the agent.
+    const cause = await findUnsafePath(command[0] ?? '').then(
+      (unsafe) => unsafe && `other users can change the program; run: ${unsafe.fix}`,
+      causeOf,
+    );
+    return cause === undefined ? run(command, options) : { kind: 'not_started', cause };
+  },
   ask: async (path, text, { timeoutMs, signal }) => {
     const socket = connect(path);
     const end = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);

@@ -1,18 +1,15 @@
 /** Implements `TokenFileStorage`. Only `inspectTarget` follows symlinks. */
+
 import { constants, type Stats } from 'node:fs';
-import { lstat, open, readlink, rmdir, stat, symlink } from 'node:fs/promises';
+import { open, rmdir, stat, symlink } from 'node:fs/promises';
+import { inspectPath } from '@rollcall/protocol/adapters/safe-paths';
 import { systemCode } from '../state/files-on-disk.ts';
 import type { Found, TokenFileStorage } from '../token-files/ports.ts';
 import { readWithPermissions, systemFiles } from './system-files.ts';
 
 export const systemTokenFileStorage: TokenFileStorage = {
   ...systemFiles,
-  inspect: (path) =>
-    orAbsent(async () => {
-      const found = await lstat(path);
-      if (!found.isSymbolicLink()) return foundOf(found);
-      return { kind: 'link', target: await readlink(path), uid: found.uid };
-    }),
+  inspect: inspectPath,
   inspectTarget: (path) => orAbsent(async () => foundOf(await stat(path))),
   readWithPermissions,
   setPermissions: async (path, { mode, uid, gid }) => {

@@ -1,4 +1,5 @@
 /** `upgrade/` in the state directory: downloaded executables, and a state file that says which one to run. */
+
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { parseJson, readMember, readObject, readText } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { parseManifest, type ReleaseManifest } from '@rollcall/core/release';
+import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
 import { DIRECTORY_MODE, FILE_MODE, systemCode, unreadable, unwritable } from '../state/files-on-disk.ts';
 import { systemFiles } from './system-files.ts';
 
@@ -61,9 +63,11 @@ export class UpgradeDirectory {
     );
   }
 
-  /** Returns the path of the executable if it matches the manifest. */
+  /** Returns the path of the executable if it matches the manifest, and no other user can replace it. */
   async verify(manifest: ReleaseManifest): Promise<string> {
     const file = this.#executable(manifest);
+    const unsafe = await findUnsafePath(file);
+    if (unsafe !== undefined) throw new RollcallError('directory_unsafe', { ...unsafe });
     await assertDigest(createReadStream(file), manifest.sha256);
     return file;
   }

@@ -34,7 +34,7 @@ export async function serveWorkloads(config: WorkloadSocketConfig, served: () =>
       .resume();
     update();
   });
-  await listenPrivately(server, config, 'workload_socket_failed');
+  await listenPrivately(server, config);
   return {
     update: () => {
       for (const update of updates) update();

@@ -3,14 +3,22 @@ import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import { type Finding, type ServiceStatus, shellWord } from '@rollcall/protocol';
 import type { ObservedAgent } from './observed-agent.ts';
 
-export function judgeServices({ directory, running }: ObservedAgent): Finding[] {
-  return (running?.services ?? []).flatMap((service) => {
+export function judgeServices({ directory, running, unsafeSockets = [] }: ObservedAgent): Finding[] {
+  const code = 'socket_directory_unsafe';
+  const unsafe = unsafeSockets.map(({ socket, directory, fix }) => ({
+    code,
+    about: socket,
+    text: `${errorTable[code].text} (because of ${directory})`,
+    remedy: fix,
+  }));
+  const reported = (running?.services ?? []).flatMap((service) => {
     const { name, url, problem } = service;
-    if (problem === null) return [];
+    if (problem === null || (problem === code && unsafe.length > 0)) return [];
     const { text = problem, hint = '' } = Object.hasOwn(errorTable, problem) ? errorTable[problem as ErrorCode] : {};
     const remedy = remedies[problem]?.(service) ?? `rollcall agent status --state ${shellWord(directory)}`;
     return [{ code: problem, about: url, text: `${text} ${hint} (service ${name})`, remedy }];
   });
+  return [...unsafe, ...reported];
 }
 
 export function judgeCheckPorts({ unprivilegedPorts = [] }: ObservedAgent): Finding[] {

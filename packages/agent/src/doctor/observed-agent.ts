@@ -1,8 +1,9 @@
 /** The read-only observations from which `rollcall doctor` diagnoses an agent. */
-import type { AgentStatusAnswer, FileInfo } from '@rollcall/protocol';
-import type { UnsafeDirectory } from '../token-files/unsafe-directory.ts';
+import type { AgentStatusAnswer, FileInfo, UnsafeDirectory } from '@rollcall/protocol';
 
 export interface ObservedAgent {
+  /** Configured sockets of token files that another user could replace. */
+  readonly unsafeSockets?: readonly (UnsafeDirectory & { readonly socket: string })[];
   readonly directory: string;
   readonly uid: number;
   readonly directoryInfo: FileInfo;

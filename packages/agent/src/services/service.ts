@@ -227,13 +227,16 @@ export function createService(
 
   const lastProbe = () => probes.reports()[0];
   // Whatever keeps the sockets closed also leaves the check port to other programs, which is the worse problem.
-  const portProblem = () =>
-    service.listen !== undefined && problems.has('socket') ? 'check_port_not_held' : undefined;
+  const socketProblem = () => {
+    const problem = problems.get('socket');
+    if (problem !== undefined && service.listen !== undefined) return 'check_port_not_held';
+    return problem === 'socket_directory_unsafe' ? problem : undefined;
+  };
   const status = (): ServiceStatus => {
     const probe = lastProbe();
     const isReporting = proof.isReporting() ?? null;
     const problem =
-      portProblem() ??
+      socketProblem() ??
       probes.problem() ??
       (probe?.passed === false ? 'service_probe_failed' : undefined) ??
       [...problems.values()][0] ??
@@ -259,7 +262,7 @@ export function createService(
     },
     report() {
       const probe = lastProbe();
-      const problem = portProblem() ?? probes.problem();
+      const problem = socketProblem() ?? probes.problem();
       if (probe === undefined) return { name, secret, probe: null, ...(problem === undefined ? {} : { problem }) };
       const { passed: _passed, ...found } = probe;
       return { name, secret, probe: found, ...(problem === undefined ? {} : { problem }) };

@@ -1,5 +1,7 @@
 /** Tests that service usage is not silently lost or counted twice after a crash, a stop, or a full disk. */
+
 import { utf8 } from '@rollcall/core/bytes';
+import { RollcallError } from '@rollcall/core/errors';
 import type { JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { FakeClock } from '@rollcall/core/testing';
@@ -20,6 +22,7 @@ let logged: string;
 let stored: JsonObject | undefined;
 let isFull: boolean;
 let isPortTaken = false;
+let isDirectoryUnsafe = false;
 let requests: ServiceRequests;
 /** Versions that the program accepts, and whether it reports all, some or none of its callers. */
 let program: { accepts: readonly number[]; reports: 'all' | 'some' | 'none'; isDown: boolean };
@@ -66,6 +69,7 @@ function start(service: Partial<ServiceConfig> = {}): void {
     },
     open: async (_: unknown, of: ServiceRequests) => {
       if (isPortTaken) throw new Error('in use');
+      if (isDirectoryUnsafe) throw new RollcallError('socket_directory_unsafe');
       requests = of;
       return { close: async () => {} };
     },
@@ -298,6 +302,16 @@ it('reports a check port that it cannot open, until it can', async () => {
   const { problem } = await heartbeat();
   isPortTaken = false;
   expect(problem).toBe('check_port_not_held');
+  await clock.advance(limits.probeAgainMs);
+  expect(await heartbeat()).not.toHaveProperty('problem');
+});
+
+it('reports a socket that another user could replace, until the directory is fixed', async () => {
+  isDirectoryUnsafe = true;
+  start({ accessLog: ACCESS_LOG });
+  const { problem } = await heartbeat();
+  isDirectoryUnsafe = false;
+  expect(problem).toBe('socket_directory_unsafe');
   await clock.advance(limits.probeAgainMs);
   expect(await heartbeat()).not.toHaveProperty('problem');
 });

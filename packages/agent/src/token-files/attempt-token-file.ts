@@ -3,7 +3,7 @@ import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/e
 import type { SecretBytes } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
-import { isIdentity, type TokenFileConfig, type TokenFileReport } from '@rollcall/protocol';
+import { findUnsafeDirectory, isIdentity, type TokenFileConfig, type TokenFileReport } from '@rollcall/protocol';
 import type { HeldIdentity } from '../identities/svid.ts';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
 import { type DesiredPorts, type DesiredTokenFile, desiredState, templateNames } from './desired-token-file.ts';
@@ -21,7 +21,6 @@ import {
 } from './plan-token-file.ts';
 import type { TokenFileStorage } from './ports.ts';
 import { hubPrefixOf, newDirectoryName, parentOf } from './token-file-names.ts';
-import { findUnsafeDirectory } from './unsafe-directory.ts';
 import { clearLeftovers, makeDirectory, removeTokenFile, switchLink } from './write-token-file.ts';
 
 /** The state of a token file, for heartbeats and for `rollcall agent status`. */

@@ -4,13 +4,13 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
+import { findUnsafeDirectory } from '@rollcall/protocol';
 import type { HeldIdentity } from '../identities/svid.ts';
 import { systemCode } from '../state/files-on-disk.ts';
 import type { WantedTokenFile } from './plan-token-file.ts';
 import type { Accounts, TokenFileStorage } from './ports.ts';
 import { type FilledTemplate, projectAssignment } from './project-assignment.ts';
 import { projectSvid } from './project-svid.ts';
-import { findUnsafeDirectory } from './unsafe-directory.ts';
 
 export interface DesiredPorts {
   readonly files: TokenFileStorage;

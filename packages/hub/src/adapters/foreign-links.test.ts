@@ -2,7 +2,7 @@ import { linkSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { assertNoForeignLinks } from './foreign-links.ts';
+import { assertNoForeignLinks, giveFile } from './foreign-links.ts';
 
 it.each([
   ['a symbolic link', symlinkSync, 'target'],
@@ -17,4 +17,17 @@ it.each([
   link(join(dir, target), file);
   expect(() => assertNoForeignLinks([file], owner + 1)).toThrow(expect.objectContaining({ code: 'file_unwritable' }));
   assertNoForeignLinks([file], owner);
+});
+
+it.runIf(process.getuid?.() === 0).each([symlinkSync, linkSync])('gives away no file through a link (%#)', (link) => {
+  const dir = mkdtempSync(join(tmpdir(), 'rollcall-links-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const [file, target, owner] = [join(dir, 'hub.db'), join(dir, 'target'), { uid: 4242, gid: 4242 }];
+  writeFileSync(target, '');
+  link(target, file);
+  expect(() => giveFile(file, owner)).toThrow();
+  expect(statSync(target).uid).toBe(0);
+  rmSync(file);
+  giveFile(target, owner);
+  expect(statSync(target)).toMatchObject(owner);
 });

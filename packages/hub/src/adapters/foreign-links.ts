@@ -1,5 +1,5 @@
 /** Root must not write through a link that the owner of the data directory has put there. */
-import { lstatSync, statSync } from 'node:fs';
+import { closeSync, constants, fchownSync, fstatSync, lstatSync, openSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 
@@ -8,7 +8,23 @@ export function assertNoForeignLinks(files: readonly string[], uid: number | und
   for (const file of files) {
     const found = lstatSync(file, { throwIfNoEntry: false });
     if (found === undefined || (found.isFile() && found.nlink === 1) || statSync(dirname(file)).uid === uid) continue;
-    const hint = 'Find out who created it. Then remove it, and repeat the command.';
-    throw new RollcallError('file_unwritable', { file, reason: 'it is a link in the directory of another user', hint });
+    throw foreignLink(file);
   }
+}
+
+/** Changes the owner of the opened file, because the owner of the directory can replace the path by a link at any time. */
+export function giveFile(file: string, { uid, gid }: { readonly uid: number; readonly gid: number }): void {
+  const handle = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    const found = fstatSync(handle);
+    if (found.isFile() && found.nlink === 1) fchownSync(handle, uid, gid);
+    else if (found.uid !== uid) throw foreignLink(file);
+  } finally {
+    closeSync(handle);
+  }
+}
+
+function foreignLink(file: string): RollcallError {
+  const hint = 'Find out who created it. Then remove it, and repeat the command.';
+  return new RollcallError('file_unwritable', { file, reason: 'it is a link in the directory of another user', hint });
 }

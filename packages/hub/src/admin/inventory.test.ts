@@ -127,6 +127,7 @@ it('a check port that the agent does not hold is a problem of its token file, bu
     return (await row()).flags;
   };
   expect(await flags('check_port_not_held')).toEqual(['token_file_problem']);
+  expect(await flags('socket_directory_unsafe')).toEqual(['token_file_problem']);
   expect(await flags('service_unreachable')).toEqual([]);
 });
 

@@ -1,11 +1,13 @@
 /** The entry points of the commands that open the database themselves and need no running hub. */
-import { lchownSync, statSync } from 'node:fs';
+
+import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
+import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { exists, readKek } from '../adapters/files.ts';
-import { assertNoForeignLinks } from '../adapters/foreign-links.ts';
+import { assertNoForeignLinks, giveFile } from '../adapters/foreign-links.ts';
 import { type HubPaths, hubPaths } from '../adapters/hub-paths.ts';
 import { asWriteError } from '../adapters/large-files.ts';
 import { asDatabaseError } from '../database/failures.ts';
@@ -85,7 +87,8 @@ async function withStorage<T>(options: StorageOptions, task: (storage: HubStorag
 
 /** For commands that write to the data directory, which may belong to another user. */
 function changeStorage<T>(options: StorageOptions, task: (storage: HubStorage) => Promise<T>): Promise<T> {
-  return withStorage(options, (storage) => {
+  return withStorage(options, async (storage) => {
+    await assertSafeForRoot(storage.paths.dir);
     assertNoForeignLinks(sqliteFiles(storage.paths.database), process.getuid?.());
     return task(storage).finally(() => fixOwners(storage.paths));
   });
@@ -100,6 +103,6 @@ function fixOwners({ database, hubRoot, trustRecord, checkpoint }: HubPaths): vo
   if (process.getuid?.() !== 0) return;
   for (const file of [...sqliteFiles(database), hubRoot, trustRecord, checkpoint].filter(exists)) {
     const { uid, gid } = statSync(dirname(file));
-    if (uid !== 0) lchownSync(file, uid, gid);
+    if (uid !== 0 && !lstatSync(file).isSymbolicLink()) giveFile(file, { uid, gid });
   }
 }

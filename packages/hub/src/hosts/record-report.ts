@@ -49,7 +49,7 @@ export async function recordReport(hub: ReportHub, { sender, body, time }: Recei
     ...before,
     ...(body.listener === undefined ? {} : { listener: isClosed ? 'closed' : 'open', hadListenerUntilMs: null }),
     probes: Object.fromEntries((body.probes ?? []).map((probe) => [probe.secret, toProbe(probe)])),
-    tokenFiles: (body.tokenFiles ?? []).map((file) => toFileReport(hub, sender, withPortProblem(file, body))),
+    tokenFiles: (body.tokenFiles ?? []).map((file) => toFileReport(hub, sender, withSocketProblem(file, body))),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
   };
   const mayAccept = followAccepted(hub, entry, body, report);
@@ -211,10 +211,10 @@ function recordCallers(
 
 type ReportedFile = NonNullable<HeartbeatBody['tokenFiles']>[number];
 
-/** As a problem of the token file, a lost check port raises an alert, and callers do not switch to a new token. */
-function withPortProblem(file: ReportedFile, { services }: HeartbeatBody): ReportedFile {
+/** As a problem of the token file, a lost port or socket raises an alert, and callers do not switch to a new token. */
+function withSocketProblem(file: ReportedFile, { services }: HeartbeatBody): ReportedFile {
   const problem = services?.find(({ name }) => name === file.name)?.problem;
-  return problem === 'check_port_not_held' ? { ...file, problem } : file;
+  return problem === 'check_port_not_held' || problem === 'socket_directory_unsafe' ? { ...file, problem } : file;
 }
 
 function toFileReport(

@@ -1,10 +1,11 @@
 /** Every directory in the path of a token file must be safe from other users. */
 import { describe, expect, it } from 'vitest';
-import type { Found } from './ports.ts';
-import { findUnsafeDirectory } from './unsafe-directory.ts';
+import { findUnsafeDirectory, type PathInspector } from './unsafe-directory.ts';
+
+type Found = Awaited<ReturnType<PathInspector['inspect']>>;
 
 const AGENT = 900;
-const directory = (uid: number, mode = 0o755): Found => ({ kind: 'directory', mode, uid, gid: 0 });
+const directory = (uid: number, mode = 0o755): Found => ({ kind: 'directory', mode, uid });
 const link = (target: string, uid = 0): Found => ({ kind: 'link', target, uid });
 
 /** Paths that are not in `tree` are directories owned by root. */

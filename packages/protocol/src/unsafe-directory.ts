@@ -1,11 +1,21 @@
 /**
- * A user who can change a directory above a token file can replace it by a link, and the agent then writes elsewhere. So every
- * directory in the path is checked, as sshd does for `authorized_keys`. The owner of the token file gets no exception: that user
- * may read the token, but must not choose where a privileged agent writes.
+ * A user who can change a directory above a file or socket can replace it by a link, and a privileged process then acts elsewhere.
+ * So every directory in the path is checked, as sshd does for `authorized_keys`. The owner of a token file gets no exception: that
+ * user may read the token, but must not choose where a privileged agent writes.
  */
 import { limits } from '@rollcall/core/limits';
-import { shellWord } from '@rollcall/protocol';
-import type { TokenFileStorage } from './ports.ts';
+import { shellWord } from './doctor.ts';
+
+export interface PathInspector {
+  /** Does not follow a link in the last component. */
+  inspect(
+    path: string,
+  ): Promise<
+    | { readonly kind: 'absent' }
+    | { readonly kind: 'link'; readonly target: string; readonly uid: number }
+    | { readonly kind: 'file' | 'directory' | 'other'; readonly mode: number; readonly uid: number }
+  >;
+}
 
 export interface UnsafeDirectory {
   readonly directory: string;
@@ -18,7 +28,7 @@ export interface UnsafeDirectory {
  * that does not exist is reported only if such a user could create it.
  */
 export async function findUnsafeDirectory(
-  files: Pick<TokenFileStorage, 'inspect'>,
+  files: PathInspector,
   directory: string,
   uid: number,
 ): Promise<UnsafeDirectory | undefined> {
@@ -53,7 +63,7 @@ export async function findUnsafeDirectory(
 
 /** The sticky bit protects only existing entries. Other users can still take any name that the agent is about to use. */
 async function findOpenDirectory(
-  files: Pick<TokenFileStorage, 'inspect'>,
+  files: PathInspector,
   path: string,
   fix: string,
 ): Promise<UnsafeDirectory | undefined> {
