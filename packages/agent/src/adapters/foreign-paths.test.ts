@@ -1,4 +1,5 @@
 /** Tests that the agent does not run or open what another user could have put at a configured path. */
+
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { FakeClock } from '@rollcall/core/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { judgeServices } from '../doctor/judge-services.ts';
 import { runAgent } from '../main.ts';
+import { causeOf } from '../state/files-on-disk.ts';
 import { observeAgent } from './doctor.ts';
 import { systemLogFiles } from './log-files.ts';
 import { systemProcesses } from './system-processes.ts';
@@ -36,10 +38,11 @@ it('follows a link to an access log only if no other user could have made the li
   expect(await read('today.log')).toBe('opened');
 });
 
+// Skipped without root, because the check applies only to root.
 it.runIf(process.getuid?.() === 0)('does not start as root if others can replace the state directory', async () => {
   const stateDir = join(dir, 'state');
   mkdirSync(stateDir, { mode: 0o700 });
-  const start = () => runAgent({ stateDir }).catch((error: { code: string }) => error.code);
+  const start = () => runAgent({ stateDir }).catch(causeOf);
   expect(await start()).not.toBe('directory_unsafe');
   chmodSync(dir, 0o770);
   expect(await start()).toBe('directory_unsafe');

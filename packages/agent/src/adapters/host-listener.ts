@@ -181,6 +181,7 @@ export function createHostListener(
   const probes = createProbes({ clock, random, log }, target);
 
   counters.hold(acceptance.tokens);
+  counters.redactTokensOf(assignmentsInUse(state));
   if (listen !== undefined) probes.hold(assignmentsInUse(state));
   let stopTimer = () => {};
   const tick = (): void => {
@@ -215,6 +216,7 @@ export function createHostListener(
       if (assignmentsInUse(next) !== assignmentsInUse(before)) {
         acceptance = createAcceptance(assignmentsInUse(next));
         counters.hold(acceptance.tokens);
+        counters.redactTokensOf(assignmentsInUse(next));
         if (listen !== undefined) probes.hold(assignmentsInUse(next));
       }
       const isSame =

@@ -1,9 +1,11 @@
 /** Which credentials a host accepts from callers, according to its assignments: shared tokens, and the hub's command bearers. */
+
 import { hash } from 'node:crypto';
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { encodeToken } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
+import { createRedactor } from '@rollcall/core/search';
 import type { TokenRole } from '@rollcall/core/verify';
 
 export interface AcceptedToken {
@@ -85,6 +87,12 @@ export function readTokens(
     const text = 'keys' in value ? '' : (decodeUtf8(value.reveal()) ?? '').trim();
     return text === '' ? [] : [[text, { secret, version, role: roleOf(version, send) }]];
   });
+}
+
+/** Removes the accepted and disabled shared tokens of this host from a text. */
+export function redactorOf(assignments: ReadonlyMap<string, Assignment>): (text: string) => string {
+  const tokens = [...assignments.values()].flatMap((one) => readTokens(one, [...one.accept, ...(one.refuse ?? [])]));
+  return createRedactor(tokens.map(([text]) => text));
 }
 
 function disabledOf(assignment: Assignment): readonly Accepted<DisabledToken>[] {

@@ -2,6 +2,7 @@ import { limits } from '@rollcall/core/limits';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../fleet.fixture.ts';
 import type { AcceptedToken } from './acceptance.ts';
+import { holding, tokenRevision, tokenText } from './listener.fixture.ts';
 import { createTokenCounters, type SeenCaller } from './token-counters.ts';
 
 const four: AcceptedToken = { secret: 'api', version: 4, role: 'current' };
@@ -233,4 +234,11 @@ describe('stored counters', () => {
   ])('are rejected if malformed: %j', (kept) => {
     expect(() => createTokenCounters(seededRandom('x'), kept as never)).toThrow();
   });
+});
+
+it('reports no declared host that contains a token', () => {
+  const counters = held(four, three);
+  counters.redactTokensOf(holding([tokenRevision(2, [1, 2], 1)]));
+  for (const declaredHost of [tokenText(1), 'web-1']) counters.note([three], { ...cron, declaredHost });
+  expect(counters.reports()[0]?.samples.map(({ host }) => host)).toEqual([null, 'web-1']);
 });

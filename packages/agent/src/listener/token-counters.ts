@@ -16,9 +16,10 @@ import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Log, LogFields, Random } from '@rollcall/core/ports';
 import { keepFairly } from '@rollcall/core/rotation';
+import type { Assignment } from '@rollcall/core/seal';
 import { networkOf, type TokenReport } from '@rollcall/protocol';
 import { causeOf } from '../state/files-on-disk.ts';
-import type { AcceptedToken, DisabledToken } from './acceptance.ts';
+import { type AcceptedToken, type DisabledToken, redactorOf } from './acceptance.ts';
 
 export interface SeenCaller {
   readonly atMs: number;
@@ -32,6 +33,8 @@ export interface SeenCaller {
 export interface TokenCounters {
   /** Sets the tokens to count. Discards the counters of all other secrets, including their ids. */
   hold(accepted: readonly AcceptedToken[]): void;
+  /** Sets the tokens to remove from the text that callers send. */
+  redactTokensOf(assignments: ReadonlyMap<string, Assignment>): void;
   /** Records a caller's requests, whether accepted or refused for a disabled version. */
   note(tokens: readonly (AcceptedToken | DisabledToken)[], caller: SeenCaller, count?: number): void;
   /** `room` limits the number of samples across all secrets. */
@@ -53,7 +56,17 @@ export function createTokenCounters(
   isNamed: IsNamed = ({ role }) => role !== 'current',
 ): TokenCounters {
   const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept));
+  let known: ReadonlyMap<string, Assignment> = new Map();
+  let redact: Redact | undefined;
+  const record = (counter: Counter, version: number, caller: SeenCaller, count: number) => {
+    redact ??= redactorOf(known);
+    remember(counter, version, withoutTokens(caller, redact), count);
+  };
   return {
+    redactTokensOf(assignments) {
+      if (assignments !== known) redact = undefined;
+      known = assignments;
+    },
     hold(accepted) {
       const secrets = new Set(accepted.map(({ secret }) => secret));
       for (const secret of counters.keys()) if (!secrets.has(secret)) counters.delete(secret);
@@ -70,7 +83,7 @@ export function createTokenCounters(
       for (const token of new Set(tokens)) {
         const counter = counters.get(token.secret);
         if (token.role === 'disabled') {
-          if (counter !== undefined) remember(counter, token.version, caller, count);
+          if (counter !== undefined) record(counter, token.version, caller, count);
           continue;
         }
         const before = counter?.uses.get(token.version);
@@ -78,7 +91,7 @@ export function createTokenCounters(
         if (counter === undefined || before === undefined) continue;
         // Wrap around, because the hub rejects larger numbers. It treats any change of the count as a use.
         counter.uses.set(token.version, (before + count) % Number.MAX_SAFE_INTEGER);
-        if (isNamed(token)) remember(counter, token.version, caller, count);
+        if (isNamed(token)) record(counter, token.version, caller, count);
       }
     },
     reports(room = limits.useSamplesPerHeartbeat) {
@@ -135,6 +148,8 @@ export function continueTokenCounters(
 
 type IsNamed = (token: AcceptedToken) => boolean;
 
+type Redact = (text: string) => string;
+
 const COUNTER_BYTES = 16;
 
 type Sample = TokenReport['samples'][number];
@@ -170,6 +185,17 @@ function newCounter(id: string): Counter {
 function forgetOthers({ uses }: Counter, accepted: readonly number[]): void {
   const others = [...uses.keys()].filter((version) => !accepted.includes(version)).sort((a, b) => a - b);
   for (const version of others.slice(0, Math.max(0, uses.size - limits.countedVersions))) uses.delete(version);
+}
+
+function withoutTokens(caller: SeenCaller, redact: Redact): SeenCaller {
+  const { address, userAgent, declaredHost } = caller;
+  const isClean = declaredHost === null || redact(declaredHost) === declaredHost;
+  return {
+    ...caller,
+    address: redact(address),
+    userAgent: redact(userAgent),
+    declaredHost: isClean ? declaredHost : null,
+  };
 }
 
 function remember({ callers }: Counter, version: number, { atMs, ...seen }: SeenCaller, count: number): void {

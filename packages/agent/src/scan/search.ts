@@ -1,6 +1,6 @@
 /** Request and result of a search for copies of tokens. */
 import { limits } from '@rollcall/core/limits';
-import { spellingsOf } from '@rollcall/core/search';
+import { createRedactor } from '@rollcall/core/search';
 import type { ScanReport } from '@rollcall/protocol';
 
 export interface SearchRequest extends SearchedPlaces {
@@ -41,9 +41,7 @@ export type Search = (request: SearchRequest, signal: AbortSignal) => Promise<Se
 
 /** Redacts tokens from a path or process name and shortens it, so that it is safe to send to the hub. */
 export function describePlace(text: string, tokens: readonly SearchedToken[]): string {
-  const redacted = tokens
-    .flatMap((token) => spellingsOf(token.text))
-    .reduce((place, spelling) => place.replaceAll(spelling, '[redacted]'), text);
+  const redacted = createRedactor(tokens.map((token) => token.text))(text);
   const characters = [...redacted];
   if (characters.length <= limits.placeCharacters) return redacted;
   const half = Math.floor((limits.placeCharacters - 1) / 2);

@@ -248,6 +248,7 @@ export function createService(
   return {
     config,
     hold(assignments) {
+      counters.redactTokensOf(assignments);
       const assignment = assignments.get(secret);
       if (assignment === held.get(secret)) return;
       held = new Map(assignment === undefined ? [] : [[secret, assignment]]);

@@ -315,3 +315,12 @@ it('reports a socket that another user could replace, until the directory is fix
   await clock.advance(limits.probeAgainMs);
   expect(await heartbeat()).not.toHaveProperty('problem');
 });
+
+it('redacts tokens from callers before it truncates them', async () => {
+  start();
+  await heartbeat();
+  const [token, padding] = [tokenText(1), 'x'.repeat(limits.userAgentCharacters - 12)];
+  await requests.check(['X-Node-Token', token, 'User-Agent', padding + token, 'X-Real-IP', tokenText(2)], 'unix');
+  const samples = (await heartbeat()).usage?.samples;
+  expect(samples).toMatchObject([{ userAgent: `${padding}[redacted]`, address: '[redacted]' }]);
+});

@@ -6,6 +6,26 @@ export function spellingsOf(token: string): readonly string[] {
   return [...new Set([token, JSON.stringify(token).slice(1, -1), encodeURIComponent(token), ...base64])];
 }
 
+/** A credential that Rollcall issued. Its prefix identifies it, even where its value is unknown. */
+const ISSUED = /rc[a-z]_[\w-]{48,}/g;
+const ISSUED_CHARACTERS = 52;
+
+/** Returns a function that removes these tokens and issued credentials from a text. Call it before truncating the text. */
+export function createRedactor(tokens: readonly string[]): (text: string) => string {
+  // Longest first, because one token can contain another.
+  const spellings = tokens
+    .filter((token) => token !== '')
+    .flatMap(spellingsOf)
+    .sort((a, b) => b.length - a.length);
+  const shortest = Math.min(ISSUED_CHARACTERS, spellings.at(-1)?.length ?? ISSUED_CHARACTERS);
+  return (text) =>
+    text.length < shortest
+      ? text
+      : spellings
+          .reduce((rest, spelling) => rest.replaceAll(spelling, '[redacted]'), text)
+          .replace(ISSUED, '[redacted]');
+}
+
 /**
  * Whether `text` contains `word` between two delimiters; so `text` must begin and end with one. Parts of a longer value never
  * match. Otherwise a hostile hub could send guesses as tokens, and find out a password in a file character by character.

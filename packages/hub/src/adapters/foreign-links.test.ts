@@ -19,6 +19,7 @@ it.each([
   assertNoForeignLinks([file], owner);
 });
 
+// Skipped without root, because only root can change a file's owner.
 it.runIf(process.getuid?.() === 0).each([symlinkSync, linkSync])('gives away no file through a link (%#)', (link) => {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-links-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));

@@ -15,7 +15,7 @@ import { catchUp } from '../registry/refresh.ts';
 import { createEntry, type HostEntry } from '../registry/registry.ts';
 import type { LiveSecrets, PresentedToken } from '../secrets/live-secrets.ts';
 import { MASTER } from '../secrets/secrets.ts';
-import { type Claim, readClaim } from './claim.ts';
+import { type Claim, declaredHostOf, readClaim } from './claim.ts';
 import { type CertificateHub, isCertificateValid, type Presented, presentedCertificate } from './client-certificate.ts';
 import { areHostsLoaded, loadHosts } from './load-hosts.ts';
 
@@ -170,7 +170,7 @@ function verifyCredentials(hub: AuthHub, claim: Claim): Sender | undefined {
   if (claim.kind === 'certificate') return undefined;
   if (claim.kind === 'shared') {
     const token = verifyToken(hub, claim.token);
-    return token === undefined ? undefined : { authMethod: 'shared-token', declaredHost: claim.host, token };
+    return token && { authMethod: 'shared-token', declaredHost: declaredHostOf(hub, claim), token };
   }
   const host = claim.kind === 'derived' ? verifyDerived(hub, claim) : verifyRandom(hub, claim);
   if (host === undefined || claim.tokens.length === 0) return host;

@@ -1,6 +1,8 @@
 /** What the headers of a request claim. Nothing here is verified. */
 import { isHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import type { Registry } from '../registry/registry.ts';
+import type { LiveSecrets } from '../secrets/live-secrets.ts';
 
 /**
  * The credential of a request: a client certificate without a host token, a shared token alone, a host token derived
@@ -33,6 +35,14 @@ export function readClaim(rawHeaders: readonly string[]): Claim {
   const bearer = authorization.slice(SCHEME.length);
   if (authorization.startsWith(RANDOM)) return { kind: 'random', host, bearer, tokens };
   return host === null ? INVALID : { kind: 'derived', host, bearer, tokens };
+}
+
+/** The claimed host, or `null` if its name contains a token. A registered name always stays, because the host's rules depend on it. */
+export function declaredHostOf(
+  hub: { readonly registry: Pick<Registry, 'get'>; readonly secrets: Pick<LiveSecrets, 'redact'> },
+  { host }: Claim,
+): string | null {
+  return host !== null && (hub.registry.get(host) !== undefined || hub.secrets.redact(host) === host) ? host : null;
 }
 
 interface CredentialHeaders {

@@ -1,11 +1,12 @@
 /** Every accepted request with an old token is counted, even if it fails later. Otherwise the old token would seem unused. */
 import { quietSinceMs } from '@rollcall/core/rotation';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { createHostKey, heartbeatBody, joinNew, requestWith, type TestHost } from '../host.fixture.ts';
 import { approvePin } from '../hosts/decide-pin.ts';
 import { receiveHeartbeat } from '../hosts/heartbeat.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from '../rotation/rotation.fixture.ts';
+import { authenticateAndNote } from './note-uses.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -55,4 +56,17 @@ it('a request whose body names another host is counted', async () => {
   const body = { ...heartbeatBody(hub), host: 'agent-8' };
   expect(await codeOf(receiveHeartbeat(hub, request, async () => body))).toBe('host_mismatch');
   expect(quietForMs()).toBe(0);
+});
+
+it('records no token that a caller puts into its User-Agent or declares as its host', async () => {
+  const note = vi.spyOn(hub.callers, 'note');
+  const padding = 'x'.repeat(116);
+  const send = (host: string, userAgent: string) =>
+    authenticateAndNote(hub, requestWith(['X-Node-Token', OLD_TOKEN, 'X-Rollcall-Host', host], '::1', userAgent), '/');
+  await send(OLD_TOKEN, padding + OLD_TOKEN);
+  await send('agent-7', `cron/1 ${host.bearer()}`);
+  expect(note.mock.calls.map(([, { host, userAgent }]) => [host, userAgent])).toEqual([
+    [null, `${padding}[redacted]`],
+    ['agent-7', 'cron/1 [redacted]'],
+  ]);
 });

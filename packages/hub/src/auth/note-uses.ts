@@ -19,7 +19,7 @@ import type { LiveSecrets, PresentedToken } from '../secrets/live-secrets.ts';
 import type { RefusedCallers } from '../secrets/refused-callers.ts';
 import { MASTER } from '../secrets/secrets.ts';
 import { type AuthHub, authenticate, type Sender } from './authenticate.ts';
-import { readClaim } from './claim.ts';
+import { declaredHostOf, readClaim } from './claim.ts';
 import { noteRefusal } from './note-refusal.ts';
 
 /** An auth method has no versions, but its evidence has the same form. */
@@ -62,7 +62,8 @@ function noteRefusedUses(hub: AuthHub & RefusalRecorders, request: IncomingMessa
     noteClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
     if (!hub.secrets.disabled(found.secret).includes(found.version)) continue;
     hasDisabledToken = true;
-    const caller = { verifier: REPLICA, address, userAgent: userAgentOf(request), host: claim.host };
+    const host = declaredHostOf(hub, claim);
+    const caller = { verifier: REPLICA, address, userAgent: userAgentOf(request, hub.secrets), host };
     hub.refused.note(found.secret, found.version, { ...caller, count: 1, atMs: hub.clock.now() });
   }
   noteRefusal(hub, claim, request.socket, hasDisabledToken);
@@ -78,7 +79,7 @@ interface Recorders {
   readonly counts: Pick<Counts, 'add'>;
   readonly evidence: Pick<EvidenceRecorder, 'note' | 'of'>;
   readonly registry: Pick<Registry, 'get'>;
-  readonly secrets: Pick<LiveSecrets, 'retiring'>;
+  readonly secrets: Pick<LiveSecrets, 'retiring' | 'redact'>;
 }
 
 export function noteUses(hub: Recorders, sender: Sender, request: IncomingMessage, route: string): void {

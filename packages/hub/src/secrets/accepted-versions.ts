@@ -14,6 +14,7 @@ import {
   type SecretState,
   stayingVersion,
 } from '@rollcall/core/rotation';
+import { createRedactor } from '@rollcall/core/search';
 import {
   type BearerVerifier,
   createBearerVerifier,
@@ -59,12 +60,14 @@ export interface AcceptedVersions {
   readonly masterVersions: readonly MasterVersionRecord[];
   readonly verifyBearer: BearerVerifier;
   readonly tokens: readonly TokenSlot[];
+  /** Removes the values of all versions from a text, including those that are not accepted. */
+  readonly redact: (text: string) => string;
   /** When the next deadline passes. */
   readonly untilMs: number;
 }
 
 /** The versions that are accepted now. The result is valid until `untilMs`. */
-export function prepareAccepted(secrets: Iterable<SecretRows>, nowMs: number, trust: RefusedValues): AcceptedVersions {
+export function prepareAccepted(secrets: readonly SecretRows[], nowMs: number, trust: RefusedValues): AcceptedVersions {
   const versions = new Map<string, readonly number[]>();
   const tokens: TokenSlot[] = [];
   let masterVersions: readonly MasterVersionRecord[] = [];
@@ -86,7 +89,16 @@ export function prepareAccepted(secrets: Iterable<SecretRows>, nowMs: number, tr
     for (const endMs of endsOf(rows, trust)) if (isWindowOpen(endMs, nowMs)) untilMs = Math.min(untilMs, endMs);
   }
   const live = masterVersions.filter(({ version }) => versions.get(MASTER)?.includes(version));
-  return { versions, masterVersions, verifyBearer: createBearerVerifier(live.map(toMasterKey)), tokens, untilMs };
+  const values = secrets.flatMap((rows) => rows.versions.flatMap(({ value }) => value ?? []));
+  const redact = createRedactor(values.map((value) => decodeUtf8(value.reveal())?.trim() ?? ''));
+  return {
+    versions,
+    masterVersions,
+    verifyBearer: createBearerVerifier(live.map(toMasterKey)),
+    tokens,
+    redact,
+    untilMs,
+  };
 }
 
 /** An unknown secret has the version 0. */

@@ -53,6 +53,8 @@ export interface LiveSecrets {
   isKnownToken(presented: string): boolean;
   /** Returns the version of a shared token with this value, even if it is disabled or destroyed. */
   findToken(presented: string): VersionOf | undefined;
+  /** Removes tokens from a text that a caller has chosen. */
+  redact(text: string): string;
   stateOf(secret: string): SecretState;
   /** The accepted versions, newest first. Empty if the secret is unreadable. */
   accepts(secret: string): readonly number[];
@@ -241,6 +243,8 @@ export function createLiveSecrets(deps: {
       const found = findVersion(presented.trim());
       return found?.secret === MASTER ? undefined : found;
     },
+
+    redact: (text) => prepareNow().redact(text),
 
     stateOf: (secret) => stateOf(held.get(secret)?.rows, prepareNow().versions.get(secret) ?? NONE),
 
