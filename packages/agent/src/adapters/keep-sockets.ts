@@ -1,9 +1,9 @@
 /** Keeps configured sockets open. A socket that fails is retried and does not stop the agent. */
-import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
+import type { ErrorCode } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
 import type { SocketConfig } from '@rollcall/protocol';
 import { problemLine } from '../problem-line.ts';
-import { causeOf } from '../state/files-on-disk.ts';
+import { causeText } from '../state/files-on-disk.ts';
 
 export interface Sockets {
   /** Call this on every state change. */
@@ -35,7 +35,7 @@ export function keepSockets<Config extends SocketConfig>(
       slot.server = await serve(slot.config);
       slot.failure = undefined;
     } catch (error) {
-      const cause = isRollcallError(error) ? String(error.details['cause'] ?? error.code) : causeOf(error);
+      const cause = causeText(error);
       if (cause !== slot.failure) log.warn(...problemLine(code, { socket: slot.config.socket, cause }));
       slot.failure = cause;
       slot.opening = undefined;

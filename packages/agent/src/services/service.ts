@@ -20,7 +20,7 @@ import type { ProbeOutcome } from '../listener/probe-plan.ts';
 import { createProbes } from '../listener/probes.ts';
 import { continueTokenCounters, type SeenCaller } from '../listener/token-counters.ts';
 import { problemLine } from '../problem-line.ts';
-import { causeOf } from '../state/files-on-disk.ts';
+import { causeText } from '../state/files-on-disk.ts';
 import { createCallerAddress } from './caller-address.ts';
 import { type CheckAnswer, checkCaller } from './check-caller.ts';
 import { createLogFollower, type LogFiles, type LogFollower, type LogPosition } from './follow-log.ts';
@@ -297,8 +297,4 @@ export function createService(
       await follower?.close();
     },
   };
-}
-
-function causeText(error: unknown): string {
-  return isRollcallError(error) ? String(error.details['cause'] ?? error.code) : causeOf(error);
 }

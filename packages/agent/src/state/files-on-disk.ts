@@ -41,6 +41,11 @@ export function causeOf(error: unknown): string {
   return systemCode(error) ?? (error instanceof Error ? error.name : 'unknown');
 }
 
+/** Like `causeOf`, but prefers the cause that a `RollcallError` names. */
+export function causeText(error: unknown): string {
+  return isRollcallError(error) ? String(error.details['cause'] ?? error.code) : causeOf(error);
+}
+
 export function isDiskFull(code: string): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
