@@ -22,7 +22,12 @@ beforeEach(async () => {
   await joinNew(a, 'good');
   bad = await joinNew(a, 'bad');
   await importToken(a, ['good', 'bad']);
-  await changeVerifiers(a, 'fleet', { add: { name: 'old', url: 'https://old.example/' } }, operator);
+  await changeVerifiers(
+    a,
+    'fleet',
+    { add: { name: 'old', url: 'https://old.example/', header: 'X-Node-Token' } },
+    operator,
+  );
   b = await a.replica('b');
   await bad.heartbeat(a);
   a.tamper(`vacuum into '${a.file}.backup'`);
