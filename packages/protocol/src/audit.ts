@@ -2,7 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { auditReset, count, signedAuditCheckpoint } from './heartbeat.ts';
-import { verifierRow } from './secrets.ts';
+import { endingRow, verifierRow } from './secrets.ts';
 import {
   digest,
   digits,
@@ -146,6 +146,8 @@ export const restoreAnswer = Type.Object({
   ),
   /** Versions that end earlier than the database says. */
   deadlines: Type.Optional(Type.Array(Type.Object({ secret: name(), version: count(1), until: time() }))),
+  /** Only after accepting: secrets that need a rotation or an adoption. */
+  endings: Type.Optional(Type.Array(endingRow)),
   /** Changes that the hub repeats from the trust record. */
   lost: Type.Optional(Type.Array(lostChange)),
   /** Access that an operator had removed, and that the hub removes again. */

@@ -61,6 +61,17 @@ export type RefusedCallerRow = Static<typeof refusedCaller>;
 export const unconfirmedRow = Type.Object({ secret: name(), version: count(1), hosts: Type.Array(hostId()) });
 export type UnconfirmedRow = Static<typeof unconfirmedRow>;
 
+/** A current version that the trust record ends, although no rotation replaces it. A restore has lost that rotation. */
+export const endingRow = Type.Object({
+  secret: name(),
+  version: count(1),
+  /** `null`: the hub already rejects it. */
+  until: nullable(time()),
+  /** What the operator must do. */
+  next: Type.Enum(['adopt', 'rotate', 'rotate_after_leak']),
+});
+export type EndingRow = Static<typeof endingRow>;
+
 export const secretRow = Type.Object({
   name: name(),
   versions: Type.Array(versionRow),
@@ -72,6 +83,7 @@ export const secretRow = Type.Object({
   ahead: Type.Optional(Type.Array(hostId())),
   /** With `ahead`: whether these are more than half of the active hosts that have the secret. */
   isMajorityAhead: Type.Optional(Type.Boolean()),
+  ending: Type.Optional(endingRow),
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */

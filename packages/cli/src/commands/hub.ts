@@ -6,6 +6,7 @@ import { formatClock, formatInstant } from '@rollcall/core/wording';
 import { type HubStatusAnswer, readHubConfig, routes, shellWord } from '@rollcall/protocol';
 import { databaseOptions } from '../config-source.ts';
 import { loadHub } from '../optional-package.ts';
+import { formatEndings } from '../output/endings.ts';
 import { formatGrants } from '../output/grants.ts';
 import { formatFields, type View, wrap } from '../output/page.ts';
 import { formatReadiness } from '../output/readiness.ts';
@@ -159,7 +160,11 @@ const acceptRestore = defineVerb<DirOptions & { readonly yes?: boolean }>({
     const answer = await client.call(routes.acceptRestore);
     return {
       json: answer,
-      text: [...differences, 'The hub accepted the restored database, and revoked all unused join tokens.'],
+      text: [
+        ...differences,
+        'The hub accepted the restored database, and revoked all unused join tokens.',
+        ...formatEndings(answer.endings, context.view),
+      ],
     };
   },
 });

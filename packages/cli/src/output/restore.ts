@@ -11,8 +11,8 @@ function adviseRevoked({ secret, version, action = 'none' }: RestoreAnswer['vers
   return {
     finish: 'The hub moves its rotation to the disable phase.',
     roll_back: 'The hub rolls its rotation back.',
-    adopt: `Next, run \`rollcall secret adopt ${secret} --file tokens.json\`. If no host has that file, rotate ${secret} with --overwrite.`,
-    rotate: `Next, rotate ${secret}.`,
+    adopt: 'You must replace it after you accept.',
+    rotate: 'You must replace it after you accept.',
     disable: `Next, run \`rollcall secret disable ${secret} --version ${version}\`.`,
     none: 'The hub keeps rejecting it.',
   }[action];

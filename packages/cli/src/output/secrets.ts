@@ -3,6 +3,7 @@ import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
+import { formatEndings } from './endings.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
@@ -30,7 +31,8 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
   return [
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
-    ...formatHostsAhead(secret.name, secret, view),
+    ...(secret.ending?.next === 'rotate_after_leak' ? [] : formatHostsAhead(secret.name, secret, view)),
+    ...formatEndings(secret.ending && [secret.ending], view),
     ...formatUnconfirmed(secret.unconfirmed, view),
     ...formatReverted(secret.reverted, view),
     ...formatOutdatedFiles(secret, view),

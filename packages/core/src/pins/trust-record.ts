@@ -63,8 +63,10 @@ export interface RecordedVersion {
   readonly version: number;
   /** `destroyed` is final. `null`: it is not refused. */
   readonly refused: 'disabled' | 'destroyed' | null;
-  /** The end of `secret enable`, or the deadline after a leak. Only another `secret enable` moves it later. */
+  /** The end of `secret enable`, or the deadline after a leak. Only an operator moves it later. */
   readonly expiresAtMs?: number;
+  /** A rotation after a leak has started to replace it or a later version. Final. */
+  readonly isLeaked?: true;
   /** The deadline of a planned rotation. It does not apply by itself, because hosts cannot switch during a restore. */
   readonly plannedDeadlineMs?: number;
 }
@@ -125,12 +127,13 @@ export function recordTrust(record: TrustRecord, seen: TrustSeen): TrustRecord {
   return { ...record, ...credentials, ...grants, changes, lowestIncarnations, suspended, operatorTokens, versions };
 }
 
-/** `later`, with the refusal and the expiry of `before` if those are stricter. */
+/** `later`, with the refusal, the expiry and the leak of `before` if those are stricter. */
 export function stricterVersion(before: RecordedVersion | undefined, later: RecordedVersion): RecordedVersion {
   if (before === undefined) return later;
   const refused = before.refused === 'destroyed' ? before.refused : (later.refused ?? before.refused);
   const expiries = [before.expiresAtMs, later.expiresAtMs].filter((ms) => ms !== undefined);
-  return { ...later, refused, ...(expiries.length > 0 && { expiresAtMs: Math.min(...expiries) }) };
+  const leak = before.isLeaked && { isLeaked: before.isLeaked };
+  return { ...later, ...leak, refused, ...(expiries.length > 0 && { expiresAtMs: Math.min(...expiries) }) };
 }
 
 /** Why the record refuses a version at `nowMs`; `null` if it does not. */
@@ -198,12 +201,13 @@ export function decideRestoredHost(
   return status === 'active' ? 'suspend' : 'evict';
 }
 
-/** Accepts a disabled version again, and forgets the expiry of an earlier `secret enable`. */
+/** Accepts a disabled version again, and forgets its earlier expiry. */
 export function recordEnabled(record: TrustRecord, digest: string): TrustRecord {
   const before = record.versions.get(digest);
   if (before === undefined || before.refused === 'destroyed') return record;
-  const { secret, version } = before;
-  return { ...record, versions: new Map(record.versions).set(digest, { secret, version, refused: null }) };
+  const { secret, version, isLeaked } = before;
+  const enabled = { secret, version, refused: null, ...(isLeaked && { isLeaked }) };
+  return { ...record, versions: new Map(record.versions).set(digest, enabled) };
 }
 
 /** Accepts a suspended host again in its current incarnation. */

@@ -143,7 +143,13 @@ export {
   type RetireRequest,
 } from './retire.ts';
 export { isReverted, noteVersionUse, type SecretState, type UsedVersion, type VersionUse } from './reversion.ts';
-export { assertMayReturnTo, type RecordedPhase, recordedPhase, withoutRevoked } from './revoked-versions.ts';
+export {
+  assertMayReturnTo,
+  decideRestoredDeadline,
+  type RecordedPhase,
+  recordedPhase,
+  withoutRevoked,
+} from './revoked-versions.ts';
 export { secretKind } from './secret-kind.ts';
 export { canaryMs, isHalfOver, shortestDeadlineMs } from './shortest-deadline.ts';
 export { decideStart, type StartDecision, type StartRequest } from './start.ts';

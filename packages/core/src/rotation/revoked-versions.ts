@@ -39,3 +39,24 @@ export function recordedPhase(
   }
   return hasLostVersion || isNewRevoked ? 'done' : 'disable';
 }
+
+export interface RecordedExpiry {
+  readonly expiresAtMs: number;
+  /** Whether the trust record already rejects the version. */
+  readonly isRevoked: boolean;
+}
+
+/**
+ * The deadline of a new rotation whose old version has a recorded expiry. The two must agree, or the hub would reject the
+ * version before the deadline that it shows. `chosenMs`: the deadline that the operator gave, if any. After a leak, it
+ * replaces the expiry, but never brings a rejected version back.
+ */
+export function decideRestoredDeadline(
+  { reason, terms }: Pick<Rotation, 'reason' | 'terms'>,
+  chosenMs: number | null,
+  { expiresAtMs, isRevoked }: RecordedExpiry,
+  nowMs: number,
+): number | null {
+  if (reason === 'rehearsal' || (reason === 'leak' && chosenMs !== null && !isRevoked)) return terms.deadlineMs;
+  return Math.min(terms.deadlineMs ?? Number.POSITIVE_INFINITY, Math.max(expiresAtMs, nowMs));
+}

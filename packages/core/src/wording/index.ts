@@ -1,6 +1,7 @@
 /** Text that the command line and the dashboard share. It runs in browsers, so it must not need Node. */
 export { formatAge, formatClock, formatInstant, formatSkew, formatSpan } from './age.ts';
 export { describeOutcome } from './audit-outcome.ts';
+export { describeEnding } from './ending.ts';
 export { explanations } from './explanations.ts';
 export { countOf, fingerprintStart } from './phrases.ts';
 export { printable } from './printable.ts';

@@ -21,6 +21,7 @@ import { findRepairs } from '../registry/recorded-credentials.ts';
 import { refresh } from '../registry/refresh.ts';
 import { readVersions } from '../registry/trust-seen.ts';
 import { skipLostIncarnations } from '../registry/unused-incarnation.ts';
+import { listEndings } from '../rotation/lost-rotations.ts';
 import {
   actionForRevoked,
   listLostDeadlines,
@@ -140,7 +141,7 @@ export async function acceptRestore(hub: Hub, actor: Actor): Promise<RestoreAnsw
   await refresh(hub);
   hub.trust.assertConfirmed();
   hub.nudgeRotation();
-  return differences;
+  return { ...differences, endings: await listEndings(hub) };
 }
 
 /** Does not verify the rows, because a corrupt one must not block a restore. */

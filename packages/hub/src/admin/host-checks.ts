@@ -1,6 +1,7 @@
 /** Hosts that need an operator. These are not self-checks, because a host must not affect the hub's health. */
 import { limits } from '@rollcall/core/limits';
-import { describeReverted, describeUnconfirmed } from '@rollcall/core/wording';
+import { describeEnding, describeReverted, describeUnconfirmed } from '@rollcall/core/wording';
+import type { EndingRow } from '@rollcall/protocol';
 import { hasOverdueRenewal } from '../hosts/overdue-renewal.ts';
 import { isDiskCopied, recoveryOf } from '../hosts/show-host.ts';
 import { listNames } from '../http/list-names.ts';
@@ -8,6 +9,7 @@ import type { HubData, HubMemory } from '../hub.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
 import { inSlices } from '../registry/in-slices.ts';
 import { isMajorityAhead, listHostsAhead } from '../rotation/hosts-ahead.ts';
+import { listEndings } from '../rotation/lost-rotations.ts';
 import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 import { listUnconfirmedAfterRotation } from '../rotation/unconfirmed-hosts.ts';
 
@@ -32,7 +34,10 @@ export async function checkHosts(hub: HubData & HubMemory) {
   const check = (name: string, hosts: readonly string[], fact: string, next = 'See `rollcall pin show HOST`.') =>
     hosts.length === 0 ? [] : [{ name, ok: false, detail: `${fact} ${listNames(hosts)}. ${next}` }];
   const askAgent = 'Run `rollcall agent status` there to see the cause.';
-  const ahead = await listHostsAhead(hub);
+  const endings = await listEndings(hub);
+  const ahead = new Map(await listHostsAhead(hub));
+  // `hosts_ahead` would advise an adoption that the hub refuses.
+  for (const { secret, next } of endings) if (next === 'rotate_after_leak') ahead.delete(secret);
   const adoptable: string[] = [];
   for (const secret of ahead.keys()) if (await isMajorityAhead(hub, secret)) adoptable.push(secret);
   const next =
@@ -43,15 +48,23 @@ export async function checkHosts(hub: HubData & HubMemory) {
     ...check(
       'hosts_ahead',
       [...new Set([...ahead.values()].flat())],
-      `These hosts report newer versions of ${listNames([...ahead.keys()])} than the hub knows:`,
+      `These hosts report newer assignments of ${listNames([...ahead.keys()])} than the hub knows:`,
       next,
     ),
+    ...checkEndings(endings),
     ...check('recoveries', waiting, 'These hosts wait for approval to recover:'),
     ...check('copied_disks', copied, 'The disks of these hosts were copied or restored:'),
     ...check('host_certificates', overdue, 'Certificate renewal is overdue on', askAgent),
     ...(await checkReverted(hub, reverted)),
     ...(await checkUnconfirmed(hub)),
   ];
+}
+
+function checkEndings([first, ...others]: readonly EndingRow[]) {
+  if (first === undefined) return [];
+  const names = listNames(others.map(({ secret }) => secret));
+  const more = others.length === 0 ? '' : ` Also see \`rollcall secret show NAME\` for ${names}.`;
+  return [{ name: 'lost_rotation', ok: false, detail: describeEnding(first) + more }];
 }
 
 async function checkUnconfirmed(hub: HubData & HubMemory) {

@@ -7,6 +7,7 @@ import {
   endOfVersion,
   isBeforeDisable,
   isEnabled,
+  isLeaked,
   isWindowOpen,
   type Rotation,
   secretKind,
@@ -75,7 +76,8 @@ export async function readVersions({ db, vault }: Deps, nowMs: number): Promise<
     for (const stored of versions) {
       const { version, digest } = stored;
       const refused = whyRefused(stored, rotation, nowMs);
-      found.push({ secret, version, refused, ...deadlineOf(stored, rotation), digest: encodeHex(digest) });
+      const leak = rotation !== undefined && isLeaked(version, [rotation]) && ({ isLeaked: true } as const);
+      found.push({ secret, version, refused, ...leak, ...deadlineOf(stored, rotation), digest: encodeHex(digest) });
     }
   }
   const authorities = await awaitOrUnreadable(listAuthorities(db, vault));

@@ -33,6 +33,7 @@ import {
 import { readSecret } from './create-secret.ts';
 import { propagate } from './disabled-versions.ts';
 import { fileDigestOf, isHolder, reportsAhead, reserveLostNumbers } from './hosts-ahead.ts';
+import { throwWithEnding } from './lost-rotations.ts';
 import { showSecret } from './show-secret.ts';
 import { supersede } from './step-rehearsal.ts';
 import { endVersions } from './token-kind.ts';
@@ -88,7 +89,7 @@ export async function adoptTokens(
     // A host stays ahead until it gets a new revision, even if its versions do not change.
     await propagate(hub, tx, secret, { always: true });
     return decided;
-  });
+  }).catch((error: unknown) => throwWithEnding(hub, secret, error));
   await refresh(hub);
   return { ...(await showSecret(hub, hub.db, secret)), confirmations };
 }

@@ -36,6 +36,7 @@ import {
 } from '../secrets/secrets.ts';
 import { readSecret } from './create-secret.ts';
 import { type IssueOptions, issueAssignments } from './issue-assignments.ts';
+import { throwWithEnding } from './lost-rotations.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { showSecret } from './show-secret.ts';
 import { assignableHostsOf } from './token-kind.ts';
@@ -53,15 +54,17 @@ export async function enableVersion(
     const untilMs = decideEnable(versions, await listRotationsOf(tx, hub.vault, secret), request, hub.clock.now());
     const version = withNumber(versions, request.version);
     const digest = encodeHex(version.digest);
-    // A restored database may still contain a version that has since been destroyed.
-    if (version.value === undefined || hub.trust.record.versions.get(digest)?.refused === 'destroyed')
+    // A restored database may still contain a version that has since leaked or been destroyed.
+    const recorded = hub.trust.record.versions.get(digest);
+    if (recorded?.isLeaked) throw new RollcallError('version_leaked', { version: version.version });
+    if (version.value === undefined || recorded?.refused === 'destroyed')
       throw new RollcallError('version_destroyed', { version: version.version });
     await writeVersion(tx, hub.vault, { ...version, enabledUntilMs: untilMs });
     await hub.clock.save(tx);
     await record(hub, tx, actor, 'version.enabled', version, { until: toTime(untilMs) });
     await propagate(hub, tx, secret, { enables: version.version });
     await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest });
-  });
+  }).catch((error: unknown) => throwWithEnding(hub, secret, error));
   await refresh(hub);
   return showSecret(hub, hub.db, secret);
 }

@@ -6,6 +6,7 @@ import { deriveHostKey, tokenFileDigest } from '@rollcall/core/keys';
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import { beforeEach, expect, it } from 'vitest';
 import { acceptRestore } from '../admin/accept-restore.ts';
+import { checkHosts } from '../admin/host-checks.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
 import { certify, newRequest, proofBody } from '../hosts/certificate.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
@@ -16,6 +17,7 @@ import { enableVersion } from './disabled-versions.ts';
 import type { StartInput } from './kind.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from './rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
+import { markLeaked, showSecret } from './show-secret.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -75,8 +77,8 @@ async function expectEndIn(ms: number): Promise<void> {
   expect(await probeHub(hub, OLD_TOKEN)).toBe('refused');
 }
 
-/** The host confirms a file with the versions 1 and 2, and the operator adopts it. */
-async function adopt(token: string, send = 2): Promise<string> {
+/** The host confirms a file with the versions 1 and 2. */
+async function confirm(token: string, send: number) {
   const accept = [
     { version: 2, token },
     { version: 1, token: OLD_TOKEN },
@@ -91,7 +93,11 @@ async function adopt(token: string, send = 2): Promise<string> {
   const issued = await certify(hub, proofBody(hub, host, newRequest().csr, { use: 'client' }));
   const certificate = new X509Certificate(Buffer.from(issued.certificate[0] ?? '', 'base64url'));
   await host.heartbeat(hub, { certificate, body: { tokenFiles } });
-  return codeOf(adoptTokens(hub, 'fleet', { send, accept }, operator));
+  return { send, accept };
+}
+
+async function adopt(token: string, send = 2): Promise<string> {
+  return codeOf(adoptTokens(hub, 'fleet', await confirm(token, send), operator));
 }
 
 async function loseRotationAndEnable(): Promise<string> {
@@ -200,3 +206,94 @@ it.each(['ahead', 'silent'])(
     expect([await codeOf(start()), await codeOf(start({ overwrite: true }))]).toEqual(['hosts_ahead', 'done']);
   },
 );
+
+const leak = (ms = HOUR_MS) => start({ reason: 'leak', deadlineMs: hub.clock.now() + ms });
+const naming = (command: string) => expect.stringContaining(`rollcall ${command}`);
+
+it.each([0, HOUR_MS])('names the rotation after a leak as the only next step, %i ms after losing it', async (ms) => {
+  backUp();
+  await leak();
+  await restore();
+  await pass(ms);
+  const ending = { secret: 'fleet', version: 1, next: 'rotate_after_leak' };
+  expect((await acceptRestore(hub, operator)).endings).toMatchObject([ending]);
+  const hint = naming('rotation start fleet --reason leak');
+  expect(await checkHosts(hub)).toContainEqual({ name: 'lost_rotation', ok: false, detail: hint });
+  expect(await showSecret(hub, hub.db, 'fleet')).toMatchObject({ ending });
+  const file = { send: 1, accept: [{ version: 1, token: OLD_TOKEN }] };
+  for (const act of [start, () => enable(HOUR_MS), () => adoptTokens(hub, 'fleet', file, operator)])
+    await expect(act()).rejects.toMatchObject({ details: { hint } });
+  await leak();
+  // An agent retries without a token that the hub rejects.
+  await host.heartbeat(hub, { tokens: [] });
+  await runUntil('done');
+  await heartbeats();
+  expect([await checkHosts(hub), accepted()]).toEqual([[], [2]]);
+});
+
+it.each([
+  [1, 'rotation start fleet --reason leak'],
+  [2, 'secret adopt fleet'],
+])('advises a host that is ahead and sends version %i: %s', async (send, command) => {
+  backUp();
+  await leak();
+  await heartbeats();
+  const token = newToken();
+  await restore();
+  await acceptRestore(hub, operator);
+  await confirm(token, send);
+  const checks = await checkHosts(hub);
+  expect(checks).toContainEqual({ name: 'lost_rotation', ok: false, detail: naming(command) });
+  expect(checks.filter(({ detail }) => detail.includes('secret adopt')).length > 0).toBe(send === 2);
+});
+
+it.each([
+  ['a later deadline', 0, { reason: 'leak', deadlineMs: 3 * HOUR_MS }, 3 * HOUR_MS],
+  ['an earlier deadline', 0, { reason: 'leak', deadlineMs: HOUR_MS / 2 }, HOUR_MS / 2],
+  ['no deadline', 0, { overwrite: true, deadlineMs: null }, HOUR_MS],
+  ['a deadline after the lost one has passed', HOUR_MS, { reason: 'leak', deadlineMs: HOUR_MS }, 0],
+] as const)('ends a leaked version when the repeated rotation says so: %s', async (_name, waitMs, input, endsInMs) => {
+  backUp();
+  await leak();
+  await restore();
+  await acceptRestore(hub, operator);
+  await pass(waitMs);
+  const nowMs = hub.clock.now();
+  const { terms } = await start({ ...input, deadlineMs: input.deadlineMs && nowMs + input.deadlineMs });
+  expect(terms.deadlineMs).toBe(nowMs + endsInMs);
+  if (endsInMs === 0) return expect(await probeHub(hub, OLD_TOKEN)).toBe('refused');
+  // The record keeps the new deadline too.
+  await restore();
+  await expectEndIn(endsInMs);
+});
+
+it('gives a repeated rotation of the master key the lost deadline instead of the default', async () => {
+  backUp();
+  const deadlineMs = hub.clock.now() + HOUR_MS;
+  await start({ secret: 'master', exclude: [], reason: 'leak', deadlineMs });
+  await restore();
+  expect((await acceptRestore(hub, operator)).endings).toMatchObject([{ secret: 'master', next: 'rotate_after_leak' }]);
+  expect((await start({ secret: 'master', exclude: [], reason: 'leak' })).terms.deadlineMs).toBe(deadlineMs);
+});
+
+it.each([0, HOUR_MS])('does not enable a leaked version that was adopted after %i ms', async (ms) => {
+  backUp();
+  await leak();
+  await heartbeats();
+  const token = newToken();
+  await restore();
+  await pass(ms);
+  await acceptRestore(hub, operator);
+  expect([await adopt(token), await codeOf(enable(24 * HOUR_MS))]).toEqual(['done', 'version_leaked']);
+  const caller = {
+    version: 1,
+    verifier: 'web-1',
+    address: '',
+    userAgent: '',
+    host: null,
+    count: 1,
+    since: '',
+    lastAt: '',
+  };
+  expect(await markLeaked(hub, hub.db, 'fleet', [caller])).toMatchObject([{ isLeaked: true }]);
+});

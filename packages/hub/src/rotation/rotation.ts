@@ -21,6 +21,7 @@ import { type Actor, hubActor } from '../audit/audit.ts';
 import type { Fence } from '../database/replicas.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
+import { toTimeOrNull } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp, refresh } from '../registry/refresh.ts';
 import { findRotation, findRunning, listRunning } from '../secrets/rotations.ts';
@@ -30,6 +31,7 @@ import { describeAhead, listHostsAhead, reserveLostNumbers } from './hosts-ahead
 import { issueAssignments } from './issue-assignments.ts';
 import type { ObservedRotation, RotationKind, StartInput } from './kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
+import { alignDeadline, assertNoLostLeak } from './lost-rotations.ts';
 import { stepRehearsal } from './step-rehearsal.ts';
 import { readRotation } from './view.ts';
 import type { TokenView } from './view-token.ts';
@@ -55,9 +57,13 @@ export async function storeStart(hub: Hub, tx: Tx, input: StartInput, actor: Act
     throw new RollcallError('trust_record_unwritable', { system: writeFailure });
   }
   const latest = (await findRotation(tx, hub.vault, input.secret)) ?? null;
-  const { rotation, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
+  await assertNoLostLeak(hub, input);
+  const { rotation: begun, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
+  const rotation = await alignDeadline(hub, tx, begun, input.deadlineMs);
+  const { deadlineMs } = rotation.terms;
+  const moved = deadlineMs !== begun.terms.deadlineMs && { recordedDeadline: toTimeOrNull(deadlineMs) };
   await hub.clock.save(tx);
-  const audited = { reason: rotation.reason, excluded: rotation.excluded, ...details };
+  const audited = { reason: rotation.reason, excluded: rotation.excluded, ...details, ...moved };
   await recordRotation(hub, tx, rotation, actor, 'rotation.started', audited);
   return { ...rotation, supersedes };
 }

@@ -19,6 +19,7 @@ import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { findRotation, listRotationsOf } from '../secrets/rotations.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../secrets/secrets.ts';
 import { type AheadHub, showHostsAhead } from './hosts-ahead.ts';
+import { findEnding, findRecorded } from './lost-rotations.ts';
 import { showOutdatedFiles } from './outdated-files.ts';
 import { type RevertedHub, showReverted } from './show-reverted.ts';
 import { showUnconfirmed } from './unconfirmed-hosts.ts';
@@ -27,7 +28,12 @@ type SecretHub = RevertedHub & AheadHub & Pick<Hub, 'clock' | 'trust' | 'recentC
 
 /** Includes reverted hosts, and the accepted and refused callers of a shared token. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
-  const row = { ...(await showVersions(hub, db, name)), ...(await showReverted(hub, db, name)) };
+  const ending = await findEnding(hub, name);
+  const row = {
+    ...(await showVersions(hub, db, name)),
+    ...(await showReverted(hub, db, name)),
+    ...(ending && { ending }),
+  };
   if (!secretKind(name).keepsDisabledVersions) return row;
   const recent = await hub.recentCallers.of(db, name);
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
@@ -42,14 +48,15 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
 }
 
 export async function markLeaked(
-  { vault }: Pick<Hub, 'vault'>,
+  hub: Pick<Hub, 'vault' | 'secrets' | 'trust'>,
   db: Db,
   secret: string,
   callers: RefusedCallerRow[],
 ): Promise<RefusedCallerRow[]> {
-  const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, vault, secret));
+  const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, hub.vault, secret));
   if (rotations === 'unreadable') return callers;
-  return callers.map((caller) => (isLeaked(caller.version, rotations) ? { ...caller, isLeaked: true } : caller));
+  const hasLeaked = (version: number) => isLeaked(version, rotations) || findRecorded(hub, secret, version)?.isLeaked;
+  return callers.map((caller) => (hasLeaked(caller.version) ? { ...caller, isLeaked: true } : caller));
 }
 
 export function toRefusedCallers(
