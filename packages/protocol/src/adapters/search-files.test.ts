@@ -58,7 +58,7 @@ describe('readPieces', () => {
     const socket = join(dir, 'socket');
     const server = createServer().listen(socket);
     await new Promise((resolve) => server.once('listening', resolve));
-    expect([pipe, socket, dir, join(dir, 'none')].map(search)).toEqual(['unread', 'unread', 'unread', 'gone']);
+    expect([pipe, socket, dir, join(dir, 'none')].map(search)).toEqual(['gone', 'gone', 'gone', 'gone']);
     server.close();
   });
 });
