@@ -59,7 +59,8 @@ async function advance(hub: Hub, secret: string): Promise<unknown> {
     const { phase } = rotation;
     const ahead = blockers.filter(({ code }) => code === 'host_ahead').map(({ who }) => who);
     if (ahead.length === 0) throw error;
-    if (phase === 'switch') return rotations.rollBack(hub, secret, 'hosts are ahead', operator, { overwrite: true });
+    if (phase === 'accept' || phase === 'switch')
+      return rotations.rollBack(hub, secret, 'hosts are ahead', operator, { overwrite: true });
     if (phase !== 'withdrawing' && phase !== 'disable') throw error;
     return rotations.exclude(hub, secret, { exclude: ahead, reason: 'hosts are ahead' }, operator);
   }
