@@ -42,8 +42,33 @@ export function isAheadOfRotation(
   running: Rotation | null,
 ): boolean {
   const ahead = reportsAhead(hub, entry).find((report) => report.secret === secret);
-  if (ahead === undefined) return false;
-  return running === null || ahead.file?.version !== running.to || ahead.file.alsoAccepts?.version !== running.from;
+  return ahead !== undefined && (running === null || !hasOnlySwitched(ahead, running));
+}
+
+function hasOnlySwitched({ file }: AheadReport, { from, to }: Rotation): boolean {
+  return file?.version === to && file.alsoAccepts?.version === from;
+}
+
+/**
+ * The revision of a host whose switch was lost, if a restore has moved the rotation back to accept. That revision accepts
+ * both versions too, so its probes and reloads count. The host never returns to the revision that the hub knows.
+ */
+export function lostSwitchOf(
+  hub: Pick<Hub, 'reports' | 'secrets'>,
+  entry: HostTrust,
+  rotation: Rotation | null,
+): number | undefined {
+  if (rotation?.phase !== 'accept') return undefined;
+  const report = hub.reports.of(entry.id, entry.incarnation);
+  if (report.ahead === undefined) return undefined;
+  const ahead = reportsAhead(hub, entry).find(({ secret }) => secret === rotation.secret);
+  if (ahead === undefined || !hasOnlySwitched(ahead, rotation)) return undefined;
+  // The master key is enough to claim that a host is ahead. So the host's own report must show the new token in a file.
+  const isConfirmed = report.tokenFiles.some(
+    ({ secret, holds, reloadedRevision }) =>
+      secret === rotation.secret && holds === rotation.to && reloadedRevision === ahead.revision,
+  );
+  return isConfirmed ? ahead.revision : undefined;
 }
 
 /** The sorted hosts by secret. */

@@ -21,13 +21,12 @@ import type { Db } from '../database/schema.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
 import type { AssignmentEntry } from '../registry/assignment-entries.ts';
 import type { HostEntry } from '../registry/registry.ts';
-import type { AssignmentRecord } from '../secrets/assignments.ts';
 import { type DismissedCopy, listDismissed, withoutDismissed } from '../secrets/dismissed-copies.ts';
 import { REPLICA } from '../secrets/evidence.ts';
 import type { ReportedService, TokenFileReport } from '../secrets/host-reports.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { listVerifiers } from '../secrets/verifiers.ts';
-import { isAheadOfRotation } from './hosts-ahead.ts';
+import { isAheadOfRotation, lostSwitchOf } from './hosts-ahead.ts';
 import { observeRegistry, refusalOf } from './observe-registry.ts';
 import { probedPhaseOf, probedRevisionOf, probeOf, probeOfReplica } from './probe-results.ts';
 
@@ -53,7 +52,9 @@ export async function observeParticipants(
   const behind = rotation === null ? [] : hub.callers.behind(secret, retiringVersion(rotation));
   const callersBehind = new Set(behind.map(callerKey));
   await observeRegistry(hub, db, null, [], (host, entry) => {
-    const row = { host, entry, dismissed, held: entry.assignments.find((assignment) => assignment.secret === secret) };
+    const held = entry.assignments.find((assignment) => assignment.secret === secret);
+    const revision = lostSwitchOf(hub, entry, rotation) ?? held?.wanted?.revision;
+    const row = { host, entry, dismissed, held, revision };
     const isParticipant = participants.has(host.id) || participants.has(ANY_HOST);
     if (!isParticipant && !mayStillSend(row)) return;
     const participant = toParticipant(hub, secret, rotation, row);
@@ -65,7 +66,7 @@ export async function observeParticipants(
     for (const service of hub.reports.of(host.id, entry.incarnation).services) {
       if (service.secret !== secret) continue;
       const isCloned = hasActiveClone(hub, entry);
-      visit(toService(hub, participant, { ...service, callersBehind, isCloned }, rotation, row.held?.wanted));
+      visit(toService(hub, participant, { ...service, callersBehind, isCloned }, rotation, revision));
     }
   });
   for (const participant of participants) {
@@ -81,6 +82,8 @@ interface Row {
   readonly entry: HostEntry;
   /** `undefined`: the host never had this token. */
   readonly held: AssignmentEntry | undefined;
+  /** The revision whose probes and reloads count. */
+  readonly revision: number | undefined;
   /** Copies of the token that an operator has dismissed, on all hosts. */
   readonly dismissed: readonly DismissedCopy[];
 }
@@ -89,7 +92,7 @@ function toParticipant(
   hub: HubData & HubMemory,
   secret: string,
   rotation: Rotation | null,
-  { host, entry, held, dismissed }: Row,
+  { host, entry, held, revision, dismissed }: Row,
 ): Participant {
   const assignment = held?.wanted;
   // A host with a damaged row may have a listener, so the phase does not end before the hub has probed it.
@@ -118,7 +121,7 @@ function toParticipant(
     refusal: refusalOf(hub.reports, entry, assignment),
     unreadable: isDamaged(held) ? [...new Set([...host.unreadable, 'assignment' as const])] : host.unreadable,
     probedBy: isReachable ? 'hub' : 'itself',
-    probe: assignment === undefined ? null : probeOf(hub, report, assignment, isReachable),
+    probe: assignment === undefined ? null : probeOf(hub, report, assignment, isReachable, revision),
     probeError:
       isReachable && assignment !== undefined
         ? hub.probes.problemOf(secret, host.id, probedRevisionOf(assignment))
@@ -130,7 +133,7 @@ function toParticipant(
     tokenFiles: isKnown
       ? report.tokenFiles
           .filter((tokenFile) => tokenFile.secret === secret)
-          .map((tokenFile) => toTokenFile(tokenFile, assignment, running))
+          .map((tokenFile) => toTokenFile(tokenFile, revision, running))
       : null,
     scan: scan === undefined ? null : withoutDismissed(scan, host.id, secret, dismissed),
   };
@@ -149,7 +152,7 @@ function toService(
   host: Participant,
   service: ReportedService & { readonly callersBehind: ReadonlySet<string>; readonly isCloned: boolean },
   rotation: Rotation | null,
-  assignment: AssignmentRecord | undefined,
+  revision: number | undefined,
 ): Participant {
   const { name, secret, probe, problem, reportsUsage, isGone, isCloned, callersBehind } = service;
   const id = serviceId(host.id, name);
@@ -165,7 +168,7 @@ function toService(
     isCloned,
     sends: false,
     probedBy: 'itself',
-    probe: probe !== null && probe.revision === assignment?.revision ? probe : null,
+    probe: probe !== null && probe.revision === revision ? probe : null,
     probeError: undefined,
     ...(problem === null ? {} : { problem }),
     reportsUsage,
@@ -197,14 +200,14 @@ function toReleased(participant: Participant): Participant {
 
 function toTokenFile(
   { name, problem, holds, reloadedRevision }: TokenFileReport,
-  assignment: AssignmentRecord | undefined,
+  revision: number | undefined,
   running: Rotation | null,
 ): TokenFileState {
   return {
     name,
     problem,
     isCurrent: running === null || holds === stayingVersion(running),
-    isReloaded: assignment !== undefined && reloadedRevision === assignment.revision,
+    isReloaded: reloadedRevision === revision,
   };
 }
 

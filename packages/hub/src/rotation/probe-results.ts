@@ -20,10 +20,11 @@ export function probeOf(
   report: HostReport,
   assignment: AssignmentRecord,
   isReachable: boolean,
+  revision = assignment.revision,
 ): Participant['probe'] {
   if (isReachable) return hub.probes.find(assignment.secret, assignment.host, probedRevisionOf(assignment));
   const reported = report.probes[assignment.secret];
-  return reported?.revision === assignment.revision ? reported : null;
+  return reported?.revision === revision ? reported : null;
 }
 
 /**

@@ -12,6 +12,7 @@ import { REPLICA } from '../secrets/evidence.ts';
 import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { listVersions } from '../secrets/secrets.ts';
 import { listVerifiers } from '../secrets/verifiers.ts';
+import { lostSwitchOf } from './hosts-ahead.ts';
 import { probedPhaseOf, probedRevisionOf, probeOfReplica } from './probe-results.ts';
 
 /** Phases that end only after probes have passed. */
@@ -111,15 +112,18 @@ async function urlTargets(hub: Hub, rotation: Rotation): Promise<Target[]> {
   }));
 }
 
-async function hostTargets(hub: Hub, { secret }: Rotation): Promise<Target[]> {
+async function hostTargets(hub: Hub, rotation: Rotation): Promise<Target[]> {
+  const { secret } = rotation;
   const participants = new Set(await listParticipants(hub.db, hub.vault, secret));
   const targets: Target[] = [];
-  await hub.registry.visitAll(hub.db, ({ id, status, reachableAt, assignments }) => {
+  await hub.registry.visitAll(hub.db, (entry) => {
+    const { id, status, reachableAt, assignments } = entry;
     const isParticipant = participants.has(id) || participants.has(ANY_HOST);
     if (!isParticipant || status !== 'active' || reachableAt === null) return;
     const assignment = assignments.find((candidate) => candidate.secret === secret)?.wanted;
+    if (assignment === undefined) return;
     // Until the host has proven this revision, its listener may still be on the previous one.
-    if (assignment === undefined || assignment.ackedRevision !== assignment.revision) return;
+    if (assignment.ackedRevision !== assignment.revision && lostSwitchOf(hub, entry, rotation) === undefined) return;
     const target = { host: id, address: reachableAt };
     targets.push({ participant: id, state: probedRevisionOf(assignment), ask: (token) => hub.ask.host(target, token) });
   });
