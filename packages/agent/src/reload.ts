@@ -34,7 +34,7 @@ export function createReload(
       return { changed: [...changed], needRestart: [...needRestart] };
     } catch (error) {
       const problems = isRollcallError(error) ? error.details['problems'] : undefined;
-      log.error('the agent keeps its current configuration; fix the file and reload again', {
+      log.error('the agent cannot load the file and keeps its configuration; fix the file and reload', {
         code: isRollcallError(error) ? error.code : 'internal',
         ...(Array.isArray(problems) ? { problems: problems as readonly string[] } : {}),
       });

@@ -22,7 +22,7 @@ export const agentRows = {
   join_token_other_host: [409, 2, 'The join token is for other hosts.', 'If this machine is registered under a different name, pass it with --host ID.'],
   join_token_used: [409, 1, 'This join token has already been used. The agent keeps the identity from that join.', 'Remove the token from the configuration.'],
   commands_refused: [502, 1, 'The host\'s listener rejects commands from this hub.', 'The host may not have its keys yet. See `rollcall agent status` there.', 'retry'],
-  hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and its load.', 'retry'],
+  hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and the load on the hub.', 'retry'],
   hub_failed: [502, 1, 'The hub reported a failure of its own, such as a full disk.', 'The problem is on the hub, not on this host. Run `rollcall hub status` on the hub\'s machine, and read the hub\'s log.', 'retry'],
   pin_missing: [409, 3, 'The hub has no pinned key for this host, so it cannot deliver anything.', 'On the hub, run `rollcall host rejoin HOST`, or see `rollcall pin accept-first-use --help`.'],
   pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. If you reinstalled or restored this host, or reset its key, approve the key there. Otherwise a copy of its disk may have replaced the pin: evict the host and rotate its shared tokens.'],

@@ -80,7 +80,7 @@ function formatRecovered({ checkpointAt, unusedCheckpoint: unused, recovered }: 
 function listLosses({ lost, lostAuditRecords }: Restored): string[] {
   const losses = lostAuditRecords === 0 ? [] : [`The audit log is missing ${countOf(lostAuditRecords, 'record')}.`];
   const advice =
-    'Hosts that joined since must join again. Their old disks then have valid tokens again, until you rotate the master key. Check `rollcall auth-method list`.';
+    'Hosts that joined since the backup must join again with a join token. Check `rollcall auth-method list`.';
   if (lost === null) {
     return [
       ...losses,

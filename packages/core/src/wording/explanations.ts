@@ -116,7 +116,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
 
   bundle_outdated: [
     'The host has not reported the current trust bundle.',
-    `${wait} Give a host without an agent the output of \`rollcall authority bundle\`, then exclude it.`,
+    `${wait} Give a host without an agent the output of \`rollcall authority bundle\`, then exclude that host.`,
   ],
   certificate_files_outdated: [
     'A program on the host has not loaded its new certificate or trust bundle.',

@@ -61,7 +61,7 @@ export function createReload<Options extends LiveOptions>(
       running = { ...running, ...liveOf(next) };
       log.info('configuration reloaded', { ...changes });
     } catch (error) {
-      log.error('the hub keeps its current configuration; fix the file and reload again', describe(error));
+      log.error('the hub cannot load the file and keeps its configuration; fix the file and reload', describe(error));
     }
   };
   return () => {
