@@ -16,6 +16,7 @@ import { isOwnCertificate, judgeSender } from '../auth/strongest-credential.ts';
 import { findDatabaseFailure } from '../database/failures.ts';
 import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
+import { MASTER } from '../secrets/secrets.ts';
 import { dueDeliveries } from './due-deliveries.ts';
 import { followInstance } from './follow-instance.ts';
 import { recordInventory } from './inventory.ts';
@@ -56,9 +57,7 @@ export async function receiveHeartbeat(
     isFollowed && body.leaseHolder !== undefined
       ? (hub.leases.renew(id, body.leaseHolder, time.monotonicMs) ?? (await hub.leases.acquire(id, body.leaseHolder)))
       : undefined;
-  // A host without a valid token must recover, which an operator can restrict. A certificate must not bypass that.
-  const hasToken = sender.version !== null || sender.hostToken !== null;
-  const deliveries = hasToken ? await deliveriesIfReadable(hub, heartbeat) : [];
+  const deliveries = mayGetDeliveries(hub, heartbeat) ? await deliveriesIfReadable(hub, heartbeat) : [];
   const certify = sender.authMethod !== 'mtls' && pin.state === 'pinned' && mayUseMtls(hub, sender.entry);
   const scan = hub.scans.due(sender.entry);
   const needsTurn = isFollowed && hub.restartTurns.concerns(sender.entry, body);
@@ -79,6 +78,15 @@ export async function receiveHeartbeat(
     bundle: body.bundle,
     audit: answerAudit(hub, id, request.headers[AUDIT_HEADER]),
   });
+}
+
+/**
+ * A host without a valid derived token must recover, which an operator can restrict. Certificates and random tokens
+ * outlive rotations and must not bypass that. So a random token only fetches the first derived token of a new pin.
+ */
+function mayGetDeliveries({ secrets }: Hub, { sender: { entry, version, hostToken } }: ReceivedHeartbeat): boolean {
+  if (version !== null) return true;
+  return hostToken !== null && entry.provenVersion === null && secrets.isAccepted(MASTER, entry.proofs.grantedVersion);
 }
 
 /** Ignores an invalid header, so that it cannot cost the host its heartbeat. */

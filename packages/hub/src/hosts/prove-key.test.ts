@@ -1,17 +1,19 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { acceptRestore } from '../admin/accept-restore.ts';
 import { checkHosts } from '../admin/host-checks.ts';
-import { addExisting, attackerBearer, createHostKey, joinNew, type TestHost } from '../host.fixture.ts';
+import { addExisting, attackerBearer, createHostKey, createTestHost, joinNew, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
 import { encodeTrustRecord } from '../registry/trust-record-file.ts';
 import { retireRotation } from '../rotation/retire.ts';
 import { rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
 import { acceptFirstUse } from './accept-first-use.ts';
+import { addHost } from './add-host.ts';
 import { certify, newRequest, proofBody } from './certificate.fixture.ts';
 import { approvePin, confirmPin } from './decide-pin.ts';
 import { approveRecovery, requestKeyRotation } from './decide-recovery.ts';
 import { evictHost, removeHost } from './end-host.ts';
+import { issueHostToken } from './issue-host-token.ts';
 import { keyProofBody, prove, sendProof } from './key-proof.fixture.ts';
 import { showPin } from './show-pins.ts';
 import { suspendHost } from './suspend-host.ts';
@@ -122,6 +124,26 @@ describe('a host that missed a rotation', () => {
     expect(await attempts()).toEqual(['recovery_required', 'recovery_required', 'unauthenticated']);
     await prove(hub, host);
     expect(await attempts()).toEqual(['done', 'done', 'done']);
+  });
+
+  it.each([true, false])('gets no delivery for a random host token (used a derived token: %s)', async (hasUsed) => {
+    if (!hasUsed) {
+      await removeHost(hub, host.id, operator);
+      host = createTestHost('printer');
+      await addHost(hub, { host: host.id, token: true }, operator);
+      await approvePin(hub, host.id, host.key.public.fingerprint, operator);
+    }
+    const { token: bearer } = await issueHostToken(hub, host.id, operator);
+    const deliveries = async () => (await host.heartbeat(hub, { bearer, lost: true, body: { held: {} } })).deliveries;
+    expect(await deliveries()).toHaveLength(hasUsed ? 0 : 1);
+    await missRotation('leak');
+    expect(await deliveries()).toEqual([]);
+    expect(await codeOf(prove(hub, host))).toBe('recovery_needs_approval');
+    await approveRecovery(hub, host.id, operator);
+    await prove(hub, host);
+    expect((await host.heartbeat(hub, { body: { held: {} } })).deliveries).toHaveLength(1);
+    // A copy of the disk gains nothing from the recovery of the real host.
+    expect(await deliveries()).toEqual([]);
   });
 
   it('needs no approval after a leak if only the deadline cut it off', async () => {
