@@ -8,6 +8,7 @@ import { createHubClient, type HubConnection } from './client.ts';
 import { followKeyRotation } from './follow-key-rotation.ts';
 import { type GivenAddress, resolveHubAddress } from './hub-address.ts';
 import { authorization, type HubCredentials, readHubCredentials } from './hub-credentials.ts';
+import { wrap } from './output/page.ts';
 import { createStyle } from './output/style.ts';
 import type { Io, OutputStream } from './ports.ts';
 import type { Context, GlobalOptions } from './verb.ts';
@@ -21,13 +22,20 @@ export function createContext(io: Io, global: GlobalOptions): Context {
   const send = followKeyRotation(io, async () => (await credentials()).trust, progress);
   const hub: Context['hub'] = (where = {}) => {
     const address = resolveHubAddress({ hub: global.hub, dir: where.dir }, io.env);
-    return createHubClient({
+    const client = createHubClient({
       connection: () => connectionTo(address, credentials),
       actor: io.user,
       version: io.version,
       send,
       clock: io.clock,
     });
+    return {
+      call: async (route, options) => {
+        const answer = await client.call(route, options);
+        warnIfUnrecorded(io, answer);
+        return answer;
+      },
+    };
   };
   const nowMs = io.clock.now();
   return {
@@ -39,6 +47,14 @@ export function createContext(io: Io, global: GlobalOptions): Context {
     progress,
     confirm: (question, options) => confirm(io, question, options),
   };
+}
+
+/** Applies to every revocation, also with `--quiet` and `--json`. */
+function warnIfUnrecorded({ stderr }: Io, answer: unknown): void {
+  const { trustRecordError } = answer as { readonly trustRecordError?: string };
+  if (trustRecordError === undefined) return;
+  const warning = `Warning: the hub cannot write its trust record (${trustRecordError}). After a restart, an older database could undo this change. Check the disk, owner and mode of \`trust_record\`. The hub retries by itself.`;
+  stderr.write(`${wrap(warning, pageWidth(stderr)).join('\n')}\n`);
 }
 
 async function connectionTo(address: GivenAddress, read: () => Promise<HubCredentials>): Promise<HubConnection> {

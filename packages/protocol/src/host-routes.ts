@@ -19,6 +19,7 @@ import {
 } from './hosts.ts';
 import { ceilingsAnswer, ceilingsBody } from './inventory.ts';
 import { reclaimAnswer } from './leases.ts';
+import { revocation } from './revocation.ts';
 import { get, nothing, post, put } from './route.ts';
 
 export const hostRoutes = {
@@ -70,7 +71,7 @@ export const hostRoutes = {
     'operator',
     'Revoke a host token',
     nothing,
-    hostTokenRow,
+    revocation(hostTokenRow),
   ),
   evictHost: post(
     'operator',

@@ -9,6 +9,7 @@ import { ceilings, inventoryRow } from './inventory.ts';
 import { hostLease } from './leases.ts';
 import { nullable } from './nullable.ts';
 import { revertedRow } from './owners.ts';
+import { revocation } from './revocation.ts';
 import {
   fingerprint,
   hostId,
@@ -243,16 +244,16 @@ export const importHostsAnswer = Type.Object({
 export type ImportHostsAnswer = Static<typeof importHostsAnswer>;
 
 /** The result of changing a host's status. */
-export const hostChangeAnswer = Type.Object({
-  host: hostId(),
-  status: hostStatus,
-  incarnation: count(1),
-  /** Shared secrets that the host knows. They stay valid until they are rotated. */
-  heldSecrets: Type.Array(name()),
-  /** Until when other programs accept a listener or service certificate of the host. */
-  certificatesUntil: Type.Optional(time()),
-  /** Why the hub cannot write its trust record. Until it can, an older database undoes the change after a restart. */
-  trustRecordError: Type.Optional(word()),
-  revokedJoinTokens,
-});
+export const hostChangeAnswer = revocation(
+  Type.Object({
+    host: hostId(),
+    status: hostStatus,
+    incarnation: count(1),
+    /** Shared secrets that the host knows. They stay valid until they are rotated. */
+    heldSecrets: Type.Array(name()),
+    /** Until when other programs accept a listener or service certificate of the host. */
+    certificatesUntil: Type.Optional(time()),
+    revokedJoinTokens,
+  }),
+);
 export type HostChangeAnswer = Static<typeof hostChangeAnswer>;

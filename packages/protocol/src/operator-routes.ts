@@ -1,5 +1,6 @@
 /** The routes that manage operators. */
 import { addOperatorBody, listOperatorsAnswer, operatorToken, removedOperator } from './operators.ts';
+import { revocation } from './revocation.ts';
 import { get, nothing, post } from './route.ts';
 
 export const operatorRoutes = {
@@ -11,7 +12,7 @@ export const operatorRoutes = {
     'admin',
     'Remove an operator',
     nothing,
-    removedOperator,
+    revocation(removedOperator),
   ),
   rotateOperatorToken: post(
     'operator',
@@ -19,6 +20,6 @@ export const operatorRoutes = {
     'admin',
     'Replace an operator’s token',
     nothing,
-    operatorToken,
+    revocation(operatorToken),
   ),
 } as const;

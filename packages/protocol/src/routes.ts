@@ -48,6 +48,7 @@ import {
 import { recoveryRoutes } from './recovery.ts';
 import { rehearsalRoutes } from './rehearsals.ts';
 import { releaseRoutes } from './releases.ts';
+import { revocation } from './revocation.ts';
 import {
   advanceBody,
   deadlineBody,
@@ -153,7 +154,7 @@ export const routes = {
     'operator',
     'Allow or deny an auth method for the fleet or one host',
     decideAuthMethodBody,
-    authMethodRow,
+    revocation(authMethodRow),
   ),
   clearAuthMethod: post(
     'operator',

@@ -1,5 +1,6 @@
 /** Operator routes for secrets and their versions, merged into `routes`. */
 import { listOwnersAnswer, ownersBody } from './owners.ts';
+import { revocation } from './revocation.ts';
 import { get, nothing, post } from './route.ts';
 import {
   adoptTokensAnswer,
@@ -79,7 +80,7 @@ export const secretRoutes = {
     'operator',
     'Disable a re-enabled version',
     versionBody,
-    secretRow,
+    revocation(secretRow),
   ),
   destroyVersion: post(
     'operator',
@@ -87,7 +88,7 @@ export const secretRoutes = {
     'operator',
     'Destroy a disabled version now',
     versionBody,
-    secretRow,
+    revocation(secretRow),
   ),
   adoptTokens: post(
     'operator',

@@ -2,6 +2,7 @@
 import { Type } from 'typebox';
 import { count } from './heartbeat.ts';
 import { operatorRole } from './operators.ts';
+import { revocation } from './revocation.ts';
 import { get, nothing, post, type Route } from './route.ts';
 import { proof, sentence, shownOnce, time } from './text-kinds.ts';
 
@@ -23,7 +24,7 @@ export const signInRoutes = {
     'admin',
     'End the dashboard sessions and links of one name, or with `*` of everyone',
     Type.Object({ name: sentence(200) }),
-    ended,
+    revocation(ended),
   ),
   signInMethods: get(
     'dashboard',

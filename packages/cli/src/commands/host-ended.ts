@@ -5,12 +5,10 @@ import { type View, wrap } from '../output/page.ts';
 import { formatRevokedJoinTokens } from './host-join-token.ts';
 
 export function formatKnownSecrets(answer: HostChangeAnswer, view: View): string[] {
-  const { host, heldSecrets, certificatesUntil: until, trustRecordError } = answer;
-  const unrecorded = `Warning: the hub cannot write its trust record (${trustRecordError}). After a restart, an older database could undo this change. Check the disk, owner and mode of \`trust_record\`. The hub retries by itself.`;
+  const { host, heldSecrets, certificatesUntil: until } = answer;
   const others = heldSecrets.filter((name) => name !== 'master');
   const knowsMaster = heldSecrets.length > others.length;
   return [
-    ...(trustRecordError === undefined ? [] : wrap(unrecorded, view.width).map(view.style.warn)),
     ...formatRevokedJoinTokens(answer, view),
     ...(until === undefined
       ? []

@@ -187,8 +187,11 @@ describe('commands that cannot be undone', () => {
 
   it('evict warns if the hub cannot write its trust record', async () => {
     const evictHost = { ...answers.evictHost, trustRecordError: 'ENOSPC' };
-    const { stdout } = await transcript(['host', 'evict', 'agent-7', '--yes'], { answers: { evictHost } });
-    expect(stdout).toContain('Warning: the hub cannot write its trust record (ENOSPC).');
+    for (const flags of [[], ['--json'], ['--quiet']]) {
+      const { stderr } = await transcript(['host', 'evict', 'agent-7', '--yes', ...flags], { answers: { evictHost } });
+      expect(stderr).toContain('Warning: the hub cannot write its trust record (ENOSPC).');
+    }
+    expect((await transcript(['host', 'evict', 'agent-7', '--yes'], { answers })).stderr).not.toContain('trust record');
   });
 
   it('evict lists the secrets that the host still knows', async () => {

@@ -1,5 +1,5 @@
 /** The routes for hosts and their pins. */
-import { type HostChangeAnswer, routes } from '@rollcall/protocol';
+import { routes } from '@rollcall/protocol';
 import { acceptFirstUse, showExposure } from '../hosts/accept-first-use.ts';
 import { addHost, issueJoinToken, rejoinHost } from '../hosts/add-host.ts';
 import { changeIdentity, listIdentities } from '../hosts/assign-identity.ts';
@@ -17,11 +17,7 @@ import type { OperatorRegister } from './register-operator.ts';
 import { expectEndedHost, expectRevokedHostToken } from './revocations.ts';
 
 export function registerHostRoutes(on: OperatorRegister, hub: Hub): void {
-  const isEnded = {
-    expect: () => expectEndedHost(hub),
-    amend: (answer: HostChangeAnswer) =>
-      hub.trust.writeFailure === null ? answer : { ...answer, trustRecordError: hub.trust.writeFailure },
-  };
+  const isEnded = { expect: () => expectEndedHost(hub) };
 
   on(routes.listHosts, async ({ query }) => listHosts(hub, query.after, query.fresh && query.fresh === 'true'));
   on(routes.addHost, async ({ body, actor }) => addHost(hub, body, actor));

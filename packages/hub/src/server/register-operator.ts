@@ -29,8 +29,6 @@ export type OperatorRegister = <R extends Route>(
 interface RouteOptions<R extends Route> {
   /** For a route that revokes something: how to check the outcome. */
   readonly expect?: (call: OperatorCall<R>) => Expectation<AnswerOf<R>>;
-  /** Completes the response after that check. */
-  readonly amend?: (answer: AnswerOf<R>) => AnswerOf<R>;
   /** The route also works while the hub waits for `hub accept-restore`. */
   readonly isOpenDuringRestore?: boolean;
 }
@@ -52,7 +50,7 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
   const { reads, trust, replicas } = hub;
   const actors = new WeakMap<FastifyRequest, Operator>();
   const limitSearches = createSearchLimit();
-  return (route, handler, { expect, amend, isOpenDuringRestore = false } = {}) => {
+  return (route, handler, { expect, isOpenDuringRestore = false } = {}) => {
     const known = Object.keys((route.query as { readonly properties?: object }).properties ?? {});
     const withOperator = (call: Call<typeof route>): OperatorCall<typeof route> => ({
       ...call,
@@ -69,13 +67,12 @@ export function createOperatorRegister(app: FastifyInstance, identify: Identify,
       try {
         const scope = scopeOf(call);
         if (expect !== undefined) {
-          const confirmed = await confirmRevocation(
+          return await confirmRevocation(
             hub,
             scope,
             () => expect(withOperator(call)),
             () => answer(call),
           );
-          return amend?.(confirmed) ?? confirmed;
         }
         const result = await answer(call);
         if (route.auth !== 'viewer') await reread(hub, scope);

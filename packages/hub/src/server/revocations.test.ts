@@ -121,6 +121,22 @@ it.each([undefined, 'ENOSPC'])('an eviction reports the write error of the trust
   expect(await codeOf(host.heartbeat(hub))).toBe('unauthenticated');
 });
 
+it.each([undefined, 'ENOSPC'])('other revocations report the write error of the trust record: %s', async (error) => {
+  await addOperator(hub, 'eve', 'admin', operator);
+  const { id } = await issueHostToken(hub, 'web-1', operator);
+  hub.trustStorage.error = error;
+  for (const [url, body] of [
+    ['/v1/operators/eve/rotate-token', {}],
+    ['/v1/operators/eve/remove', {}],
+    [`/v1/hosts/web-1/tokens/${id}/revoke`, {}],
+    ['/v1/auth-methods/shared-token', { isAccepted: false, reason: 'test' }],
+    [routes.endSessions.path, { name: '*' }],
+  ] as const) {
+    const { outcome, answer } = await post(url, body);
+    expect([url, outcome, answer.trustRecordError]).toEqual([url, 'done', error]);
+  }
+});
+
 it('every replica follows changes again after a forged change number and accept-restore', async () => {
   const replicas = [hub, await hub.replica('b')];
   const sync = async () => {

@@ -31,7 +31,10 @@ export async function reread(hub: Hub, scope: string): Promise<boolean> {
 /** Prepared before a revocation. The function tells afterward whether the revocation is in effect. */
 export type Expectation<Answer> = Promise<(answer: Answer) => boolean>;
 
-/** Throws `revocation_unconfirmed` unless this replica has the revocation in its caches and its trust record. */
+/**
+ * Throws `revocation_unconfirmed` unless this replica has the revocation in its caches and its trust record. Adds
+ * `trustRecordError` if that record is only in memory. An error would lose the answer, which may contain a new token.
+ */
 export async function confirmRevocation<Answer>(
   hub: Hub,
   scope: string,
@@ -42,7 +45,10 @@ export async function confirmRevocation<Answer>(
   await reread(hub, scope);
   const isInEffect = await expect();
   const answer = await revoke();
-  if ((await reread(hub, scope)) && isInEffect(answer)) return answer;
+  if ((await reread(hub, scope)) && isInEffect(answer)) {
+    const { writeFailure } = hub.trust;
+    return writeFailure === null ? answer : { ...answer, trustRecordError: writeFailure };
+  }
   hub.log.error('the hub stored a revocation, but it is not in effect; run `rollcall status`, then repeat it', {
     scope,
   });
