@@ -26,12 +26,13 @@ async function report({ token = host.tokenText('fleet'), hasOld = true } = {}): 
   });
   const other = send === 1 ? 2 : 1;
   const also = hasOld ? { alsoAccepts: entry(other, host.tokenText('fleet', other)) } : {};
-  const probe = { secret: 'fleet', revision, accepts: [1, 2], refuses: [], randomRefused: true };
+  const at = new Date(hub.clock.now()).toISOString();
+  const probe = { secret: 'fleet', revision, accepts: [1, 2], refuses: [], randomRefused: true, at };
   await host.heartbeat(hub, {
     body: {
       listener: { address: '127.0.0.1:1', open: true },
       probes: [probe],
-      services: [{ name: 'api', secret: 'fleet', probe }],
+      services: [{ name: 'api', secret: 'fleet', probe, usage: null }],
       tokenFiles: [{ name: 'api', secret: 'fleet', revision, state: 'reloaded', ...entry(send, token), ...also }],
     },
   });
