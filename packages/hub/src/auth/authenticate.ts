@@ -67,7 +67,7 @@ export async function authenticate(
   const found = socket === undefined ? null : presentedCertificate(hub, socket, claim.host);
   const presented = found instanceof Promise ? await found : found;
   const certificate = presented === 'unreadable' ? null : presented;
-  const mayUseCache = isFresh(hub) && areHostsLoaded(hub.registry, claim, certificate);
+  const mayUseCache = isCacheFresh(hub) && areHostsLoaded(hub.registry, claim, certificate);
   let sender = mayUseCache ? verify(hub, claim, certificate, purpose) : undefined;
   if (sender === undefined) {
     await askDatabase(hub);
@@ -97,7 +97,7 @@ export function assertStillAccepted(hub: AuthHub, sender: Sender, nowMs = hub.cl
 }
 
 /** The cache may accept requests only for a limited time after its last sync with the database. */
-function isFresh({ registry, secrets, clock }: AuthHub): boolean {
+export function isCacheFresh({ registry, secrets, clock }: AuthHub): boolean {
   return clock.monotonic() - Math.min(registry.asNewAtMs, secrets.asNewAtMs) < limits.cachedAcceptanceMs;
 }
 

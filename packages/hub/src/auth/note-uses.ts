@@ -18,7 +18,7 @@ import { type EvidenceRecorder, REPLICA } from '../secrets/evidence.ts';
 import type { LiveSecrets, PresentedToken } from '../secrets/live-secrets.ts';
 import type { RefusedCallers } from '../secrets/refused-callers.ts';
 import { MASTER } from '../secrets/secrets.ts';
-import { type AuthHub, authenticate, type Sender } from './authenticate.ts';
+import { type AuthHub, authenticate, isCacheFresh, type Sender } from './authenticate.ts';
 import { declaredHostOf, readClaim } from './claim.ts';
 import { noteRefusal } from './note-refusal.ts';
 
@@ -34,6 +34,8 @@ export async function authenticateAndNote(
   request: IncomingMessage,
   route: string,
 ): Promise<Sender> {
+  // After a pause, a replica reads requests that hosts sent before they switched. Those show no reversion.
+  const mayBeOld = !isCacheFresh(hub);
   try {
     const sender = await authenticate(hub, request, route === routes.heartbeat.path ? 'heartbeat' : 'request');
     noteUses(hub, sender, request, route);
@@ -43,13 +45,18 @@ export async function authenticateAndNote(
     }
     return sender;
   } catch (error) {
-    if (isRollcallError(error, 'unauthenticated')) noteRefusedUses(hub, request, route);
+    if (isRollcallError(error, 'unauthenticated')) noteRefusedUses(hub, request, route, mayBeOld);
     throw error;
   }
 }
 
 /** Runs for every refused request and never affects the response, so refusals stay uniform. */
-function noteRefusedUses(hub: AuthHub & RefusalRecorders, request: IncomingMessage, route: string): void {
+function noteRefusedUses(
+  hub: AuthHub & RefusalRecorders,
+  request: IncomingMessage,
+  route: string,
+  mayBeOld: boolean,
+): void {
   const claim = readClaim(request.rawHeaders);
   const nowMs = hub.clock.monotonic();
   const named = hub.registry.get(claim.host ?? '');
@@ -59,7 +66,7 @@ function noteRefusedUses(hub: AuthHub & RefusalRecorders, request: IncomingMessa
     const found = hub.secrets.findToken(presented);
     if (found === undefined) continue;
     const address = request.socket.remoteAddress ?? '';
-    noteClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
+    if (!mayBeOld) noteClaimedVersion(hub, claim.host, found, { address, isTokenOnly: claim.kind === 'shared' });
     if (!hub.secrets.disabled(found.secret).includes(found.version)) continue;
     hasDisabledToken = true;
     const host = declaredHostOf(hub, claim);

@@ -78,6 +78,14 @@ describe('a reverted host', () => {
     await heartbeats();
   });
 
+  it('is not reported for a request that waited while the hub was paused', async () => {
+    await rotateUntil('done');
+    await hub.wall.advance(limits.cachedAcceptanceMs);
+    expect([await claim(), await reverted()]).toEqual(['unauthenticated', undefined]);
+    await claim();
+    expect(await reverted()).toHaveLength(1);
+  });
+
   it('is verified if the agent sends the old version, until a rollback', async () => {
     await rotateUntil('observe');
     await host.heartbeat(hub, { tokens: [OLD_TOKEN] });
