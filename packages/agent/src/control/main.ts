@@ -3,6 +3,7 @@ import type { AgentProbeAnswer, AgentReloadAnswer, AgentStatusAnswer, Examinatio
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { createLog } from '@rollcall/protocol/adapters/log';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
+import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { lockDirectory } from '../adapters/directory-lock.ts';
 import { type DoctorOptions, observeAgent } from '../adapters/doctor.ts';
 import { askProbe, askReload, askStatus } from '../adapters/status-socket.ts';
@@ -51,6 +52,7 @@ export async function probeAgent(stateDir: string): Promise<AgentProbeAnswer> {
 
 /** Generates a new host key for a stopped agent. Throws `state_locked` if the agent is running. */
 export async function resetHostKey(stateDir: string): Promise<ResetHostKey> {
+  await assertSafeForRoot(stateDir);
   const directory = await resolveDirectory(stateDir);
   const place = { files: systemFiles, directory, uid: process.getuid?.() ?? 0 };
   const lock = await lockDirectory(directory, systemRandom);

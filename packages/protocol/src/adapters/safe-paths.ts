@@ -31,7 +31,9 @@ export function findUnsafePath(path: string, uid = process.getuid?.() ?? 0): Pro
  */
 export async function assertSafeForRoot(directory: string): Promise<void> {
   if (process.getuid?.() !== 0) return;
-  const unsafe = await findUnsafePath(resolve(directory));
+  const unsafe = await findUnsafePath(resolve(directory)).catch((error: unknown) => {
+    throw new RollcallError('file_unreadable', { file: directory, cause: codeOf(error) });
+  });
   const real = await realpath(directory).catch(() => undefined);
   if (unsafe === undefined || unsafe.directory === real) return;
   // A new directory in a sticky directory is safe once root has created it.
