@@ -84,7 +84,8 @@ export function decideKeyProof(before: ProofHistory, proof: KeyProof, context: P
   // The network may deliver a request after the host has completed later ones. A copy is noticed when it tries again.
   if (isOutdated && proof.counterAtChallenge !== before.counter) return { kind: 'late', history: before };
 
-  const history = isOutdated ? { ...before, isFrozen: true } : before;
+  // An operator who approved earlier did not know about the copy.
+  const history = isOutdated && !before.isFrozen ? { ...before, isFrozen: true, approvedAtMs: null } : before;
   const counted = isOutdated ? history : { ...history, counter: proof.counter + 1, attempt: proof.attempt };
   if (proof.wants === 'rotation') {
     if (history.isFrozen) return { kind: 'frozen', history };
