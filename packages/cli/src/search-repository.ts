@@ -4,7 +4,7 @@
  */
 import { createHmac } from 'node:crypto';
 import { decodeBase64url, encodeBase64url } from '@rollcall/core/bytes';
-import { wordsOfLength } from '@rollcall/core/search';
+import { CONTEXT_BYTES, wordsOfLength } from '@rollcall/core/search';
 import type { SecretRow, TokenDigestsAnswer } from '@rollcall/protocol';
 import { assertReadable } from './input-file.ts';
 import type { SkippedPath } from './ports.ts';
@@ -30,7 +30,7 @@ export async function searchRepository(
   const references = new Map<string, RepositoryCopies['references'][number]>();
   const findCopies = createFinder(digests);
   const longest = Math.max(LONGEST_REFERENCE, ...digests.words.map(({ bytes }) => bytes));
-  const skipped = io.files.search(directory, longest + 1, (path, piece) => {
+  const skipped = io.files.search(directory, longest + CONTEXT_BYTES, (path, piece) => {
     for (const version of findCopies(piece)) copies.set(`${path}\0${version}`, { path, version });
     for (const version of findReferences(piece.toString('latin1'), name)) {
       if (version === 'latest' || old.has(version)) references.set(`${path}\0${version}`, { path, version });

@@ -109,6 +109,25 @@ describe('copies of a token', () => {
     expect(placesOf(search([join(dir, 'etc')]))).toEqual(['1 /opt/app.env']);
   });
 
+  it('are found in files, directories and link targets whose names are not UTF-8', () => {
+    const latin1 = (name: string) => Buffer.from(join(dir, name), 'latin1');
+    mkdirSync(latin1('etc/café'), { recursive: true });
+    mkdirSync(latin1('données'));
+    for (const name of ['etc/café/job', 'etc/été', 'données/job']) writeFileSync(latin1(name), OLD);
+    writeFileSync(latin1('etc/né'), 'no token');
+    write('etc/über', OLD);
+    symlinkSync(latin1('données/job'), latin1('etc/lié'));
+    symlinkSync(latin1('données'), join(dir, 'root'));
+    const linked = '1 /donn\ufffdes/job';
+    expect(placesOf(search([join(dir, 'etc')]))).toEqual([
+      linked,
+      '1 /etc/caf\ufffd/job',
+      '1 /etc/über',
+      '1 /etc/\ufffdt\ufffd',
+    ]);
+    expect(placesOf(search([join(dir, 'root')]))).toEqual([linked]);
+  });
+
   it('are reported without a token in the path', () => {
     write(`by-token/${OLD}/${NEW}`, OLD);
     expect(placesOf(search())).toEqual(['1 /by-token/[redacted]/[redacted]']);
@@ -132,6 +151,14 @@ describe('a search', () => {
     expect(after.skipped[0]).toEqual({ place: large, reason: 'too_large' });
   });
 
+  it('lists a link whose target it cannot examine, but not a dangling link', () => {
+    symlinkSync('nowhere', join(dir, 'dead'));
+    // Unlike missing permissions, an overlong name also stops root.
+    symlinkSync('x'.repeat(300), join(dir, 'link'));
+    const skipped = search().skipped.filter(({ place }) => place.startsWith(dir));
+    expect(skipped).toEqual([{ place: join(dir, 'link'), reason: 'too_large' }]);
+  });
+
   it('lists paths that are too long to open, and does not let them block a rotation', () => {
     const name = 'x'.repeat(250);
     const script = `for n in $(seq 20); do mkdir ${name}; touch ${name}-f; ln -s ${name}-f link; cd -P ${name}; done`;
@@ -141,7 +168,7 @@ describe('a search', () => {
       const result = search();
       expect(placesOf(result)).toEqual(['1 /cron']);
       const reasons = result.skipped.filter(({ place }) => place.startsWith(dir)).map(({ reason }) => reason);
-      expect(reasons).toEqual(['too_large', 'too_large']);
+      expect(reasons).toEqual(['too_large', 'too_large', 'too_large']);
     } finally {
       execFileSync('rm', ['-rf', join(dir, name)]);
     }

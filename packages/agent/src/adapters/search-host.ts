@@ -2,10 +2,10 @@
  * Searches this host for copies of tokens: first process environments and arguments, then files. It reads one file at a
  * time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
  */
-import { realpathSync, statSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { limits } from '@rollcall/core/limits';
-import { includesWord, spellingsOf } from '@rollcall/core/search';
-import { listFiles, readPieces } from '@rollcall/protocol/adapters/search-files';
+import { CONTEXT_BYTES, includesWord, spellingsOf } from '@rollcall/core/search';
+import { followLink, listFiles, readPieces } from '@rollcall/protocol/adapters/search-files';
 import {
   describePlace,
   type SearchedToken,
@@ -68,7 +68,7 @@ type Skip = (place: string, reason: SkipReason) => void;
 
 interface Source {
   readonly pid?: number;
-  readonly files: readonly string[];
+  readonly files: readonly (string | Buffer)[];
   /** Called only if a token was found. */
   readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports'>;
 }
@@ -81,13 +81,11 @@ function* listSources(roots: readonly string[], excluded: readonly string[], ski
   const isSkipped = (path: string) =>
     UNLIKELY.test(path) || remote.has(path) || excluded.some((beginning) => path.startsWith(beginning));
   for (const root of roots) {
-    for (const { kind, path } of listFiles(realPathOf(root) ?? root, isSkipped)) {
-      const isUnread = kind === 'unread' || kind === 'too_large';
-      if (isUnread) skip(path, kind === 'unread' ? 'unreadable' : kind);
+    for (const listed of listFiles(realPathOf(root) ?? root, isSkipped)) {
       // A symlink may point outside the searched directories.
-      const file = kind === 'link' ? linkedFile(path) : path;
-      const isSearched = !isUnread && file !== undefined && !isSkipped(file);
-      yield { files: isSearched ? [file] : [], describe: () => ({ place: file ?? path }) };
+      const { kind, path, rawPath } = listed.kind === 'link' ? (followLink(listed.rawPath) ?? listed) : listed;
+      if (kind === 'unread' || kind === 'too_large') skip(path, kind === 'unread' ? 'unreadable' : kind);
+      yield { files: kind === 'file' && !isSkipped(path) ? [rawPath] : [], describe: () => ({ place: path }) };
     }
   }
 }
@@ -104,14 +102,15 @@ const UNLIKELY = /\/(?:node_modules|\.git\/objects|\.cache)$/;
 function createFinder(tokens: readonly SearchedToken[], skip: Skip) {
   const words = tokens.map((token) => ({ token, spellings: spellingsOf(token.text).map((text) => Buffer.from(text)) }));
   const longest = Math.max(0, ...words.flatMap(({ spellings }) => spellings.map(({ length }) => length)));
-  return (path: string, { pid }: Source): readonly SearchedToken[] => {
+  return (file: string | Buffer, { pid }: Source): readonly SearchedToken[] => {
     const found = new Set<SearchedToken>();
-    const outcome = readPieces(path, { maxBytes: limits.scanFileBytes, overlap: longest + 1 }, (piece) => {
+    const outcome = readPieces(file, { maxBytes: limits.scanFileBytes, overlap: longest + CONTEXT_BYTES }, (piece) => {
       for (const { token, spellings } of words) {
         if (!found.has(token) && spellings.some((spelling) => includesWord(piece, spelling))) found.add(token);
       }
       return found.size === words.length;
     });
+    const path = file.toString();
     if (outcome === 'too_large') skip(path, outcome);
     else if (outcome === 'unread' && pid === undefined) skip(path, 'unreadable');
     else if (outcome === 'unread') skip(path, 'protected_process');
@@ -119,19 +118,9 @@ function createFinder(tokens: readonly SearchedToken[], skip: Skip) {
   };
 }
 
-function realPathOf(path: string): string | undefined {
+function realPathOf(path: string): Buffer | undefined {
   try {
-    return realpathSync(path);
-  } catch {
-    return undefined;
-  }
-}
-
-/** Never throws, because the owner of the link can change its target at any time. */
-function linkedFile(link: string): string | undefined {
-  try {
-    const path = realpathSync(link);
-    return statSync(path).isFile() ? path : undefined;
+    return realpathSync.native(path, 'buffer');
   } catch {
     return undefined;
   }

@@ -38,10 +38,10 @@ export const nodeFiles: LocalFiles = {
   },
   search(directory, overlap, visit) {
     const skipped: SkippedPath[] = [];
-    for (const { kind, path } of listFiles(directory, (below) => SKIPPED_DIRECTORY.test(below))) {
+    for (const { kind, path, rawPath } of listFiles(directory, (below) => SKIPPED_DIRECTORY.test(below))) {
       const outcome =
         kind === 'file'
-          ? readPieces(path, { maxBytes: limits.scanFileBytes, overlap }, (piece) => {
+          ? readPieces(rawPath, { maxBytes: limits.scanFileBytes, overlap }, (piece) => {
               visit(path, piece);
               return false;
             })

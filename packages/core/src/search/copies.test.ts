@@ -39,6 +39,55 @@ describe('a copy of a token', () => {
   });
 });
 
+describe('a token that touches other text', () => {
+  const touching = (form: string, token: string) => `x ${form.split('TOKEN').join(token)} y`;
+  const isCandidate = (text: string, token: string) =>
+    [...wordsOfLength(Buffer.from(text), token.length)].map(String).includes(token);
+
+  it.each([
+    `\${NODE:-TOKEN}`,
+    `\${NODE-TOKEN}`,
+    `\${NODE:+TOKEN}`,
+    'mysql -pTOKEN',
+    'mysql\0-pTOKEN\0',
+    'Bearer%20TOKEN',
+    'Bearer%2520TOKEN',
+    '"first\\nTOKEN\\n"',
+    '"key\\u003dTOKEN"',
+    'Bearer\\x20TOKEN',
+    'https://user:TOKEN@hub',
+  ])('is found in %j, whatever its length and characters', (form) => {
+    for (const token of [TOKEN, 'summer2019', 'p7Zq&8sLw@V0cR5:tYhB2(x']) {
+      expect(finds(touching(form, token), token)).toBe(true);
+      expect(isCandidate(touching(form, token), token)).toBe(true);
+      expect(finds(touching(form, token), token.slice(1))).toBe(false);
+      expect(finds(touching(form, `x${token}`), token)).toBe(false);
+    }
+  });
+
+  it.each(['token=TOKEN.', 'TOKEN.json', 'TOKEN_old', 'node-TOKEN-1', 'Bearer+TOKEN', '%22TOKEN%22', 'TOKEN$SUFFIX'])(
+    'is found in %j, unless it is short',
+    (form) => {
+      expect(finds(touching(form, TOKEN))).toBe(true);
+      expect(isCandidate(touching(form, TOKEN), TOKEN)).toBe(true);
+      expect(finds(touching(form, TOKEN.slice(1)), TOKEN.slice(1))).toBe(false);
+    },
+  );
+
+  it.each([
+    ['the name before it', 'spring.datasource.password=', 'correct-horse-battery', ''],
+    ['the address after it', '', 'correct-horse-battery', '@db.internal.example.com'],
+    ['the header of a key', 'MC4CAQAwBQYDK2VwBCIEIA', 'p7Zq8sLwV0cR5tYhB2', ''],
+  ])('does not confirm a part of a secret to a hub that knows %s', (_name, before, secret, after) => {
+    const text = before + secret + after;
+    expect(finds(text, text)).toBe(true);
+    for (let length = 1; length < secret.length; length += 1) {
+      const guess = before === '' ? secret.slice(-length) + after : before + secret.slice(0, length);
+      expect(finds(text, guess), guess).toBe(false);
+    }
+  });
+});
+
 describe('the words of one length', () => {
   const words = (text: string, length: number) => [...wordsOfLength(Buffer.from(`\n${text}\n`), length)].map(String);
 

@@ -1,4 +1,5 @@
 /** Finds copies of a token in the content of files, for the agent and for `rollcall secret scan --repo`. */
+import { limits } from '../limits.ts';
 
 /** Encodings of a token that a file may contain: verbatim, JSON, URL, and base64 as in a Kubernetes secret. */
 export function spellingsOf(token: string): readonly string[] {
@@ -27,36 +28,56 @@ export function createRedactor(tokens: readonly string[]): (text: string) => str
 }
 
 /**
- * Whether `text` contains `word` between two delimiters; so `text` must begin and end with one. Parts of a longer value never
- * match. Otherwise a hostile hub could send guesses as tokens, and find out a password in a file character by character.
+ * Whether `text` contains `word` between two boundaries; so `text` must begin and end with a newline. A match at any position
+ * would let a hostile hub send guesses as tokens, and find out a password in a file character by character. A minimum length
+ * alone does not prevent that, because a guess can begin with known text, such as the name of a setting or the header of a key.
  */
 export function includesWord(text: Buffer, word: Buffer): boolean {
+  const continuing = isLongWord(word) ? ALPHANUMERIC : PASSWORD_CHARACTERS;
   for (let at = text.indexOf(word); at !== -1; at = text.indexOf(word, at + 1)) {
-    if (isDelimiter(text[at - 1]) && isDelimiter(text[at + word.length])) return true;
+    if (isDelimiter(text[at + word.length], continuing) && beginsWord(text, at, continuing)) return true;
   }
   return false;
 }
 
-/** Every part of `text` with this length that `includesWord` would find. */
+/** Includes every part of `text` with this length that `includesWord` would find. */
 export function* wordsOfLength(text: Buffer, length: number): Generator<Buffer> {
   let lastSpace = -1;
   for (let end = 0; end < text.length; end += 1) {
     const byte = text[end] as number;
     const start = end - length;
-    if (start > 0 && lastSpace < start && isDelimiter(byte) && isDelimiter(text[start - 1])) {
+    if (start > 0 && lastSpace < start && isDelimiter(byte, ALPHANUMERIC) && beginsWord(text, start, ALPHANUMERIC)) {
       yield text.subarray(start, end);
     }
     if (byte <= SPACE) lastSpace = end;
   }
 }
 
+/** How many bytes around a word can decide whether it matches. */
+export const CONTEXT_BYTES = 80;
+
 const SPACE = 0x20;
+const ALPHANUMERIC = new Set(Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'));
+const PASSWORD_CHARACTERS = new Set([...ALPHANUMERIC, ...Buffer.from('-_.~+!$%^*#')]);
 
-/** Letters, digits and punctuation that is common within passwords continue a word. */
-const continues = new Set(
-  Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~+!$%^*#', 'latin1'),
-);
+/**
+ * Any punctuation may delimit a long word, because the word is too long to guess. The word must not contain a separator
+ * such as `=` or `@`, or most of its length could be the known text next to the password.
+ */
+function isLongWord(word: Buffer): boolean {
+  return word.length >= limits.importedTokenMinCharacters && /^[\w.~+!$%^*#/-]+={0,2}$/.test(word.toString('latin1'));
+}
 
-function isDelimiter(byte: number | undefined): boolean {
-  return byte !== undefined && !continues.has(byte);
+/** Syntax that a value follows directly: an escape (`\n`, `\x20`, `%20`), a short option (`-p`), or a shell default (`${NAME:-`). */
+const SYNTAX_BEFORE_VALUE = /(?:\\[nrt]|(?:\\x|\\u00|%|%25)[\da-f]{2}|[\s\0"'=]-[a-z]|\$\{\w{1,64}:?[-+])$/i;
+
+function beginsWord(text: Buffer, at: number, continuing: ReadonlySet<number>): boolean {
+  return (
+    isDelimiter(text[at - 1], continuing) ||
+    SYNTAX_BEFORE_VALUE.test(text.toString('latin1', Math.max(0, at - CONTEXT_BYTES + 1), at))
+  );
+}
+
+function isDelimiter(byte: number | undefined, continuing: ReadonlySet<number>): boolean {
+  return byte !== undefined && !continuing.has(byte);
 }

@@ -45,6 +45,17 @@ describe('readPieces', () => {
     expect(search(write('file', Buffer.from(content.toString('latin1').replace(` ${WORD}`, `x${WORD}`))))).toBe('read');
   });
 
+  it.each([0, 524_250, 524_275, 524_290, 524_310, 524_330])(
+    'finds the word in UTF-16 after %d characters',
+    (before) => {
+      const encode = (word: string) =>
+        Buffer.from(`\ufeff${' '.repeat(before)}${word}\r\n${' '.repeat(99)}`, 'utf16le');
+      expect(search(write('file', encode(`${WORD}`)))).toBe('found');
+      expect(search(write('file', encode(`${WORD}`).swap16()))).toBe('found');
+      expect(search(write('file', encode(`${WORD}x`)))).toBe('read');
+    },
+  );
+
   it('skips oversized files, including sparse ones', () => {
     const path = write('sparse', WORD);
     expect(search(path)).toBe('found');
@@ -76,7 +87,9 @@ describe('listFiles', () => {
       'file /top',
       'link /a/loop',
     ]);
-    expect([...listFiles(join(root, 'top'), () => false)]).toEqual([{ kind: 'file', path: join(root, 'top') }]);
+    expect([...listFiles(join(root, 'top'), () => false)]).toEqual([
+      { kind: 'file', path: join(root, 'top'), rawPath: Buffer.from(join(root, 'top')) },
+    ]);
   });
 
   it('tolerates files that disappear during the listing', () => {

@@ -2,36 +2,66 @@
  * Read-only file search on a live system, where files may disappear, grow, or turn out to be pipes or devices.
  * Synchronous, with one file open at a time.
  */
-import { closeSync, constants, fstatSync, lstatSync, opendirSync, openSync, readSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  opendirSync,
+  openSync,
+  readSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import { codeOf } from './file-info.ts';
 
 export interface FoundEntry {
   readonly kind: 'file' | 'link' | 'unread' | 'too_large';
+  /** For display and filters. Bytes that are not UTF-8 become U+FFFD, so this path may not exist. */
   readonly path: string;
+  /** The path to open. */
+  readonly rawPath: Buffer;
+}
+
+function entryAt<Kind>(kind: Kind, rawPath: Buffer) {
+  return { kind, path: rawPath.toString(), rawPath };
 }
 
 /**
  * Everything below `root`, or `root` itself if it is a file. Links are listed and not followed, so a loop does no harm. `unread`: a
  * directory that exists, but cannot be read. `too_large`: a directory whose path is too long.
  */
-export function* listFiles(root: string, isSkipped: (path: string) => boolean): Generator<FoundEntry> {
-  const waiting = isSkipped(root) ? [] : [root];
+export function* listFiles(root: string | Buffer, isSkipped: (path: string) => boolean): Generator<FoundEntry> {
+  const top: Buffer = Buffer.from(root);
+  const waiting = isSkipped(top.toString()) ? [] : [top];
   for (let directory = waiting.pop(); directory !== undefined; directory = waiting.pop()) {
     try {
       for (const entry of readDirectory(directory)) {
         if (isSkipped(entry.path)) continue;
-        if (entry.kind === 'directory') waiting.push(entry.path);
-        else yield { kind: entry.kind, path: entry.path };
+        if (entry.kind === 'directory') waiting.push(entry.rawPath);
+        else yield { ...entry, kind: entry.kind };
       }
     } catch (error) {
-      const kind = directory === root && codeOf(error) !== 'ENOENT' ? kindOfRoot(root) : outcomeOf(error);
-      if (kind !== 'gone') yield { kind, path: directory };
+      const kind = directory === top && codeOf(error) !== 'ENOENT' ? kindOfRoot(top) : outcomeOf(error);
+      if (kind !== 'gone') yield entryAt(kind, directory);
     }
   }
 }
 
+/** The file that a link points to, or `undefined` if it points to something else or to nothing. Never throws. */
+export function followLink(link: Buffer): FoundEntry | undefined {
+  try {
+    // Only the native function preserves names that are not UTF-8.
+    const target = realpathSync.native(link, 'buffer');
+    return statSync(target).isFile() ? entryAt('file', target) : undefined;
+  } catch (error) {
+    const kind = outcomeOf(error);
+    return kind === 'gone' ? undefined : entryAt(kind, link);
+  }
+}
+
 /** An operator chose the root, so a root that cannot be searched is always reported, unless it does not exist. */
-function kindOfRoot(root: string): 'file' | 'unread' | 'gone' {
+function kindOfRoot(root: Buffer): 'file' | 'unread' | 'gone' {
   try {
     return lstatSync(root).isFile() ? 'file' : 'unread';
   } catch (error) {
@@ -40,14 +70,18 @@ function kindOfRoot(root: string): 'file' | 'unread' | 'gone' {
 }
 
 /** Skips sockets, pipes and devices. Streams the entries, because a directory may have millions. */
-function* readDirectory(parent: string): Generator<{ kind: 'directory' | 'file' | 'link'; path: string }> {
-  const directory = opendirSync(parent, { bufferSize: 256 });
+function* readDirectory(
+  parent: Buffer,
+): Generator<{ kind: 'directory' | 'file' | 'link'; path: string; rawPath: Buffer }> {
+  const prefix = parent.toString() === '/' ? parent : Buffer.concat([parent, Buffer.from('/')]);
+  // Node's types omit the encoding `buffer`, with which each name is a Buffer.
+  const directory = opendirSync(parent, { bufferSize: 256, encoding: 'buffer' as BufferEncoding });
   try {
     for (let entry = directory.readSync(); entry !== null; entry = directory.readSync()) {
-      const path = `${parent === '/' ? '' : parent}/${entry.name}`;
-      if (entry.isDirectory()) yield { kind: 'directory', path };
-      else if (entry.isFile()) yield { kind: 'file', path };
-      else if (entry.isSymbolicLink()) yield { kind: 'link', path };
+      const path = Buffer.concat([prefix, Buffer.from(entry.name)]);
+      if (entry.isDirectory()) yield entryAt('directory', path);
+      else if (entry.isFile()) yield entryAt('file', path);
+      else if (entry.isSymbolicLink()) yield entryAt('link', path);
     }
   } finally {
     directory.closeSync();
@@ -57,16 +91,17 @@ function* readDirectory(parent: string): Generator<{ kind: 'directory' | 'file' 
 export interface ReadLimits {
   /** Larger files are not read. */
   readonly maxBytes: number;
-  /** Bytes of overlap, so that a word and its delimiters always fit within one piece. */
+  /** Characters of overlap, so that a word and its context always fit within one piece. */
   readonly overlap: number;
 }
 
 /**
  * Calls `visit` with the content of a file, piece by piece, until it returns `true`. A newline is added before and after the content.
+ * After a UTF-16 byte order mark, each piece is visited a second time without its zero bytes, which turns UTF-16 into ASCII.
  * `gone`: the file or its process does not exist anymore, or something other than a file has replaced it.
  */
 export function readPieces(
-  path: string,
+  path: string | Buffer,
   { maxBytes, overlap }: ReadLimits,
   visit: (piece: Buffer) => boolean,
 ): 'read' | 'unread' | 'too_large' | 'gone' {
@@ -77,9 +112,15 @@ export function readPieces(
     const stat = fstatSync(file);
     if (!stat.isFile()) return 'gone';
     if (stat.size > maxBytes) return 'too_large';
-    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, Math.max(stat.size, MIN_BYTES)) + overlap + 2);
+    const overlapBytes = 2 * overlap;
+    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, Math.max(stat.size, MIN_BYTES)) + overlapBytes + 2);
     piece[0] = NEWLINE;
     let filled = 1;
+    let isUtf16: boolean | undefined;
+    const visitText = (text: Buffer) => {
+      isUtf16 ??= ['fffe', 'feff'].includes(text.toString('hex', 1, 3));
+      return visit(text) || (isUtf16 && visit(Buffer.from(text.filter((byte) => byte !== 0))));
+    };
     // A file may grow while it is read.
     for (let total = 0; total <= maxBytes; ) {
       const read = readSync(file, piece, filled, piece.length - filled - 1, null);
@@ -87,13 +128,13 @@ export function readPieces(
       filled += read;
       if (read === 0) {
         piece[filled] = NEWLINE;
-        visit(piece.subarray(0, filled + 1));
+        visitText(piece.subarray(0, filled + 1));
         return 'read';
       }
       if (filled < piece.length - 1) continue;
-      if (visit(piece.subarray(0, filled))) return 'read';
-      piece.copy(piece, 0, filled - overlap, filled);
-      filled = overlap;
+      if (visitText(piece.subarray(0, filled))) return 'read';
+      piece.copy(piece, 0, filled - overlapBytes, filled);
+      filled = overlapBytes;
     }
     return 'too_large';
   } catch (error) {
