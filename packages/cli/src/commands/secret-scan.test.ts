@@ -73,6 +73,13 @@ describe('rollcall secret scan', () => {
     expect(JSON.stringify(run.json)).toContain(code);
   });
 
+  it('does not count a host as searched if its search timed out', async () => {
+    expect((await scan(answer([{}, {}]))).stdout).toContain('on 2 searched hosts.');
+    const { stdout } = await scan(answer([{}, { isComplete: false }]));
+    expect(stdout).toContain('on 1 searched host.');
+    expect(stdout).toContain('(timed out): web-2');
+  });
+
   it('sums up protected processes in one line', async () => {
     const init = { place: '/proc/1/environ', reason: 'protected_process', dismissed: null } as const;
     const { stdout } = await scan(answer([{ unread: 40, skipped: [init] }]));

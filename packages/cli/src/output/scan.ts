@@ -23,7 +23,7 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   const rows = sorted.map(({ host, copy, isOpen: mustChange }) => ({
     cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)],
   }));
-  const searched = hosts.filter(({ searchedAt, isPending }) => searchedAt !== null && !isPending);
+  const searched = hosts.filter((host) => host.searchedAt !== null && !host.isPending && host.isComplete);
   const columns = [
     { title: 'HOST', elastic: 12 },
     { title: 'VERSION', align: 'right' as const },
