@@ -64,6 +64,8 @@ describe('a check', () => {
     const { check } = checking({ header: 'authorization' });
     expect(await check({ Authorization: `Bearer ${tokenText(2)}` })).toMatchObject({ status: 200, version: '2' });
     expect(await check({ Authorization: `Bearer ${tokenText(1)}` })).toEqual(refused);
+    expect(await check({ Authorization: tokenText(2) })).toMatchObject({ status: 200, version: '2' });
+    expect(await check({ Authorization: `Basic ${tokenText(2)}` })).toEqual(refused);
     // A shared token does not prove the host id sent with it.
     const claimed = { Authorization: `Bearer ${tokenText(2)}`, 'X-Rollcall-Host': 'web-7' };
     expect(await check(claimed)).toMatchObject({ status: 200, version: '2', host: '' });

@@ -77,6 +77,7 @@ function readClaim(rawHeaders: readonly string[], header: string): Claim | undef
     const value = rawHeaders[at + 1] as string;
     if (name === header) {
       if (claim.presented !== undefined) return undefined;
+      // Unlike libraries and maps, the check call accepts a token without `Bearer`, because callers may depend on that.
       claim.presented = name === 'authorization' ? value.replace(/^Bearer +/i, '') : value;
     }
     switch (name) {
