@@ -5,11 +5,13 @@ import { limits } from '@rollcall/core/limits';
 import type { Log } from '@rollcall/core/ports';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { LogPosition } from './follow-log.ts';
+import { NONCE_BYTES } from './probe-marks.ts';
 
 export const SESSION_BYTES = 16;
 
 interface KeptService {
   readonly session: string | undefined;
+  readonly nonce: string | undefined;
   readonly counters: JsonValue | undefined;
   readonly log: LogPosition | undefined;
 }
@@ -21,7 +23,9 @@ export function readKeptService(kept: JsonValue | undefined, log: Log, service: 
     const all = readObject(kept, 'service');
     const place = readMember(all, 'log');
     const session = readMember(all, 'session');
+    const nonce = readMember(all, 'nonce');
     return {
+      nonce: nonce === undefined ? undefined : encodeBase64url(readBytes(nonce, 'nonce', NONCE_BYTES)),
       session: session === undefined ? undefined : encodeBase64url(readBytes(session, 'session', SESSION_BYTES)),
       counters: readMember(all, 'counters'),
       log: place === undefined ? undefined : readPosition(place),

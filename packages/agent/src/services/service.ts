@@ -26,6 +26,7 @@ import { type CheckAnswer, checkCaller } from './check-caller.ts';
 import { createLogFollower, type LogFiles, type LogFollower, type LogPosition } from './follow-log.ts';
 import { readKeptService, SESSION_BYTES } from './kept-service.ts';
 import { parseLogLine } from './log-line.ts';
+import { createProbeMarks, NONCE_BYTES, withoutMark } from './probe-marks.ts';
 import { createReportingProof } from './reporting-proof.ts';
 import { createServiceTokens, type ServiceToken } from './service-tokens.ts';
 import { parseUsage } from './usage-report.ts';
@@ -76,9 +77,6 @@ export interface Service {
   close(): Promise<void>;
 }
 
-const NONCE_BYTES = 16;
-const PROBE_AGENT = 'rollcall-probe/';
-
 /** `kept` is an earlier result of `encode`. `isWhole` means that no use was counted after it. */
 export function createService(
   ports: ServicePorts,
@@ -102,7 +100,9 @@ export function createService(
   const newSession = () => encodeBase64url(random(SESSION_BYTES));
   // Only an access log reliably records the uses that occur while the agent is down.
   let session = (service.accessLog === undefined ? undefined : before?.session) ?? newSession();
-  const nonce = encodeBase64url(random(NONCE_BYTES));
+  // Probes of the previous run may still be in the access log, or in the next report of a library.
+  const nonce = before?.nonce ?? encodeBase64url(random(NONCE_BYTES));
+  let marks = createProbeMarks(nonce, undefined);
   const callerAddress = createCallerAddress(service.trustedProxies);
   const proof = createReportingProof(() => clock.monotonic());
   let held: ReadonlyMap<string, Assignment> = new Map();
@@ -113,12 +113,10 @@ export function createService(
   const problems = new Map<'socket' | 'log' | 'lines', ErrorCode>();
 
   const note = (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>, count = 1): void => {
-    if (caller.userAgent.startsWith(PROBE_AGENT)) {
-      // Behind a load balancer, agents of other hosts probe this service too.
-      if (token.isAccepted && caller.userAgent === PROBE_AGENT + nonce) proof.seen(count);
-      return;
-    }
-    counters.note([token], { ...caller, atMs: clock.now() }, count);
+    const prober = marks.proberOf(token.version, caller.userAgent);
+    if (prober === 'this agent' && token.isAccepted) proof.seen(count);
+    if (prober !== undefined) return;
+    counters.note([token], { ...caller, userAgent: withoutMark(caller.userAgent), atMs: clock.now() }, count);
   };
 
   /** Logs a problem when it appears or changes. */
@@ -190,7 +188,7 @@ export function createService(
       return async (token) => {
         if (!hasBegun) proof.begin(accepted.length * limits.serviceProbeRequests);
         hasBegun = true;
-        const asked = await ports.ask(service, PROBE_AGENT + nonce, token);
+        const asked = await ports.ask(service, marks.userAgentFor(token), token);
         if (asked === 'accepted' && tokens.find(token)?.isAccepted === true) proof.accepted();
         return asked;
       };
@@ -253,6 +251,7 @@ export function createService(
       if (assignment === held.get(secret)) return;
       held = new Map(assignment === undefined ? [] : [[secret, assignment]]);
       tokens = createServiceTokens(assignment);
+      marks = createProbeMarks(nonce, assignment);
       counters.hold([...tokens.byVersion.values()]);
       probes.hold(held);
     },
@@ -287,6 +286,7 @@ export function createService(
       name,
       secret,
       session,
+      nonce,
       counters: counters.encode(),
       ...(follower?.position() === undefined ? {} : { log: { ...(follower.position() as LogPosition) } }),
     }),

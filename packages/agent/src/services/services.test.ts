@@ -324,3 +324,23 @@ it('redacts tokens from callers before it truncates them', async () => {
   const samples = (await heartbeat()).usage?.samples;
   expect(samples).toMatchObject([{ userAgent: `${padding}[redacted]`, address: '[redacted]' }]);
 });
+
+it('counts a caller that poses as a probe, but not its own probes from before a crash', async () => {
+  const service = { accessLog: ACCESS_LOG };
+  start(service);
+  await heartbeat();
+  await clock.advance(limits.serviceProbeMs);
+  await services.probe();
+  const atCrash = stored;
+  await end();
+  stored = atCrash;
+  start(service);
+  await clock.advance(limits.serviceReloadMs);
+  expect(countsOf(await heartbeat())).toEqual(['1: 0', '2: 0']);
+  use(1, 'rollcall-probe/x', service);
+  use(1, `rollcall-probe/${'A'.repeat(22)}`, service);
+  const report = await heartbeat();
+  expect(countsOf(report)).toEqual(['1: 2', '2: 0']);
+  const named = report.usage?.samples.map(({ userAgent }) => userAgent);
+  expect(named).toEqual(['rollcall-probe/x', 'rollcall-probe/unverified']);
+});

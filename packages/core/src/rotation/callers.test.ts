@@ -17,6 +17,11 @@ describe('callers behind', () => {
     expect(behind([caller('10.1', 1, 5), caller('10.2', 2, 9), caller('10.3', 1, 7)])).toEqual(['10.3', '10.1']);
   });
 
+  it('exclude probes of a host that did not have the new version yet', () => {
+    const named = (userAgent: string) => behind([{ ...caller('10.1', 1, 5), userAgent }]);
+    expect([named('rollcall-probe/unverified'), named('rollcall-probe/x')]).toEqual([[], ['10.1']]);
+  });
+
   it('include one of each network, however many callers another network has', () => {
     const flood = Array.from({ length: 9 }, (_, n) => caller(`10.1.${n}`, 1, 100 + n));
     expect(behind([...flood, caller('10.2', 1, 1)])).toEqual(['10.1.8', '10.1.7', '10.2']);

@@ -8,6 +8,12 @@ export interface Caller extends Pick<UseSource, 'address' | 'userAgent' | 'host'
   readonly verifier: string;
 }
 
+/**
+ * The user agent that an agent reports for a request that looks like a probe, but does not prove it. It counts as a use.
+ * It is never a caller that has yet to switch, because an agent that has both versions proves its probes.
+ */
+export const UNVERIFIED_PROBE = 'rollcall-probe/unverified';
+
 /** Identifies a caller by host, address and user agent. */
 export function callerKey({ host, address, userAgent }: Pick<Caller, 'host' | 'address' | 'userAgent'>): string {
   return [host ?? '', address, userAgent].join('\n');
@@ -19,7 +25,9 @@ export function callersBehind(
   version: number,
   { most, networkOf }: SourceLimits,
 ): readonly Caller[] {
-  const behind = [...callers].filter((caller) => caller.version === version).sort((a, b) => b.atMs - a.atMs);
+  const behind = [...callers]
+    .filter((caller) => caller.version === version && caller.userAgent !== UNVERIFIED_PROBE)
+    .sort((a, b) => b.atMs - a.atMs);
   return keepFairly(behind, most, ({ address }) => networkOf(address));
 }
 

@@ -23,7 +23,7 @@ export {
 } from './authority.ts';
 export { type Batch, type BatchPolicy, planBatch } from './batch.ts';
 export { type Blocker, type BlockerCode, isActionable, type Reason } from './blocker.ts';
-export { type Caller, callerKey, callersBehind, latestCallers, reporterOf } from './callers.ts';
+export { type Caller, callerKey, callersBehind, latestCallers, reporterOf, UNVERIFIED_PROBE } from './callers.ts';
 export {
   assertDestroyable,
   assertEnabled,
