@@ -86,8 +86,8 @@ type use struct {
 	userAgent string
 }
 
-// Open reads the tokens, and fails if there are none. The directory is the path of the token file in the agent's
-// configuration.
+// Open reads the tokens, and fails if the file is missing or invalid. The directory is the path of the token file in
+// the agent's configuration.
 func Open(directory string) (*Rollcall, error) {
 	r := &Rollcall{path: filepath.Join(directory, "tokens.json"), canRead: true, uses: map[use]int{}}
 	if err := r.read(); err != nil {
@@ -167,6 +167,7 @@ func (t *tokens) find(token []byte) (version int, isAccepted bool) {
 }
 
 // TokenToSend returns the token for requests to others. Call it for each request, because a rotation changes the token.
+// It returns an empty string if this host no longer has the token.
 func (r *Rollcall) TokenToSend() string {
 	return r.current().toSend
 }
@@ -211,6 +212,7 @@ func parse(text []byte) (*tokens, error) {
 			Version int
 			Sha256  string
 		}
+		Withdrawn      bool // This host no longer has the token, so no token is accepted.
 		Header         string
 		Socket         string
 		TrustedProxies []string
@@ -235,7 +237,7 @@ func parse(text []byte) (*tokens, error) {
 			parsed.toSend = one.Token
 		}
 	}
-	if parsed.toSend == "" {
+	if parsed.toSend == "" && !file.Withdrawn {
 		return nil, fmt.Errorf("no token to send")
 	}
 	for _, text := range file.TrustedProxies {

@@ -22,7 +22,7 @@ from ipaddress import ip_address, ip_network
 from itertools import islice
 
 REFUSAL = b'{"error":"node token invalid"}'
-REFUSAL_HEADERS = [("Content-Type", "application/json"), ("Content-Length", str(len(REFUSAL)))]
+REFUSAL_HEADERS = (("Content-Type", "application/json"), ("Content-Length", str(len(REFUSAL))))
 READ_EVERY_SECONDS = 1
 REPORT_EVERY_SECONDS = 1
 # The largest report that the agent accepts.
@@ -38,7 +38,7 @@ class Rollcall:
     """The tokens of one token file. Threads can share it."""
 
     def __init__(self, directory: str):
-        """`directory` is the `path` of the token file in the agent's configuration. Fails if it has no tokens."""
+        """`directory` is the `path` of the token file in the agent's configuration. Fails if it is missing or invalid."""
         self._path = f"{directory}/tokens.json"
         self._tokens = _Tokens(_read(self._path), self._path)
         self._read_at = time.monotonic()
@@ -59,7 +59,8 @@ class Rollcall:
                 user_agent=environ.get("HTTP_USER_AGENT"),
             )
             if version is None:
-                start_response("401 Unauthorized", REFUSAL_HEADERS)
+                # A new list for each response, because servers and middleware add their headers to it.
+                start_response("401 Unauthorized", list(REFUSAL_HEADERS))
                 return [REFUSAL]
             environ["rollcall.version"] = version
             return application(environ, start_response)
@@ -110,8 +111,14 @@ class Rollcall:
         return version if is_accepted else None
 
     def token_to_send(self) -> str:
-        """The token for requests to others. Call this for each request, because a rotation changes the token."""
-        return self._current().to_send
+        """The token for requests to others. Call this for each request, because a rotation changes the token.
+
+        Raises `LookupError` if this host no longer has the token.
+        """
+        token = self._current().to_send
+        if token is None:
+            raise LookupError("rollcall: this host no longer has the token")
+        return token
 
     def _current(self) -> _Tokens:
         """Reads the file at most once a second. If that fails, the last tokens remain valid."""
@@ -170,11 +177,13 @@ class _Tokens:
             self.accepted = [(one["token"].encode(), one["version"]) for one in file["accept"]]
             # Callers of a disabled version are refused, and reported to the agent.
             self.disabled = {one["sha256"]: one["version"] for one in file.get("disabled", [])}
-            self.to_send = next(one["token"] for one in file["accept"] if one["version"] == file["send"])
+            self.to_send = None  # After the agent has withdrawn the token, no token is accepted or sent.
+            if not file.get("withdrawn"):
+                self.to_send = next(one["token"] for one in file["accept"] if one["version"] == file["send"])
             self.header = file.get("header", "X-Node-Token").lower()
             self.wsgi_header = "HTTP_" + self.header.upper().replace("-", "_")
             self.socket = file.get("socket")  # The agent's. Without it, nothing is reported.
-            self.trusted_proxies = [ip_network(network) for network in file.get("trustedProxies", [])]
+            self.trusted_proxies = [ip_network(one, strict=False) for one in file.get("trustedProxies", [])]
         except (ValueError, LookupError, TypeError, AttributeError, StopIteration):
             # The original error could contain a part of a token.
             raise ValueError(f"{path} has no valid tokens") from None
@@ -202,7 +211,7 @@ def _source(address, forwarded_for, trusted_proxies) -> str:
             try:
                 if not any(ip_address(source) in network for network in trusted_proxies):
                     break
-                source = str(ip_address(other.strip()))
+                source = str(ip_address(other.strip().removeprefix("::ffff:") if "." in other else other.strip()))
             except ValueError:
                 break
     return source

@@ -31,7 +31,8 @@ export interface Caller {
 
 interface Tokens {
   readonly text: string;
-  readonly toSend: string;
+  /** `undefined` after the agent has withdrawn the token. Then no token is accepted. */
+  readonly toSend: string | undefined;
   readonly accepted: readonly AcceptedToken[];
   /** Disabled versions by the hex SHA-256 of their token. Their callers are refused, and reported to the agent. */
   readonly disabled: ReadonlyMap<string, number>;
@@ -75,7 +76,7 @@ export class Rollcall {
   #lastUse: Use | undefined;
   #isReporting = false;
 
-  /** `directory` is the `path` of the token file in the agent's configuration. Throws if it has no tokens. */
+  /** `directory` is the `path` of the token file in the agent's configuration. Throws if it is missing or invalid. */
   constructor(directory: string) {
     this.#path = `${directory}/tokens.json`;
     this.#tokens = parseTokens(readFileSync(this.#path, 'utf8'), this.#path);
@@ -84,7 +85,7 @@ export class Rollcall {
   /** For `node:http`, Express and Connect. Answers 401 unless the request has an accepted token. */
   readonly middleware = (request: IncomingMessage, response: ServerResponse, next: () => void): void => {
     const { rawHeaders, socket } = request;
-    const version = this.check(headerOf(rawHeaders, this.#tokens.header), {
+    const version = this.check(headerOf(rawHeaders, this.#current().header), {
       address: socket.remoteAddress,
       forwardedFor: headerOf(rawHeaders, 'X-Forwarded-For'),
       userAgent: headerOf(rawHeaders, 'User-Agent'),
@@ -113,9 +114,14 @@ export class Rollcall {
     return accepted;
   }
 
-  /** The token for requests to others. Call this for each request, because a rotation changes the token. */
+  /**
+   * The token for requests to others. Call this for each request, because a rotation changes the token. Throws if this
+   * host no longer has the token.
+   */
   tokenToSend(): string {
-    return this.#current().toSend;
+    const { toSend } = this.#current();
+    if (toSend === undefined) throw new Error('rollcall: this host no longer has the token');
+    return toSend;
   }
 
   /** Reads the file at most once a second. If that fails, the last tokens remain valid. */
@@ -180,12 +186,13 @@ function isSameToken(expected: string, actual: string): boolean {
 
 function parseTokens(text: string, path: string): Tokens {
   try {
-    const { send, accept, disabled = [], header = 'X-Node-Token', socket, trustedProxies = [] } = JSON.parse(text);
+    const file = JSON.parse(text);
+    const { send, accept, disabled = [], header = 'X-Node-Token', socket, trustedProxies = [] } = file;
     const accepted: AcceptedToken[] = accept;
     if (accepted.some(({ token }) => typeof token !== 'string')) throw new TypeError('a token is missing');
     return {
       text,
-      toSend: accept.find(({ version }: AcceptedToken) => version === send).token,
+      toSend: file.withdrawn ? undefined : accept.find(({ version }: AcceptedToken) => version === send).token,
       accepted,
       disabled: new Map(disabled.map((one: { sha256: string; version: number }) => [one.sha256, one.version])),
       header,

@@ -160,6 +160,16 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
     expect(lost).toEqual(reset);
     for (const { name } of targets) expect(acceptedBy(calls, name)).toBeGreaterThan(50);
   });
+
+  it('refuses the token after it was unassigned', async () => {
+    const statusAt = (name: Name) =>
+      ask(name, { Authorization: `Bearer ${BEARER}` }).then(({ status }) => status, String);
+    for (const name of bearerNames) expect(await statusAt(name)).toBe(200);
+    expect((await fleet().rollcall('secret', 'unassign', 'bearer-token', 'all')).code).toBe(0);
+    for (const name of bearerNames)
+      await fleet().waitUntil(`${name} refuses`, async () => (await statusAt(name)) === 401);
+    for (const name of bearerNames) expect((await ask(name, { Authorization: 'withdrawn' })).status).toBe(401);
+  });
 });
 
 function migratesConnections(): boolean {

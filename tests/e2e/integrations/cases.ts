@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs';
 import { expect } from 'vitest';
 import { sleep, waitUntil } from '../harness/wait-until.ts';
-import { type FakeAgent, tokenOf } from './fake-agent.ts';
+import { type FakeAgent, tokenOf, withdrawnText } from './fake-agent.ts';
 
 const REFUSED = '401 application/json {"error":"node token invalid"}';
 /** A service reads its tokens again after a second. */
@@ -67,6 +67,18 @@ export const checkCases: Cases = {
     expect(await send(current)).toBe('version 2');
   },
 
+  'refuses every token after a withdrawal, until the host has the token again': async ({ agent, start, send }) => {
+    agent.write({ accept: [1] });
+    await start();
+    expect(await send(old)).toBe('version 1');
+    agent.write(withdrawnText);
+    await sleep(READ_AGAIN_MS);
+    expect([await send(old), await send('')]).toEqual([REFUSED, REFUSED]);
+    agent.write({ accept: [2] });
+    await sleep(READ_AGAIN_MS);
+    expect([await send(current), await send(old)]).toEqual(['version 2', REFUSED]);
+  },
+
   'reports who uses which version, also callers with a disabled version, and probes': async ({
     agent,
     start,
@@ -116,6 +128,7 @@ export const serverCases: Cases = {
       ['198.51.100.1, 192.0.2.7, 10.1.2.3', '192.0.2.7'],
       ['2001:db8::7, fd00::1', '2001:db8::7'],
       ['10.1.2.4,10.1.2.3', '10.1.2.4'],
+      ['192.0.2.8, ::ffff:10.1.2.3', '192.0.2.8'],
       ['unknown, 10.1.2.5', '10.1.2.5'],
       ['nonsense', '127.0.0.1'],
       ['', '127.0.0.1'],
@@ -130,7 +143,7 @@ export const serverCases: Cases = {
         .map(({ userAgent, source }) => `${userAgent} ${source}`)
         .sort();
     };
-    agent.write({ accept: [2], trustedProxies: ['127.0.0.1', '10.1.0.0/16', 'fd00::/8'] });
+    agent.write({ accept: [2], trustedProxies: ['127.0.0.1', '10.1.0.5/16', 'fd00::5/8'] });
     await start();
     expect(await asProxy()).toEqual(forwarded.map(([, source], index) => `${index} ${source}`));
     agent.write({ accept: [2], trustedProxies: ['10.1.0.0/16'] });
@@ -240,6 +253,20 @@ export const libraryCases: Cases = {
     expect([await send(old), await send(current)]).toEqual([REFUSED, 'version 2']);
     expect(stderr()).toContain('last tokens remain valid');
     expect(stderr()).not.toContain('rcf_');
+  },
+
+  'starts after a withdrawal, and reads another header from the first request on': async ({
+    agent,
+    start,
+    ask,
+    send,
+  }) => {
+    agent.write(withdrawnText);
+    await start();
+    expect(await send(current)).toBe(REFUSED);
+    agent.write({ accept: [2], header: 'Authorization' });
+    await sleep(READ_AGAIN_MS);
+    expect(await ask(['Authorization', `Bearer ${current}`])).toBe('version 2');
   },
 
   'does not start without tokens': async ({ agent, start, send }) => {

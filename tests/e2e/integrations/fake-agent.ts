@@ -18,6 +18,8 @@ export interface TokensJson {
   readonly trustedProxies?: readonly string[];
 }
 
+export const withdrawnText = '{"withdrawn":true,"accept":[],"disabled":[]}\n';
+
 export const tokenOf = (version: number): string => `rcf_${String(version).padStart(40, 'a')}`;
 
 export class FakeAgent {

@@ -3,7 +3,7 @@ import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/e
 import type { SecretBytes } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
-import { findUnsafeDirectory, isIdentity, type TokenFileConfig, type TokenFileReport } from '@rollcall/protocol';
+import { isIdentity, type TokenFileConfig, type TokenFileReport } from '@rollcall/protocol';
 import type { HeldIdentity } from '../identities/svid.ts';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
 import { type DesiredPorts, type DesiredTokenFile, desiredState, templateNames } from './desired-token-file.ts';
@@ -21,7 +21,8 @@ import {
 } from './plan-token-file.ts';
 import type { TokenFileStorage } from './ports.ts';
 import { hubPrefixOf, newDirectoryName, parentOf } from './token-file-names.ts';
-import { clearLeftovers, makeDirectory, removeTokenFile, switchLink } from './write-token-file.ts';
+import { writeWithdrawal } from './withdraw-token-file.ts';
+import { assertSafeParent, clearLeftovers, makeDirectory, removeTokenFile, switchLink } from './write-token-file.ts';
 
 /** The state of a token file, for heartbeats and for `rollcall agent status`. */
 export interface TokenFileState extends Pick<TokenFileReport, 'name' | 'secret' | 'version' | 'revision' | 'state'> {
@@ -124,17 +125,24 @@ async function drop(
   const { name, path, reload } = tokenFile;
   const { decision, live } = at;
   let { record } = at;
+  let failure: ReturnType<typeof failureOf> | undefined;
   if (decision === 'remove') {
     await assertSafeParent(ports, path);
     await removeTokenFile(ports.files, path, live.kind === 'link' && live.isOurName, record?.templates);
-    record = { name, path, templates: [], isReloadDue: reload !== undefined };
+    failure = await writeWithdrawal(ports, tokenFile).then(() => undefined, failureOf);
+    // After a failure, `writing` makes the next attempt try again. Repeated failures do not reload the program again.
+    const isRepeated = failure !== undefined && record?.writing === UNFINISHED && !record.isReloadDue;
+    const unfinished = failure === undefined ? {} : { writing: UNFINISHED };
+    record = { name, path, ...unfinished, templates: [], isReloadDue: reload !== undefined && !isRepeated };
     await ports.remember(record, { isOptional: true });
   }
   const status = await stateOf(ports, tokenFile, { ...at, record, decision: 'failed' });
   const isDue = record?.isReloadDue === true && reload !== undefined;
   const problem = isIdentity(tokenFile.secret) ? 'identity_not_assigned' : 'token_file_dropped';
-  return { ...status, version: null, state: isDue ? 'unreloaded' : 'unwritten', problem };
+  return { ...status, version: null, state: isDue ? 'unreloaded' : 'unwritten', problem, ...failure };
 }
+
+const UNFINISHED = 'withdrawal';
 
 interface Writing {
   readonly wanted: WantedTokenFile;
@@ -207,12 +215,6 @@ async function assertUsableParent(ports: AttemptPorts, path: string): Promise<vo
   const parent = await ports.files.inspectTarget(parentOf(path));
   if (parent.kind !== 'directory') throw new RollcallError('token_file_parent_missing', { directory: parentOf(path) });
   await assertSafeParent(ports, path);
-}
-
-/** Also guards removals: a user who swaps a directory for a link could make the agent delete files anywhere. */
-async function assertSafeParent({ files, uid }: AttemptPorts, path: string): Promise<void> {
-  const unsafe = await findUnsafeDirectory(files, parentOf(path), uid);
-  if (unsafe !== undefined) throw new RollcallError('token_file_parent_unsafe', { cause: unsafe.fix, ...unsafe });
 }
 
 async function stateOf(

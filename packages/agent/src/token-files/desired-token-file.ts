@@ -33,12 +33,20 @@ export async function desiredState(
 ): Promise<DesiredTokenFile | 'dropped' | undefined> {
   if (held === undefined) return undefined;
   if (held === 'unassigned' || ('send' in held && isDrop(held))) return 'dropped';
-  const { accounts } = ports;
-  const { owner, group, mode, secret } = tokenFile;
+  const permissions = await permissionsFor(ports, tokenFile);
+  return {
+    ...('send' in held ? await project(ports, tokenFile, held) : { projection: projectSvid(tokenFile.secret, held) }),
+    ...permissions,
+  };
+}
+
+export async function permissionsFor(
+  { accounts }: DesiredPorts,
+  { owner, group, mode }: Pick<TokenFileConfig, 'owner' | 'group' | 'mode'>,
+): Promise<Omit<WantedTokenFile, 'projection'>> {
   const uid = owner === undefined ? undefined : await idOf(owner, accounts.userId);
   const gid = group === undefined ? undefined : await idOf(group, accounts.groupId);
   return {
-    ...('send' in held ? await project(ports, tokenFile, held) : { projection: projectSvid(secret, held) }),
     mode,
     ...(uid === undefined ? {} : { uid }),
     ...(gid === undefined ? {} : { gid }),

@@ -1,4 +1,4 @@
-/** When the hub withdraws a token, the agent removes the link, then the files, and then reloads the program. */
+/** When the hub withdraws a token, the agent removes the link, then the files, writes empty files for verifiers, and reloads the program. */
 import {
   chmodSync,
   existsSync,
@@ -54,6 +54,37 @@ const config = () => tokenFileConfig(place.path);
 const reloading = () =>
   tokenFileConfig(place.path, { reload: { by: 'command', command: ['/bin/reload'], timeoutMs: 1_000 } });
 
+/** Only the link and one directory without tokens remain, besides `others`. */
+function expectWithdrawn(...others: readonly string[]): void {
+  expect(readdirSync(place.directory).sort()).toEqual([...others, readlinkSync(place.path), 'web'].sort());
+  expect(contentAt(place.path)).toEqual({
+    'tokens.json': '{"withdrawn":true,"accept":[],"disabled":[]}\n',
+    'nginx.map': '',
+    'caddy.map': 'withdrawn ""\n',
+    'haproxy.map': '',
+  });
+}
+
+describe('a token file that is no longer configured', () => {
+  const refuse = held.accept;
+  const other = () => tokenFileConfig(`${place.state}/other`, { name: 'other' });
+
+  it.each([
+    ['disabled', { ...again, refuse }],
+    ['unassigned', dropped],
+  ])('stays until its token is %s, also after a restart', async (_, revoking) => {
+    const before = run(place, [config()], [held]);
+    await before.until('web', { state: 'reloaded' });
+    before.tokenFiles.configure([other()]);
+    before.tokenFiles.hold(holding(next));
+    await before.until('other', { state: 'reloaded', revision: 2 });
+    await before.stop();
+    expect(contentAt(place.path)?.['send']).toBe(tokenText(1));
+    run(place, [], [revoking]);
+    await expect.poll(() => expectWithdrawn(), { timeout: 10_000 }).toBeUndefined();
+  });
+});
+
 describe('a token file whose token was dropped', () => {
   it('is removed with all of its directories, and reported as dropped', async () => {
     const running = run(place, [config()], [held]);
@@ -63,8 +94,10 @@ describe('a token file whose token was dropped', () => {
     expect(readdirSync(place.directory)).toHaveLength(3);
     running.tokenFiles.hold(holding(dropped));
     await running.until('web', gone);
-    expect(readdirSync(place.directory)).toEqual([]);
+    expectWithdrawn();
+    const target = readlinkSync(place.path);
     await running.nextMinute();
+    expect(readlinkSync(place.path)).toBe(target);
     expect(running.tokenFiles.states()).toMatchObject([gone]);
     // Control: the file is written again once the token is delivered again.
     running.tokenFiles.hold(holding(again));
@@ -77,7 +110,7 @@ describe('a token file whose token was dropped', () => {
     await before.until('web', { state: 'reloaded' });
     await before.stop();
     await run(place, [config()], [dropped]).until('web', gone);
-    expect(readdirSync(place.directory)).toEqual([]);
+    expectWithdrawn();
   });
 
   it('is removed even without its record, and creates nothing if it was never written', async () => {
@@ -87,10 +120,10 @@ describe('a token file whose token was dropped', () => {
     await systemTokenFileStorage.remove(`${place.state}/tokenFiles.json`);
     const running = run(place, [config()], [dropped]);
     await running.until('web', gone);
-    expect(readdirSync(place.directory)).toEqual([]);
+    expectWithdrawn();
     running.tokenFiles.configure([tokenFileConfig(`${place.directory}/never`, { name: 'never' })]);
     await running.until('never', gone);
-    expect(readdirSync(place.directory)).toEqual([]);
+    expectWithdrawn();
   });
 
   it('is reported as dropped if its parent directory is gone', async () => {
@@ -109,7 +142,7 @@ describe('a token file whose token was dropped', () => {
     writeFileSync(join(place.directory, directory, 'notes'), 'mine');
     running.tokenFiles.hold(holding(dropped));
     await running.until('web', gone);
-    expect(readdirSync(place.directory)).toEqual([directory]);
+    expectWithdrawn(directory);
     expect(readdirSync(join(place.directory, directory))).toEqual(['notes']);
   });
 
@@ -170,7 +203,7 @@ describe('a token file whose token was dropped', () => {
     chmodSync(place.directory, 0o755);
     await running.nextMinute();
     await running.until('web', gone);
-    expect(readdirSync(place.directory)).toEqual([]);
+    expectWithdrawn();
   });
 
   it('reports a failed removal and retries it', async () => {
@@ -189,14 +222,46 @@ describe('a token file whose token was dropped', () => {
     isFailing = false;
     await running.nextMinute();
     await running.until('web', gone);
+    expectWithdrawn();
+  });
+
+  it('leaves no empty files for a program that only sends', async () => {
+    const running = run(place, [tokenFileConfig(place.path, { sendOnly: true })], [held]);
+    await running.until('web', { state: 'reloaded' });
+    running.tokenFiles.hold(holding(dropped));
+    await running.until('web', gone);
     expect(readdirSync(place.directory)).toEqual([]);
+  });
+
+  it('is removed on a full disk, which is reported until the empty files are written', async () => {
+    let isFull = false;
+    const makeDirectory = async (path: string, mode: number) => {
+      if (isFull) throw Object.assign(new Error('full'), { code: 'ENOSPC' });
+      await systemTokenFileStorage.makeDirectory(path, mode);
+    };
+    const processes = new FakeProcesses();
+    const running = run(place, [reloading()], [held], {
+      processes,
+      files: { ...systemTokenFileStorage, makeDirectory },
+    });
+    await running.until('web', { state: 'reloaded' });
+    isFull = true;
+    running.tokenFiles.hold(holding(dropped));
+    await running.until('web', { state: 'unwritten', problem: 'token_file_disk_full', live: null });
+    await running.nextMinute();
+    expect(processes.ran).toHaveLength(2);
+    isFull = false;
+    await running.nextMinute();
+    await running.until('web', gone);
+    expectWithdrawn();
+    expect(processes.ran).toHaveLength(3);
   });
 
   it('reloads its program once after the removal, and retries a failed reload after a restart', async () => {
     const processes = new FakeProcesses();
     const seen: boolean[] = [];
     processes.outcome = () => {
-      seen.push(contentAt(place.path) !== undefined);
+      seen.push(contentAt(place.path)?.['send'] !== undefined);
       return { kind: 'exited', status: 0 };
     };
     const running = run(place, [reloading()], [held], { processes });

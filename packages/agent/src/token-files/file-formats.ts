@@ -35,6 +35,15 @@ export type FileName = (typeof fileNames)[number];
 
 export const senderFileNames: ReadonlySet<FileName> = new Set(['send', 'version', 'env']);
 
+/** There is no empty `accept` or `send`, which a careless program could match with a missing header. */
+export const withdrawnFiles: ReadonlyMap<FileName, Uint8Array> = new Map([
+  ['tokens.json', utf8('{"withdrawn":true,"accept":[],"disabled":[]}\n')],
+  ['nginx.map', utf8('')],
+  // Caddy refuses to import an empty file. This entry has the value of the default, so it accepts nothing.
+  ['caddy.map', utf8('withdrawn ""\n')],
+  ['haproxy.map', utf8('')],
+]);
+
 export const identityFileNames = [
   'cert.pem',
   'key.pem',
@@ -73,7 +82,21 @@ function tokensJson({ secret, accept, disabled, service }: DirectoryContent): st
 }
 
 function serviceFields({ socket, header, trustedProxies }: NonNullable<DirectoryContent['service']>) {
-  return { socket, header, ...(trustedProxies.length === 0 ? {} : { trustedProxies }) };
+  return {
+    socket,
+    header,
+    ...(trustedProxies.length === 0 ? {} : { trustedProxies: trustedProxies.map(plainNetwork) }),
+  };
+}
+
+/** Go and Python reject or never match some forms that Node accepts: zones, leading zeros, and IPv4 mapped to IPv6. */
+function plainNetwork(network: string): string {
+  const [address = '', prefix] = network.replace(/%[^/]*/, '').split('/');
+  const withPrefix = (text: string, less = 0) => (prefix === undefined ? text : `${text}/${Number(prefix) - less}`);
+  const mapped = address.includes(':') && /^\[::ffff:(\w+):(\w+)\]$/.exec(new URL(`http://[${address}]`).hostname);
+  if (!mapped || Number(prefix) < 96) return withPrefix(address);
+  const groups = mapped.slice(1).map((group) => Number.parseInt(group, 16));
+  return withPrefix(groups.flatMap((group) => [group >> 8, group & 255]).join('.'), 96);
 }
 
 /** A proxy accepts only values that are numbers. */

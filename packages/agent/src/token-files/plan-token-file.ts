@@ -2,7 +2,7 @@
 
 import type { Assignment } from '@rollcall/core/seal';
 import type { LiveTokenFile } from './live-token-file.ts';
-import { acceptedDigests, type Projection } from './project-assignment.ts';
+import { acceptedDigests, type Projection, withdrawn } from './project-assignment.ts';
 
 export interface WantedTokenFile {
   readonly projection: Projection;
@@ -55,7 +55,10 @@ export function planTokenFile(
   const written = record?.written;
   const isKnown = written !== undefined || record?.writing !== undefined;
   // Remove only files that an agent wrote.
-  if (wanted === 'dropped') return isKnown || (live.kind === 'link' && live.isOurName) ? 'remove' : 'nothing';
+  if (wanted === 'dropped') {
+    const hasTokens = live.kind === 'link' && live.isOurName && live.content?.digest !== withdrawn.digest;
+    return isKnown || hasTokens ? 'remove' : 'nothing';
+  }
   if (live.kind === 'foreign') return 'in_the_way';
   // A link with our naming scheme but no record is safe to replace: an earlier agent lost its state directory.
   if (live.kind === 'link' && !isKnown && !live.isOurName) return 'in_the_way';
@@ -115,4 +118,14 @@ export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boo
 /** Covers every input of a token file. A different key requires a new directory. */
 export function wantedKey({ projection, mode, uid, gid }: WantedTokenFile): string {
   return `${projection.secret} ${projection.digest} ${mode.toString(8)} ${uid ?? '-'} ${gid ?? '-'}`;
+}
+
+export function parseWantedKey(key: string): Omit<WantedTokenFile, 'projection'> & { readonly secret: string } {
+  const [secret = '', , mode = '', uid = '-', gid = '-'] = key.split(' ');
+  return {
+    secret,
+    mode: Number.parseInt(mode, 8),
+    ...(uid === '-' ? {} : { uid: Number(uid) }),
+    ...(gid === '-' ? {} : { gid: Number(gid) }),
+  };
 }

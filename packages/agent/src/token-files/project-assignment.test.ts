@@ -53,6 +53,19 @@ describe('the content of a token directory', () => {
     expect(files['nginx.map']).toBe(`~^(?i:bearer)\\x20+${tokenText(3)}$ 3;\n`);
   });
 
+  it.each([
+    ['10.0.0.5', '10.0.0.5'],
+    ['fd00::/8', 'fd00::/8'],
+    ['10.0.0.0/024', '10.0.0.0/24'],
+    ['fe80::1%eth0/64', 'fe80::1/64'],
+    ['::ffff:10.0.0.5', '10.0.0.5'],
+    ['::FFFF:a01:0/112', '10.1.0.0/16'],
+  ])('names the trusted proxy %s as %s, which every library reads', (configured, written) => {
+    const service = { probeUrl: 'http://a/', header: 'A', socket: '/a', trustedProxies: [configured] };
+    const files = texts(tokenAssignment(), { ...plain, service });
+    expect(JSON.parse(files['tokens.json'] ?? '')).toMatchObject({ trustedProxies: [written] });
+  });
+
   it('has only the token to send for a sender, and changes only with that token', () => {
     const sender = { ...plain, sendOnly: true } as const;
     const files = { send: tokenText(3), version: '3', env: `NODE_TOKEN=${tokenText(3)}\n` };

@@ -5,7 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment, AssignmentValue, MasterValue } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { formatFiles, senderFileNames, type VersionedToken } from './file-formats.ts';
+import { formatFiles, senderFileNames, type VersionedToken, withdrawnFiles } from './file-formats.ts';
 import { fillTemplate } from './fill-template.ts';
 
 /** By file name. */
@@ -54,6 +54,9 @@ export function projectAssignment(
   if (template !== undefined) content.set(template.name, utf8(fillTemplate(template.text, [...tokens])));
   return { secret, epoch, revision, version: send, content, digest: contentDigest(content) };
 }
+
+/** What verifiers read after the host has lost the token. */
+export const withdrawn = { content: withdrawnFiles, digest: contentDigest(withdrawnFiles) };
 
 /** Hashes file names and contents. The digest is stored only in the state directory, which has the tokens anyway. */
 export function contentDigest(content: TokenFileContent): string {

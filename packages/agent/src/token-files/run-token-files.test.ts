@@ -194,7 +194,8 @@ describe('a template', () => {
     await expect.poll(() => contentAt(place.path), { timeout: 10_000 }).not.toHaveProperty('app.conf');
     running.tokenFiles.hold(holding({ ...one, revision: 2, accept: [], send: 0 }));
     await running.until('web', { problem: 'token_file_dropped' });
-    expect(names()).toEqual([]);
+    expect(names()).toHaveLength(2);
+    expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
   });
 
   describe('that has become unusable', () => {

@@ -24,7 +24,8 @@ import type { TokenFileRecord } from './plan-token-file.ts';
 import type { Accounts, Processes, TokenFileStorage } from './ports.ts';
 import { type Failure, failureOf, reloadProgram } from './reload-program.ts';
 import { freshMemory, type Memory, needsTurn, nextWakeMs, PERMANENT, WAITING } from './token-file-memory.ts';
-import { loadRecords, saveRecords } from './token-file-record.ts';
+import { loadRecords, recordsToKeep, saveRecords } from './token-file-record.ts';
+import { withdrawUnconfigured } from './withdraw-token-file.ts';
 
 export interface TokenFilePorts {
   readonly clock: Clock;
@@ -85,9 +86,7 @@ export function createTokenFiles(
   };
 
   const remember = async (record: TokenFileRecord, { isOptional = false } = {}): Promise<void> => {
-    const names = new Set(memories.map(({ config }) => config.name));
-    const kept = [...(records ?? [])].filter(([name]) => names.has(name));
-    const next = new Map(kept).set(record.name, record);
+    const next = recordsToKeep(new Map(records).set(record.name, record), memories);
     await saveRecords(files, ports.directory, next, ports.takeLock).catch((error: unknown) => {
       if (!isOptional) throw error;
     });
@@ -121,6 +120,7 @@ export function createTokenFiles(
       await attempt(memory);
       startReload(memory, signal);
     }
+    await withdrawUnconfigured({ ...attemptPorts, log }, records.values(), memories, held);
   }
 
   async function attempt(memory: Memory): Promise<void> {
@@ -245,7 +245,7 @@ export function createTokenFiles(
     configure: (next) => {
       for (const { config } of memories) {
         if (!next.some(({ name, path }) => name === config.name && path === config.path)) {
-          log.info('a token file is no longer configured; its files stay on disk', {
+          log.info('a token file is no longer configured; its files stay until their token is disabled', {
             tokenFile: config.name,
             path: config.path,
           });

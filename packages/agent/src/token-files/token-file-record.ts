@@ -17,6 +17,7 @@ import type { Files } from '@rollcall/core/ports';
 import { systemCode } from '../state/files-on-disk.ts';
 import { writeNewFile } from '../state/write-new-file.ts';
 import type { TokenFileRecord, WrittenTokenFile } from './plan-token-file.ts';
+import type { Memory } from './token-file-memory.ts';
 
 const FORMAT = 1;
 const FILE = 'tokenFiles.json';
@@ -37,6 +38,18 @@ export async function loadRecords(
     if (systemCode(error) === 'ENOENT') return new Map();
     throw unusable(error);
   }
+}
+
+/** Also keeps records of token files that are no longer configured, as many as fit, so that they can be withdrawn. */
+export function recordsToKeep(
+  records: ReadonlyMap<string, TokenFileRecord>,
+  configured: readonly Pick<Memory, 'config'>[],
+): ReadonlyMap<string, TokenFileRecord> {
+  const has = (key: 'name' | 'path', record: TokenFileRecord) =>
+    configured.some(({ config }) => config[key] === record[key]);
+  const current = [...records].filter(([, record]) => has('name', record));
+  const former = [...records].filter(([, record]) => !has('name', record) && !has('path', record));
+  return new Map([...former, ...current].slice(-limits.tokenFilesPerHost));
 }
 
 export async function saveRecords(

@@ -4,19 +4,34 @@
  * crash.
  */
 import { RollcallError } from '@rollcall/core/errors';
+import { findUnsafeDirectory } from '@rollcall/protocol';
 import { systemCode } from '../state/files-on-disk.ts';
 import { fill } from '../state/write-new-file.ts';
 import { fileNames, identityFileNames } from './file-formats.ts';
 import { inspectDirectory, type LiveContent } from './live-token-file.ts';
 import type { WantedTokenFile } from './plan-token-file.ts';
 import type { TokenFileStorage } from './ports.ts';
+import type { Projection } from './project-assignment.ts';
 import { isDirectoryName, newLinkPath, parentOf } from './token-file-names.ts';
+
+/** Also guards removals: a user who swaps a directory for a link could make the agent delete files anywhere. */
+export async function assertSafeParent(
+  { files, uid }: { readonly files: TokenFileStorage; readonly uid: number },
+  path: string,
+): Promise<void> {
+  const unsafe = await findUnsafeDirectory(files, parentOf(path), uid);
+  if (unsafe !== undefined) throw new RollcallError('token_file_parent_unsafe', { cause: unsafe.fix, ...unsafe });
+}
 
 /** Creates the directory and returns its digest and permissions. No link points to it yet. */
 export async function makeDirectory(
   files: TokenFileStorage,
   directory: string,
-  { projection, mode, ...owners }: WantedTokenFile,
+  {
+    projection,
+    mode,
+    ...owners
+  }: Omit<WantedTokenFile, 'projection'> & { readonly projection: Pick<Projection, 'content' | 'digest'> },
 ): Promise<LiveContent> {
   await files.makeDirectory(directory, PRIVATE_DIRECTORY);
   for (const [name, bytes] of projection.content) {

@@ -78,8 +78,19 @@ class WsgiServer(socketserver.ThreadingMixIn, wsgiref.simple_server.WSGIServer):
     daemon_threads = True
 
 
+def with_cookie(environ, start_response):
+    """Outer middleware that changes the list of headers. Fails if the list has the cookie of an earlier client."""
+
+    def start(status, headers):
+        assert "Set-Cookie" not in dict(headers)
+        headers.append(("Set-Cookie", "session=1"))
+        return start_response(status, headers)
+
+    return wsgi(environ, start)
+
+
 if kind == "wsgi":
-    server = wsgiref.simple_server.make_server("127.0.0.1", 0, wsgi, WsgiServer, WsgiHandler)
+    server = wsgiref.simple_server.make_server("127.0.0.1", 0, with_cookie, WsgiServer, WsgiHandler)
 else:
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Asgi if kind == "asgi" else Plain)
 print(server.server_port, flush=True)
