@@ -14,10 +14,10 @@ import {
 } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Files } from '@rollcall/core/ports';
+import type { TokenFileConfig } from '@rollcall/protocol';
 import { systemCode } from '../state/files-on-disk.ts';
 import { writeNewFile } from '../state/write-new-file.ts';
 import type { TokenFileRecord, WrittenTokenFile } from './plan-token-file.ts';
-import type { Memory } from './token-file-memory.ts';
 
 const FORMAT = 1;
 const FILE = 'tokenFiles.json';
@@ -43,7 +43,7 @@ export async function loadRecords(
 /** Also keeps records of token files that are no longer configured, as many as fit, so that they can be withdrawn. */
 export function recordsToKeep(
   records: ReadonlyMap<string, TokenFileRecord>,
-  configured: readonly Pick<Memory, 'config'>[],
+  configured: readonly { readonly config: TokenFileConfig }[],
 ): ReadonlyMap<string, TokenFileRecord> {
   const has = (key: 'name' | 'path', record: TokenFileRecord) =>
     configured.some(({ config }) => config[key] === record[key]);

@@ -12,7 +12,6 @@ import { type DesiredPorts, permissionsFor } from './desired-token-file.ts';
 import { inspectTokenFile } from './live-token-file.ts';
 import { parseWantedKey, type TokenFileRecord } from './plan-token-file.ts';
 import { withdrawn } from './project-assignment.ts';
-import type { Memory } from './token-file-memory.ts';
 import { newDirectoryName, parentOf } from './token-file-names.ts';
 import { assertSafeParent, clearLeftovers, makeDirectory, switchLink } from './write-token-file.ts';
 
@@ -41,7 +40,7 @@ export async function writeWithdrawal(
 export async function withdrawUnconfigured(
   ports: Ports & { readonly log: Log },
   records: Iterable<TokenFileRecord>,
-  configured: readonly Pick<Memory, 'config'>[],
+  configured: readonly { readonly config: TokenFileConfig }[],
   assignments: ReadonlyMap<string, Assignment>,
 ): Promise<void> {
   for (const record of records) {
