@@ -39,15 +39,15 @@ async function startAgent(): Promise<number> {
     socket: join(mkdtempSync(join(tmpdir(), 'rollcall-check-')), 'api.sock'),
     listen: `127.0.0.1:${port}`,
   };
+  const ports = { clock: createSystemClock(), log: createLog('silent') };
   const services = createServices(
     {
-      clock: createSystemClock(),
+      ...ports,
       random: systemRandom,
-      log: createLog('silent'),
       logFiles: { open: async () => undefined, rotated: async () => [] },
       ask: async () => 'refused',
       open: async (...of) => {
-        const sockets = await openServiceSockets(accounts, ...of);
+        const sockets = await openServiceSockets({ ...ports, accounts }, ...of);
         onOpen();
         return sockets;
       },

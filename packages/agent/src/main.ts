@@ -211,11 +211,16 @@ async function serve(at: {
     setInventory: inventory.set,
   };
   const { daemonApi = [] } = at.options;
-  const daemons = keepSockets(daemonApi, (config) => serveDaemon(config, local), 'service_socket_failed', log);
+  const daemons = keepSockets(
+    daemonApi,
+    (config) => serveDaemon(config, local, { clock, log }),
+    'service_socket_failed',
+    log,
+  );
   try {
     const socket = await serveWhenWritable(async () => {
       await lock.take();
-      return serveStatus(directory, local);
+      return serveStatus(directory, local, { clock, log });
     }, log);
     state = { ...state, checksDisk: true, ...(socket.problem === undefined ? {} : { diskProblem: socket.problem }) };
     log.info('agent started', { host: state.durable.host, startup: state.startup, directory });

@@ -1,23 +1,161 @@
-/** Limits connections per network, so that one network cannot starve the others. */
+/**
+ * Limits the connections of a listener. When all are in use, it closes the oldest one that has not authenticated, so
+ * that idle connections of attackers cannot lock out valid clients. It never closes a connection that has
+ * authenticated.
+ */
 import type { Server, Socket } from 'node:net';
+import { limits } from '@rollcall/core/limits';
+import type { Log } from '@rollcall/core/ports';
 import { networkOf } from './network.ts';
 
-/** Ignores sockets without a remote address: Unix sockets and peers that have already disconnected. */
-export function limitConnections(server: Server, perNetwork: number): void {
-  const held = new Map<string, number>();
-  server.on('connection', (socket: Socket) => {
-    if (socket.remoteAddress === undefined) return;
-    const network = networkOf(socket.remoteAddress);
-    const count = held.get(network) ?? 0;
-    if (count >= perNetwork) {
-      socket.destroy();
-      return;
+export interface ConnectionLimitOptions {
+  /** A name, address or socket path for the log. */
+  readonly listener: string;
+  readonly connections: number;
+  /** The maximum number of connections per network. By default, one network can use all. */
+  readonly perNetwork?: number;
+  /** The maximum number of connections that `keep` protects for one owner. */
+  readonly perOwner?: number;
+  readonly clock: { monotonic(): number };
+  readonly log: Log;
+}
+
+export interface ConnectionLimit {
+  /** Call when a client has authenticated over this connection. */
+  keep(socket: Socket, owner?: string): void;
+  /** Call for an address from which a client authenticated before the hub started. */
+  expect(address: string): void;
+}
+
+interface Connection {
+  readonly socket: Socket;
+  readonly network: string;
+  /** Whether a client from the same network had authenticated before. */
+  readonly isExpected: boolean;
+  owner?: string | undefined;
+}
+
+export function limitConnections(server: Server, options: ConnectionLimitOptions): ConnectionLimit {
+  const { perNetwork = options.connections, perOwner = Number.POSITIVE_INFINITY } = options;
+  server.maxConnections = options.connections;
+  // One connection stays free. Beyond `maxConnections`, Node closes new connections before this code sees them.
+  const connections = options.connections - 1;
+  const half = Math.ceil(options.connections / 2);
+  const unauthenticated = new Map<Key, Connection>();
+  const authenticated = new Map<Key, Connection>();
+  /** Saves building a key for every heartbeat. */
+  const keptSockets = new WeakSet<Socket>();
+  const heldBy = new Map<string, number>();
+  const known = new Set<string>();
+  const logClosed = createCloseLog(options);
+
+  const addKnown = (network: string) => {
+    known.delete(network);
+    known.add(network);
+    const [oldest] = known;
+    if (known.size > limits.knownNetworks && oldest !== undefined) known.delete(oldest);
+  };
+
+  const release = (key: Key, connection: Connection) => {
+    const pool = [unauthenticated, authenticated].find((candidate) => candidate.get(key) === connection);
+    if (pool === undefined) return;
+    pool.delete(key);
+    const remaining = (heldBy.get(connection.network) ?? 1) - 1;
+    if (remaining === 0) heldBy.delete(connection.network);
+    else heldBy.set(connection.network, remaining);
+  };
+
+  const close = (key: Key, connection: Connection) => {
+    connection.socket.destroy();
+    release(key, connection);
+  };
+
+  /**
+   * Picks the oldest unauthenticated connection to evict. A connection from a known network is evicted only for another
+   * from a known network, unless its network holds more than half of all connections.
+   */
+  const findToClose = (incoming: Connection): [Key, Connection] | undefined => {
+    const isNetworkFull = (heldBy.get(incoming.network) ?? 0) >= perNetwork;
+    let second: [Key, Connection] | undefined;
+    for (const entry of unauthenticated) {
+      const [, { isExpected, network }] = entry;
+      if (isNetworkFull && network !== incoming.network) continue;
+      if (isNetworkFull || !isExpected || (heldBy.get(network) ?? 0) > half) return entry;
+      second ??= entry;
     }
-    held.set(network, count + 1);
-    socket.once('close', () => {
-      const left = (held.get(network) ?? 1) - 1;
-      if (left === 0) held.delete(network);
-      else held.set(network, left);
-    });
+    return incoming.isExpected ? second : undefined;
+  };
+
+  server.on('connection', (socket: Socket) => {
+    const { remoteAddress } = socket;
+    // A TCP connection without an address is already closed.
+    if (remoteAddress === undefined && typeof server.address() !== 'string') return;
+    const key = keyOf(socket);
+    // A client can reset a connection and reuse its port before Node reports the reset.
+    const reset = unauthenticated.get(key) ?? authenticated.get(key);
+    if (reset !== undefined) close(key, reset);
+    const network = remoteAddress === undefined ? 'unix' : networkOf(remoteAddress);
+    const connection: Connection = { socket, network, isExpected: known.has(network) };
+    if (unauthenticated.size + authenticated.size >= connections || (heldBy.get(network) ?? 0) >= perNetwork) {
+      const toClose = findToClose(connection);
+      logClosed(toClose === undefined ? 'new' : 'old');
+      if (toClose === undefined) {
+        socket.destroy();
+        return;
+      }
+      close(...toClose);
+    }
+    unauthenticated.set(key, connection);
+    heldBy.set(network, (heldBy.get(network) ?? 0) + 1);
+    socket.once('close', () => release(key, connection));
   });
+
+  return {
+    expect: (address) => addKnown(networkOf(address)),
+    keep: (socket, owner) => {
+      if (keptSockets.has(socket)) return;
+      const key = keyOf(socket);
+      const connection = unauthenticated.get(key);
+      if (connection === undefined) return;
+      if (owner !== undefined && [...authenticated.values()].filter((kept) => kept.owner === owner).length >= perOwner)
+        return;
+      connection.owner = owner;
+      unauthenticated.delete(key);
+      authenticated.set(key, connection);
+      keptSockets.add(socket);
+      addKnown(connection.network);
+    },
+  };
+}
+
+type Key = string | Socket;
+
+/**
+ * TCP connections are identified by their addresses, because TLS wraps the socket in another object. A client can use one port for
+ * several addresses of the server.
+ */
+function keyOf(socket: Socket): Key {
+  const { remoteAddress, remotePort, localAddress } = socket;
+  return remoteAddress === undefined ? socket : `${remoteAddress} ${remotePort} ${localAddress}`;
+}
+
+/** Logs at most one line per minute. */
+function createCloseLog({ listener, connections, clock, log }: ConnectionLimitOptions): (which: 'old' | 'new') => void {
+  const closed = { old: 0, new: 0 };
+  let nextAtMs = Number.NEGATIVE_INFINITY;
+  return (which) => {
+    closed[which] += 1;
+    const nowMs = clock.monotonic();
+    if (nowMs < nextAtMs) return;
+    nextAtMs = nowMs + limits.connectionsLogMs;
+    log.warn('a listener is at its connection limit and closes unauthenticated connections; check who opens them', {
+      code: 'connections_used_up',
+      listener,
+      connections,
+      closedOld: closed.old,
+      closedNew: closed.new,
+    });
+    closed.old = 0;
+    closed.new = 0;
+  };
 }

@@ -34,6 +34,7 @@ export class ListenerSocket {
         this.#handle = handle;
         return {
           address,
+          keep: () => undefined,
           certify: () => undefined,
           close: async () => this.close(),
         };

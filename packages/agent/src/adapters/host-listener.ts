@@ -87,7 +87,8 @@ export function createHostListener(
     readiness: () => decideReadiness({ ...state, isEmpty: acceptance.isEmpty }, clock.monotonic()),
     isOwnProbe: (text: string) => hash('sha256', text) === hash('sha256', nonce),
   });
-  const onAnswer = ({ answer, address, userAgent }: AnsweredCall) => {
+  const onAnswer = ({ socket, answer, address, userAgent }: AnsweredCall) => {
+    if (answer.caller !== undefined) opened?.keep(socket);
     const { route } = answer;
     const caller = answer.caller ?? answer.refused;
     if (caller === undefined || caller.isProbe) return;
@@ -151,7 +152,7 @@ export function createHostListener(
   };
   const open = async (address: ListenAddress, certificate: HeldCertificate): Promise<void> => {
     try {
-      opened = { ...(await sockets.open(address, certificate, handleTcp)), certificate };
+      opened = { ...(await sockets.open(address, certificate, handleTcp, ports)), certificate };
       problem = null;
       log.info('the listener is open', { address: opened.address.text });
     } catch (error) {

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { limits } from '@rollcall/core/limits';
 import { afterEach, expect, it } from 'vitest';
 import { tokenRevision, tokenText } from '../listener/listener.fixture.ts';
@@ -45,12 +47,32 @@ it('limits one address to a quarter of the connections and keeps serving others'
   expect(await at.listener.probe()).toMatchObject({ probes: [{ passed: true }] });
 });
 
-it('a probe fails while the listener is unreachable and passes afterward', async () => {
+it('closes idle connections for a probe from the same address, and logs it', async () => {
   const at = createTestHost([tokenRevision(1, [1])]);
   closing.push(() => at.listener.close());
   await at.confirm();
   const all = limits.listenerConnectionsPerNetwork;
   await hold(at.port(), '127.0.0.1', all, all);
+  expect(await at.listener.probe()).toMatchObject({ probes: [{ passed: true }] });
+  expect(at.codes).toContain('connections_used_up');
+});
+
+it('a probe fails while authenticated connections use up the limit, and passes afterward', async () => {
+  const at = createTestHost([tokenRevision(1, [1])]);
+  closing.push(() => at.listener.close());
+  await at.confirm();
+  // Wait for the first probes, so that they do not compete for a connection.
+  await at.listener.probe();
+  const sockets: Socket[] = [];
+  closing.push(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  while (sockets.length < limits.listenerConnectionsPerNetwork) {
+    const socket = connectTls({ host: '127.0.0.1', port: at.port(), rejectUnauthorized: false });
+    sockets.push(socket);
+    socket.write(`GET /v1/echo HTTP/1.1\r\nHost: a\r\nX-Node-Token: ${tokenText(1)}\r\n\r\n`);
+    await once(socket, 'data');
+  }
   await expect(at.listener.probe()).rejects.toMatchObject({ code: 'listener_unreachable' });
   await closing.pop()?.();
   await expect

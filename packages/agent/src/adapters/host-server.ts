@@ -4,7 +4,13 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import { createServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { limits } from '@rollcall/core/limits';
-import { formatAddress, type ListenAddress, limitConnections } from '@rollcall/protocol';
+import {
+  type ConnectionLimit,
+  type ConnectionLimitOptions,
+  formatAddress,
+  type ListenAddress,
+  limitConnections,
+} from '@rollcall/protocol';
 import { answerRequest, type HostAnswer, type HostView } from '../listener/answer-request.ts';
 import type { HeldCertificate } from '../state/certificates.ts';
 import { toPemPair } from './certificate-key.ts';
@@ -18,7 +24,10 @@ export const httpOptions = {
   connectionsCheckingInterval: limits.connectionsCheckingMs,
 } as const;
 
+export type ServerPorts = Pick<ConnectionLimitOptions, 'clock' | 'log'>;
+
 export interface AnsweredCall {
+  readonly socket: Socket;
   readonly answer: HostAnswer;
   readonly address: string;
   readonly userAgent: string;
@@ -38,7 +47,7 @@ export function createHostHandler(
     const { method = '', url = '', rawHeaders, socket } = request;
     const answer = answerRequest(now, { method, target: url, rawHeaders });
     const userAgent = request.headers['user-agent'] ?? '';
-    onAnswer({ answer, address: socket.remoteAddress ?? UNIX, userAgent });
+    onAnswer({ socket, answer, address: socket.remoteAddress ?? UNIX, userAgent });
     discardBody(request);
     send(response, method, answer);
   };
@@ -47,7 +56,7 @@ export function createHostHandler(
 /** The source address reported for requests on a Unix socket. */
 const UNIX = 'unix';
 
-export interface TlsHostServer {
+export interface TlsHostServer extends Pick<ConnectionLimit, 'keep'> {
   /** The bound address. */
   readonly address: ListenAddress;
   /** Replaces the certificate for new connections. */
@@ -58,9 +67,10 @@ export interface TlsHostServer {
 
 /** Listens with TLS 1.3. Rejects with the system error. */
 export async function openTlsHostServer(
-  { host, port }: ListenAddress,
+  { host, port, text }: ListenAddress,
   certificate: HeldCertificate,
   handle: RequestListener,
+  ports: ServerPorts,
 ): Promise<TlsHostServer> {
   const server = createServer(
     {
@@ -70,8 +80,7 @@ export async function openTlsHostServer(
     },
     handle,
   );
-  harden(server);
-  limitConnections(server, limits.listenerConnectionsPerNetwork);
+  const { keep } = harden(server, text, ports, limits.listenerConnectionsPerNetwork);
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
     server.listen({ host, port }, resolve);
@@ -81,6 +90,7 @@ export async function openTlsHostServer(
   const bound = (server.address() as AddressInfo).port;
   return {
     address: { host, port: bound, text: formatAddress(host, bound) },
+    keep,
     certify: (next) => server.setSecureContext(toContext(next)),
     close: () =>
       new Promise((resolve) => {
@@ -94,11 +104,16 @@ export async function openTlsHostServer(
  * Sets limits that have no server option. By default Node silently drops headers after the first 2,000, which could
  * hide a second credential.
  */
-export function harden(server: Server): void {
+export function harden(
+  server: Server,
+  listener: string,
+  { clock, log }: ServerPorts,
+  perNetwork: number = limits.listenerConnections,
+): ConnectionLimit {
   server.maxHeadersCount = 0;
-  server.maxConnections = limits.listenerConnections;
   server.timeout = limits.socketSilentMs;
   server.on('clientError', closeWithStatus);
+  return limitConnections(server, { listener, connections: limits.listenerConnections, perNetwork, clock, log });
 }
 
 const statusOfParserError: Readonly<Record<string, string>> = {

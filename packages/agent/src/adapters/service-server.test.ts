@@ -6,6 +6,8 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { limits } from '@rollcall/core/limits';
+import { FakeClock } from '@rollcall/core/testing';
+import { createLog } from '@rollcall/protocol/adapters/log';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ServiceRequests, ServiceSockets, ServiceTokenFile } from '../services/service.ts';
 import { openServiceSockets } from './service-server.ts';
@@ -35,7 +37,13 @@ async function open(changes: Partial<ServiceTokenFile> = {}, listen?: string): P
     variable: 'NODE_TOKEN',
     service: { ...service, ...(listen && { listen }) },
   };
-  opened.push(await openServiceSockets(accounts, { ...tokenFile, ...changes }, requests));
+  opened.push(
+    await openServiceSockets(
+      { accounts, clock: new FakeClock(), log: createLog('silent') },
+      { ...tokenFile, ...changes },
+      requests,
+    ),
+  );
 }
 
 const ask = (path: string, method = 'GET', body = '') =>

@@ -4,27 +4,27 @@ import { unlink } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { parseListenAddress } from '@rollcall/protocol';
+import { type ConnectionLimit, parseListenAddress } from '@rollcall/protocol';
 import type { CheckAnswer } from '../services/check-caller.ts';
 import type { ServiceRequests, ServiceSockets, ServiceTokenFile } from '../services/service.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { Accounts } from '../token-files/ports.ts';
-import { harden, httpOptions } from './host-server.ts';
+import { harden, httpOptions, type ServerPorts } from './host-server.ts';
 import { listenPrivately } from './listen-privately.ts';
 import { readBody } from './read-body.ts';
 
 /** Rejects with `service_socket_failed`, `check_port_not_held`, or a specific error for a bad path or owner. */
 export async function openServiceSockets(
-  accounts: Accounts,
+  ports: ServerPorts & { readonly accounts: Accounts },
   tokenFile: ServiceTokenFile,
   requests: ServiceRequests,
 ): Promise<ServiceSockets> {
   const { socket, listen } = tokenFile.service;
   const servers: Server[] = [];
   let isLinked = false;
-  const serve = async (answered: AnsweredRequests, bind: (server: Server) => Promise<unknown>): Promise<void> => {
-    const server = createServer(httpOptions, createServiceHandler(answered)).on('error', () => undefined);
-    harden(server);
+  const serve = async (name: string, answered: AnsweredRequests, bind: (server: Server) => Promise<unknown>) => {
+    const server = createServer(httpOptions).on('error', () => undefined);
+    server.on('request', createServiceHandler(answered, harden(server, name, ports)));
     servers.push(server);
     await bind(server);
   };
@@ -34,13 +34,13 @@ export async function openServiceSockets(
     await Promise.all(servers.map((server) => closeServer(server)));
   };
   try {
-    await serve(requests, (server) => listenPrivately(server, { ...tokenFile, socket }, accounts));
+    await serve(socket, requests, (server) => listenPrivately(server, { ...tokenFile, socket }, ports.accounts));
     isLinked = true;
     if (listen !== undefined) {
       const { host, port } = parseListenAddress(listen);
       // No usage reports over TCP: any local user could connect and invent callers that block a rotation.
       const bind = (server: Server) => once(server.listen({ host, port }), 'listening');
-      await serve({ check: requests.check }, bind).catch((error: unknown) => {
+      await serve(listen, { check: requests.check }, bind).catch((error: unknown) => {
         throw new RollcallError('check_port_not_held', { cause: causeOf(error) }, { cause: error });
       });
     }
@@ -65,17 +65,17 @@ const USAGE = '/v1/usage';
 
 type AnsweredRequests = Pick<ServiceRequests, 'check'> & Partial<ServiceRequests>;
 
-function createServiceHandler({ check, reportUsage }: AnsweredRequests): RequestListener {
+function createServiceHandler({ check, reportUsage }: AnsweredRequests, limit: ConnectionLimit): RequestListener {
   return (request, response) => {
     const { url = '', method, socket, rawHeaders } = request;
+    const reply = (answer: CheckAnswer) => {
+      if (answer.status < 300) limit.keep(socket);
+      send(response, answer);
+    };
     if (CHECK.test(url)) {
       const answer = check(rawHeaders, socket.remoteAddress ?? 'unix');
-      if (!(answer instanceof Promise)) send(response, answer);
-      else
-        answer.then(
-          (later) => send(response, later),
-          () => response.destroy(),
-        );
+      if (!(answer instanceof Promise)) reply(answer);
+      else answer.then(reply, () => response.destroy());
       return;
     }
     if (url !== USAGE || method !== 'POST' || reportUsage === undefined) {
@@ -83,7 +83,7 @@ function createServiceHandler({ check, reportUsage }: AnsweredRequests): Request
       return;
     }
     readBody(request, limits.usageBodyBytes).then(
-      (body) => send(response, usageAnswer(reportUsage, body)),
+      (body) => reply(usageAnswer(reportUsage, body)),
       (error: unknown) => send(response, problem(isRollcallError(error) ? error.code : 'malformed_request')),
     );
   };

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { FakeClock } from '@rollcall/core/testing';
 import type { AgentStatusAnswer } from '@rollcall/protocol';
+import { createLog } from '@rollcall/protocol/adapters/log';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { describeAgent } from '../agent-status.ts';
 import { durableState, random } from '../fleet.fixture.ts';
@@ -17,6 +18,7 @@ import { askProbe, askReload, askStatus, type StatusAgent, type StatusSocket, se
 
 const status: AgentStatusAnswer = describeAgent(decideStart(durableState(), {}, random));
 const clock = new FakeClock();
+const ports = { clock, log: createLog('silent') };
 const agent: StatusAgent = {
   lease: watchLease(clock, { info: () => undefined, warn: () => undefined }),
   describe: () => status,
@@ -49,7 +51,7 @@ function statusOf(path: string, method = 'GET', headers: Record<string, string> 
 
 describe('the status socket', () => {
   it('serves the status to its owner only', async () => {
-    socket = await serveStatus(directory, agent);
+    socket = await serveStatus(directory, agent, ports);
     expect(await askStatus(directory)).toEqual(status);
     expect((await stat(join(directory, 'agent.sock'))).mode & 0o777).toBe(0o600);
     expect(await readdir(directory)).toEqual(['agent.sock']);
@@ -57,12 +59,12 @@ describe('the status socket', () => {
 
   it('replaces a socket left by a killed agent', async () => {
     await writeFile(join(directory, 'agent.sock'), '');
-    socket = await serveStatus(directory, agent);
+    socket = await serveStatus(directory, agent, ports);
     expect((await askStatus(directory)).host).toBe(status.host);
   });
 
   it('rejects unknown routes and wrong methods', async () => {
-    socket = await serveStatus(directory, agent);
+    socket = await serveStatus(directory, agent, ports);
     expect(await statusOf('/v1/status')).toBe(200);
     expect(await statusOf('/v1/status?verbose')).toBe(200);
     expect(await statusOf('/v1/secrets')).toBe(404);
@@ -72,15 +74,15 @@ describe('the status socket', () => {
   });
 
   it('forwards a reload and returns its result or error', async () => {
-    socket = await serveStatus(directory, agent);
+    socket = await serveStatus(directory, agent, ports);
     expect(await askReload(directory)).toEqual({ changed: ['log_level'], needRestart: [] });
     await socket.close();
     const problems = ['agent.yaml:1: heartbeat: unknown'];
     const reload = () => Promise.reject(new RollcallError('config_invalid', { problems }));
-    socket = await serveStatus(directory, { ...agent, reload });
+    socket = await serveStatus(directory, { ...agent, reload }, ports);
     await expect(askReload(directory)).rejects.toMatchObject({ code: 'config_invalid', details: { problems } });
     await socket.close();
-    socket = await serveStatus(directory, { ...agent, reload: () => Promise.reject(new Error('hunter2')) });
+    socket = await serveStatus(directory, { ...agent, reload: () => Promise.reject(new Error('hunter2')) }, ports);
     await expect(askReload(directory)).rejects.toMatchObject({ code: 'internal', details: { problems: [] } });
   });
 
@@ -94,7 +96,7 @@ describe('the status socket', () => {
       ({ answer, address }) => seen.push(`${address} ${answer.route} ${answer.status}`),
     );
     const probe = () => Promise.reject(new RollcallError('listener_unconfirmed'));
-    socket = await serveStatus(directory, { ...agent, handle, probe });
+    socket = await serveStatus(directory, { ...agent, handle, probe }, ports);
     expect(await statusOf('/v1/echo')).toBe(401);
     expect(await statusOf('/v1/nothing')).toBe(401);
     expect(await statusOf('/v1/echo', 'GET', { 'x-node-token': tokenText(1) })).toBe(200);
@@ -106,7 +108,7 @@ describe('the status socket', () => {
 
   it('is removed on shutdown, after which requests fail with agent_not_running', async () => {
     await expect(askStatus(directory)).rejects.toMatchObject({ code: 'agent_not_running' });
-    const stopped = await serveStatus(directory, agent);
+    const stopped = await serveStatus(directory, agent, ports);
     await stopped.close();
     expect(await readdir(directory)).toEqual([]);
     await expect(askStatus(directory)).rejects.toMatchObject({ code: 'agent_not_running' });
@@ -114,7 +116,7 @@ describe('the status socket', () => {
 
   it('rejects a path that is too long for a socket', async () => {
     const long = join(directory, 'x'.repeat(100));
-    await expect(serveStatus(long, agent)).rejects.toMatchObject({ code: 'socket_path_too_long' });
+    await expect(serveStatus(long, agent, ports)).rejects.toMatchObject({ code: 'socket_path_too_long' });
     await expect(askStatus(long)).rejects.toMatchObject({ code: 'socket_path_too_long' });
   });
 });

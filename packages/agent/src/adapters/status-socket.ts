@@ -15,7 +15,7 @@ import {
 } from '@rollcall/protocol';
 import type { LeaseWatch } from '../lease.ts';
 import { SOCKET_NAME, systemCode, unwritable } from '../state/files-on-disk.ts';
-import { harden, httpOptions } from './host-server.ts';
+import { harden, httpOptions, type ServerPorts } from './host-server.ts';
 import { listenPrivately } from './listen-privately.ts';
 import { readBody } from './read-body.ts';
 import { assertSocketPath } from './unix-socket-path.ts';
@@ -39,11 +39,12 @@ export interface StatusAgent {
 }
 
 /** The caller must hold the directory lock, because this replaces any existing socket. */
-export async function serveStatus(directory: string, agent: StatusAgent): Promise<StatusSocket> {
+export async function serveStatus(directory: string, agent: StatusAgent, ports: ServerPorts): Promise<StatusSocket> {
   const path = `${directory}/${SOCKET_NAME}`;
   const temporary = `${directory}/.status`;
   assertSocketPath(path);
   const server = createLocalServer(agent, localRoutes, agent.handle);
+  harden(server, path, ports);
   try {
     await unlink(temporary).catch(() => undefined);
     await listen(server, temporary);
@@ -58,8 +59,9 @@ export async function serveStatus(directory: string, agent: StatusAgent): Promis
 }
 
 /** Serves only the inventory and the lease, to a program that must not enter the state directory. */
-export async function serveDaemon(config: SocketConfig, agent: StatusAgent): Promise<StatusSocket> {
+export async function serveDaemon(config: SocketConfig, agent: StatusAgent, ports: ServerPorts): Promise<StatusSocket> {
   const server = createLocalServer(agent, daemonRoutes).on('error', () => undefined);
+  harden(server, config.socket, ports);
   await listenPrivately(server, config);
   return { close: () => close(server, config.socket) };
 }
@@ -114,7 +116,6 @@ function createLocalServer(agent: StatusAgent, served: readonly Route[], handleO
       () => answer.destroy(),
     );
   });
-  harden(server);
   return server;
 }
 

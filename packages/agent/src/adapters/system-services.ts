@@ -54,7 +54,7 @@ export async function createSystemServices(
     logFiles: systemLogFiles,
     ask: probeService,
     open: async (tokenFile: ServiceTokenFile, requests: ServiceRequests) => {
-      const sockets = await openServiceSockets(systemAccounts, tokenFile, requests);
+      const sockets = await openServiceSockets({ accounts: systemAccounts, clock, log }, tokenFile, requests);
       const { listen } = tokenFile.service;
       if (listen !== undefined && !(await isPrivilegedPort(parseListenAddress(listen).port))) {
         log.warn(...problemLine('check_port_unprivileged', { service: tokenFile.name, address: listen }));

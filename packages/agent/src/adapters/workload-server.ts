@@ -1,11 +1,12 @@
 /** Serves the SPIFFE Workload API on one Unix socket: gRPC server streams on `node:http2`. */
 import { rm } from 'node:fs/promises';
-import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { createServer, type Http2Session, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { equalBytes } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
-import type { WorkloadSocketConfig } from '@rollcall/protocol';
+import { limitConnections, type WorkloadSocketConfig } from '@rollcall/protocol';
 import { answerWorkload, type Served } from '../identities/workload-api.ts';
+import type { ServerPorts } from './host-server.ts';
 import { listenPrivately } from './listen-privately.ts';
 
 export interface WorkloadServer {
@@ -14,13 +15,27 @@ export interface WorkloadServer {
   readonly close: () => Promise<void>;
 }
 
-export async function serveWorkloads(config: WorkloadSocketConfig, served: () => Served): Promise<WorkloadServer> {
+export async function serveWorkloads(
+  config: WorkloadSocketConfig,
+  served: () => Served,
+  ports: ServerPorts,
+): Promise<WorkloadServer> {
   const server = createServer({ settings: { maxConcurrentStreams: limits.workloadStreamsPerConnection } });
   const connections = new Set<Socket>();
   const updates = new Set<() => void>();
-  server.maxConnections = limits.workloadConnections;
+  const limit = limitConnections(server, {
+    ...ports,
+    listener: config.socket,
+    connections: limits.workloadConnections,
+  });
+  // A session hides its socket behind a proxy. Node emits `session` just before the listeners below get that socket.
+  let newest: Http2Session | undefined;
+  server.on('session', (session) => {
+    newest = session;
+  });
   server.on('error', () => undefined);
   server.on('connection', (socket: Socket) => {
+    newest?.once('stream', () => limit.keep(socket));
     connections.add(socket);
     socket.once('close', () => connections.delete(socket));
   });

@@ -1,6 +1,7 @@
 /** The configured sockets of the Workload API. */
 import type { Log } from '@rollcall/core/ports';
 import type { WorkloadSocketConfig } from '@rollcall/protocol';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import type { AgentState } from '../agent-state.ts';
 import { findIdentity } from '../identities/held-identities.ts';
 import { keepSockets, type Sockets } from './keep-sockets.ts';
@@ -18,7 +19,7 @@ export function createWorkloadSockets(
     };
     // Imported here, so that an agent without the Workload API spends no memory on HTTP/2.
     const { serveWorkloads } = await import('./workload-server.ts');
-    const server = await serveWorkloads(config, served);
+    const server = await serveWorkloads(config, served, { clock: createSystemClock(), log });
     log.info('serving the Workload API', { socket, identity });
     return { ...server, problems: () => (served().held === 'unassigned' ? ['identity_not_assigned'] : []) };
   }

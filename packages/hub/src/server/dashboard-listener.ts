@@ -1,14 +1,15 @@
 /** The listener for browsers: the page of the dashboard, sign-in, and the operator API for sessions. */
+
 import { isIP } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { decideOrigin } from '@rollcall/core/sign-in';
+import { limitConnections } from '@rollcall/protocol';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { PageFiles } from '../adapters/page-files.ts';
 import type { HubStatus } from '../admin/hub-status.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
 import { createAnonymousLimit, dashboardRates } from '../http/anonymous-limit.ts';
-import { limitConnections } from '../http/connection-limit.ts';
 import { ajvOptions, fastifyOptions, httpOptions, type ServerTls, tlsOptions } from '../http/server-options.ts';
 import type { Hub } from '../hub.ts';
 import type { Identify } from './identify.ts';
@@ -69,13 +70,12 @@ export function createDashboardListener(
   });
   const { clock, log } = hub;
   const { dashboard: connections } = hub.connections;
-  // Through a tunnel or a proxy, all browsers come from one network.
+  // Through a tunnel or a proxy, all browsers come from one network, so there is no limit per network.
   const limit = limitConnections(app.server, {
     clock,
     log,
     listener: 'dashboard',
     connections,
-    perNetwork: connections,
     perOwner: Math.ceil((connections * limits.dashboardConnectionsPerName) / limits.dashboardConnections),
   });
 

@@ -3,12 +3,11 @@ import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { isRollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { type Route, routes } from '@rollcall/protocol';
+import { type ConnectionLimit, type Route, routes } from '@rollcall/protocol';
 import type { FastifyInstance } from 'fastify';
 import type { FleetView } from '../hosts/fleet-view.ts';
 import { watchHosts } from '../hosts/watch-hosts.ts';
 import { tooMany } from '../http/anonymous-limit.ts';
-import type { ConnectionLimit } from '../http/connection-limit.ts';
 import type { Hub } from '../hub.ts';
 import type { Identify } from './identify.ts';
 

@@ -2,10 +2,9 @@
  * `/metrics` has its own listener, on loopback by default, because the metrics could tell an attacker whether a guessed
  * token is valid or retiring.
  */
-import { routes } from '@rollcall/protocol';
+import { limitConnections, routes } from '@rollcall/protocol';
 import Fastify, { type FastifyInstance } from 'fastify';
 import { createSharedRun } from '../database/shared-run.ts';
-import { limitConnections } from '../http/connection-limit.ts';
 import { prepare, register } from '../http/register.ts';
 import { fastifyOptions, httpOptions } from '../http/server-options.ts';
 import type { Hub } from '../hub.ts';
@@ -19,7 +18,7 @@ export function createMetricsListener(
   const app = Fastify({ ...fastifyOptions, http: httpOptions });
   const { clock, log } = hub;
   const { metrics: connections } = hub.connections;
-  limitConnections(app.server, { clock, log, listener: 'metrics', connections, perNetwork: connections });
+  limitConnections(app.server, { clock, log, listener: 'metrics', connections });
   prepare(app, log);
   register(app, routes.metrics, async (_call, reply) =>
     reply.type('text/plain; version=0.0.4; charset=utf-8').send(await metrics()),

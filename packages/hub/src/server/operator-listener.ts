@@ -1,10 +1,12 @@
 /** The listeners for operators: a Unix socket that is protected by its file mode, and optionally TCP with tokens. */
+
 import { limits } from '@rollcall/core/limits';
+import { type ConnectionLimit, limitConnections } from '@rollcall/protocol';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { HubStatus } from '../admin/hub-status.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
 import { FleetView } from '../hosts/fleet-view.ts';
-import { type ConnectionLimit, keepAuthenticated, limitConnections } from '../http/connection-limit.ts';
+import { keepAuthenticated } from '../http/keep-authenticated.ts';
 import { prepare } from '../http/register.ts';
 import { ajvOptions, fastifyOptions, httpOptions, tlsOptions } from '../http/server-options.ts';
 import type { Hub } from '../hub.ts';
