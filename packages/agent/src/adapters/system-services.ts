@@ -40,8 +40,8 @@ export async function createSystemServices(
 ): Promise<SystemServices> {
   let state = initial;
   const clock = createSystemClock();
-  // Use a separate transport, so that callers of a service cannot delay heartbeats.
-  const transport = createTlsTransport({ clock, log });
+  // Use separate transports, so that callers of a service cannot delay heartbeats.
+  const transports = { known: createTlsTransport({ clock, log }), unknown: createTlsTransport({ clock, log }) };
   const kept = await readKeptCounters(place, SERVICES).catch((error: unknown) => {
     const code = isRollcallError(error) ? error.code : 'internal';
     log.warn('the agent cannot read the stored service usage and counts from zero; check the disk', { code });
@@ -61,7 +61,7 @@ export async function createSystemServices(
       }
       return sockets;
     },
-    verifyHost: createHostVerifier({ clock, transport }, () => state),
+    verifyHost: createHostVerifier({ clock, transports }, () => state),
     store: async (services: Parameters<typeof keepCounters>[1]) => {
       await lock.take();
       await keepCounters(place, services, SERVICES);
@@ -77,7 +77,7 @@ export async function createSystemServices(
     },
     run: async (signal) => {
       await run(signal);
-      transport.close();
+      for (const transport of Object.values(transports)) transport.close();
     },
   };
 }

@@ -13,12 +13,17 @@ const state = {
 /** A hub that knows `web-7` until it is suspended. */
 function verifying() {
   const clock = new FakeClock();
-  const hub = { asked: 0, status: 200 };
+  const hub = { asked: 0, status: 200, isFlooded: false };
   const request = async () => {
     hub.asked += 1;
     return { status: hub.status, headers: {}, body: utf8('{"authMethod":"host-token","host":"web-7"}') };
   };
-  return { clock, hub, verify: createHostVerifier({ clock, transport: { request } }, () => state) };
+  const unknown = { request: () => (hub.isFlooded ? new Promise<never>(() => {}) : request()) };
+  return {
+    clock,
+    hub,
+    verify: createHostVerifier({ clock, transports: { known: { request }, unknown } }, () => state),
+  };
 }
 
 it('caches acceptances briefly', async () => {
@@ -44,4 +49,25 @@ it('rejects when the hub is unavailable', async () => {
   const { hub, verify } = verifying();
   hub.status = 503;
   await expect(verify('web-7', 'Bearer a')).rejects.toMatchObject({ code: 'unavailable' });
+});
+
+it('verifies a known credential during a flood of unknown ones, until the hub refuses it', async () => {
+  const { clock, hub, verify } = verifying();
+  expect(await verify('web-7', 'Bearer a')).toBe(true);
+  hub.isFlooded = true;
+  for (let count = 0; count < limits.pendingVerifications; count++) void verify('web-7', `Bearer junk ${count}`);
+  await expect(verify('web-7', 'Bearer b')).rejects.toMatchObject({ code: 'unavailable' });
+  await clock.advance(limits.verifiedHostMs);
+  expect([await verify('web-7', 'Bearer a'), hub.asked]).toEqual([true, 2]);
+  await clock.advance(limits.verifiedHostMs);
+  hub.status = 401;
+  expect(await verify('web-7', 'Bearer a')).toBe(false);
+  await expect(verify('web-7', 'Bearer a')).rejects.toMatchObject({ code: 'unavailable' });
+});
+
+it('forgets only the oldest credential when the cache is full', async () => {
+  const { hub, verify } = verifying();
+  for (let count = 0; count <= limits.verifiedHosts; count++) await verify('web-7', `Bearer ${count}`);
+  hub.status = 401;
+  expect([await verify('web-7', 'Bearer 1'), await verify('web-7', 'Bearer 0')]).toEqual([true, false]);
 });
