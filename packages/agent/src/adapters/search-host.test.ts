@@ -159,6 +159,30 @@ describe('a search', () => {
     expect(skipped).toEqual([{ place: join(dir, 'link'), reason: 'too_large' }]);
   });
 
+  it('skips links into /proc, /sys and /dev, and lists any other link by its own path', () => {
+    const targets = ['/proc/1/mem', '/proc/self/mem', '/proc/1/root/etc/passwd', '/sys/bus/cpu/uevent', '/dev/core'];
+    const before = search().unread;
+    for (const [n, target] of targets.entries()) {
+      symlinkSync(target, join(dir, `direct-${n}`));
+      symlinkSync(`direct-${n}`, join(dir, `indirect-${n}`));
+    }
+    symlinkSync('/', join(dir, 'top'));
+    symlinkSync('top/etc/../proc/self/mem', join(dir, 'roundabout'));
+    expect(search().unread).toBe(before);
+    truncateSync(write('opt/large', ''), 2 ** 31);
+    mkdirSync(join(dir, 'home'));
+    symlinkSync('../opt/large', join(dir, 'home/link'));
+    expect(search([join(dir, 'home')]).skipped[0]).toEqual({ place: join(dir, 'home/link'), reason: 'too_large' });
+  });
+
+  it('follows a link into /dev/shm, which holds ordinary files', ({ onTestFinished }) => {
+    const shared = mkdtempSync('/dev/shm/rc-host-');
+    onTestFinished(() => rmSync(shared, { recursive: true }));
+    writeFileSync(join(shared, 'env'), OLD);
+    symlinkSync(join(shared, 'env'), join(dir, 'link'));
+    expect(placesOf(search())).toEqual([`1 ${shared}/env`]);
+  });
+
   it('lists paths that are too long to open, and does not let them block a rotation', () => {
     const name = 'x'.repeat(250);
     const script = `for n in $(seq 20); do mkdir ${name}; touch ${name}-f; ln -s ${name}-f link; cd -P ${name}; done`;

@@ -69,6 +69,8 @@ type Skip = (place: string, reason: SkipReason) => void;
 interface Source {
   readonly pid?: number;
   readonly files: readonly (string | Buffer)[];
+  /** The path to report if the file cannot be read. For a link, this is the link, because the operator may have to remove it. */
+  readonly listedPath?: string;
   /** Called only if a token was found. */
   readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports'>;
 }
@@ -85,7 +87,11 @@ function* listSources(roots: readonly string[], excluded: readonly string[], ski
       // A symlink may point outside the searched directories.
       const { kind, path, rawPath } = listed.kind === 'link' ? (followLink(listed.rawPath) ?? listed) : listed;
       if (kind === 'unread' || kind === 'too_large') skip(path, kind === 'unread' ? 'unreadable' : kind);
-      yield { files: kind === 'file' && !isSkipped(path) ? [rawPath] : [], describe: () => ({ place: path }) };
+      yield {
+        files: kind === 'file' && !isSkipped(path) ? [rawPath] : [],
+        listedPath: listed.path,
+        describe: () => ({ place: path }),
+      };
     }
   }
 }
@@ -102,7 +108,7 @@ const UNLIKELY = /\/(?:node_modules|\.git\/objects|\.cache)$/;
 function createFinder(tokens: readonly SearchedToken[], skip: Skip) {
   const words = tokens.map((token) => ({ token, spellings: spellingsOf(token.text).map((text) => Buffer.from(text)) }));
   const longest = Math.max(0, ...words.flatMap(({ spellings }) => spellings.map(({ length }) => length)));
-  return (file: string | Buffer, { pid }: Source): readonly SearchedToken[] => {
+  return (file: string | Buffer, { pid, listedPath }: Source): readonly SearchedToken[] => {
     const found = new Set<SearchedToken>();
     const outcome = readPieces(file, { maxBytes: limits.scanFileBytes, overlap: longest + CONTEXT_BYTES }, (piece) => {
       for (const { token, spellings } of words) {
@@ -110,7 +116,7 @@ function createFinder(tokens: readonly SearchedToken[], skip: Skip) {
       }
       return found.size === words.length;
     });
-    const path = file.toString();
+    const path = listedPath ?? file.toString();
     if (outcome === 'too_large') skip(path, outcome);
     else if (outcome === 'unread' && pid === undefined) skip(path, 'unreadable');
     else if (outcome === 'unread') skip(path, 'protected_process');

@@ -9,10 +9,11 @@ import {
   lstatSync,
   opendirSync,
   openSync,
+  readlinkSync,
   readSync,
-  realpathSync,
   statSync,
 } from 'node:fs';
+import { join } from 'node:path';
 import { codeOf } from './file-info.ts';
 
 export interface FoundEntry {
@@ -51,13 +52,39 @@ export function* listFiles(root: string | Buffer, isSkipped: (path: string) => b
 /** The file that a link points to, or `undefined` if it points to something else or to nothing. Never throws. */
 export function followLink(link: Buffer): FoundEntry | undefined {
   try {
-    // Only the native function preserves names that are not UTF-8.
-    const target = realpathSync.native(link, 'buffer');
-    return statSync(target).isFile() ? entryAt('file', target) : undefined;
+    const target = resolveLink(link);
+    return target !== undefined && statSync(target).isFile() ? entryAt('file', target) : undefined;
   } catch (error) {
     const kind = outcomeOf(error);
     return kind === 'gone' ? undefined : entryAt(kind, link);
   }
+}
+
+/** Any user can link to a file here that even root cannot read. /dev/shm holds ordinary files. */
+const KERNEL_PATH = /^\/(?:proc$|sys$|dev\/(?!shm(?:\/|$)))/;
+/** The limit of Linux. */
+const MAX_LINKS = 40;
+
+/**
+ * Like `realpath` for an absolute path, but returns `undefined` for a loop or a path through /proc, /sys or /dev. It resolves one name
+ * at a time, because `realpath` can fail inside /proc without saying where. Latin-1 preserves names that are not UTF-8.
+ */
+function resolveLink(link: Buffer): Buffer | undefined {
+  const names = link.toString('latin1').split('/');
+  let resolved = '/';
+  let links = 0;
+  for (let name = names.shift(); name !== undefined; name = names.shift()) {
+    const path = join(resolved, name);
+    if (KERNEL_PATH.test(path) || links > MAX_LINKS) return undefined;
+    const rawPath = Buffer.from(path, 'latin1');
+    if (lstatSync(rawPath).isSymbolicLink()) {
+      const target = readlinkSync(rawPath, 'latin1');
+      links += 1;
+      names.unshift(...target.split('/'));
+      if (target.startsWith('/')) resolved = '/';
+    } else resolved = path;
+  }
+  return Buffer.from(resolved, 'latin1');
 }
 
 /** An operator chose the root, so a root that cannot be searched is always reported, unless it does not exist. */
