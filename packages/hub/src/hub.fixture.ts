@@ -216,7 +216,7 @@ async function assemble(parts: Parts): Promise<TestHub> {
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports: await createHostReports(shared),
     refused: await createRefusedCallers(shared),
-    restartTurns: await createRestartTurns({ db, clock, registry }),
+    restartTurns: await createRestartTurns({ db, clock, registry, secrets }),
     releases: await createReleases({ db, vault, log }),
     probes: createProbes(random),
     scans: await createHostScans(shared),

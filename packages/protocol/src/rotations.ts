@@ -57,6 +57,7 @@ export const blocker = Type.Object({
   address: Type.Optional(networkAddress()),
   userAgent: Type.Optional(sentence(limits.userAgentCharacters)),
   tokenFile: Type.Optional(name()),
+  waitsFor: Type.Optional(sentence(200)),
   place: Type.Optional(sentence(limits.placeCharacters)),
   pid: Type.Optional(count(1)),
   more: Type.Optional(count()),

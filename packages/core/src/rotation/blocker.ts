@@ -18,6 +18,8 @@ export interface Reason {
   readonly address?: string;
   readonly userAgent?: string;
   readonly tokenFile?: string;
+  /** The host that has the turn to restart the program of the token file. */
+  readonly waitsFor?: string;
   /** The path or process name of a copy of the old version, or a path that could not be searched. */
   readonly place?: string;
   readonly pid?: number;
@@ -47,6 +49,7 @@ export type BlockerCode =
   | 'release_unconfirmed'
   | 'token_file_outdated'
   | 'token_file_not_reloaded'
+  | 'restart_waiting'
   // Verifiers: what their listeners accept, and who uses the old version there.
   | 'listener_closed'
   | 'listener_not_probed'

@@ -134,6 +134,7 @@ export {
   rehearsalDueMs,
 } from './rehearsal.ts';
 export { findLacks, findReplicaBlockers, type Holdings, holdingOf } from './replicas.ts';
+export { skipsRestartQueue, takesOverTurn } from './restarts.ts';
 export {
   type DeadlineDecision,
   type DeadlineRequest,

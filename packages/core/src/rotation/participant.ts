@@ -67,6 +67,8 @@ export interface TokenFileState {
   readonly isReloaded: boolean;
   /** The error that the agent reported, if any. */
   readonly problem: string | null;
+  /** The other host whose turn to restart the program waits for. */
+  readonly waitsFor?: string | undefined;
 }
 
 /** What the search of a host left out. */

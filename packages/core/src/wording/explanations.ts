@@ -61,6 +61,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The host has not confirmed the update of the token file {tokenFile} yet{problem}.',
     askAgent,
   ],
+  restart_waiting: [
+    'The program of the token file {tokenFile} waits for its turn to restart. The host {waitsFor} has the turn.',
+    'If this persists, run `rollcall agent status` on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
+  ],
 
   listener_closed: ['The host’s listener is closed.', askAgent],
   listener_not_probed: [

@@ -41,6 +41,7 @@ export function fillIn(template: string, problem: Problem, secret: string, nowMs
     '{until}': () => (until === undefined ? 'an unknown time' : formatInstant(until, nowMs)),
     '{program}': () => `${userAgent || 'a program'} at ${address}`,
     '{tokenFile}': () => tokenFile ?? '',
+    '{waitsFor}': () => problem.waitsFor ?? 'HOST',
     '{place}': () => (pid === undefined ? place : `process ${place} (PID ${pid})`),
     '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),
     '{problem}': () => (cause === undefined ? '' : ` (${cause})`),

@@ -78,7 +78,11 @@ export function Secrets({ answer: { assignments, refused, tokenFileProblems = []
           Delivery: ({ secret, wanted, acked }) => {
             const reason = refused.find((refusal) => refusal.secret === secret)?.reason;
             if (reason !== undefined) return <Badge tone="bad">Rejected: {reason}</Badge>;
-            if (tokenFileProblems.some((problem) => problem.secret === secret)) {
+            if (
+              tokenFileProblems.some(
+                (problem) => problem.secret === secret && problem.code !== 'token_file_restart_waiting',
+              )
+            ) {
               return <Badge tone="warn">{attentions.token_file_problem.label}</Badge>;
             }
             const isApplied = acked?.epoch === wanted.epoch && acked.revision === wanted.revision;

@@ -16,6 +16,7 @@ const WAITING: ReadonlySet<string> = new Set<BlockerCode>([
   'release_unconfirmed',
   'replica_outdated',
   'report_missing',
+  'restart_waiting',
   'scan_pending',
   'service_not_probed',
   'switch_pending',

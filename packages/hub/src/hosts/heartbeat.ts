@@ -28,6 +28,7 @@ import { recordProofs } from './record-proofs.ts';
 import { recordAhead, recordReport, recordScan } from './record-report.ts';
 import { recordVersions } from './record-versions.ts';
 import { seeHostToken } from './see-host-token.ts';
+import { listUrgentRestarts } from './urgent-restarts.ts';
 
 /** Returns the response as JSON. */
 export async function receiveHeartbeat(
@@ -61,7 +62,9 @@ export async function receiveHeartbeat(
   const certify = sender.authMethod !== 'mtls' && pin.state === 'pinned' && mayUseMtls(hub, sender.entry);
   const scan = hub.scans.due(sender.entry);
   const needsTurn = isFollowed && hub.restartTurns.concerns(sender.entry, body);
-  const restart = needsTurn ? await takeRestartTurns(hub, heartbeat) : [];
+  const turns = needsTurn ? await takeRestartTurns(hub, heartbeat) : [];
+  const urgent = listUrgentRestarts(hub, sender.entry, body);
+  const restart = urgent.length === 0 ? turns : [...new Set([...turns, ...urgent])];
   // A restored database may contain a rollout that was stopped since, and hosts cannot undo an upgrade.
   const rollout = isFollowed && hub.trust.problem === null ? hub.releases.rollout : undefined;
   const upgrade = rollout?.offer(id, body.agent.version, time.monotonicMs);

@@ -18,12 +18,26 @@ export function hasTokenFileProblem({ reports }: HubMemory, { id, incarnation }:
   return reports.of(id, incarnation).tokenFiles.some(needsOperator);
 }
 
-export function listTokenFileProblems({ reports }: HubMemory, { id, incarnation }: HostEntry): TokenFileProblem[] {
-  const { tokenFiles } = reports.of(id, incarnation);
-  return tokenFiles.filter(needsOperator).map(({ name, secret, problem: code }) => {
+/** Also lists a file that waits for the restart on another host. That is no problem of this host, so it sets no flag. */
+export function listTokenFileProblems(hub: HubMemory, { id, incarnation }: HostEntry): TokenFileProblem[] {
+  return hub.reports.of(id, incarnation).tokenFiles.flatMap((file) => {
+    const holder = hub.restartTurns.waitsFor(id, file);
+    if (holder !== undefined) return describeWait(file, holder);
+    if (!needsOperator(file)) return [];
+    const { name, secret, problem: code } = file;
     const { text, hint } = Object.hasOwn(errorTable, code) ? errorTable[code as ErrorCode] : unknownProblem;
     return { name, secret, code, message: text, hint };
   });
+}
+
+function describeWait({ name, secret }: TokenFileReport, holder: string): TokenFileProblem {
+  return {
+    name,
+    secret,
+    code: 'token_file_restart_waiting',
+    message: `The program waits for its turn to restart. The host ${holder} has the turn.`,
+    hint: 'If this persists, run `rollcall agent status` on that host. To end its turn, suspend it or exclude it from the rotation.',
+  };
 }
 
 function needsOperator(file: TokenFileReport): file is TokenFileReport & { readonly problem: string } {

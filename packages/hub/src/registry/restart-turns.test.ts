@@ -1,5 +1,6 @@
 /** Rolling restarts of programs that read their token only at startup. */
 import { limits } from '@rollcall/core/limits';
+import { NOTHING } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
 import { createTestDatabase } from '../database/test-database.fixture.ts';
@@ -7,7 +8,7 @@ import type { HostTrust } from './host-entry.ts';
 import type { Registry } from './registry.ts';
 import { createRestartTurns } from './restart-turns.ts';
 
-const wanted = { secret: 'fleet', revision: 5, accept: [2], refuse: [1] };
+const wanted = { secret: 'fleet', revision: 5, accept: [2], send: 2, refuse: [1] };
 const hostOf = (id: string) => ({ id, assignments: [{ secret: 'fleet', wanted }] }) as unknown as HostTrust;
 const [one, two] = [hostOf('web-1'), hostOf('web-2')];
 
@@ -24,7 +25,8 @@ async function start() {
   let nowMs = 0;
   const statuses = new Map([one, two].map(({ id }) => [id, 'active']));
   const registry = { get: (id: string) => ({ status: statuses.get(id) }) } as unknown as Pick<Registry, 'get'>;
-  const create = () => createRestartTurns({ db, clock: { monotonic: () => nowMs }, registry });
+  const secrets = { rotation: () => undefined };
+  const create = () => createRestartTurns({ db, clock: { monotonic: () => nowMs }, registry, secrets });
   const [a, b] = [await create(), await create()];
   const take = async (entry: HostTrust, body: HeartbeatBody) => {
     const turns = entry === one ? a : b;
@@ -66,11 +68,11 @@ describe('a program that has to restart', () => {
     ]);
   });
 
-  it('releases its turn when its host is evicted', async () => {
+  it.each(['evicted', 'suspended'])('releases its turn when its host is %s', async (status) => {
     const { take, wait, statuses } = await start();
     wait();
     await take(one, waiting);
-    statuses.set('web-1', 'evicted');
+    statuses.set('web-1', status);
     expect(await take(two, waiting)).toEqual(['api']);
   });
 
@@ -80,6 +82,16 @@ describe('a program that has to restart', () => {
     await take(one, waiting);
     expect(await take(two, waiting)).toEqual([]);
     await take(one, {} as HeartbeatBody);
+    expect(await take(two, waiting)).toEqual(['api']);
+  });
+
+  it('releases its turn when the token is unassigned from its host, and gets no other', async () => {
+    const { take, wait } = await start();
+    wait();
+    expect([await take(one, waiting), await take(two, waiting)]).toEqual([['api'], []]);
+    const assignments = [{ secret: 'fleet', wanted: { revision: 5, accept: [], send: NOTHING } }];
+    const released = { id: one.id, assignments } as unknown as HostTrust;
+    expect([await take(released, waiting), await take(released, waiting)]).toEqual([[], []]);
     expect(await take(two, waiting)).toEqual(['api']);
   });
 

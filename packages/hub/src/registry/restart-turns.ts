@@ -1,12 +1,16 @@
 /**
  * Coordinates rolling restarts of programs that read their token only at startup. To keep the service available, one
- * host restarts at a time. The next host proceeds once the restarted service has passed its probe.
+ * host restarts at a time. The next host proceeds once the restarted service has passed its probe. Restarts that must
+ * not wait for another host bypass this queue: see `hosts/urgent-restarts.ts`.
  */
 import { limits } from '@rollcall/core/limits';
+import { takesOverTurn } from '@rollcall/core/rotation';
+import { isDrop } from '@rollcall/core/seal';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { upsertRows } from '../database/batches.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
+import type { LiveSecrets } from '../secrets/live-secrets.ts';
 import type { HostTrust } from './host-entry.ts';
 import type { Registry } from './registry.ts';
 
@@ -18,7 +22,14 @@ export interface RestartTurns {
    * current agent instance.
    */
   take(entry: HostTrust, body: HeartbeatBody): Promise<readonly string[]>;
+  /** The host whose turn this token file of `host` waits for, according to the cache. */
+  waitsFor(host: string, tokenFile: NamedFile & { readonly problem: string | null }): string | undefined;
   reload(): Promise<void>;
+}
+
+interface NamedFile {
+  readonly secret: string;
+  readonly name: string;
 }
 
 type TokenFile = NonNullable<HeartbeatBody['tokenFiles']>[number];
@@ -31,10 +42,12 @@ export async function createRestartTurns({
   db,
   clock,
   registry,
+  secrets,
 }: {
   readonly db: Db;
   readonly clock: { monotonic(): number };
   readonly registry: Pick<Registry, 'get'>;
+  readonly secrets: Pick<LiveSecrets, 'rotation'>;
 }): Promise<RestartTurns> {
   const startedMs = clock.monotonic();
   /** The host that has the turn, by secret and token file. */
@@ -46,12 +59,18 @@ export async function createRestartTurns({
     holders = new Set(restarting.values());
   };
 
+  /** The host whose turn keeps `host` from beginning one. */
+  const findHolder = (host: string, tokenFile: NamedFile): string | undefined => {
+    const holder = restarting.get(keyOf(tokenFile));
+    if (holder === undefined || registry.get(holder)?.status !== 'active') return undefined;
+    return takesOverTurn(host, holder, tokenFile.name, secrets.rotation(tokenFile.secret)) ? undefined : holder;
+  };
+
   const mayBegin = (entry: HostTrust, tokenFile: TokenFile): boolean => {
     if (tokenFile.problem !== 'token_file_restart_waiting' || !hasToken(entry, tokenFile)) return false;
     // A turn ends with the current revision. A host that cannot store that revision would block all other restarts.
     if (tokenFile.revision !== wantedOf(entry, tokenFile)?.revision) return false;
-    const holder = restarting.get(keyOf(tokenFile));
-    const isFree = holder === undefined || registry.get(holder)?.status !== 'active';
+    const isFree = findHolder(entry.id, tokenFile) === undefined;
     return isFree && clock.monotonic() - startedMs >= limits.tokenFileReloadTimeoutMaxMs;
   };
 
@@ -87,19 +106,24 @@ export async function createRestartTurns({
         await reload();
       }
     },
+    waitsFor(host, tokenFile) {
+      const holder = tokenFile.problem === 'token_file_restart_waiting' ? findHolder(host, tokenFile) : undefined;
+      return holder === host ? undefined : holder;
+    },
     reload,
   };
 }
 
+/** A host keeps an empty assignment of a token that was unassigned. Its service can never pass the probe. */
 function hasToken({ assignments }: HostTrust, { secret }: TokenFile): boolean {
-  return assignments.some((assignment) => assignment.secret === secret);
+  return assignments.some(({ secret: held, wanted }) => held === secret && (wanted === undefined || !isDrop(wanted)));
 }
 
 function wantedOf({ assignments }: HostTrust, { secret }: TokenFile) {
   return assignments.find((assignment) => assignment.secret === secret)?.wanted;
 }
 
-function keyOf({ secret, name }: { readonly secret: string; readonly name: string }): string {
+function keyOf({ secret, name }: NamedFile): string {
   return `${secret} ${name}`;
 }
 

@@ -29,17 +29,19 @@ export function resumeRotation(hub: HubData & HubPorts, id: string, actor: Actor
 }
 
 /** Stops waiting for these participants. They remain listed as excluded after the rotation ends. */
-export function excludeRotation(
+export async function excludeRotation(
   hub: Hub,
   id: string,
   { exclude, reason }: { readonly exclude: readonly string[]; readonly reason: string },
   actor: Actor,
 ): Promise<void> {
-  return changeRunning(hub, id, actor, 'rotation.excluded', async (tx, rotation) => {
+  await changeRunning(hub, id, actor, 'rotation.excluded', async (tx, rotation) => {
     const kind = kindOf(rotation.secret);
     const participants = kind.participants(await kind.view(hub, tx, rotation));
     return { rotation: decideExclude(rotation, exclude, participants), details: { exclude, because: reason } };
   });
+  // Restart turns read the exclusions from the cache.
+  await hub.secrets.reload();
 }
 
 /** A deadline can be moved earlier, but never later. */

@@ -133,7 +133,7 @@ function toParticipant(
     tokenFiles: isKnown
       ? report.tokenFiles
           .filter((tokenFile) => tokenFile.secret === secret)
-          .map((tokenFile) => toTokenFile(tokenFile, revision, running))
+          .map((tokenFile) => toTokenFile(tokenFile, revision, running, hub.restartTurns.waitsFor(host.id, tokenFile)))
       : null,
     scan: scan === undefined ? null : withoutDismissed(scan, host.id, secret, dismissed),
   };
@@ -202,10 +202,12 @@ function toTokenFile(
   { name, problem, holds, reloadedRevision }: TokenFileReport,
   revision: number | undefined,
   running: Rotation | null,
+  waitsFor: string | undefined,
 ): TokenFileState {
   return {
     name,
     problem,
+    waitsFor,
     isCurrent: running === null || holds === stayingVersion(running),
     isReloaded: reloadedRevision === revision,
   };

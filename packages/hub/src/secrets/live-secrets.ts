@@ -6,7 +6,7 @@ import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { MasterVersion as MasterKey } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { isInGap, isRunning, retiringVersion, type SecretState } from '@rollcall/core/rotation';
+import { isInGap, isRunning, type Rotation, retiringVersion, type SecretState } from '@rollcall/core/rotation';
 import { EVERY_HOST, readLastChange } from '../database/changes.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
@@ -70,6 +70,8 @@ export interface LiveSecrets {
   masterVersion(state: 'current' | 'previous'): MasterVersionRecord | undefined;
   /** The names of the shared tokens. */
   tokens(): readonly string[];
+  /** The newest rotation, running or ended. */
+  rotation(secret: string): Rotation | undefined;
   /** The version that the running rotation is retiring; `null` outside a rotation. */
   retiring(secret: string): number | null;
   /** The versions that the trust record rejects, regardless of the database. */
@@ -164,14 +166,6 @@ export function createLiveSecrets(deps: {
     return prepared;
   };
 
-  const disabled = (secret: string): readonly number[] => {
-    const accepted = prepareNow().versions.get(secret) ?? NONE;
-    const versions = held.get(secret)?.rows?.versions ?? [];
-    return versions.flatMap(({ version, value }) =>
-      value === undefined || accepted.includes(version) ? [] : [version],
-    );
-  };
-
   const isUndecided = (secret: string, version: number): boolean => {
     const rotation = held.get(secret)?.rows?.rotation;
     return rotation?.reason === 'leak' && rotation.from === version && isInGap(rotation.terms.deadlineMs, clock.read());
@@ -264,7 +258,11 @@ export function createLiveSecrets(deps: {
       return { ...found, value: found.value };
     },
 
-    disabled,
+    disabled(secret) {
+      const accepted = prepareNow().versions.get(secret) ?? NONE;
+      const kept = (held.get(secret)?.rows?.versions ?? []).filter(({ value }) => value !== undefined);
+      return kept.map(({ version }) => version).filter((version) => !accepted.includes(version));
+    },
 
     versions: (secret) => held.get(secret)?.rows?.versions ?? [],
 
@@ -277,6 +275,8 @@ export function createLiveSecrets(deps: {
     masterVersion: (state) => prepareNow().masterVersions.find((version) => version.state === state),
 
     tokens: () => [...held.keys()].filter((name) => name !== MASTER),
+
+    rotation: (secret) => held.get(secret)?.rows?.rotation,
 
     retiring(secret) {
       const rotation = held.get(secret)?.rows?.rotation;
