@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import { RollcallError } from '@rollcall/core/errors';
 import { nextHeartbeatMs } from '@rollcall/core/liveness';
-import type { PinAnswer } from '@rollcall/core/pins';
+import { mayGetDeliveries, type PinAnswer } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
 import type { Envelope } from '@rollcall/core/seal';
 import { AUDIT_HEADER, type HeartbeatBody, type LeaseGrant, routes, type UpgradeOffer } from '@rollcall/protocol';
@@ -58,7 +58,7 @@ export async function receiveHeartbeat(
     isFollowed && body.leaseHolder !== undefined
       ? (hub.leases.renew(id, body.leaseHolder, time.monotonicMs) ?? (await hub.leases.acquire(id, body.leaseHolder)))
       : undefined;
-  const deliveries = mayGetDeliveries(hub, heartbeat) ? await deliveriesIfReadable(hub, heartbeat) : [];
+  const deliveries = getsDeliveries(hub, heartbeat) ? await deliveriesIfReadable(hub, heartbeat) : [];
   const certify = sender.authMethod !== 'mtls' && pin.state === 'pinned' && mayUseMtls(hub, sender.entry);
   const scan = hub.scans.due(sender.entry);
   const needsTurn = isFollowed && hub.restartTurns.concerns(sender.entry, body);
@@ -83,13 +83,12 @@ export async function receiveHeartbeat(
   });
 }
 
-/**
- * A host without a valid derived token must recover, which an operator can restrict. Certificates and random tokens
- * outlive rotations and must not bypass that. So a random token only fetches the first derived token of a new pin.
- */
-function mayGetDeliveries({ secrets }: Hub, { sender: { entry, version, hostToken } }: ReceivedHeartbeat): boolean {
-  if (version !== null) return true;
-  return hostToken !== null && entry.provenVersion === null && secrets.isAccepted(MASTER, entry.proofs.grantedVersion);
+function getsDeliveries({ secrets }: Hub, { sender: { entry, version, hostToken } }: ReceivedHeartbeat): boolean {
+  const other = hostToken === null ? 'none' : 'random';
+  return mayGetDeliveries(
+    { token: version === null ? other : 'derived', hasUsedDerivedToken: entry.provenVersion !== null },
+    () => secrets.isAccepted(MASTER, entry.proofs.grantedVersion),
+  );
 }
 
 /** Ignores an invalid header, so that it cannot cost the host its heartbeat. */

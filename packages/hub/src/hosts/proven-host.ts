@@ -1,6 +1,7 @@
 /** Checks for requests that answer a challenge. Call them in the transaction that acts on the answer. */
 import { decodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { lacksHostToken } from '@rollcall/core/pins';
 import { liveMasterVersions } from '@rollcall/core/rotation';
 import { suiteOf } from '@rollcall/core/seal';
 import type { ProvenChallenge } from '../auth/challenges.ts';
@@ -85,22 +86,19 @@ export async function assertNotExpired(hub: Hub, tx: Tx, acting: ProvenHost, aut
  * is valid. Auth method rules do not apply, because a host that must use mTLS has to replace an expired certificate.
  */
 export function lacksToken(hub: HubData & HubMemory, { host, pin }: ProvenHost, authorization = ''): boolean {
-  // Agents of release 0.1.0 send no token with a proof. They replace their X25519 key after their upgrade.
-  if (suiteOf(pin.public) === 'x25519') return false;
   const bearers = /^Bearer ([^.]+)(?:\.([^.]+))?$/.exec(authorization)?.slice(1) ?? [];
-  // After an operator approved its key, the host may need a certificate to fetch the token of its new incarnation.
-  const isFormerLive = hub.clock.now() < (host.former_incarnation_until ?? 0);
-  for (const incarnation of isFormerLive ? [host.incarnation, host.incarnation - 1] : [host.incarnation]) {
-    for (const bearer of bearers) {
-      try {
-        hub.secrets.verifyBearer(host.id, incarnation, bearer ?? '');
-        return false;
-      } catch (error) {
-        if (!isRollcallError(error, 'unauthenticated')) throw error;
-      }
+  const isValid = (incarnation: number, bearer = '') => {
+    try {
+      hub.secrets.verifyBearer(host.id, incarnation, bearer);
+      return true;
+    } catch (error) {
+      if (isRollcallError(error, 'unauthenticated')) return false;
+      throw error;
     }
-  }
-  return true;
+  };
+  const { incarnation, former_incarnation_until: formerUntilMs } = host;
+  const proving = { hasX25519Key: suiteOf(pin.public) === 'x25519', incarnation, formerUntilMs };
+  return lacksHostToken(proving, (of) => bearers.some((bearer) => isValid(of, bearer)), hub.clock.now());
 }
 
 export function bytesOf(text: string): Uint8Array {
