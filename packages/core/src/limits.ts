@@ -403,6 +403,8 @@ export const limits = {
   connectionsLogMs: 60_000, // 1 min
   /** Half of the total: all hosts may come through one load balancer, but an attacker must not take all connections. */
   connectionsPerNetwork: 10_000,
+  /** Connections that one host, or all callers with a shared token, can keep when connections run out. */
+  connectionsPerHost: 2_500,
   operatorConnections: 1_000,
   operatorConnectionsPerNetwork: 250,
   handshakeTimeoutMs: 5_000,

@@ -34,6 +34,7 @@ beforeEach(async () => {
     listener: 'hosts',
     connections: HELD + 1,
     perNetwork: 4,
+    perOwner: 1,
     clock,
     log: { debug: nothing, info: nothing, error: nothing, warn: (_, fields) => void warnings.push(fields) },
   });
@@ -151,4 +152,16 @@ it('frees the slot of a connection whose port the client has reused', async () =
   expect(held.map(({ destroyed }) => destroyed)).toEqual([true, true, true, false]);
   expect(await areOpen(...(await openEach(STRANGER, STRANGER, STRANGER)))).toEqual([true, true, true]);
   expect(warnings).toEqual([]);
+});
+
+it('protects only the share of one owner, and frees it when a connection closes', async () => {
+  const [first, second] = [await open(KNOWN), await open(KNOWN)];
+  for (const { accepted } of [first, second]) limit.keep(accepted, 'web-1');
+  const [third] = (await openEach(KNOWN, KNOWN, KNOWN)) as [Client];
+  expect(await areOpen(first, second)).toEqual([true, false]);
+  first.accepted.destroy();
+  await once(first.accepted, 'close');
+  limit.keep(third.accepted, 'web-1');
+  await openEach(KNOWN, KNOWN, KNOWN);
+  expect(await areOpen(third)).toEqual([true]);
 });

@@ -1,7 +1,7 @@
 /**
  * Limits the connections of a listener. When all are in use, it closes the oldest one that has not authenticated, so
  * that idle connections of attackers cannot lock out valid clients. It never closes a connection that has
- * authenticated.
+ * authenticated, unless its owner has more than its share.
  */
 import type { Server, Socket } from 'node:net';
 import { limits } from '@rollcall/core/limits';
@@ -16,6 +16,8 @@ export interface ConnectionLimitOptions {
   readonly perNetwork?: number;
   /** The maximum number of connections that `keep` protects for one owner. */
   readonly perOwner?: number;
+  /** The owner of a connection for which `keep` names none. */
+  readonly ownerOf?: (socket: Socket) => string | undefined;
   readonly clock: { monotonic(): number };
   readonly log: Log;
 }
@@ -46,6 +48,7 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   /** Saves building a key for every heartbeat. */
   const keptSockets = new WeakSet<Socket>();
   const heldBy = new Map<string, number>();
+  const keptFor = new Map<string, number>();
   const known = new Set<string>();
   const logClosed = createCloseLog(options);
 
@@ -60,9 +63,8 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
     const pool = [unauthenticated, authenticated].find((candidate) => candidate.get(key) === connection);
     if (pool === undefined) return;
     pool.delete(key);
-    const remaining = (heldBy.get(connection.network) ?? 1) - 1;
-    if (remaining === 0) heldBy.delete(connection.network);
-    else heldBy.set(connection.network, remaining);
+    addTo(heldBy, connection.network, -1);
+    if (connection.owner !== undefined) addTo(keptFor, connection.owner, -1);
   };
 
   const close = (key: Key, connection: Connection) => {
@@ -106,19 +108,22 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
       close(...toClose);
     }
     unauthenticated.set(key, connection);
-    heldBy.set(network, (heldBy.get(network) ?? 0) + 1);
+    addTo(heldBy, network, 1);
     socket.once('close', () => release(key, connection));
   });
 
   return {
     expect: (address) => addKnown(networkOf(address)),
-    keep: (socket, owner) => {
+    keep: (socket, named) => {
       if (keptSockets.has(socket)) return;
       const key = keyOf(socket);
       const connection = unauthenticated.get(key);
       if (connection === undefined) return;
-      if (owner !== undefined && [...authenticated.values()].filter((kept) => kept.owner === owner).length >= perOwner)
-        return;
+      const owner = named ?? options.ownerOf?.(socket);
+      if (owner !== undefined) {
+        if ((keptFor.get(owner) ?? 0) >= perOwner) return;
+        addTo(keptFor, owner, 1);
+      }
       connection.owner = owner;
       unauthenticated.delete(key);
       authenticated.set(key, connection);
@@ -126,6 +131,12 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
       addKnown(connection.network);
     },
   };
+}
+
+function addTo(counts: Map<string, number>, key: string, change: number): void {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count === 0) counts.delete(key);
+  else counts.set(key, count);
 }
 
 type Key = string | Socket;

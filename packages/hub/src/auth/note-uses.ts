@@ -4,6 +4,7 @@
  * fails later.
  */
 import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import { disablingOf } from '@rollcall/core/auth-methods';
 import { isRollcallError } from '@rollcall/core/errors';
 import { routes } from '@rollcall/protocol';
@@ -25,6 +26,13 @@ import { noteRefusal } from './note-refusal.ts';
 /** An auth method has no versions, but its evidence has the same form. */
 export const ANY_VERSION = 1;
 
+const owners = new WeakMap<Socket, string>();
+
+/** The first host that authenticated over the connection. Callers with a shared token choose their names, and count as one. */
+export function ownerOf(socket: Socket): string | undefined {
+  return owners.get(socket);
+}
+
 /**
  * Authenticates a request and records the versions it used, including disabled versions that caused a refusal. Throws
  * like `authenticate`.
@@ -38,6 +46,8 @@ export async function authenticateAndNote(
   const mayBeOld = !isCacheFresh(hub);
   try {
     const sender = await authenticate(hub, request, route === routes.heartbeat.path ? 'heartbeat' : 'request');
+    if (!owners.has(request.socket))
+      owners.set(request.socket, sender.authMethod === 'shared-token' ? '' : sender.entry.id);
     noteUses(hub, sender, request, route);
     if (sender.authMethod === 'shared-token') {
       const address = request.socket.remoteAddress ?? '';

@@ -1,4 +1,4 @@
-import { request as httpsRequest } from 'node:https';
+import { Agent, request as httpsRequest } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { connect } from 'node:tls';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -39,12 +39,19 @@ interface Asked {
   readonly path?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Buffer;
+  readonly agent?: Agent | false;
 }
 
-function ask({ method = 'POST', path = '/v1/heartbeat', headers = {}, body = '' }: Asked): Promise<Answer> {
+function ask({
+  method = 'POST',
+  path = '/v1/heartbeat',
+  headers = {},
+  body = '',
+  agent = false,
+}: Asked): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const request = httpsRequest(
-      { host: '127.0.0.1', port, method, path, headers, agent: false, rejectUnauthorized: false },
+      { host: '127.0.0.1', port, method, path, headers, agent, rejectUnauthorized: false },
       (response) => {
         const parts: Buffer[] = [];
         response.on('data', (part: Buffer) => parts.push(part));
@@ -373,4 +380,27 @@ it('shuts down although a host was sending a heartbeat', async () => {
     socket.destroy();
     await closed;
   }
+});
+
+it('serves a host while another one behind the same address tries to hold every connection', async () => {
+  const hostile = await joinNew(hub, 'hostile');
+  await importToken(hub);
+  await app.close();
+  // Eight connections for one network.
+  app = createFleetListener({ ...hub, connections: { ...hub.connections, hosts: 16 } }, tls, async () => [], '1.2.3');
+  await app.listen({ host: '127.0.0.1', port: 0 });
+  port = (app.server.address() as AddressInfo).port;
+  const hold = async (headers: Readonly<Record<string, string>>) => {
+    const agent = new Agent({ keepAlive: true });
+    expect((await ask({ method: 'GET', path: '/v1/whoami', headers, agent })).status).toBe(200);
+    return agent;
+  };
+  const first = await hold(credentials());
+  for (let index = 0; index < 8; index += 1) {
+    await hold({ authorization: `Bearer ${hostile.bearer()}`, 'x-rollcall-host': 'hostile' });
+    await hold({ 'x-node-token': OLD_TOKEN, 'x-rollcall-host': `name-${index}` });
+  }
+  expect((await ask({ headers: credentials(), body: heartbeatBody() })).status).toBe(200);
+  // Control: the honest host's connection is the oldest, and is still open.
+  expect(Object.values(first.freeSockets).flat()).toHaveLength(1);
 });

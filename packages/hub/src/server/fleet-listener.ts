@@ -10,6 +10,7 @@ import Fastify, { type FastifyInstance } from 'fastify';
 import { createAfterReads } from '../adapters/after-reads.ts';
 import { watchLoad } from '../adapters/watch-load.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
+import { ownerOf } from '../auth/note-uses.ts';
 import { assertRecentlySynced, createSignedTime } from '../certificates/signed-time.ts';
 import { certifyHost, receiveChallengeRequest } from '../hosts/certify-host.ts';
 import { createChallengeLimit } from '../hosts/challenge-limit.ts';
@@ -58,6 +59,8 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
     listener: 'hosts',
     connections,
     perNetwork: Math.ceil((connections * limits.connectionsPerNetwork) / limits.connections),
+    perOwner: Math.ceil((connections * limits.connectionsPerHost) / limits.connections),
+    ownerOf,
   });
   hub.registry.whenLoaded(() => {
     for (const { address } of hub.registry.entries()) if (address !== null) connectionLimit.expect(address);
