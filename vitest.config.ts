@@ -34,6 +34,7 @@ const long = [
   'tests/e2e/operations-pages.test.ts',
   'tests/e2e/rehearsal.test.ts',
   'tests/e2e/replica-faults.test.ts',
+  'tests/e2e/restart-deadline.test.ts',
   'tests/e2e/replica-restore.test.ts',
   'tests/e2e/replica-rotations.test.ts',
   'tests/e2e/reverted-host.test.ts',

@@ -260,7 +260,8 @@ async function serve(at: {
           workloads.update();
           daemons.update();
           scans.hold(next.lastAnswer?.scan, next.durable.assignments);
-          tokenFiles.mayRestart(next.restart ?? []);
+          // A delivery in the same response must reach the token file first, or the program would restart twice.
+          if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? []);
         },
       });
     } finally {
