@@ -32,3 +32,13 @@ it.each(['missing', 'unreadable'])('--yes accepts no verifier while the trust re
   const grants = { verifiers: [], tokens: [], identities: [], unlistedIdentities: 0 };
   expect((await run({ ...restore, problem, grants })).stdout).toContain('The hub accepted');
 });
+
+it.each([
+  [7, true],
+  [9, false],
+  [10, false],
+])('rollcall hub accept-restore compares change %i with 9 only if it is lower', async (found, isPrinted) => {
+  const answers = { restore: { ...restore, found }, acceptRestore: restore };
+  const { stdout } = await transcript(['hub', 'accept-restore', '--yes'], { answers });
+  expect(stdout.includes('The last trust change')).toBe(isPrinted);
+});

@@ -18,12 +18,18 @@ function adviseRevoked({ secret, version, action = 'none' }: RestoreAnswer['vers
   }[action];
 }
 
+function describeRecord({ problem, recorded, found }: RestoreAnswer): string[] {
+  if (problem === 'missing' || problem === 'unreadable')
+    return [`The trust record is ${problem}, so the hub cannot tell what it had revoked.`];
+  // A database can reuse the numbers of lost changes, so these numbers would suggest that nothing was lost.
+  if (found >= recorded) return [];
+  return [`The last trust change is number ${found} in the database, and number ${recorded} in the trust record.`];
+}
+
 export function formatRestore(answer: RestoreAnswer): string[] {
-  const { problem, recorded, found, hosts, operators, versions, deadlines = [], lost = [] } = answer;
+  const { hosts, operators, versions, deadlines = [], lost = [] } = answer;
   return [
-    problem === 'missing' || problem === 'unreadable'
-      ? `The trust record is ${problem}, so the hub cannot tell what it had revoked.`
-      : `The last trust change is number ${found} in the database, and number ${recorded} in the trust record.`,
+    ...describeRecord(answer),
     ...hosts.map(
       ({ host, status, action }) =>
         `  ${action} ${host}: it is ${status} in the database, but was later ${action === 'suspend' ? 'suspended' : 'banned or rejoined'}.`,
