@@ -531,6 +531,8 @@ export const limits = {
   secretFileMaxBytes: 65_536, // 64 KiB
   /** The hub's trust record needs about 60 bytes for each host that was ever banned or has rejoined. */
   trustRecordBytes: 67_108_864, // 64 MiB
+  /** A write of the trust record that takes longer counts as failed. Below `replicaCurrentMs` minus `replicaRenewMs`. */
+  trustRecordTimeoutMs: 5_000,
   /** The trust record keeps this many rotated host keys, because every trust change rewrites the whole record. */
   recordedPins: 5_000,
   /** The trust record keeps this many removed verifier URLs and assignments, for the same reason. */

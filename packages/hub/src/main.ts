@@ -2,15 +2,14 @@
 
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
-import type { RecoveryPolicy } from '@rollcall/core/pins';
-import { type DashboardConfig, type Examination, parseListenAddress, version } from '@rollcall/protocol';
+import { type Examination, parseListenAddress, version } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { freeBytes, readFileInfo } from '@rollcall/protocol/adapters/file-info';
-import { createLog, type LogLevel } from '@rollcall/protocol/adapters/log';
+import { createLog } from '@rollcall/protocol/adapters/log';
 import { generateP256KeyPair, systemRandom } from '@rollcall/protocol/adapters/random';
 import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
-import { createTrustStorage, exists, readKek } from './adapters/files.ts';
+import { createTrustStorage, exists, readKek, type TrustStorage } from './adapters/files.ts';
 import { hubPaths } from './adapters/hub-paths.ts';
 import { assertDataDirectoryOwner, hubUserId } from './adapters/hub-user.ts';
 import { readOpenFilesLimit } from './adapters/open-files.ts';
@@ -36,6 +35,8 @@ import { type DatabaseOptions, openDatabase } from './database/open-database.ts'
 import { createVault } from './database/vault.ts';
 import { setCertificate } from './http/server-options.ts';
 import type { Hub } from './hub.ts';
+import { guardTrustStorage } from './registry/guarded-storage.ts';
+import type { RunOptions } from './run-options.ts';
 import type { AskVerifier } from './secrets/probes.ts';
 import { createAskVerifier } from './server/ask-verifiers.ts';
 import { assembleHub } from './server/assemble-hub.ts';
@@ -48,29 +49,7 @@ import { open, openOperatorSocket } from './server/open-listener.ts';
 import { createOperatorSocket, createOperatorTcp } from './server/operator-listener.ts';
 import { createReload, DEFAULT_LOG_LEVEL } from './server/reload.ts';
 
-export interface RunOptions extends DatabaseOptions, DashboardConfig {
-  readonly dir: string;
-  readonly kekFile?: string | undefined;
-  /** The path of the trust record. By default, it is in the data directory. */
-  readonly trustRecord?: string | undefined;
-  /** Replaces the address from `hub init`. A wildcard such as 0.0.0.0 only changes where the hub listens. */
-  readonly listen?: string | undefined;
-  /** `HOST:PORT`; loopback by default. */
-  readonly metrics?: string | undefined;
-  /** `HOST:PORT` for operators with tokens. By default, operators can only use the socket. */
-  readonly operators?: string | undefined;
-  readonly heartbeatMs?: number | undefined;
-  readonly advertiseUrls?: readonly string[] | undefined;
-  readonly leaseTimeoutMs?: number | undefined;
-  readonly firstUseMinAgeMs?: number | undefined;
-  readonly recovery?: RecoveryPolicy | undefined;
-  readonly gracePeriodMs?: number | undefined;
-  readonly quietWindowMs?: number | undefined;
-  readonly certificateLifetimeMs?: number | undefined;
-  readonly logLevel?: LogLevel | undefined;
-  /** Rereads the configuration on SIGHUP. If omitted, SIGHUP terminates the hub. */
-  readonly reload?: (() => Promise<RunOptions>) | undefined;
-}
+export type { RunOptions };
 
 /** Applies to all files that the process creates, such as the database and the operator socket. */
 const OWNER_ONLY = 0o177;
@@ -121,11 +100,11 @@ export async function runHub(options: RunOptions): Promise<void> {
   notifyReady(createLog(options.logLevel ?? DEFAULT_LOG_LEVEL));
   while ((await Promise.race([signal, running.failedOver])) !== 'signal') {
     // The old hub answers from its cache until the new one is ready. Its final writes fail.
-    const { stop } = running;
+    const { stop, writers } = running;
     let stopped: Promise<void> | undefined;
     const stopOld = () => (stopped ??= stop().catch(() => undefined));
     try {
-      running = await startHub(options, stopOld);
+      running = await startHub(options, { writers, stop: stopOld });
     } finally {
       await stopOld();
     }
@@ -142,12 +121,17 @@ export interface RunningHub {
   readonly operatorSocket: string;
   /** Resolves when another database server has taken over. The caller must then restart the hub. */
   readonly failedOver: Promise<void>;
+  /** Pass them to the hub that starts after a failover, because their writes may have failed or may still hang. */
+  readonly writers: { readonly trustStorage: TrustStorage; readonly checkpoints: Checkpoints };
   /** Reloads the configuration, as on SIGHUP. An invalid configuration is logged and ignored. */
   reload(): Promise<void>;
   stop(): Promise<void>;
 }
 
-export async function startHub(options: RunOptions, beforeListening?: () => Promise<void>): Promise<RunningHub> {
+export async function startHub(
+  options: RunOptions,
+  previous?: Pick<RunningHub, 'writers' | 'stop'>,
+): Promise<RunningHub> {
   process.umask(OWNER_ONLY);
   tuneHeap();
   const paths = hubPaths(options.dir, options.kekFile, options.trustRecord);
@@ -166,7 +150,7 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
     log.warn('the hub is restarting because of a database failover; check `rollcall hub status` afterward'),
   );
   const guards = { onFailover, kekFingerprint: vault.fingerprint };
-  const { db: opened, close } = await openDatabase(paths.database, { ...options, ...guards, create: false });
+  const { db: opened, isCorrupt, close } = await openDatabase(paths.database, { ...options, ...guards, create: false });
   const db = opened.withPlugin(yieldAfterPages);
   let jobs: Jobs | undefined;
   let checkpoints: Checkpoints | undefined;
@@ -177,7 +161,8 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
     try {
       await jobs?.stop();
     } finally {
-      await checkpoints?.stop();
+      // After a failover, the next hub must not wait for a checkpoint on a volume that hangs.
+      await Promise.race([checkpoints?.stop(), failedOver]);
       await close();
     }
   };
@@ -186,13 +171,15 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
     const storage = { ...options, paths, vault, clock, random: systemRandom };
     await backUpAndMigrate(storage, db, log);
     const named = { ...options, replicaName: replicaNameOf(options), isExclusive: options.database === undefined };
+    const trustStorage =
+      previous?.writers.trustStorage ?? guardTrustStorage(createTrustStorage(paths.trustRecord), clock);
     const { hub, certificate } = await assembleHub(db, named, {
       vault,
       clock,
       random: systemRandom,
       generateKeyPair: generateP256KeyPair,
       log,
-      trustStorage: createTrustStorage(paths.trustRecord),
+      trustStorage,
       nudgeRotation: () => jobs?.nudge(),
       openFiles: readOpenFilesLimit(),
       ask: {
@@ -201,14 +188,15 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
         url: async (target, token) => asked(ask).url(target, token),
       },
     });
-    await beforeListening?.();
+    await previous?.stop();
     jobs = runJobs(hub, clock, certificate);
     await keepHubRootFile(hub, paths.hubRoot);
-    checkpoints = keepCheckpoint(hub, storage);
+    checkpoints = keepCheckpoint(hub, storage, previous?.writers.checkpoints);
     const listeners = await listen(hub, jobs, certificate, {
       options,
       operatorSocket: paths.operatorSocket,
       checkpoints,
+      isCorrupt,
     });
     ask = createAskVerifier(hub, createHostClient(hub, clock), listeners.addresses.fleetAddress);
     log.info('the hub is listening', { ...listeners.addresses });
@@ -216,6 +204,7 @@ export async function startHub(options: RunOptions, beforeListening?: () => Prom
     return {
       ...listeners.addresses,
       failedOver,
+      writers: { trustStorage, checkpoints },
       reload: () => reload().then(listeners.reload),
       stop: async () => {
         try {
@@ -238,16 +227,23 @@ function asked(ask: AskVerifier | undefined): AskVerifier {
   return ask;
 }
 
+interface ListenParts {
+  readonly options: RunOptions;
+  readonly operatorSocket: string;
+  readonly checkpoints: Checkpoints;
+  readonly isCorrupt: (() => boolean) | undefined;
+}
+
 async function listen(
   hub: Hub,
   jobs: Jobs,
   certificate: ServerCertificate,
-  { options, operatorSocket, checkpoints }: { options: RunOptions; operatorSocket: string; checkpoints: Checkpoints },
+  { options, operatorSocket, ...observed }: ListenParts,
 ) {
   const checks = createSelfChecks(hub, {
     areJobsAlive: jobs.areAlive,
     certificate,
-    checkpoints,
+    ...observed,
     disk: options.database === undefined ? { dir: options.dir, freeBytes: () => freeBytes(options.dir) } : undefined,
   });
   const fleetAt = parseListenAddress(options.listen ?? (await readMeta(hub.db, hub.vault, 'listen')));

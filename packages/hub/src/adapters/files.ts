@@ -110,10 +110,12 @@ export interface TrustStorage {
   read(): Promise<Uint8Array | undefined>;
   /** Replaces the record and syncs it to disk. */
   write(bytes: Uint8Array): Promise<void>;
+  /** Whether the last record may be missing from the disk, for example because someone deleted the file. */
+  needsWrite?(): Promise<boolean>;
 }
 
 /** Keeps the trust record in a file. A new record replaces the file by a rename, so the file is never incomplete. */
-export function createTrustStorage(file: string): TrustStorage {
+export function createTrustStorage(file: string): Required<TrustStorage> {
   return {
     read: async () => {
       try {
@@ -125,6 +127,7 @@ export function createTrustStorage(file: string): TrustStorage {
       }
     },
     write: (bytes) => replaceSmallFile(file, bytes, 0o600),
+    needsWrite: async () => !(await existsAsync(file)),
   };
 }
 
@@ -151,12 +154,23 @@ export function exists(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) !== undefined;
   } catch (cause) {
-    throw new RollcallError(
-      'file_unreadable',
-      { file: path, reason: (cause as { code?: string }).code ?? '' },
-      { cause },
-    );
+    throw unreadable(path, cause);
   }
+}
+
+/** Like `exists`, for a running hub: on a volume that hangs, a synchronous call would stop the whole process. */
+export async function existsAsync(path: string): Promise<boolean> {
+  try {
+    await stat(path);
+    return true;
+  } catch (cause) {
+    if (['ENOENT', 'ENOTDIR'].includes((cause as { code?: string }).code ?? '')) return false;
+    throw unreadable(path, cause);
+  }
+}
+
+function unreadable(file: string, cause: unknown): RollcallError {
+  return new RollcallError('file_unreadable', { file, reason: (cause as { code?: string }).code ?? '' }, { cause });
 }
 
 /** Removes the socket of a hub that was killed. */

@@ -84,6 +84,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     await hub.registry.catchUp();
     // Saves changes that no operator waits for, such as joins.
     if (!sync.isIdle || hub.trust.writeFailure !== null) await hub.trust.save();
+    await hub.trust.repairFile();
     if (hub.registry.isLoaded) return limits.storePollMs;
     await hub.registry.load([]);
     return 0;

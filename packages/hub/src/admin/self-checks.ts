@@ -7,7 +7,7 @@ import type { HubCheck } from '@rollcall/core/rotation';
 import { hubConfigTable } from '@rollcall/protocol';
 import type { Checkpoints } from '../backup/checkpoint.ts';
 import type { ServerCertificate } from '../certificates/server-certificate.ts';
-import { findDatabaseFailure } from '../database/failures.ts';
+import { CORRUPT_HINT, findDatabaseFailure } from '../database/failures.ts';
 import { listMissingTriggers } from '../database/missing-triggers.ts';
 import { transact } from '../database/transaction.ts';
 import { listNames } from '../http/list-names.ts';
@@ -33,6 +33,7 @@ export function createSelfChecks(
     readonly checkpoints?: Pick<Checkpoints, 'failure'>;
     /** Absent with PostgreSQL. */
     readonly disk?: DatabaseDisk | undefined;
+    readonly isCorrupt?: (() => boolean) | undefined;
     readonly areJobsAlive: () => boolean;
     readonly certificate: Pick<ServerCertificate, 'hasEnded' | 'isLate'>;
   },
@@ -42,7 +43,7 @@ export function createSelfChecks(
     const database = await hub.reads.read(checkDatabase, () => checkDatabase(hub), { always: true });
     const [hosts, authMethods] = await checkHosts(hub);
     return [
-      database,
+      observed.isCorrupt?.() === true ? { code: 'database', ok: false, hint: CORRUPT_HINT } : database,
       checkDiskSpace(observed.disk),
       hosts,
       await checkSecrets(hub),

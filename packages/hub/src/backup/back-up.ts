@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log } from '@rollcall/core/ports';
-import { exists } from '../adapters/files.ts';
+import { existsAsync } from '../adapters/files.ts';
 import type { HubPaths } from '../adapters/hub-paths.ts';
 import { readRange } from '../adapters/large-files.ts';
 import { readChangeMark } from '../database/changes.ts';
@@ -39,7 +39,7 @@ export async function backUp(storage: HubStorage, file: string, auditRecords = I
 
 /** Omits invalid content. A backup may run as root, and the hub's user could link this file to one of root's secrets. */
 async function readHubRoot(file: string): Promise<string | null> {
-  if (!exists(file)) return null;
+  if (!(await existsAsync(file))) return null;
   const text = String(await readRange(file, 0, limits.configFileMaxBytes));
   try {
     parseHubRootFile(text);

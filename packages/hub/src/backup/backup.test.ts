@@ -187,6 +187,19 @@ describe('the checkpoint', () => {
     await checkpoints.stop();
   });
 
+  it('is not written until the writer from before a failover has ended', async () => {
+    const { hub, source } = await setUp();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const checkpoints = keepCheckpoint(hub, source, { failure: () => null, stop: () => promise });
+    await hub.wall.advance(limits.checkpointMs);
+    await new Promise((done) => setTimeout(done, 200));
+    await hub.wall.advance(limits.checkpointTimeoutMs + 1);
+    expect([checkpoints.failure(), existsSync(source.paths.checkpoint)]).toEqual(['timeout', false]);
+    resolve();
+    await checkpoints.stop();
+    expect(existsSync(source.paths.checkpoint)).toBe(true);
+  });
+
   it('is not rewritten without a change, or from a corrupt database', async () => {
     const { hub, source } = await setUp();
     await updateCheckpoint(hub, source);

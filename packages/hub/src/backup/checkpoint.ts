@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
-import { exists } from '../adapters/files.ts';
+import { existsAsync } from '../adapters/files.ts';
 import { readChangeMark } from '../database/changes.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
@@ -21,7 +21,8 @@ export interface Checkpoints {
   stop(): Promise<void>;
 }
 
-export function keepCheckpoint(hub: Hub, storage: HubStorage): Checkpoints {
+/** `previous`: the writer from before a failover. Its last write may hang, and must not replace a newer checkpoint. */
+export function keepCheckpoint(hub: Hub, storage: HubStorage, previous?: Checkpoints): Checkpoints {
   const { clock } = storage;
   const stopping = new AbortController();
   let failure: string | null = null;
@@ -35,6 +36,7 @@ export function keepCheckpoint(hub: Hub, storage: HubStorage): Checkpoints {
       isLast = stopping.signal.aborted;
       startedAt = clock.monotonic();
       try {
+        await previous?.stop();
         written = await updateCheckpoint(hub, storage, written);
         failure = null;
         failures = 0;
@@ -75,10 +77,10 @@ export async function updateCheckpoint(hub: Hub, storage: HubStorage, known?: Po
   if (hub.trust.problem !== null) return known;
   const file = storage.paths.checkpoint;
   const { audit, changes } = await readChangeMark(hub.db);
-  if (known?.audit === audit && known.changes === changes && exists(file)) return known;
+  if (known?.audit === audit && known.changes === changes && (await existsAsync(file))) return known;
   const position = await readPosition(hub.db, hub.vault);
   const written = known ?? (await readBackupFile(file, storage).catch(() => undefined))?.position;
-  if (isDeepStrictEqual(written, position) && exists(file)) return position;
+  if (isDeepStrictEqual(written, position) && (await existsAsync(file))) return position;
   await hub.registry.loadAll();
   await catchUp(hub);
   if (hub.secrets.unreadable().length > 0 || hub.registry.entries().some(isUnreadable)) {

@@ -19,6 +19,9 @@ export function isMissingTable(code: unknown): boolean {
   return code === 'SQLITE_ERROR' || code === 'POSTGRES_42P01';
 }
 
+export const CORRUPT_HINT =
+  'The database file is damaged (SQLITE_CORRUPT). Check its disk, and restore a backup: docs/operations/backup.md#restore.';
+
 /** Maps driver errors that occur after the database was opened, such as a damaged table or a stopped server. */
 export function asDatabaseError(error: unknown, database: string): unknown {
   const { code = '' } = error as { code?: string };
@@ -29,7 +32,8 @@ export function asDatabaseError(error: unknown, database: string): unknown {
       { cause: error },
     );
   }
+  const advice = code === 'SQLITE_CORRUPT' ? { hint: CORRUPT_HINT } : {};
   return /^(?:SQLITE|POSTGRES)_/.test(code)
-    ? new RollcallError('database_unreadable', { database, reason: code }, { cause: error })
+    ? new RollcallError('database_unreadable', { database, reason: code, ...advice }, { cause: error })
     : error;
 }

@@ -108,8 +108,16 @@ function toStatement(statement: StatementSync): SqliteStatement {
     reader: statement.columns().length > 0,
     all: (parameters) => withSqliteCode(() => readAll(statement, bind(parameters))),
     run: (parameters) => withSqliteCode(() => statement.run(...bind(parameters))),
-    iterate: (parameters) => statement.iterate(...bind(parameters)),
+    iterate: (parameters) => iterateRows(statement, bind(parameters)),
   };
+}
+
+function* iterateRows(statement: StatementSync, parameters: SQLInputValue[]): IterableIterator<unknown> {
+  try {
+    yield* statement.iterate(...parameters);
+  } catch (error) {
+    throw setSqliteCode(error);
+  }
 }
 
 /** A number that is too large becomes NaN. So the MAC of that row is invalid, and the other rows can still be read. */
@@ -165,15 +173,18 @@ const resultCodes: ReadonlyMap<number, string> = new Map([
   [26, 'SQLITE_NOTADB'],
 ]);
 
-/** Node uses the same code for all errors of SQLite. This sets the name of the result code instead. */
 function withSqliteCode<T>(act: () => T): T {
   try {
     return act();
   } catch (error) {
-    const { errcode } = error as { errcode?: number };
-    // The low byte is the result code. The other bits contain details.
-    if (errcode !== undefined)
-      Object.assign(error as Error, { code: resultCodes.get(errcode & 0xff) ?? 'SQLITE_OTHER' });
-    throw error;
+    throw setSqliteCode(error);
   }
+}
+
+/** Node uses the same code for all errors of SQLite. This sets the name of the result code instead. */
+function setSqliteCode(error: unknown): unknown {
+  const { errcode } = error as { errcode?: number };
+  if (errcode === undefined) return error;
+  // The low byte is the result code. The other bits contain details.
+  return Object.assign(error as Error, { code: resultCodes.get(errcode & 0xff) ?? 'SQLITE_OTHER' });
 }

@@ -4,12 +4,14 @@
  * -9`.
  */
 import { RollcallError } from '@rollcall/core/errors';
-import { Kysely } from 'kysely';
+import { Kysely, type LogEvent } from 'kysely';
 import type { Db, Schema } from './schema.ts';
 import { createSqliteDialect, SqliteDatabase } from './sqlite-database.ts';
 
 export interface OpenDatabase {
   readonly db: Db;
+  /** Whether a query has found a damaged page. Other queries may still succeed. Absent with PostgreSQL. */
+  readonly isCorrupt?: () => boolean;
   close(): Promise<void>;
 }
 
@@ -21,9 +23,14 @@ export async function openSqlite(file: string, options: { readonly create: boole
     const sqlite = new SqliteDatabase(file, { mustExist: !options.create });
     sqlite.exec('pragma journal_mode = WAL; pragma synchronous = FULL');
     assertDurable(sqlite);
-    const db: Db = new Kysely<Schema>({ dialect: createSqliteDialect(sqlite) });
+    let isCorrupt = false;
+    const log = (event: LogEvent) => {
+      isCorrupt ||= event.level === 'error' && (event.error as { code?: string }).code === 'SQLITE_CORRUPT';
+    };
+    const db: Db = new Kysely<Schema>({ dialect: createSqliteDialect(sqlite), log });
     return {
       db,
+      isCorrupt: () => isCorrupt,
       close: async () => {
         await db.destroy();
         lock.close();

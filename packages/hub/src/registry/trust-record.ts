@@ -52,6 +52,8 @@ export interface TrustKeeper extends RefusedValues {
    * transaction: it waits for `save`.
    */
   testWrite(): Promise<void>;
+  /** Writes the record again if its file is missing or outdated. */
+  repairFile(): Promise<void>;
   /** The hub rejects earlier incarnations of this host. */
   lowestIncarnation(host: string): number;
   refusesOperator(tokenDigest: Uint8Array): boolean;
@@ -210,6 +212,11 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       serialized(async () => {
         if (fileProblem === null) await write();
       }),
+    repairFile: async () => {
+      if (fileProblem !== null || writeFailure !== null || !(await storage.needsWrite?.())) return;
+      await keeper.testWrite();
+      if (writeFailure === null) log.warn('the hub rewrote a missing or outdated trust record; check its volume');
+    },
     lowestIncarnation: (host) => record.lowestIncarnations.get(host) ?? 1,
     refuses: (value) => refusalAt(record.versions.get(digestOf(vault, value)), clock.now()) !== null,
     expiryOf: (digest) => record.versions.get(encodeHex(digest))?.expiresAtMs,
