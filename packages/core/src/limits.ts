@@ -272,6 +272,8 @@ export const limits = {
   nearDeadlineMs: 300_000, // 5 min
   /** How long PostgreSQL may take to connect, to answer, or to finish an earlier query. */
   databaseAnswerMs: 10_000,
+  /** How long the self-check waits for its write. Below the default scrape timeout of Prometheus. */
+  databaseCheckMs: 5_000,
   transactionAttempts: 5,
   /** Rows in one SQL statement that reads or writes the whole registry. */
   storeBatchRows: 500,

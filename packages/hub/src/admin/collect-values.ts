@@ -22,7 +22,7 @@ import { findHostProblems } from './host-checks.ts';
 import { type ReadRotation, readNamedRotations, viewTokens } from './read-rotations.ts';
 import { rehearsalValues } from './rehearsal-values.ts';
 import type { Jobs } from './run-jobs.ts';
-import type { SelfChecks } from './self-checks.ts';
+import { isDatabaseSilent, type SelfChecks } from './self-checks.ts';
 import { listReplicas } from './sync-replica.ts';
 import { aheadValues, revertedValues, unconfirmedValues } from './version-values.ts';
 
@@ -48,7 +48,8 @@ export type MetricValues = Readonly<Record<MetricName, readonly Sample[]>>;
 
 export async function collectValues(hub: Hub, sources: MetricSources): Promise<MetricValues> {
   const checks = await sources.checks();
-  const replicas = await listReplicas(hub);
+  const isSilent = isDatabaseSilent(checks);
+  const replicas = await listReplicas(hub, isSilent);
   const states = sources.jobs.states();
   const ofJobs = (value: (state: (typeof states)[number]) => Sample['value']) =>
     states.map((state) => ({ labels: { job: state.name }, value: value(state) }));
@@ -57,7 +58,7 @@ export async function collectValues(hub: Hub, sources: MetricSources): Promise<M
     rollcall_check_ok: checks.map(({ code, ok }) => ({ labels: { check: code }, value: ok ? 1 : 0 })),
     ...countValues(hub),
     rollcall_heartbeat_interval_seconds: [{ value: hub.pacing.intervalMs() / 1_000 }],
-    ...(await registryValues(hub).catch(() => unreadableRegistry)),
+    ...(isSilent ? unreadableRegistry : await registryValues(hub).catch(() => unreadableRegistry)),
     rollcall_certificates_expiring: expiring([...sources.certificates, ...authorityEnds(hub)], hub.clock.now()),
     rollcall_audit_checkpoint_records: [{ value: hub.auditCheckpoints.signed?.tree.size ?? 0 }],
     rollcall_replicas: metricTable.rollcall_replicas.labels.state.map((state) => ({

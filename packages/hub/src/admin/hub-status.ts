@@ -4,7 +4,7 @@ import type { HubRootFile } from '@rollcall/core/keys';
 import type { HubRootFileJson, HubStatusAnswer } from '@rollcall/protocol';
 import type { Hub } from '../hub.ts';
 import { checkHosts } from './host-checks.ts';
-import type { SelfChecks } from './self-checks.ts';
+import { isDatabaseSilent, type SelfChecks } from './self-checks.ts';
 import { listReplicas } from './sync-replica.ts';
 
 /** The version, and the addresses on which the hub listens. */
@@ -20,18 +20,22 @@ export type HubStatus = () => Promise<HubStatusAnswer>;
 
 export function createHubStatus(hub: Hub, checks: SelfChecks, info: HubInfo): HubStatus {
   const startedAt = new Date(hub.clock.now()).toISOString();
-  return async () => ({
-    ...info,
-    replicas: await listReplicas(hub),
-    startedAt,
-    time: new Date(hub.clock.now()).toISOString(),
-    hubRoot: toHubRootJson(hub.identity.hubTrust),
-    hubKey: { kid: hub.hubKey.kid, serial: hub.hubKey.serial },
-    checks: [
-      ...(await checks()).map(({ code, ok, hint }) => ({ name: code, ok, detail: ok ? '' : hint })),
-      ...(await checkHosts(hub)),
-    ],
-  });
+  return async () => {
+    const own = await checks();
+    const isSilent = isDatabaseSilent(own);
+    return {
+      ...info,
+      replicas: await listReplicas(hub, isSilent),
+      startedAt,
+      time: new Date(hub.clock.now()).toISOString(),
+      hubRoot: toHubRootJson(hub.identity.hubTrust),
+      hubKey: { kid: hub.hubKey.kid, serial: hub.hubKey.serial },
+      checks: [
+        ...own.map(({ code, ok, hint }) => ({ name: code, ok, detail: ok ? '' : hint })),
+        ...(isSilent ? [] : await checkHosts(hub)),
+      ],
+    };
+  };
 }
 
 export function toHubRootJson(trust: HubRootFile): HubRootFileJson {

@@ -1,6 +1,9 @@
 import { limits } from '@rollcall/core/limits';
 import { expect, it } from 'vitest';
+import { transact } from '../database/transaction.ts';
 import { createTestHub } from '../hub.fixture.ts';
+import { createHubStatus } from './hub-status.ts';
+import { createTestChecks } from './self-checks.fixture.ts';
 import { createSelfChecks } from './self-checks.ts';
 
 it.each([
@@ -15,4 +18,18 @@ it.each([
   const observed = { areJobsAlive: () => true, certificate, disk: { dir: '/data', freeBytes: () => bytes } };
   const checks = await createSelfChecks(await createTestHub(), observed)();
   expect(checks.filter(({ ok }) => !ok)).toMatchObject(failed);
+});
+
+it('reports a database that hangs, without waiting for it', async () => {
+  const hub = await createTestHub();
+  const status = createHubStatus(hub, createTestChecks(hub), { version: '', fleetAddress: '', metricsAddress: '' });
+  const failed = async () => (await status()).checks.filter(({ ok }) => !ok).map(({ name }) => name);
+  // All other queries wait for this transaction, because SQLite has one connection.
+  await transact(hub.db, async () => {
+    const answer = failed();
+    await hub.wall.advance(limits.databaseCheckMs);
+    expect(await answer).toEqual(['database']);
+  });
+  await hub.wall.advance(limits.sharedReadMs);
+  expect(await failed()).toEqual([]);
 });

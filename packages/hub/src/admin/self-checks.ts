@@ -19,6 +19,17 @@ import { checkAuthorityEnds, REQUEST_COMMAND } from './authority-ends.ts';
 
 export type SelfChecks = () => Promise<HubCheck[]>;
 
+const silentDatabase: HubCheck = {
+  code: 'database',
+  ok: false,
+  hint: `The database did not complete a write within ${limits.databaseCheckMs / 1_000} s. Check the PostgreSQL server, its locks and its synchronous standby.`,
+};
+
+/** If so, do not query the database, because each query would wait for its own timeout. */
+export function isDatabaseSilent(checks: readonly HubCheck[]): boolean {
+  return checks.includes(silentDatabase);
+}
+
 /** The directory of the SQLite database, and the free space there; `null` if that is unknown. */
 interface DatabaseDisk {
   readonly dir: string;
@@ -40,13 +51,14 @@ export function createSelfChecks(
 ): SelfChecks {
   const check = async (): Promise<HubCheck[]> => {
     // Unauthenticated requests trigger this write, so limit it to once a second regardless of fleet size.
-    const database = await hub.reads.read(checkDatabase, () => checkDatabase(hub), { always: true });
-    const [hosts, authMethods] = await checkHosts(hub);
+    const database = await hub.reads.read(checkDatabase, () => checkDatabaseInTime(hub), { always: true });
+    const isSilent = database === silentDatabase;
+    const [hosts, authMethods] = await checkHosts(hub, isSilent);
     return [
       observed.isCorrupt?.() === true ? { code: 'database', ok: false, hint: CORRUPT_HINT } : database,
       checkDiskSpace(observed.disk),
       hosts,
-      await checkSecrets(hub),
+      await checkSecrets(hub, isSilent),
       {
         code: 'weak_secrets',
         ok: hub.secrets.weak().length === 0,
@@ -54,7 +66,7 @@ export function createSelfChecks(
         isWarning: true,
       },
       authMethods,
-      await checkTrustRecord(hub),
+      await checkTrustRecord(hub, isSilent),
       checkCheckpoint(observed.checkpoints?.failure() ?? null),
       {
         code: 'hub_key',
@@ -92,6 +104,12 @@ function checkAuthority({ authorities: { issuing, trusted }, clock }: Hub): HubC
   return [...checkAuthorityEnds(ends, clock.now()), { code: 'authority_trusted', ok: trusted.length > 0, hint }];
 }
 
+async function checkDatabaseInTime(hub: HubData): Promise<HubCheck> {
+  const answered = new AbortController();
+  const late = hub.clock.sleep(limits.databaseCheckMs, answered.signal).then(() => silentDatabase);
+  return Promise.race([checkDatabase(hub), late]).finally(() => answered.abort());
+}
+
 /** Tests a write, because reads still succeed on a full or read-only disk. */
 async function checkDatabase(hub: HubData): Promise<HubCheck> {
   // In a transaction, so that it cannot overwrite a later time.
@@ -118,13 +136,13 @@ function checkDiskSpace(disk: DatabaseDisk | undefined): HubCheck {
 /**
  * Anyone can request this check, so it reads only changes, and concurrent callers share one read (docs/decisions/009).
  */
-async function checkHosts({
-  clock,
-  registry,
-}: HubData & HubMemory): Promise<readonly [hosts: HubCheck, authMethods: HubCheck]> {
+async function checkHosts(
+  { clock, registry }: HubData & HubMemory,
+  isSilent: boolean,
+): Promise<readonly [hosts: HubCheck, authMethods: HubCheck]> {
   const damaged: string[] = [];
   const undecided: string[] = [];
-  const isRead = await succeeds(registry.catchUp());
+  const isRead = isSilent || (await succeeds(registry.catchUp()));
   await inSlices(clock, registry.cached(), (entry) => {
     if (isUnreadable(entry)) damaged.push(entry.id);
     if (isAnyUnreadable(entry.authMethods)) undecided.push(entry.id);
@@ -148,13 +166,16 @@ function isAnyUnreadable(policy: AuthMethodPolicy): boolean {
 }
 
 /** A problem that needs an operator's decision takes precedence over a write failure. */
-async function checkTrustRecord({ db, trust: { problem, writeFailure } }: HubData): Promise<HubCheck> {
+async function checkTrustRecord(
+  { db, trust: { problem, writeFailure } }: HubData,
+  isSilent: boolean,
+): Promise<HubCheck> {
   const code = 'trust_record';
   const next =
     'The hub blocks all trust changes until an operator runs `rollcall hub accept-restore`. Unless you restored a backup, first read docs/operations/backup.md#before-you-accept.';
   if (problem !== null) return { code, ok: false, hint: `${trustProblems[problem]} ${next}` };
   // The `database` check reports a database that does not answer.
-  const missing = await listMissingTriggers(db).catch(() => []);
+  const missing = isSilent ? [] : await listMissingTriggers(db).catch(() => []);
   if (missing.length > 0) {
     const hint = `The database lacks the triggers ${listNames(missing)}, so caches and trust records miss changes. Find out who changed the schema, and follow docs/operations/backup.md#after-tampering.`;
     return { code, ok: false, hint, isWarning: true };
@@ -211,8 +232,8 @@ function checkTime({ clock }: HubData): HubCheck {
   return { code: 'hub_time', ok: aheadMs === 0, hint, isWarning: true };
 }
 
-async function checkSecrets(hub: HubMemory): Promise<HubCheck> {
-  const isRead = await succeeds(hub.secrets.catchUp());
+async function checkSecrets(hub: HubMemory, isSilent: boolean): Promise<HubCheck> {
+  const isRead = isSilent || (await succeeds(hub.secrets.catchUp()));
   const unreadable = hub.secrets.unreadable();
   const hint =
     unreadable.length === 0

@@ -85,9 +85,9 @@ async function report(hub: Hub, running: readonly Rotation[]): Promise<void> {
 }
 
 /** This replica comes first. Without the database, it reports itself and what it last knew about the others. */
-export async function listReplicas(hub: Hub): Promise<ReplicaRow[]> {
+export async function listReplicas(hub: Hub, isDatabaseSilent = false): Promise<ReplicaRow[]> {
   const { replicas } = hub;
-  const running = await load(hub).catch(() => undefined);
+  const running = isDatabaseSilent ? undefined : await load(hub).catch(() => undefined);
   const wanted = running === undefined ? {} : holdingsOf(hub, running);
   const own = { id: replicas.id, name: replicas.name, version, isSilent: !replicas.isCurrent(), holds: wanted };
   return [own, ...replicas.others()].map((replica) => {
