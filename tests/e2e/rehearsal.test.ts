@@ -25,6 +25,7 @@ it('finds a program that does not reload, then a forgotten cron job, and refuses
   fleet.write('c.yaml', JSON.stringify({ token_files: [tokenFile] }));
   await world.agent('c').kill('SIGTERM');
   world.startAgent('c');
+  await fleet.waitUntil('c is back', async () => (await fleet.agentStatus('c')).lastAnswerAt !== null);
 
   const targets = (userAgent: string) =>
     verifierNames.map((name) => ({ name, ask: (token: string) => world.ask(name, token, { userAgent }) }));
