@@ -1,8 +1,10 @@
 /** Tests that the agent does not run or open what another user could have put at a configured path. */
 
+import { hash } from 'node:crypto';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { ReleaseManifest } from '@rollcall/core/release';
 import { FakeClock } from '@rollcall/core/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { judgeServices } from '../doctor/judge-services.ts';
@@ -11,6 +13,7 @@ import { causeOf } from '../state/files-on-disk.ts';
 import { observeAgent } from './doctor.ts';
 import { systemLogFiles } from './log-files.ts';
 import { systemProcesses } from './system-processes.ts';
+import { UpgradeDirectory } from './upgrade-directory.ts';
 
 let dir: string;
 
@@ -26,6 +29,18 @@ it.each(['', 'reload'])('runs no program if other users can write to ./%s', asyn
   expect(await run()).toEqual({ kind: 'exited', status: 0 });
   chmodSync(join(dir, name), 0o770);
   expect(await run()).toEqual({ kind: 'not_started', cause: expect.stringContaining('chmod go-w') });
+});
+
+it('runs no upgrade that other users could replace after its check', async () => {
+  const file = join(dir, 'upgrade', 'rollcall-9.0.0');
+  mkdirSync(join(dir, 'upgrade'), { mode: 0o700 });
+  writeFileSync(file, 'release', { mode: 0o700 });
+  const digest = hash('sha256', 'release', 'hex');
+  const manifest = { version: '9.0.0', sha256: digest } as ReleaseManifest;
+  const verify = () => new UpgradeDirectory(dir).verify(manifest).catch(causeOf);
+  expect(await verify()).toBe(file);
+  chmodSync(dir, 0o770);
+  expect(await verify()).toBe('directory_unsafe');
 });
 
 it('follows a link to an access log only if no other user could have made the link', async () => {

@@ -103,6 +103,15 @@ it.skipIf(process.getuid?.() !== 0)('refuses a data directory of another user, a
   await init();
 });
 
+// Skipped without root, because the check applies only to root.
+it.skipIf(process.getuid?.() !== 0)('refuses a data directory that another user can replace', async () => {
+  chmodSync(work, 0o770);
+  expect(await start()).toMatchObject({ code: 'directory_unsafe', details: { directory: work } });
+  await expect(initHub({ dir: join(work, 'fresh') })).rejects.toMatchObject({ code: 'directory_unsafe' });
+  chmodSync(work, 0o750);
+  expect((await start()).code).toBe('done');
+});
+
 describe('the key-encryption key', () => {
   const cases: readonly [string, string, (file: string) => void][] = [
     ['that is missing', 'kek_unreadable', (file) => rmSync(file)],
