@@ -330,6 +330,16 @@ groups:
           description: "The database was probably restored. `rollcall secret show {{ $labels.secret }}` names the hosts."
           runbook: docs/runbooks/RollcallHostsAhead.md
 
+      - alert: RollcallRotationLost
+        # The delay leaves time for the command that `rollcall hub accept-restore` names.
+        expr: max by (job, secret) (rollcall_rotation_lost) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "The current version of {{ $labels.secret }} ends, and no rotation replaces it."
+          description: "A restore lost the rotation. `rollcall secret show {{ $labels.secret }}` names the next command."
+          runbook: docs/runbooks/RollcallRotationLost.md
+
       - alert: RollcallRotationHeldUp
         # Compares the lowest counts, so that a long rollout stays silent and a flapping host does not hide a stuck one.
         expr: |-

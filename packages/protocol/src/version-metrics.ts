@@ -1,4 +1,4 @@
-/** The rows of `metricTable` for hosts with other versions than the hub expects. `token`: the label of a shared token. */
+/** The rows of `metricTable` for versions of secrets that the hub does not expect. `token`: the label of a shared token. */
 export function versionMetrics(token: string) {
   return {
     rollcall_hosts_reverted: {
@@ -10,6 +10,11 @@ export function versionMetrics(token: string) {
       type: 'gauge',
       help: 'Hosts that report newer tokens than the hub knows, as after a restore; `rollcall secret show` names them.',
       labels: { secret: [token] },
+    },
+    rollcall_rotation_lost: {
+      type: 'gauge',
+      help: '1 if a restore lost a rotation, so that the current version ends and nothing replaces it; `rollcall secret show` names the next command.',
+      labels: { secret: ['master', token] },
     },
     rollcall_hosts_rejection_unconfirmed: {
       type: 'gauge',

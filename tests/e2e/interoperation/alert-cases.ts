@@ -48,6 +48,7 @@ export const healthy: SeriesByName = {
   'rollcall_rotation_blockers{secret="master"}': '0x1500',
   'rollcall_refused_callers{secret="fleet"}': '0x1500',
   'rollcall_hosts_ahead{secret="fleet"}': '0x1500',
+  'rollcall_rotation_lost{secret="fleet"}': '0x1500',
   'rollcall_hosts_rejection_unconfirmed{secret="fleet"}': '0x1500',
   'rollcall_hosts_reverted{secret="fleet",verified="false"}': '0x1500',
   'rollcall_rotation_would_cut_off{secret="master"}': '0x1500',
@@ -486,6 +487,13 @@ export const alertCases: readonly AlertCase[] = [
     at: '40m',
     fires: { when: 'a restore lost a rotation', series: { 'rollcall_hosts_ahead{secret="fleet"}': '0x29 3x60' } },
     silent: { when: 'the tokens were adopted', series: { 'rollcall_hosts_ahead{secret="fleet"}': '0x29 3x2 0x20' } },
+  },
+  {
+    alert: 'RollcallRotationLost',
+    labels: { severity: 'page', secret: 'fleet' },
+    at: '40m',
+    fires: { when: 'nobody repeats the rotation', series: { 'rollcall_rotation_lost{secret="fleet"}': '0x29 1x60' } },
+    silent: { when: 'it is repeated at once', series: { 'rollcall_rotation_lost{secret="fleet"}': '0x29 1x2 0x20' } },
   },
   {
     alert: 'RollcallRotationHeldUp',

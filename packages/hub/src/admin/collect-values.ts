@@ -24,7 +24,7 @@ import { rehearsalValues } from './rehearsal-values.ts';
 import type { Jobs } from './run-jobs.ts';
 import { isDatabaseSilent, type SelfChecks } from './self-checks.ts';
 import { listReplicas } from './sync-replica.ts';
-import { aheadValues, revertedValues, unconfirmedValues } from './version-values.ts';
+import { versionValues } from './version-values.ts';
 
 /** Values that are not part of `Hub`. */
 export interface MetricSources {
@@ -127,9 +127,7 @@ async function registryValues(hub: Hub): Promise<Pick<MetricValues, RegistryMetr
     rollcall_hosts: byLabel('status', byStatus.labels.status, hosts.byStatus),
     rollcall_hosts_clock_unsynchronized: [{ value: hub.clock.read().aheadMs === 0 ? hosts.unsynchronized : 0 }],
     rollcall_hosts_auth_failing: [{ value: hosts.authFailing }],
-    rollcall_hosts_reverted: revertedValues(hub, reverted),
-    rollcall_hosts_ahead: await aheadValues(hub),
-    rollcall_hosts_rejection_unconfirmed: await unconfirmedValues(hub),
+    ...(await versionValues(hub, reverted)),
     rollcall_hosts_token_file_problem: [{ value: hosts.tokenFileProblem }],
     rollcall_hosts_over_ceiling: [{ value: hosts.overCeiling }],
     rollcall_hosts_fresh: [{ value: hosts.fresh }],
@@ -250,6 +248,7 @@ const unreadableRegistry = {
   rollcall_hosts_auth_failing: [],
   rollcall_hosts_reverted: [],
   rollcall_hosts_ahead: [],
+  rollcall_rotation_lost: [],
   rollcall_hosts_rejection_unconfirmed: [],
   rollcall_hosts_token_file_problem: [],
   rollcall_hosts_over_ceiling: [],

@@ -26,6 +26,7 @@ const contract: Readonly<Record<string, readonly [type: string, ...labels: strin
   rollcall_auth_total: ['counter', 'auth_method', 'result'],
   rollcall_secret_uses_total: ['counter', 'secret', 'kind'],
   rollcall_hosts_ahead: ['gauge', 'secret'],
+  rollcall_rotation_lost: ['gauge', 'secret'],
   rollcall_hosts_rejection_unconfirmed: ['gauge', 'secret'],
   rollcall_hosts_reverted: ['gauge', 'secret', 'verified'],
   rollcall_refused_callers: ['gauge', 'secret'],

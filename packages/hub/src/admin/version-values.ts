@@ -1,12 +1,22 @@
-/** Metrics of hosts that use other versions of a secret than the hub expects. */
+/** Metrics of versions of secrets that the hub does not expect. */
 import type { Hub } from '../hub.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
 import { listHostsAhead } from '../rotation/hosts-ahead.ts';
+import { listEndings } from '../rotation/lost-rotations.ts';
 import { reversionsOf } from '../rotation/show-reverted.ts';
 import { listUnconfirmedAfterRotation } from '../rotation/unconfirmed-hosts.ts';
 import { MASTER } from '../secrets/secrets.ts';
 
-export function revertedValues(hub: Hub, hosts: readonly HostEntry[]) {
+export async function versionValues(hub: Hub, reverted: readonly HostEntry[]) {
+  return {
+    rollcall_hosts_reverted: revertedValues(hub, reverted),
+    rollcall_hosts_ahead: await aheadValues(hub),
+    rollcall_rotation_lost: await lostValues(hub),
+    rollcall_hosts_rejection_unconfirmed: await unconfirmedValues(hub),
+  };
+}
+
+function revertedValues(hub: Hub, hosts: readonly HostEntry[]) {
   const all = hosts.flatMap((entry) => reversionsOf(hub, entry));
   return [MASTER, ...hub.secrets.tokens()].flatMap((secret) =>
     [true, false].map((verified) => ({
@@ -24,7 +34,15 @@ export async function unconfirmedValues(hub: Hub) {
   }));
 }
 
-export async function aheadValues(hub: Hub) {
+async function aheadValues(hub: Hub) {
   const ahead = await listHostsAhead(hub);
   return hub.secrets.tokens().map((secret) => ({ labels: { secret }, value: ahead.get(secret)?.length ?? 0 }));
+}
+
+async function lostValues(hub: Hub) {
+  const lost = (await listEndings(hub)).map(({ secret }) => secret);
+  return [MASTER, ...hub.secrets.tokens()].map((secret) => ({
+    labels: { secret },
+    value: lost.includes(secret) ? 1 : 0,
+  }));
 }

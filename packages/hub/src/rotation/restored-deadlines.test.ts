@@ -7,6 +7,7 @@ import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import { beforeEach, expect, it } from 'vitest';
 import { acceptRestore } from '../admin/accept-restore.ts';
 import { checkHosts } from '../admin/host-checks.ts';
+import { versionValues } from '../admin/version-values.ts';
 import { joinNew, type TestHost } from '../host.fixture.ts';
 import { certify, newRequest, proofBody } from '../hosts/certificate.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../hub.fixture.ts';
@@ -208,6 +209,7 @@ it.each(['ahead', 'silent'])(
 );
 
 const leak = (ms = HOUR_MS) => start({ reason: 'leak', deadlineMs: hub.clock.now() + ms });
+const lostMetric = async () => (await versionValues(hub, [])).rollcall_rotation_lost.map(({ value }) => value);
 const naming = (command: string) => expect.stringContaining(`rollcall ${command}`);
 
 it.each([0, HOUR_MS])('names the rotation after a leak as the only next step, %i ms after losing it', async (ms) => {
@@ -220,10 +222,12 @@ it.each([0, HOUR_MS])('names the rotation after a leak as the only next step, %i
   const hint = naming('rotation start fleet --reason leak');
   expect(await checkHosts(hub)).toContainEqual({ name: 'lost_rotation', ok: false, detail: hint });
   expect(await showSecret(hub, hub.db, 'fleet')).toMatchObject({ ending });
+  expect(await lostMetric()).toEqual([0, 1]);
   const file = { send: 1, accept: [{ version: 1, token: OLD_TOKEN }] };
   for (const act of [start, () => enable(HOUR_MS), () => adoptTokens(hub, 'fleet', file, operator)])
     await expect(act()).rejects.toMatchObject({ details: { hint } });
   await leak();
+  expect(await lostMetric()).toEqual([0, 0]);
   // An agent retries without a token that the hub rejects.
   await host.heartbeat(hub, { tokens: [] });
   await runUntil('done');
