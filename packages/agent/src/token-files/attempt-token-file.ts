@@ -68,13 +68,13 @@ export async function attemptTokenFile(
   let live: LiveTokenFile | undefined;
   try {
     live = await inspectTokenFile(ports.files, tokenFile.path);
-    const wanted = await desiredState(ports, tokenFile, at.held ?? at.identity);
+    const wanted = await desiredState(ports, tokenFile, at.held ?? at.identity, record);
     const isObsolete = at.isConfirmed && isOfFormerHub(live, record, hubPrefixOf(tokenFile.path, ports.hubRoot));
     const knownToHub = isObsolete ? Number.POSITIVE_INFINITY : highestKnownToHub(at.held, at.isConfirmed);
     const decision = planTokenFile(wanted, record, live, knownToHub);
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
-    // An unusable template must not keep a disabled token valid. Every other change waits for the repair.
+    // An unusable template or account must not keep a disabled token valid. Every other change waits for the repair.
     if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || isRevoking(wanted, live))) {
       if (!at.mayWrite) return 'later';
       const written = await write(ports, tokenFile, { wanted, record, live });
@@ -129,7 +129,7 @@ async function drop(
   if (decision === 'remove') {
     await assertSafeParent(ports, path);
     await removeTokenFile(ports.files, path, live.kind === 'link' && live.isOurName, record?.templates);
-    failure = await writeWithdrawal(ports, tokenFile).then(() => undefined, failureOf);
+    failure = await writeWithdrawal(ports, tokenFile, record).then(() => undefined, failureOf);
     // After a failure, `writing` makes the next attempt try again. Repeated failures do not reload the program again.
     const isRepeated = failure !== undefined && record?.writing === UNFINISHED && !record.isReloadDue;
     const unfinished = failure === undefined ? {} : { writing: UNFINISHED };
@@ -244,7 +244,7 @@ async function stateOf(
   return { ...status, state: record?.isReloadDue === true && reload !== undefined ? 'unreloaded' : 'reloaded' };
 }
 
-/** Reports an unusable template. Allows a reload only with a rendered file, because a program may not start without it. */
+/** Reports the cause of a fallback. A program may not start without its rendered template, so a reload needs that file. */
 function withFallback(status: TokenFileState, wanted: DesiredTokenFile | undefined): TokenFileState {
   if (wanted?.fallback === undefined) return status;
   const { error, hasTemplate } = wanted.fallback;

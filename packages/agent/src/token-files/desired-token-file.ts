@@ -7,7 +7,7 @@ import type { TokenFileConfig } from '@rollcall/protocol';
 import { findUnsafeDirectory } from '@rollcall/protocol';
 import type { HeldIdentity } from '../identities/svid.ts';
 import { systemCode } from '../state/files-on-disk.ts';
-import type { WantedTokenFile } from './plan-token-file.ts';
+import { parseWantedKey, type TokenFileRecord, type WantedTokenFile } from './plan-token-file.ts';
 import type { Accounts, TokenFileStorage } from './ports.ts';
 import { type FilledTemplate, projectAssignment } from './project-assignment.ts';
 import { projectSvid } from './project-svid.ts';
@@ -22,35 +22,46 @@ export interface DesiredPorts {
 }
 
 export interface DesiredTokenFile extends WantedTokenFile {
-  /** Set if the template is unusable. The projection then has the last usable template, or none, and may only revoke. */
-  readonly fallback?: { readonly error: RollcallError; readonly hasTemplate: boolean };
+  /**
+   * Set if the template is unusable or an account is unknown. The write then uses the last permissions, or the last
+   * usable template if there is one, and may only revoke.
+   */
+  readonly fallback?: { readonly error: unknown; readonly hasTemplate: boolean };
 }
 
 export async function desiredState(
   ports: DesiredPorts,
   tokenFile: TokenFileConfig,
   held: Assignment | HeldIdentity,
+  record: TokenFileRecord | undefined,
 ): Promise<DesiredTokenFile | 'dropped' | undefined> {
   if (held === undefined) return undefined;
   if (held === 'unassigned' || ('send' in held && isDrop(held))) return 'dropped';
-  const permissions = await permissionsFor(ports, tokenFile);
-  return {
-    ...('send' in held ? await project(ports, tokenFile, held) : { projection: projectSvid(tokenFile.secret, held) }),
-    ...permissions,
-  };
+  const { permissions, ...lookup } = await permissionsFor(ports, tokenFile, record);
+  const content: Pick<DesiredTokenFile, 'projection' | 'fallback'> =
+    'send' in held ? await project(ports, tokenFile, held) : { projection: projectSvid(tokenFile.secret, held) };
+  const fallback = 'error' in lookup ? { fallback: { error: lookup.error, hasTemplate: true } } : {};
+  return { ...fallback, ...content, ...permissions };
 }
 
+/**
+ * If the lookup of the owner or group fails, returns the permissions of the last write with the `error`, so that a
+ * deleted account or a directory outage cannot block a revocation. Throws if there was no such write.
+ */
 export async function permissionsFor(
   { accounts }: DesiredPorts,
   { owner, group, mode }: Pick<TokenFileConfig, 'owner' | 'group' | 'mode'>,
-): Promise<Omit<WantedTokenFile, 'projection'>> {
-  const uid = owner === undefined ? undefined : await idOf(owner, accounts.userId);
-  const gid = group === undefined ? undefined : await idOf(group, accounts.groupId);
-  return {
-    mode,
-    ...(uid === undefined ? {} : { uid }),
-    ...(gid === undefined ? {} : { gid }),
-  };
+  record: TokenFileRecord | undefined,
+): Promise<{ readonly permissions: Omit<WantedTokenFile, 'projection'>; readonly error?: unknown }> {
+  try {
+    const uid = owner === undefined ? {} : { uid: await idOf(owner, accounts.userId) };
+    const gid = group === undefined ? {} : { gid: await idOf(group, accounts.groupId) };
+    return { permissions: { mode, ...uid, ...gid } };
+  } catch (error) {
+    if (record?.written === undefined) throw error;
+    const { secret: _, ...permissions } = parseWantedKey(record.written.wanted);
+    return { permissions, error };
+  }
 }
 
 async function project(

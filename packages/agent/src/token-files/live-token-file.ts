@@ -27,7 +27,7 @@ export interface LiveContent {
   readonly looks: string;
   /** The number in the file `version`, if there is one. */
   readonly version?: number;
-  /** Digests of the tokens in the file `accept`. */
+  /** Digests of the tokens in the file `accept`, starting with the one to send. */
   readonly accepted?: readonly string[];
 }
 

@@ -2,7 +2,7 @@
 
 import type { Assignment } from '@rollcall/core/seal';
 import type { LiveTokenFile } from './live-token-file.ts';
-import { acceptedDigests, type Projection, withdrawn } from './project-assignment.ts';
+import { acceptedDigests, assignedDigests, type Projection, withdrawn } from './project-assignment.ts';
 
 export interface WantedTokenFile {
   readonly projection: Projection;
@@ -104,6 +104,21 @@ function isNewer(known: number, record: TokenFileRecord | undefined, live: LiveT
 export function isRevoking({ projection }: WantedTokenFile, live: LiveTokenFile): boolean {
   const wanted = acceptedDigests(projection.content);
   return live.kind === 'link' && live.content?.accepted?.some((digest) => !wanted.includes(digest)) === true;
+}
+
+/**
+ * Whether a file that is no longer configured accepts a token that the hub has revoked. A token that the assignment
+ * lacks may also be newer than the assignment, if the agent's state comes from a backup.
+ */
+export function hasRevokedToken(held: Assignment, written: WrittenTokenFile, live: LiveTokenFile): boolean {
+  if (live.kind !== 'link' || live.content === null) return false;
+  const assigned = assignedDigests(held);
+  const isLacking = (live.content.accepted ?? []).map((digest) => !assigned.includes(digest));
+  const isBehind = held.epoch === written.epoch ? held.revision < written.revision : held.epoch < written.epoch;
+  if (isBehind) return false;
+  if (live.target === written.directory) return isLacking.includes(true);
+  // The record is older than the file, so only the version of the token to send shows whether the assignment is newer.
+  return isLacking[0] === true && (live.content.version ?? held.send) < held.send;
 }
 
 export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boolean {

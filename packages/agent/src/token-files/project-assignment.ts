@@ -72,6 +72,15 @@ export function acceptedDigests(content: TokenFileContent): readonly string[] {
   return tokens.map((token) => hash('sha256', token, 'hex'));
 }
 
+/** Digests of the tokens that an assignment accepts. A key has one token for each purpose. */
+export function assignedDigests({ accept }: Assignment): readonly string[] {
+  return accept
+    .flatMap<Uint8Array | string>(({ value }) =>
+      value instanceof SecretBytes ? [value.reveal()] : Object.keys(value.keys).map((of) => encodeKey(value, of) ?? ''),
+    )
+    .map((token) => hash('sha256', token, 'hex'));
+}
+
 function readToken(
   { version, value }: { readonly version: number; readonly value: AssignmentValue },
   purpose: string | undefined,

@@ -19,12 +19,12 @@ import {
   uncheckedState,
   unrecordedState,
 } from './attempt-token-file.ts';
-import { idOf } from './desired-token-file.ts';
+import { permissionsFor } from './desired-token-file.ts';
 import type { TokenFileRecord } from './plan-token-file.ts';
 import type { Accounts, Processes, TokenFileStorage } from './ports.ts';
 import { type Failure, failureOf, reloadProgram } from './reload-program.ts';
 import { freshMemory, type Memory, needsTurn, nextWakeMs, PERMANENT, WAITING } from './token-file-memory.ts';
-import { loadRecords, recordsToKeep, saveRecords } from './token-file-record.ts';
+import { loadRecords, recordsToKeep, saveRecords, withRecord } from './token-file-record.ts';
 import { withdrawUnconfigured } from './withdraw-token-file.ts';
 
 export interface TokenFilePorts {
@@ -86,7 +86,7 @@ export function createTokenFiles(
   };
 
   const remember = async (record: TokenFileRecord, { isOptional = false } = {}): Promise<void> => {
-    const next = recordsToKeep(new Map(records).set(record.name, record), memories);
+    const next = recordsToKeep(withRecord(records, record), memories);
     await saveRecords(files, ports.directory, next, ports.takeLock).catch((error: unknown) => {
       if (!isOptional) throw error;
     });
@@ -165,8 +165,8 @@ export function createTokenFiles(
     signal: AbortSignal,
   ): Promise<Failure | undefined> {
     try {
-      const ownerId = config.owner === undefined ? undefined : await idOf(config.owner, accounts.userId);
-      await reloadProgram(ports, { ...config, reload }, { ownerId, signal });
+      const { permissions } = await permissionsFor(attemptPorts, config, records?.get(config.name));
+      await reloadProgram(ports, { ...config, reload }, { ownerId: permissions.uid, signal });
       if (isIdentity(config.secret)) await clock.sleep(limits.identityReloadSettleMs, signal);
       return undefined;
     } catch (error) {

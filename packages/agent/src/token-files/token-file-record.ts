@@ -40,6 +40,17 @@ export async function loadRecords(
   }
 }
 
+/** If the token file has moved, keeps the record of the old path under that path, which no token file has as its name. */
+export function withRecord(
+  records: ReadonlyMap<string, TokenFileRecord> | undefined,
+  record: TokenFileRecord,
+): ReadonlyMap<string, TokenFileRecord> {
+  const next = new Map(records);
+  const old = next.get(record.name);
+  if (old !== undefined && old.path !== record.path) next.set(old.path, { ...old, name: old.path });
+  return next.set(record.name, record);
+}
+
 /** Also keeps records of token files that are no longer configured, as many as fit, so that they can be withdrawn. */
 export function recordsToKeep(
   records: ReadonlyMap<string, TokenFileRecord>,

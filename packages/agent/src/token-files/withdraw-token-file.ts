@@ -2,15 +2,13 @@
  * Takes the tokens away from programs. Removing the files is not enough: a library keeps its last tokens while it cannot
  * read the file, and nginx and Caddy keep their old configuration if a map is missing. So verifiers get empty files.
  */
-import { hash } from 'node:crypto';
 import type { Log, Random } from '@rollcall/core/ports';
-import { type Assignment, isDrop } from '@rollcall/core/seal';
+import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
-import { readTokens } from '../listener/acceptance.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { type DesiredPorts, permissionsFor } from './desired-token-file.ts';
 import { inspectTokenFile } from './live-token-file.ts';
-import { parseWantedKey, type TokenFileRecord } from './plan-token-file.ts';
+import { hasRevokedToken, parseWantedKey, type TokenFileRecord } from './plan-token-file.ts';
 import { withdrawn } from './project-assignment.ts';
 import { newDirectoryName, parentOf } from './token-file-names.ts';
 import { assertSafeParent, clearLeftovers, makeDirectory, switchLink } from './write-token-file.ts';
@@ -21,6 +19,7 @@ type Ports = DesiredPorts & { readonly random: Random; readonly hubRoot: Uint8Ar
 export async function writeWithdrawal(
   ports: Ports,
   tokenFile: Pick<TokenFileConfig, 'path' | 'secret' | 'sendOnly' | 'owner' | 'group' | 'mode'>,
+  record: TokenFileRecord | undefined,
 ): Promise<void> {
   const { files } = ports;
   const { path } = tokenFile;
@@ -28,14 +27,14 @@ export async function writeWithdrawal(
   if ((await files.inspectTarget(parentOf(path))).kind === 'absent') return;
   if ((await files.inspect(path)).kind !== 'absent') return;
   const directory = newDirectoryName(path, ports.hubRoot, ports.random);
-  const permissions = await permissionsFor(ports, tokenFile);
+  const { permissions } = await permissionsFor(ports, tokenFile, record);
   await makeDirectory(files, `${parentOf(path)}/${directory}`, { projection: withdrawn, ...permissions });
   await switchLink(files, path, { directory, isAbsent: true });
 }
 
 /**
  * A program may still read a token file that is no longer configured. So the file stays until it accepts a token that
- * the hub has disabled or unassigned.
+ * the hub has revoked.
  */
 export async function withdrawUnconfigured(
   ports: Ports & { readonly log: Log },
@@ -64,9 +63,7 @@ async function withdrawIfRevoked(
   const { secret, ...permissions } = parseWantedKey(written.wanted);
   const held = assignments.get(secret);
   const live = await inspectTokenFile(ports.files, path);
-  if (held === undefined || live.kind !== 'link' || live.target !== written.directory) return false;
-  const disabled = readTokens(held, held.refuse ?? []).map(([token]) => hash('sha256', token, 'hex'));
-  if (!live.content?.accepted?.some((digest) => isDrop(held) || disabled.includes(digest))) return false;
+  if (held === undefined || !hasRevokedToken(held, written, live)) return false;
   await assertSafeParent(ports, path);
   const directory = newDirectoryName(path, ports.hubRoot, ports.random);
   const { files } = ports;
