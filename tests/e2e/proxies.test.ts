@@ -43,7 +43,8 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
     const { port: servicePort } = service.address() as { port: number };
     for (const name of names) {
       for (const as of [name, `${name}-bearer`] as const) {
-        const place = { dir: join(fleet().dir, as), port: await freePort(), servicePort, isBearer: as !== name };
+        const header = as === name ? 'X-Node-Token' : 'Authorization';
+        const place = { dir: join(fleet().dir, as), port: await freePort(), servicePort, header };
         mkdirSync(place.dir, { mode: 0o700 });
         proxies.set(as, prepareProxy(name, found[name].program as string, place));
       }

@@ -1,6 +1,6 @@
 /** Runs nginx, HAProxy and Caddy with the configuration from docs/guides/connect-a-service.md. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { chmodSync, closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './child.ts';
 import { findCaddy, findHaproxy, findNginx } from './debian-tools.ts';
@@ -16,14 +16,21 @@ export interface PreparedProxy {
   /** How the agent tells the proxy about new tokens. */
   readonly reload: Readonly<Record<string, unknown>>;
   readonly start: () => ChildProcess;
+  readonly config: string;
+  /** Tells the running proxy to load `config` again. Resolves to what the reload command printed. */
+  readonly reloadConfig: (running: ChildProcess) => Promise<string>;
+  /** The access log, the standard output and the error log. */
+  readonly output: () => string;
 }
 
 export interface ProxyPlace {
   readonly dir: string;
   readonly port: number;
   readonly servicePort: number;
-  /** Callers send `Authorization: Bearer …` instead of `X-Node-Token`. */
-  readonly isBearer: boolean;
+  /** The header with the token, spelled as the page says. */
+  readonly header: string;
+  /** If set, the proxy asks the agent at this socket instead of reading a map. */
+  readonly checkSocket?: string;
 }
 
 export async function findProxies() {
@@ -41,7 +48,8 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
   const block = (file: string) => {
     const text = blocks.get(file);
     if (text === undefined) throw new Error(`the page has no ${file}`);
-    return (place.isBearer ? toBearer(text, page, name) : text)
+    return (place.header === 'Authorization' ? toBearer(text, page, name) : toHeader(text, place.header))
+      .replaceAll('/run/rollcall/verifiers/api.sock', place.checkSocket ?? '')
       .replaceAll('/etc/rollcall/fleet-token', join(dir, 'token'))
       .replaceAll('/var/log/rollcall/api.log', join(dir, 'access.log'))
       .replaceAll('/var/lib/caddy', dir)
@@ -59,6 +67,17 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
     tokenFile: join(dir, 'token'),
     log: join(dir, 'access.log'),
     reload: name === 'haproxy' ? { reload_haproxy_socket: join(dir, 'admin.sock') } : { reload_command: [reload] },
+    config,
+    reloadConfig: async (running) => {
+      if (name !== 'haproxy')
+        return new Promise((resolve) => execFile(reload, (_, out, errors) => resolve(out + errors)));
+      running.kill('SIGUSR2');
+      return '';
+    },
+    output: () =>
+      ['access.log', 'output', 'errors']
+        .map((file) => (existsSync(join(dir, file)) ? readFileSync(join(dir, file), 'utf8') : ''))
+        .join(''),
     start: () => {
       // As systemd does with StandardOutput=append.
       const output = openSync(join(dir, name === 'haproxy' ? 'access.log' : 'output'), 'a');
@@ -69,6 +88,12 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
       return child;
     },
   };
+}
+
+function toHeader(snippet: string, header: string): string {
+  return snippet
+    .replaceAll('X-Node-Token', header)
+    .replaceAll('x_node_token', header.toLowerCase().replaceAll('-', '_'));
 }
 
 /** Changes the first line of a snippet as the page's table says. */
@@ -97,20 +122,19 @@ const commands: Commands = {
 type Configurations = Readonly<Record<ProxyName, (place: ProxyPlace, block: (file: string) => string) => string>>;
 
 const configurations: Configurations = {
-  nginx: ({ dir, port, servicePort }, block) => `
+  nginx: ({ dir, port, servicePort, checkSocket }, block) => `
+${checkSocket !== undefined && process.getuid?.() === 0 ? 'user root;' : ''}
 worker_processes 2;
 worker_shutdown_timeout 10s;
 pid ${join(dir, 'pid')};
 events { worker_connections 512; }
 http {
   ${['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${join(dir, 'temp', kind)};`).join('\n  ')}
-  ${block('nginx-http.conf')}
+  access_log ${join(dir, 'output')};
+  ${checkSocket === undefined ? block('nginx-http.conf') : ''}
   server {
     listen 127.0.0.1:${port};
-    location / {
-      ${block('nginx-location.conf')}
-      proxy_pass http://127.0.0.1:${servicePort};
-    }
+    ${checkSocket === undefined ? `location / {\n${block('nginx-location.conf')}\nproxy_pass http://127.0.0.1:${servicePort};\n}` : block('nginx-check.conf')}
   }
 }
 `,
@@ -119,6 +143,7 @@ global
     stats socket ${join(dir, 'admin.sock')} mode 600 level admin
 defaults
     mode http
+    retries 0
     timeout connect 5s
     timeout client 30s
     timeout server 30s
@@ -129,13 +154,14 @@ ${block('haproxy-frontend.cfg')}
 backend api
     server api 127.0.0.1:${servicePort}
 `,
-  caddy: ({ port }, block) => `
+  caddy: ({ port, checkSocket }, block) => `
 {
   ${block('caddy-global.conf')}
   auto_https off
 }
 http://127.0.0.1:${port} {
-${block('caddy-site.conf')}
+bind 127.0.0.1
+${block(checkSocket === undefined ? 'caddy-site.conf' : 'caddy-check.conf')}
 }
 `,
 };
