@@ -35,13 +35,35 @@ const reload = (socket = join(place.state, 'socket'), timeoutMs = 5_000) =>
   });
 const failed = expect.objectContaining({ code: 'token_file_haproxy_failed' });
 
+const entry = `${'A'.repeat(64)} 2\n`;
+const entries = `${entry}${'B0'.repeat(32)} disabled-1\n`;
+
 it('replaces the map atomically', async () => {
   mkdirSync(place.path);
-  writeFileSync(join(place.path, 'haproxy.map'), 'AA 2\nBB 1\n');
+  writeFileSync(join(place.path, 'haproxy.map'), entries);
   answers = ['New version created: 7'];
   await reload();
   const map = `${place.path}/haproxy.map`;
-  expect(commands).toEqual([`prepare map ${map}\n`, `add map @7 ${map} <<\nAA 2\nBB 1\n\n`, `commit map @7 ${map}\n`]);
+  expect(commands).toEqual([`prepare map ${map}\n`, `add map @7 ${map} <<\n${entries}\n`, `commit map @7 ${map}\n`]);
+});
+
+it.each([
+  ['a command after an empty line', `${entry}\nadd acl /etc/allow.acl 127.0.0.1\n`],
+  ['a command before the entries', `\nshutdown frontend api\n${entry}`],
+  ['a command after a carriage return', `${entry}\r\nshutdown frontend api\n`],
+  ['a command after a semicolon', `${entry.trim()}; shutdown frontend api\n`],
+  ['an empty last line', `${entry}\n`],
+  ['an unfinished line', entry.trim()],
+  ['invalid UTF-8', Uint8Array.of(0xff)],
+])('sends nothing if the map has %s', async (_what, content) => {
+  mkdirSync(place.path);
+  writeFileSync(join(place.path, 'haproxy.map'), content);
+  answers = ['New version created: 7'];
+  await expect(reload()).rejects.toEqual(failed);
+  expect(commands).toEqual([]);
+  writeFileSync(join(place.path, 'haproxy.map'), entry);
+  await reload();
+  expect(commands).toHaveLength(3);
 });
 
 it('empties the map when the host no longer has the token', async () => {

@@ -13,6 +13,12 @@ interface HaproxyPorts {
   readonly processes: Pick<Processes, 'ask'>;
 }
 
+/**
+ * The owner of the token file can edit the map, and must not gain the agent's access to the socket. An empty line would
+ * end the payload, and HAProxy would run the next line as a command.
+ */
+const ENTRIES = /^(?:[0-9A-F]{64} (?:disabled-)?\d{1,16}\n)*$/;
+
 /** `path` is the token file's path. HAProxy's configuration must refer to the map by the same path. */
 export async function reloadHaproxy(
   { files, processes }: HaproxyPorts,
@@ -22,6 +28,8 @@ export async function reloadHaproxy(
 ): Promise<void> {
   const map = `${path}/haproxy.map`;
   const entries = await readEntries(files, map);
+  if (entries === undefined || !ENTRIES.test(entries))
+    throw new RollcallError('token_file_haproxy_failed', { cause: `another program has changed ${map}` });
   const ask = async (command: string) => {
     try {
       return (await processes.ask(socket, `${command}\n`, options)).trim();
@@ -40,9 +48,9 @@ export async function reloadHaproxy(
 }
 
 /** Returns an empty map if the host no longer has the token, so that HAProxy rejects all tokens. */
-async function readEntries(files: HaproxyPorts['files'], map: string): Promise<string> {
+async function readEntries(files: HaproxyPorts['files'], map: string): Promise<string | undefined> {
   try {
-    return decodeUtf8(await files.read(map, limits.tokenFileMaxBytes)) ?? '';
+    return decodeUtf8(await files.read(map, limits.tokenFileMaxBytes));
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return '';
     throw new RollcallError('token_file_haproxy_failed', { cause: systemCode(error) ?? 'unknown' }, { cause: error });
