@@ -107,6 +107,23 @@ describe('a pid file', () => {
     expect(signaled).toEqual(['USR1 600']);
   });
 
+  it.each([
+    ['root', 0, 'reloaded'],
+    ['the agent’s user', 4_001, 'reloaded'],
+    ['the token file’s owner', otherUser, 'reloaded'],
+    ['any other user', 4_002, 'token_file_process_foreign'],
+  ])('of %s names a process of the token file’s owner', async (_who, uid, expected) => {
+    const readWithPermissions = async () => ({ bytes: utf8('600\n'), mode: 0o644, uid, gid: uid });
+    const ports = {
+      files: { ...systemTokenFileStorage, readWithPermissions },
+      processes: { ...processes, self: { pid: 400, uid: 4_001 } },
+    };
+    const reload: TokenFileReload = { by: 'signal', pidFile: pidFile(''), signal: 'HUP' };
+    const at = { ownerId: otherUser, signal: new AbortController().signal };
+    expect(await outcome(reloadProgram(ports, { name: 'web', path: '/etc/web', reload }, at))).toBe(expected);
+    expect(signaled).toEqual(expected === 'reloaded' ? ['HUP 600'] : []);
+  });
+
   it('is refused if other users can write to it', async () => {
     expect(await signal(pidFile('500\n', 0o646))).toBe('token_file_pid_file_unusable');
     expect(await signal(pidFile('500\n', 0o664))).toBe('token_file_pid_file_unusable');

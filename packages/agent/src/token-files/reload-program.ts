@@ -82,7 +82,9 @@ async function signalProgram(
   const process = await processes.inspect(pid);
   if (process === undefined) throw new RollcallError('token_file_process_absent', { pid });
   // The pid may have been reused by another user's process, which must not be signaled.
-  if (process.uid !== fileOwner && process.uid !== ownerId) {
+  // An unprivileged user can write any pid into their pid file, so it may name only their own processes.
+  const isTrusted = fileOwner === 0 || fileOwner === processes.self.uid;
+  if (process.uid !== fileOwner && !(isTrusted && process.uid === ownerId)) {
     throw new RollcallError('token_file_process_foreign', { pid, user: process.uid });
   }
   try {
