@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -38,6 +38,7 @@ it.each([
   ['another SPIFFE id', 'spiffe-id', svidOf().id.slice(0, -1)],
   ['another root', 'bundle.pem', encodeCertificatePem(makeAuthority().certificateDer)],
   ['a missing file', 'bundle.pem', undefined],
+  ['a pipe without a writer', 'bundle.pem', 'pipe'],
 ])('sends the token to a service identity, but not with %s', async (_, file, content) => {
   const { id, chain, bundle, privateKey } = svidOf();
   const pair = { cert: chain.map(encodeCertificatePem).join(''), key: encodePem('PRIVATE KEY', privateKey.reveal()) };
@@ -58,8 +59,9 @@ it.each([
   const config = { probeUrl, probeIdentityPath: dir, header: 'X-Node-Token', trustedProxies: [], socket: '/unused' };
   expect(await probeService(config, 'probe', 'first')).toBe('accepted');
 
-  if (content === undefined) rmSync(`${dir}/${file}`);
-  else writeFileSync(`${dir}/${file}`, content);
+  rmSync(`${dir}/${file}`);
+  if (content === 'pipe') execFileSync('mkfifo', [`${dir}/${file}`]);
+  else if (content !== undefined) writeFileSync(`${dir}/${file}`, content);
   await expect(probeService(config, 'probe', 'second')).rejects.toMatchObject({ code: 'service_unreachable' });
   expect(received).toEqual(['first']);
 });

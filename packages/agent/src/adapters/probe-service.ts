@@ -1,7 +1,7 @@
 /** Sends one probe request to a service. Redirects are not followed, so the token goes only to the configured URL. */
-import { readFile } from 'node:fs/promises';
 import { request as plainRequest } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
+import { decodeUtf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { judgeProbeStatus } from '@rollcall/core/rotation';
@@ -10,6 +10,7 @@ import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import type { ProbeOutcome } from '../listener/probe-plan.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { connectToService } from './connect-to-service.ts';
+import { systemFiles } from './system-files.ts';
 
 /** Rejects with `service_unreachable`, `service_timeout`, `service_user_untrusted` or `verifier_answer_unusable`. */
 export async function probeService(service: ServiceConfig, userAgent: string, token: string): Promise<ProbeOutcome> {
@@ -51,7 +52,9 @@ export async function probeService(service: ServiceConfig, userAgent: string, to
 
 /** Every host has a certificate under the same roots, so the SPIFFE id must match too. */
 async function trustOnly(identityPath: string): Promise<RequestOptions> {
-  const read = (name: string) => readFile(`${identityPath}/${name}`, 'utf8');
+  // The owner of these files can replace them with a pipe or a link, which must not make the agent hang.
+  const read = async (name: string) =>
+    decodeUtf8(await systemFiles.read(`${identityPath}/${name}`, limits.tokenFileMaxBytes)) ?? '';
   const [bundle, id] = await Promise.all([read('bundle.pem'), read('spiffe-id')]).catch((error: unknown) => {
     throw new RollcallError('service_unreachable', { cause: causeOf(error) }, { cause: error });
   });

@@ -77,12 +77,15 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
 }
 
 function report(
-  { name, secret, version, revision, state, problem, live }: TokenFileState,
+  { name, secret, version: written, revision, state, problem, live }: TokenFileState,
   key: SecretBytes<'host-key'>,
   held: Assignment | undefined,
 ): TokenFileReport {
   const digestOf = (token: SecretBytes) => encodeHex(tokenFileDigest(key.reveal(), secret, token.reveal()));
   const digest = live === null ? null : digestOf(live);
+  // The owner of the files can replace `send` right after the agent has checked them, and must not confirm another value.
+  const own = held?.accept.find((accepted) => accepted.version === written)?.value;
+  const version = own instanceof SecretBytes && digest !== digestOf(own) ? null : written;
   // From the assignment, because the owner of the files can edit them. A restored hub adopts only confirmed versions.
   const other = version === null ? undefined : held?.accept.find((accepted) => accepted.version !== version);
   const also = other?.value instanceof SecretBytes && {
