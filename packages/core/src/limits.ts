@@ -115,6 +115,8 @@ export const limits = {
   /** Larger files are skipped and counted. */
   scanFileBytes: 67_108_864, // 64 MiB
   copiesPerHost: 64,
+  /** How many of those each version of a token gets before any version gets more. */
+  copiesPerVersion: 4,
   /** How many skipped places a host lists. The rest are only counted. */
   skippedPerHost: 16,
   /** Longer paths are shortened in the middle. */

@@ -123,6 +123,10 @@ const scanReport = Type.Object({
   copies: Type.Array(tokenCopy, { maxItems: limits.copiesPerHost }),
   /** How many more copies there are. */
   more: count(),
+  /** The versions that those copies belong to. If absent, they can belong to any version of any token. */
+  moreOf: Type.Optional(
+    Type.Array(Type.Pick(tokenCopy, ['secret', 'version']), { maxItems: limits.namedSecrets * limits.countedVersions }),
+  ),
   /** Files, directories and processes that the agent could not read, or that are too large. */
   unread: count(),
   /** Some of those places, with unreadable paths first. */

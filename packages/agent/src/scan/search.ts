@@ -1,5 +1,6 @@
 /** Request and result of a search for copies of tokens. */
 import { limits } from '@rollcall/core/limits';
+import { keepFairly } from '@rollcall/core/rotation';
 import { createRedactor } from '@rollcall/core/search';
 import type { ScanReport } from '@rollcall/protocol';
 
@@ -48,13 +49,33 @@ export function describePlace(text: string, tokens: readonly SearchedToken[]): s
   return [...characters.slice(0, half), '…', ...characters.slice(-half)].join('');
 }
 
-/** Truncates the report to `maxBytes`, keeping the first copies. */
+/** Truncates the report to `maxBytes`. Each version keeps a few copies, and the first copies get the remaining room. */
 export function fitReport(report: ScanReport, maxBytes: number): ScanReport {
   let { skipped } = report;
-  let copies = report.copies.slice(0, limits.copiesPerHost);
-  const cut = () => ({ ...report, copies, skipped, more: report.more + report.copies.length - copies.length });
-  const isTooLarge = () => Buffer.byteLength(JSON.stringify(cut())) > maxBytes;
+  let room = Math.min(report.copies.length, limits.copiesPerHost);
+  let fitted = keepCopies(report, room);
+  const isTooLarge = () => Buffer.byteLength(JSON.stringify({ ...fitted, skipped })) > maxBytes;
   while (skipped.length > 0 && isTooLarge()) skipped = skipped.slice(0, -1);
-  while (copies.length > 0 && isTooLarge()) copies = copies.slice(0, -1);
-  return cut();
+  while (room > 0 && isTooLarge()) {
+    room -= 1;
+    fitted = keepCopies(report, room);
+  }
+  // Without `moreOf`, the hub assumes that every version has more copies.
+  const { moreOf: _moreOf, ...smallest } = fitted;
+  return { ...(isTooLarge() ? smallest : fitted), skipped };
+}
+
+function keepCopies(report: ScanReport, room: number): ScanReport {
+  const keyOf = ({ secret, version }: TokenCopy) => `${secret} ${version}`;
+  const copies = [...keepFairly(report.copies, room, keyOf, limits.copiesPerVersion)];
+  const more = report.more + report.copies.length - copies.length;
+  if (more === 0) return report;
+  const kept = new Set(copies);
+  // The search itself lists at most `copiesPerHost` copies of each version, and only counts the rest.
+  const isCut = (found: readonly TokenCopy[]) =>
+    found.some((copy) => !kept.has(copy)) || (report.more > 0 && found.length >= limits.copiesPerHost);
+  const moreOf = [...Map.groupBy(report.copies, keyOf).values()]
+    .filter(isCut)
+    .flatMap((found) => found.slice(0, 1).map(({ secret, version }) => ({ secret, version })));
+  return { ...report, copies, more, moreOf };
 }

@@ -23,7 +23,9 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   const rows = sorted.map(({ host, copy, isOpen: mustChange }) => ({
     cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)],
   }));
-  const searched = hosts.filter((host) => host.searchedAt !== null && !host.isPending && host.isComplete);
+  const searched = hosts.filter(
+    (host) => host.searchedAt !== null && !host.isPending && host.isComplete && host.more === 0,
+  );
   const columns = [
     { title: 'HOST', elastic: 12 },
     { title: 'VERSION', align: 'right' as const },
@@ -79,7 +81,7 @@ function notesOn(hosts: ScanAnswer['hosts']): string[] {
     [named(({ isPending, isOnline }) => isPending && isOnline), 'Not searched yet:'],
     [named(({ isComplete }) => !isComplete), 'Partly searched (timed out):'],
     [named(skippedOnlyProcesses), 'Skipped processes that the agent may not read on:'],
-    [named(({ more }) => more > 0), 'These hosts have more copies than shown; scan again after fixing the ones above:'],
+    [named(({ more }) => more > 0), 'These hosts have more copies than they can list; remove some, then scan again:'],
   ];
   return notes.filter(([names]) => names !== '').map(([names, text]) => `${text} ${names}`);
 }

@@ -70,6 +70,7 @@ export type BlockerCode =
   | 'path_unreadable'
   | 'many_paths_unreadable'
   | 'copy_found'
+  | 'many_copies'
   // Rotating the certificate authority.
   | 'bundle_outdated'
   | 'certificate_outdated'

@@ -14,12 +14,13 @@ export function scanDueMs({ phaseStartedAtMs }: Rotation, nowMs: number): number
 }
 
 /** Why the retiring version may still be needed on this host; `null`: nothing is known to contain it. */
-export function findCopy(rotation: Rotation, { copies, more }: HostScan): Reason | null {
+export function findCopy(rotation: Rotation, { copies, more, moreOf }: HostScan): Reason | null {
   const version = retiringVersion(rotation);
   const [first, ...others] = copies.filter((copy) => copy.version === version);
-  if (first === undefined) return null;
+  const unlisted = moreOf?.includes(version) === false ? 0 : more;
+  if (first === undefined) return unlisted === 0 ? null : { code: 'many_copies', version };
   const { place, pid } = first;
-  return { code: 'copy_found', version, place, ...(pid === undefined ? {} : { pid }), more: others.length + more };
+  return { code: 'copy_found', version, place, ...(pid === undefined ? {} : { pid }), more: others.length + unlisted };
 }
 
 /**

@@ -3,15 +3,20 @@
  * that one group cannot displace the others.
  */
 
-/** Returns at most `room` items in their original order. */
-export function keepFairly<T>(newestFirst: readonly T[], room: number, groupOf: (item: T) => string): readonly T[] {
+/** Returns at most `room` items in their original order. After `share` items of each group, only that order counts. */
+export function keepFairly<T>(
+  newestFirst: readonly T[],
+  room: number,
+  groupOf: (item: T) => string,
+  share: number = room,
+): readonly T[] {
   if (newestFirst.length <= room) return newestFirst;
   const sizes = new Map<string, number>();
   const ranked = newestFirst.map((item, place) => {
     const group = groupOf(item);
     const rank = sizes.get(group) ?? 0;
     sizes.set(group, rank + 1);
-    return { item, rank, place };
+    return { item, rank: Math.min(rank, share), place };
   });
   return ranked
     .sort((a, b) => a.rank - b.rank || a.place - b.place)

@@ -93,8 +93,10 @@ export interface HostScan extends ScanCoverage {
   readonly askedAtMs: number;
   /** Excludes the agent's token files and copies that an operator dismissed. */
   readonly copies: readonly TokenCopy[];
-  /** How many more copies the host has found than it reported. Copies of the retiring version come first. */
+  /** How many more copies the host has found than it reported, for all of its tokens. */
   readonly more: number;
+  /** The versions of this token that have unreported copies. Absent if the host did not say, so it can be any. */
+  readonly moreOf?: readonly number[] | undefined;
 }
 
 export interface TokenCopy {

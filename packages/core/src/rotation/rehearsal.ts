@@ -86,6 +86,7 @@ const blindSpots: ReadonlySet<BlockerCode> = new Set([
   'scan_timed_out',
   'path_unreadable',
   'many_paths_unreadable',
+  'many_copies',
   'host_not_joined',
   'token_unassigned',
 ]);

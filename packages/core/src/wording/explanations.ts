@@ -113,6 +113,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The agent could not read many of the paths that it searches for copies of the old version.',
     'Run the agent as root or narrow its `scan_paths`, then run `rollcall secret scan SECRET`.',
   ],
+  many_copies: [
+    'The host has more copies of tokens than it can list, and some may be of {version}.',
+    'Make programs read token files or narrow `scan_paths`, then run `rollcall secret scan SECRET`. If the agent is older than the hub, upgrade it first.',
+  ],
   copy_found: [
     'There is a copy of {version} in {place}{more}. Programs that use it will be rejected.',
     'Make them read a token file, then run `rollcall secret scan SECRET`. If nothing uses the copy, dismiss it: `rollcall secret dismiss SECRET HOST:PLACE --reason TEXT`.',

@@ -123,6 +123,7 @@ function Remedy({ problem, status }: Props) {
       );
     case 'scan_timed_out':
     case 'many_paths_unreadable':
+    case 'many_copies':
       return <ActionButton action={scan(rotation)} />;
     default:
       return null;

@@ -226,6 +226,24 @@ describe('an incomplete search', () => {
     expect(await blockers()).toEqual([]);
   });
 
+  // biome-ignore format: a table
+  it.each([
+    ['an older agent does not say of which token', {}, ['a many_copies'], 1],
+    ['they are of the old version', { moreOf: [{ secret: 'fleet', version: 1 }] }, ['a many_copies'], 1],
+    ['they are of the new version', { moreOf: [{ secret: 'fleet', version: 2 }] }, [], 1],
+    ['they are of another token', { moreOf: [{ secret: 'other', version: 1 }] }, [], 0],
+  ])('omits copies, and %s', async (_what, said, expected, more) => {
+    await reachObserve();
+    await report({ copies: [cron, { ...job, secret: 'other' }], more: 1, ...said });
+    await dismiss(cron.place);
+    expect(await blockers()).toEqual(expected);
+    await report({ copies: [{ ...job, secret: 'other' }], more: 1, ...said });
+    expect(await blockers()).toEqual(expected);
+    expect((await showScan(hub, 'fleet')).hosts[0]).toMatchObject({ copies: [], more });
+    await report({ copies: [{ ...job, secret: 'other' }] });
+    expect(await blockers()).toEqual([]);
+  });
+
   it('blocks until the unreadable path is dismissed', async () => {
     await reachObserve();
     await report({ unread: 1, skipped: [{ place: '/root', reason: 'unreadable' }] });

@@ -95,7 +95,7 @@ function describeHost(
         ...copy,
         dismissed: findDismissed(dismissed, entry.id, copy)?.reason ?? null,
       })),
-    more,
+    more: report?.moreOf?.every((cut) => cut.secret !== secret) ? 0 : more,
     unread,
     skipped: markDismissed(skipped, entry.id, dismissed),
     isComplete,

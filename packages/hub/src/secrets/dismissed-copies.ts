@@ -47,18 +47,16 @@ export function findDismissed(
 
 /** Returns a host's scan result for one secret, without dismissed copies. */
 export function withoutDismissed(
-  { id, copies, more, unread, skipped, isComplete }: ScanReport,
+  { id, copies, more, moreOf, unread, skipped, isComplete }: ScanReport,
   host: string,
   secret: string,
   dismissed: readonly DismissedCopy[],
 ): HostScan {
-  const found = copies.filter((copy) => copy.secret === secret);
-  const open = found.filter((copy) => findDismissed(dismissed, host, copy) === undefined);
-  // If the report was truncated, the host still has copies that the operator has not reviewed.
   return {
     askedAtMs: id,
-    copies: open.length === 0 && more > 0 ? found : open,
+    copies: copies.filter((copy) => copy.secret === secret && findDismissed(dismissed, host, copy) === undefined),
     more,
+    moreOf: moreOf?.filter((cut) => cut.secret === secret).map(({ version }) => version),
     unread,
     skipped: markDismissed(skipped, host, dismissed),
     isComplete,
