@@ -31,7 +31,8 @@ export async function bootstrapDebian(suite: string): Promise<string> {
   await check('unshare', ['--mount', 'debootstrap', '--variant=minbase', packages, suite, partial]);
   const download = 'apt-get clean && apt-get update && apt-get install -y --download-only libatomic1';
   await check('chroot', [partial, 'sh', '-c', download]);
-  renameSync(partial, cached);
+  // Another test file may have finished the same root first.
+  if (!existsSync(cached)) renameSync(partial, cached);
   return cached;
 }
 
