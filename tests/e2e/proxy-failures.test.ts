@@ -77,7 +77,8 @@ describe.skipIf(setups.length === 0)('a documented proxy setup', () => {
 
   afterAll(async () => {
     const alive = [...running.values()].filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
-    await Promise.all(alive.map((child) => child.kill('SIGTERM') && once(child, 'close')));
+    for (const child of alive) child.kill('SIGTERM');
+    await Promise.all(alive.map((child) => once(child, 'close')));
     service.close();
   });
 

@@ -66,7 +66,7 @@ function expectWithdrawn(...others: readonly string[]): void {
 }
 
 describe('a token file that is no longer configured', () => {
-  const refuse = held.accept;
+  const refuse = held.accept as NonNullable<typeof held.refuse>;
   const other = () => tokenFileConfig(`${place.state}/other`, { name: 'other' });
 
   it.each([

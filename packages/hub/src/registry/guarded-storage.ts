@@ -45,8 +45,8 @@ export function guardTrustStorage(file: Required<TrustStorage>, clock: Pick<Cloc
       }
       if (!isWritten) return newest;
       // Prefer the file, because `hub restore` may have changed it.
-      return inTurn(file.read).catch((error: { readonly code?: string }) => {
-        if (error.code !== TIMEOUT) throw error;
+      return inTurn(file.read).catch((error: unknown) => {
+        if ((error as { code?: string }).code !== TIMEOUT) throw error;
         return newest;
       });
     },
