@@ -1,11 +1,12 @@
 /** One run: sets up a fleet, injects faults for a while, and then checks that the hosts converge. */
 
+import { isInGap } from '@rollcall/core/rotation';
 import { createSecret, type Hub } from '@rollcall/hub/parts';
 import { actAsAttacker } from './acts/attacker.ts';
 import { beginCalls } from './acts/callers.ts';
 import { heal, injectFault, supervise } from './acts/faults.ts';
 import { actAsHubKeyOperator, replacingHubKeys } from './acts/hub-key-operator.ts';
-import { acceptingRestore, actAsOperator, addNew, operator, perform } from './acts/operator.ts';
+import { acceptingRestore, acceptingTime, actAsOperator, addNew, operator, perform } from './acts/operator.ts';
 import { actAsTokenOperator, beginTokens } from './acts/token-operator.ts';
 import { assertConverged, boundMs, expectedToConverge, isConverged } from './convergence.ts';
 import { createDice } from './engine/dice.ts';
@@ -171,6 +172,7 @@ export async function converge(world: World): Promise<void> {
     asked = hub;
     await step(world, readyByMs);
   }
+  await settleLeakDeadline(world);
   await replaceRestoredKeys(world);
   const expected = expectedToConverge(world);
   const ends = expectedToEnd(world, expected);
@@ -179,6 +181,18 @@ export async function converge(world: World): Promise<void> {
   while (world.scheduler.nowMs < untilMs && !isOver()) await step(world, untilMs);
   assertConverged(world, expected);
   assertTokensEnded(world, ends, expected);
+}
+
+/** The old master key gets 503 while a leak's deadline has passed only by an unconfirmed clock. That needs an operator. */
+async function settleLeakDeadline(world: World): Promise<void> {
+  const isUndecided = ({ hub: { hub } }: World) => {
+    const rotation = hub?.secrets.rotation('master');
+    return hub !== undefined && rotation?.reason === 'leak' && isInGap(rotation.terms.deadlineMs, hub.clock.read());
+  };
+  if (!isUndecided(world)) return;
+  perform(world, acceptingTime);
+  const untilMs = world.scheduler.nowMs + boundMs(world);
+  while (world.scheduler.nowMs < untilMs && isUndecided(world)) await step(world, untilMs);
 }
 
 async function replaceRestoredKeys(world: World): Promise<void> {

@@ -99,6 +99,13 @@ const running = ({ snapshot }: World): RotationRow | undefined =>
 
 export const if_ = (condition: boolean, weight: number) => (condition ? weight : 0);
 
+export const acceptingTime: Act = {
+  name: ACCEPT_TIME,
+  // Operators take a while to think of this command.
+  weight: ({ hub: { hub } }) => ((hub?.clock.read().aheadMs ?? 0) > 0 ? 1 : 0.1),
+  perform: (_world, hub) => acceptTime(hub, operator),
+};
+
 export const acceptingRestore: Act = {
   name: ACCEPT_RESTORE,
   weight: ({ hub: { hub } }) => if_((hub?.trust.problem ?? null) !== null, 3),
@@ -155,12 +162,7 @@ const acts: readonly Act[] = [
     perform: (world, hub) => removeHost(hub, world.dice.pick(registered(world)), operator),
   },
   // The hub
-  {
-    name: ACCEPT_TIME,
-    // Operators take a while to think of this command.
-    weight: ({ hub: { hub } }) => ((hub?.clock.read().aheadMs ?? 0) > 0 ? 1 : 0.1),
-    perform: (_world, hub) => acceptTime(hub, operator),
-  },
+  acceptingTime,
   acceptingRestore,
   // Pins
   {
