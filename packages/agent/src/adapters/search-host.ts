@@ -4,7 +4,7 @@
  */
 import { realpathSync } from 'node:fs';
 import { limits } from '@rollcall/core/limits';
-import { CONTEXT_BYTES, includesWord, spellingsOf } from '@rollcall/core/search';
+import { CONTEXT_BYTES, createWordSearch, spellingsOf } from '@rollcall/core/search';
 import { followLink, listFiles, readPieces } from '@rollcall/protocol/adapters/search-files';
 import {
   describePlace,
@@ -106,15 +106,17 @@ const UNLIKELY = /\/(?:node_modules|\.git\/objects|\.cache)$/;
 
 /** Returns the tokens that a file contains. */
 function createFinder(tokens: readonly SearchedToken[], skip: Skip) {
-  const words = tokens.map((token) => ({ token, spellings: spellingsOf(token.text).map((text) => Buffer.from(text)) }));
-  const longest = Math.max(0, ...words.flatMap(({ spellings }) => spellings.map(({ length }) => length)));
+  const tokenOf = new Map<Buffer, SearchedToken>(
+    tokens.flatMap((token) => spellingsOf(token.text).map((text) => [Buffer.from(text), token])),
+  );
+  const words = [...tokenOf.keys()];
+  const findWords = createWordSearch(words);
+  const longest = Math.max(0, ...words.map(({ length }) => length));
   return (file: string | Buffer, { pid, listedPath }: Source): readonly SearchedToken[] => {
     const found = new Set<SearchedToken>();
     const outcome = readPieces(file, { maxBytes: limits.scanFileBytes, overlap: longest + CONTEXT_BYTES }, (piece) => {
-      for (const { token, spellings } of words) {
-        if (!found.has(token) && spellings.some((spelling) => includesWord(piece, spelling))) found.add(token);
-      }
-      return found.size === words.length;
+      for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);
+      return found.size === tokens.length;
     });
     const path = listedPath ?? file.toString();
     if (outcome === 'too_large') skip(path, outcome);

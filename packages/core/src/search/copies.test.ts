@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { includesWord, spellingsOf, wordsOfLength } from './copies.ts';
+import { createWordSearch, spellingsOf, wordsOfLength } from './copies.ts';
 
 const TOKEN = 'p7Zq/8sLw+V0cR5tYhB2==';
 
 const finds = (text: string, token = TOKEN) =>
-  spellingsOf(token).some((spelling) => includesWord(Buffer.from(`\n${text}\n`), Buffer.from(spelling)));
+  createWordSearch(spellingsOf(token).map((spelling) => Buffer.from(spelling)))(Buffer.from(`\n${text}\n`)).size > 0;
 
 describe('a copy of a token', () => {
   it.each([

@@ -1,5 +1,6 @@
 /** Finds copies of a token in the content of files, for the agent and for `rollcall secret scan --repo`. */
 import { limits } from '../limits.ts';
+import { createSecretSearch } from './secret-search.ts';
 
 /** Encodings of a token that a file may contain: verbatim, JSON, URL, and base64 as in a Kubernetes secret. */
 export function spellingsOf(token: string): readonly string[] {
@@ -13,34 +14,41 @@ const ISSUED_CHARACTERS = 52;
 
 /** Returns a function that removes these tokens and issued credentials from a text. Call it before truncating the text. */
 export function createRedactor(tokens: readonly string[]): (text: string) => string {
-  // Longest first, because one token can contain another.
-  const spellings = tokens
-    .filter((token) => token !== '')
-    .flatMap(spellingsOf)
-    .sort((a, b) => b.length - a.length);
-  const shortest = Math.min(ISSUED_CHARACTERS, spellings.at(-1)?.length ?? ISSUED_CHARACTERS);
-  return (text) =>
-    text.length < shortest
-      ? text
-      : spellings
-          .reduce((rest, spelling) => rest.replaceAll(spelling, '[redacted]'), text)
-          .replace(ISSUED, '[redacted]');
+  const spellings = tokens.filter((token) => token !== '').flatMap(spellingsOf);
+  const search = createSecretSearch(spellings.map((spelling) => Buffer.from(spelling)));
+  const shortest = Math.min(ISSUED_CHARACTERS, ...spellings.map(({ length }) => length));
+  return (text) => {
+    if (text.length < shortest) return text;
+    const present = new Set<Buffer>();
+    for (const { secret } of search(Buffer.from(text))) present.add(secret);
+    // Longest first, because one token can contain another.
+    return [...present]
+      .sort((a, b) => b.length - a.length)
+      .reduce((rest, spelling) => rest.replaceAll(spelling.toString(), '[redacted]'), text)
+      .replace(ISSUED, '[redacted]');
+  };
 }
 
 /**
- * Whether `text` contains `word` between two boundaries; so `text` must begin and end with a newline. A match at any position
- * would let a hostile hub send guesses as tokens, and find out a password in a file character by character. A minimum length
- * alone does not prevent that, because a guess can begin with known text, such as the name of a setting or the header of a key.
+ * Returns a function that lists the words that a text contains between two boundaries. The text must begin and end with a newline.
+ *
+ * A match at any position would let a hostile hub send guesses as tokens, and find out a password in a file character by character.
+ * A minimum length alone does not prevent that, because a guess can begin with known text, such as the name of a setting.
  */
-export function includesWord(text: Buffer, word: Buffer): boolean {
-  const continuing = isLongWord(word) ? ALPHANUMERIC : PASSWORD_CHARACTERS;
-  for (let at = text.indexOf(word); at !== -1; at = text.indexOf(word, at + 1)) {
-    if (isDelimiter(text[at + word.length], continuing) && beginsWord(text, at, continuing)) return true;
-  }
-  return false;
+export function createWordSearch(words: readonly Buffer[]): (text: Buffer) => Set<Buffer> {
+  const search = createSecretSearch(words);
+  const long = new Set(words.filter(isLongWord));
+  return (text) => {
+    const found = new Set<Buffer>();
+    for (const { secret: word, at } of search(text)) {
+      const continuing = long.has(word) ? ALPHANUMERIC : PASSWORD_CHARACTERS;
+      if (isDelimiter(text[at + word.length], continuing) && beginsWord(text, at, continuing)) found.add(word);
+    }
+    return found;
+  };
 }
 
-/** Includes every part of `text` with this length that `includesWord` would find. */
+/** Includes every part of `text` with this length that `createWordSearch` would find. */
 export function* wordsOfLength(text: Buffer, length: number): Generator<Buffer> {
   let lastSpace = -1;
   for (let end = 0; end < text.length; end += 1) {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSyn
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { includesWord } from '@rollcall/core/search';
+import { createWordSearch } from '@rollcall/core/search';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listFiles, readPieces } from './search-files.ts';
 
@@ -24,7 +24,7 @@ const write = (name: string, content: string | Buffer) => {
 const search = (path: string) => {
   let isFound = false;
   const outcome = readPieces(path, limits, (piece) => {
-    isFound ||= includesWord(piece, WORD);
+    isFound ||= createWordSearch([WORD])(piece).size > 0;
     return isFound;
   });
   return isFound ? 'found' : outcome;
