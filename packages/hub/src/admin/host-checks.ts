@@ -14,12 +14,12 @@ import { listReverted, reversionsOf } from '../rotation/show-reverted.ts';
 import { listUnconfirmedAfterRotation } from '../rotation/unconfirmed-hosts.ts';
 
 /** Reads only the cache, because overdue renewals matter most while the database is down. */
-export async function findHostProblems({ clock, registry, secrets }: HubData & HubMemory) {
+export async function findHostProblems({ clock, registry, secrets, reports }: HubData & HubMemory) {
   const time = clock.read();
   const found: Record<'waiting' | 'copied' | 'overdue', string[]> = { waiting: [], copied: [], overdue: [] };
   const reverted: HostEntry[] = [];
   await inSlices(clock, registry.entries(), (entry) => {
-    if (reversionsOf({ secrets }, entry).length > 0) reverted.push(entry);
+    if (reversionsOf({ secrets, reports }, entry).length > 0) reverted.push(entry);
     if (entry.status !== 'active') return;
     if (recoveryOf({ clock }, entry) === 'waiting') found.waiting.push(entry.id);
     if (isDiskCopied({ clock }, entry)) found.copied.push(entry.id);

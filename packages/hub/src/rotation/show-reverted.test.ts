@@ -95,6 +95,14 @@ describe('a reverted host', () => {
     await runUntil('rolled_back');
   });
 
+  it('is not reported while it is ahead, as after a restore that has lost a rollback', async () => {
+    await rotateUntil('observe');
+    await host.heartbeat(hub, { tokens: [OLD_TOKEN] });
+    expect(await reverted()).toHaveLength(1);
+    await host.heartbeat(hub, { tokens: [OLD_TOKEN], body: { held: { fleet: { epoch: 1, revision: 99 } } } });
+    expect([await reverted(), (await showSecret(hub, hub.db, 'fleet')).ahead]).toEqual([undefined, ['web-7']]);
+  });
+
   it('is noticed by its host token, but not by a heartbeat that arrives late', async () => {
     const bearer = host.bearer();
     await rotateSecret(hub);

@@ -7,16 +7,24 @@ import { toTime } from '../http/to-time.ts';
 import type { Hub } from '../hub.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
 import { listOwners } from '../secrets/owners.ts';
+import { reportsAhead } from './hosts-ahead.ts';
 
-export type RevertedHub = Pick<Hub, 'vault' | 'secrets' | 'registry'>;
+export type RevertedHub = Pick<Hub, 'vault' | 'secrets' | 'registry' | 'reports'>;
 
 const NONE: readonly UsedVersion[] = [];
 
-/** The hub refuses suspended and evicted hosts on purpose, so they are not reported. */
-export function reversionsOf({ secrets }: Pick<Hub, 'secrets'>, { status, usedVersions }: HostEntry) {
+/**
+ * The hub refuses suspended and evicted hosts on purpose, so they are not reported. Neither is a host that is ahead,
+ * because it may follow a rollback that a restore has lost.
+ */
+export function reversionsOf(hub: Pick<Hub, 'secrets' | 'reports'>, entry: HostEntry) {
+  const { status, usedVersions } = entry;
   if (usedVersions === undefined || status === 'suspended' || status === 'evicted') return NONE;
   return usedVersions.secrets.filter(
-    (used) => used.reversion !== null && isReverted(used, secrets.stateOf(used.secret)),
+    (used) =>
+      used.reversion !== null &&
+      isReverted(used, hub.secrets.stateOf(used.secret)) &&
+      !reportsAhead(hub, entry).some(({ secret }) => secret === used.secret),
   );
 }
 
