@@ -55,7 +55,7 @@ export {
 export type { PinAlert, PinAnswer, PublicationCount, PublicationDecision } from './publication-decision.ts';
 export { type CredentialsSeen, findNewerPin, type RecordedCredentials, restorePolicy } from './recorded-credentials.ts';
 export { lacksHostToken, mayGetDeliveries } from './recovery-policy.ts';
-export { adoptRecord, mayAccept, reportRecord, type SharedRecord } from './shared-record.ts';
+export { adoptRecord, mayAccept, mergeLostRecord, reportRecord, type SharedRecord } from './shared-record.ts';
 export {
   type AuditTreeMark,
   decideRestoredHost,

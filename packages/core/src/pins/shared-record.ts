@@ -31,6 +31,16 @@ export function adoptRecord(record: TrustRecord, shared: SharedRecord): TrustRec
   return { ...merged, isBehind: false, changes: shared.changes, reports: [...settled, ...unsettled] };
 }
 
+/**
+ * Merges a record with changes that the database has lost. The result waits for `hub accept-restore`, under the new report
+ * `id` if `lost` has no report yet. A report that is already accepted has no effect.
+ */
+export function mergeLostRecord(record: TrustRecord, lost: TrustRecord, id: string): TrustRecord {
+  const { openReport = id } = lost;
+  if (record.reports?.includes(openReport)) return record;
+  return { ...mergeRejections(record, lost), isBehind: true, openReport };
+}
+
 /** Whether an operator's confirmation ends the wait. `repeated`: the reports whose revocations the database has again. */
 export function mayAccept({ isBehind, reports = [] }: SharedRecord, repeated: readonly string[]): boolean {
   return isBehind && reports.every((id) => repeated.includes(id));

@@ -108,27 +108,64 @@ export async function syncDirectory(path: string): Promise<void> {
 export interface TrustStorage {
   /** `undefined`: there is no record. Rejects if the record cannot be read. */
   read(): Promise<Uint8Array | undefined>;
-  /** Replaces the record and syncs it to disk. */
-  write(bytes: Uint8Array): Promise<void>;
-  /** Whether the last record may be missing from the disk, for example because someone deleted the file. */
+  /**
+   * Replaces the record and syncs it to disk. Throws `ReplacedFile` instead if the file has changed since the last read or
+   * write. To replace that file anyway, pass the error's `stamp` as `examined`.
+   */
+  write(bytes: Uint8Array, examined?: string): Promise<void>;
+  /** Whether the last record may be missing from the disk, for example because someone deleted or replaced the file. */
   needsWrite?(): Promise<boolean>;
+}
+
+export class ReplacedFile extends Error {
+  readonly code = 'replaced';
+  readonly stamp: string;
+  /** `undefined`: the file is missing. */
+  readonly bytes: Uint8Array | undefined;
+
+  constructor(stamp: string, bytes: Uint8Array | undefined) {
+    super('the file was deleted or replaced');
+    this.stamp = stamp;
+    this.bytes = bytes;
+  }
 }
 
 /** Keeps the trust record in a file. A new record replaces the file by a rename, so the file is never incomplete. */
 export function createTrustStorage(file: string): Required<TrustStorage> {
+  let known: string | undefined;
+  const read = async () => {
+    try {
+      if ((await stat(file)).size > limits.trustRecordBytes) throw Object.assign(new Error(), { code: 'too large' });
+      return await readFile(file);
+    } catch (error) {
+      if ((error as { code?: string }).code === 'ENOENT') return undefined;
+      throw error;
+    }
+  };
   return {
     read: async () => {
-      try {
-        if ((await stat(file)).size > limits.trustRecordBytes) throw Object.assign(new Error(), { code: 'too large' });
-        return await readFile(file);
-      } catch (error) {
-        if ((error as { code?: string }).code === 'ENOENT') return undefined;
-        throw error;
-      }
+      known = await stampOf(file);
+      return read();
     },
-    write: (bytes) => replaceSmallFile(file, bytes, 0o600),
-    needsWrite: async () => !(await existsAsync(file)),
+    write: async (bytes, examined) => {
+      const stamp = await stampOf(file);
+      if (known !== undefined && stamp !== known && stamp !== examined) throw new ReplacedFile(stamp, await read());
+      await replaceSmallFile(file, bytes, 0o600);
+      known = await stampOf(file);
+    },
+    needsWrite: async () => (await stampOf(file)) !== known,
   };
+}
+
+/** Changes when the file is written, replaced or deleted, and when another volume is mounted in its place. */
+export async function stampOf(file: string): Promise<string> {
+  try {
+    const { dev, ino, size, mtimeNs } = await stat(file, { bigint: true });
+    return [dev, ino, size, mtimeNs].join();
+  } catch (error) {
+    if ((error as { code?: string }).code === 'ENOENT') return 'missing';
+    throw error;
+  }
 }
 
 export async function replaceSmallFile(file: string, bytes: Uint8Array, mode: number): Promise<void> {

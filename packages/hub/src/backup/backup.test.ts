@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { encodeHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -158,15 +158,28 @@ describe('the checkpoint', () => {
     expect(await codeOf(restore(target, file, true))).toBe('done');
   });
 
-  it('is not read again without a change, but is replaced if it was deleted', async () => {
+  it('is not read again without a change', async () => {
     const { hub, source } = await setUp();
+    const file = source.paths.checkpoint;
+    await updateCheckpoint(hub, source);
+    utimesSync(file, 1, 1);
     const known = await updateCheckpoint(hub, source);
-    writeFileSync(source.paths.checkpoint, 'unread');
+    const unread = 'x'.repeat(readFileSync(file).length);
+    writeFileSync(file, unread);
+    utimesSync(file, 1, 1);
     await updateCheckpoint(hub, source, known);
-    expect(readFileSync(source.paths.checkpoint, 'utf8')).toBe('unread');
-    rmSync(source.paths.checkpoint);
+    expect([readFileSync(file, 'utf8'), hub.logged.join()]).toEqual([unread, expect.not.stringMatching(/replaced/)]);
+  });
+
+  it.each(['deleted', 'replaced'])('is written again, with a warning, if it was %s', async (how) => {
+    const { hub, source, file, add } = await setUp();
+    await add('web-2');
+    const known = await updateCheckpoint(hub, source);
+    if (how === 'deleted') rmSync(source.paths.checkpoint);
+    else writeFileSync(source.paths.checkpoint, readFileSync(file));
     await updateCheckpoint(hub, source, known);
-    expect((await readBackupFile(source.paths.checkpoint, source)).position).toEqual(known);
+    expect((await readBackupFile(source.paths.checkpoint, source)).position).toEqual(await positionOf(source));
+    expect(hub.logged.join()).toContain('the checkpoint was deleted or replaced');
   });
 
   it('reports a write that hangs, and follows it within the longest pause', async () => {

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
-import { existsAsync } from '../adapters/files.ts';
+import { stampOf } from '../adapters/files.ts';
 import { readChangeMark } from '../database/changes.ts';
 import type { Hub } from '../hub.ts';
 import { catchUp } from '../registry/refresh.ts';
@@ -21,6 +21,12 @@ export interface Checkpoints {
   stop(): Promise<void>;
 }
 
+/** The checkpoint that the hub last wrote or read. */
+interface Written {
+  readonly position: Position;
+  readonly stamp: string;
+}
+
 /** `previous`: the writer from before a failover. Its last write may hang, and must not replace a newer checkpoint. */
 export function keepCheckpoint(hub: Hub, storage: HubStorage, previous?: Checkpoints): Checkpoints {
   const { clock } = storage;
@@ -28,7 +34,7 @@ export function keepCheckpoint(hub: Hub, storage: HubStorage, previous?: Checkpo
   let failure: string | null = null;
   let startedAt: number | undefined;
   const run = async () => {
-    let written: Position | undefined;
+    let written: Written | undefined;
     let failures = 0;
     let waitMs: number = limits.checkpointMs;
     for (let isLast = false; !isLast; ) {
@@ -73,19 +79,28 @@ export function keepCheckpoint(hub: Hub, storage: HubStorage, previous?: Checkpo
  * Never replaces the checkpoint with data that is known to be old or corrupt, because a restore is then likely to need it.
  * Pass the result of the last call as `known`, which saves reading the file.
  */
-export async function updateCheckpoint(hub: Hub, storage: HubStorage, known?: Position): Promise<Position | undefined> {
+export async function updateCheckpoint(hub: Hub, storage: HubStorage, known?: Written): Promise<Written | undefined> {
   if (hub.trust.problem !== null) return known;
   const file = storage.paths.checkpoint;
   const { audit, changes } = await readChangeMark(hub.db);
-  if (known?.audit === audit && known.changes === changes && (await existsAsync(file))) return known;
+  const stamp = await stampOf(file);
+  const isKnown = known?.stamp === stamp;
+  if (isKnown && known.position.audit === audit && known.position.changes === changes) return known;
+  if (!isKnown) {
+    // A volume that was mounted just now may also have a trust record that is newer than the database.
+    await (hub.trust.writeFailure === null ? hub.trust.repairFile() : hub.trust.save());
+    if (hub.trust.problem !== null) return known;
+  }
   const position = await readPosition(hub.db, hub.vault);
-  const written = known ?? (await readBackupFile(file, storage).catch(() => undefined))?.position;
-  if (isDeepStrictEqual(written, position) && (await existsAsync(file))) return position;
+  const isReplaced = known !== undefined && !isKnown;
+  const written = (known ?? (await readBackupFile(file, storage).catch(() => undefined)))?.position;
+  if (!isReplaced && isDeepStrictEqual(written, position)) return { position, stamp };
   await hub.registry.loadAll();
   await catchUp(hub);
   if (hub.secrets.unreadable().length > 0 || hub.registry.entries().some(isUnreadable)) {
     throw new RollcallError('store_unreadable');
   }
   await backUp(storage, file, limits.checkpointAuditRecords);
-  return position;
+  if (isReplaced) hub.log.warn('the checkpoint was deleted or replaced, so the hub rewrote it; check its volume');
+  return { position, stamp: await stampOf(file) };
 }

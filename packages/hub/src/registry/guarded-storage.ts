@@ -50,10 +50,10 @@ export function guardTrustStorage(file: Required<TrustStorage>, clock: Pick<Cloc
         return newest;
       });
     },
-    write: async (bytes) => {
+    write: async (bytes, examined) => {
       newest = bytes;
       isWritten = false;
-      await inTurn(() => file.write(bytes));
+      await inTurn(() => file.write(bytes, examined));
       isWritten = newest === bytes;
     },
     needsWrite: async () => (await inTurn(file.needsWrite).catch(() => true)) || !isWritten,

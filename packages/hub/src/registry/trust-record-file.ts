@@ -70,3 +70,12 @@ export function decodeTrustRecord(vault: Vault, bytes: Uint8Array): TrustRecord 
     ...(record.pins === undefined ? { lacksCredentials: true } : {}),
   };
 }
+
+/** Returns `undefined` for a damaged file, and for one under another key-encryption key. */
+export function decodeIfValid(vault: Vault, bytes: Uint8Array): TrustRecord | undefined {
+  try {
+    return decodeTrustRecord(vault, bytes);
+  } catch {
+    return undefined;
+  }
+}

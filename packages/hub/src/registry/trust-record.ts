@@ -6,13 +6,13 @@
  * answer; after a crash, the next start records it. So the record is never ahead of its database.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { encodeHex, utf8 } from '@rollcall/core/bytes';
+import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { SecretBytes } from '@rollcall/core/keys';
 import {
   adoptRecord,
-  emptyTrustRecord,
   mayAccept,
+  mergeLostRecord,
   recordTrust,
   refusalAt,
   reportRecord,
@@ -20,18 +20,26 @@ import {
   type TrustRecord,
 } from '@rollcall/core/pins';
 import type { Log, Random } from '@rollcall/core/ports';
-import type { TrustStorage } from '../adapters/files.ts';
-import { extendsTree, readTree, toTree } from '../audit/tree.ts';
+import { ReplacedFile, type TrustStorage } from '../adapters/files.ts';
+import { readTree } from '../audit/tree.ts';
 import { readLastChange } from '../database/changes.ts';
-import { findMeta, writeMeta } from '../database/meta.ts';
+import { writeMeta } from '../database/meta.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import { readSnapshot, transact } from '../database/transaction.ts';
-import { awaitOrUnreadable } from '../database/trust-row.ts';
 import type { Vault } from '../database/vault.ts';
 import type { RefusedValues } from '../secrets/refused-values.ts';
 import { liftBan, listLiftedBans } from './lifted-bans.ts';
-import { decodeTrustRecord, encodeTrustRecord } from './trust-record-file.ts';
-import { hasLostAudit, readAuditMark, readSeen, withSessions } from './trust-seen.ts';
+import { decodeIfValid, encodeTrustRecord } from './trust-record-file.ts';
+import {
+  findShared,
+  isAheadOfDatabase,
+  readDatabaseMark,
+  readRecord,
+  readSharedMac,
+  wasKept,
+  writeShared,
+} from './trust-record-store.ts';
+import { readAuditMark, readSeen, withSessions } from './trust-seen.ts';
 
 /**
  * `behind`: the database is older than the record. `missing`: the database expects a record, but there is none.
@@ -52,7 +60,7 @@ export interface TrustKeeper extends RefusedValues {
    * transaction: it waits for `save`.
    */
   testWrite(): Promise<void>;
-  /** Writes the record again if its file is missing or outdated. */
+  /** Writes the record again if its file was deleted or replaced. Never call it in a transaction. */
   repairFile(): Promise<void>;
   /** The hub rejects earlier incarnations of this host. */
   lowestIncarnation(host: string): number;
@@ -84,12 +92,14 @@ interface Deps {
   readonly storage: TrustStorage;
 }
 
-const SHARED = 'shared_trust_record';
-
 export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
   const { db, vault, clock, log, random, storage } = deps;
   let { record, fileProblem } = await readRecord(deps);
   let written = record;
+  /** The hub has started without its file, so `record` has only what the database knows. */
+  let isRebuilt = fileProblem !== null;
+  /** The stamp of a file that this hub did not write, and may replace. */
+  let examined: string | undefined;
   let writeFailure: string | null = null;
   let last: Promise<unknown> = Promise.resolve();
   let sharedMac = '';
@@ -103,11 +113,39 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     return turn;
   };
 
-  const write = async (): Promise<void> => {
+  /** Keeps what only the other file knows, before the hub overwrites that file. */
+  const examine = async (tx: Tx, found: TrustRecord): Promise<void> => {
+    const { hubKeys } = (found.hubKeys?.serial ?? 1) > (record.hubKeys?.serial ?? 1) ? found : record;
+    if (isRebuilt && !record.isBehind) {
+      record = found;
+      sharedMac = '';
+    } else if (found.isBehind || (await isAheadOfDatabase(tx, found, await readDatabaseMark(tx, vault)))) {
+      record = mergeLostRecord(record, found, encodeHex(random(8)));
+    }
+    isRebuilt = false;
+    if (hubKeys !== undefined) record = { ...record, hubKeys };
+    areCachesStale = true;
+    if (record.isBehind) log.error('the database is older than the trust record; run `rollcall hub status`');
+    else await readChanges(tx);
+  };
+
+  const writeFile = async (): Promise<void> => {
     const next = record;
+    await storage.write(encodeTrustRecord(vault, next), examined);
+    written = next;
+    examined = undefined;
+  };
+
+  const write = async (): Promise<void> => {
     try {
-      await storage.write(encodeTrustRecord(vault, next));
-      written = next;
+      await writeFile().catch(async (error: unknown) => {
+        if (!(error instanceof ReplacedFile)) throw error;
+        log.warn('the trust record was deleted or replaced, so the hub rewrites it; check its volume');
+        const found = error.bytes && decodeIfValid(vault, error.bytes);
+        if (found !== undefined) await readSnapshot(db, (tx) => examine(tx, found));
+        examined = error.stamp;
+        await writeFile();
+      });
       writeFailure = null;
     } catch (error) {
       const { code = 'internal' } = error as { readonly code?: string };
@@ -125,10 +163,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
   };
 
   const readChanges = async (tx: Tx): Promise<void> => {
-    const newest = await readLastChange(tx);
-    const auditTree = await readTree(tx, vault);
-    const isRewritten = record.auditTree && !(await extendsTree(tx, toTree(record.auditTree), toTree(auditTree)));
-    if (newest < record.changes || isRewritten || (await hasLostAudit(tx, record))) {
+    const { newest, auditTree } = await readDatabaseMark(tx, vault);
+    if (await isAheadOfDatabase(tx, record, { newest, auditTree })) {
       log.error('the database is older than the trust record; run `rollcall hub status`', {
         recorded: record.changes,
         found: newest,
@@ -213,9 +249,8 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
         if (fileProblem === null) await write();
       }),
     repairFile: async () => {
-      if (fileProblem !== null || writeFailure !== null || !(await storage.needsWrite?.())) return;
-      await keeper.testWrite();
-      if (writeFailure === null) log.warn('the hub rewrote a missing or outdated trust record; check its volume');
+      if (fileProblem === null && writeFailure === null && (await storage.needsWrite?.())) await keeper.testWrite();
+      if (areCachesStale) await keeper.save();
     },
     lowestIncarnation: (host) => record.lowestIncarnations.get(host) ?? 1,
     refuses: (value) => refusalAt(record.versions.get(digestOf(vault, value)), clock.now()) !== null,
@@ -246,47 +281,6 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
     log.error('the hub cannot record trust changes yet; run `rollcall hub status`', { code });
   });
   return keeper;
-}
-
-async function readRecord({
-  db,
-  vault,
-  log,
-  storage,
-}: Deps): Promise<{ readonly record: TrustRecord; readonly fileProblem: TrustProblem | null }> {
-  try {
-    const bytes = await storage.read();
-    if (bytes !== undefined) return { record: decodeTrustRecord(vault, bytes), fileProblem: null };
-  } catch (error) {
-    const { code = 'internal' } = error as { readonly code?: string };
-    log.error('the hub cannot read its trust record; run `rollcall hub status`', { code });
-    return { record: emptyTrustRecord, fileProblem: 'unreadable' };
-  }
-  // A hub of an earlier version has no record yet.
-  const isMissing = await wasKept({ db, vault });
-  if (isMissing) log.error('the trust record is missing; check its volume and the trust_record setting');
-  return { record: emptyTrustRecord, fileProblem: isMissing ? 'missing' : null };
-}
-
-/** Whether this database has had a record. A damaged row counts as yes. */
-async function wasKept({ db, vault }: Pick<Deps, 'db' | 'vault'>): Promise<boolean> {
-  return (await awaitOrUnreadable(findMeta(db, vault, 'trust_record'))) !== undefined;
-}
-
-/** A damaged row counts as missing. Replicas with an open report then write it again. */
-async function findShared(db: Db, vault: Vault): Promise<SharedRecord | undefined> {
-  const text = await awaitOrUnreadable(findMeta(db, vault, SHARED));
-  return text === undefined || text === 'unreadable' ? undefined : decodeTrustRecord(vault, utf8(text));
-}
-
-function writeShared(tx: Tx, vault: Vault, shared: SharedRecord): Promise<void> {
-  return writeMeta(tx, vault, SHARED, Buffer.from(encodeTrustRecord(vault, shared)).toString());
-}
-
-/** Changes with the shared record, and is cheap to poll. */
-async function readSharedMac(db: Db): Promise<string> {
-  const row = await db.selectFrom('meta').select('mac').where('key', '=', SHARED).executeTakeFirst();
-  return row === undefined ? '' : String(row.mac);
 }
 
 function digestOf(vault: Vault, value: SecretBytes): string {
