@@ -73,6 +73,8 @@ export interface AgentState {
   readonly identities?: readonly string[];
   /** Token files whose programs the hub currently allows this host to restart. */
   readonly restart?: readonly string[];
+  /** The part of `restart` that a failed drain must not prevent. */
+  readonly urgentRestart?: readonly string[];
   /** Set if the last write failed. */
   readonly diskProblem?: 'disk_full' | 'state_unwritable';
   /**

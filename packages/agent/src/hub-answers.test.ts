@@ -43,6 +43,7 @@ describe('hub responses', () => {
       deliveries: [],
       statements: [],
       restart: [],
+      urgentRestart: [],
     });
     expect(parseJoinAnswer(bytes(joined))).toEqual({
       certify: false,

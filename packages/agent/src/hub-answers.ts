@@ -42,6 +42,8 @@ export interface ParsedHeartbeatAnswer {
   readonly identities?: readonly string[];
   /** Token files whose programs may restart now. */
   readonly restart: readonly string[];
+  /** The part of `restart` that a failed drain must not prevent. */
+  readonly urgentRestart: readonly string[];
 }
 
 /** Throws `hub_answer_unusable`, like every parser in this file. */
@@ -69,11 +71,15 @@ export function parseHeartbeatAnswer(body: Uint8Array): ParsedHeartbeatAnswer {
       ...readLease(readMember(answer, 'lease')),
       ...readOffer(readMember(answer, 'upgrade')),
       ...readIdentities(readMember(answer, 'identities')),
-      restart: readArray(readMember(answer, 'restart') ?? [], 'restart', limits.tokenFilesPerHost).map((name) =>
-        readText(name, 'restart', limits.tokenFileNameBytes),
-      ),
+      restart: readTokenFileNames(answer, 'restart'),
+      urgentRestart: readTokenFileNames(answer, 'urgentRestart'),
     };
   });
+}
+
+function readTokenFileNames(answer: JsonObject, field: string): readonly string[] {
+  const names = readArray(readMember(answer, field) ?? [], field, limits.tokenFilesPerHost);
+  return names.map((name) => readText(name, field, limits.tokenFileNameBytes));
 }
 
 /** An unreadable time must not cost the host the deliveries in the same response. */

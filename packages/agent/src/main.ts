@@ -261,7 +261,7 @@ async function serve(at: {
           daemons.update();
           scans.hold(next.lastAnswer?.scan, next.durable.assignments);
           // A delivery in the same response must reach the token file first, or the program would restart twice.
-          if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? []);
+          if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart);
         },
       });
     } finally {

@@ -129,6 +129,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     statements: statements.seen,
     audit: witnessed.audit,
     restart: parsed.restart,
+    urgentRestart: parsed.urgentRestart,
     ...(parsed.identities === undefined ? {} : { identities: parsed.identities }),
     ...(inForce === undefined ? {} : { confirmation: { ...inForce, monotonicMs: now.monotonicMs } }),
     lastAnswer: {

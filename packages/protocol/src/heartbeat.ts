@@ -262,6 +262,8 @@ export const heartbeatAnswer = Type.Object({
   sendInventory: Type.Optional(Type.Boolean()),
   /** Token files whose programs this host may restart now. */
   restart: Type.Optional(Type.Array(name())),
+  /** The part of `restart` whose programs may accept a revoked token, so they restart even if their drain fails. */
+  urgentRestart: Type.Optional(Type.Array(name())),
   /** The version that the operator wants this host to run, if it runs another one. */
   upgrade: Type.Optional(upgradeOffer),
   /** Only if the heartbeat asked for it. `proof` shows that the log extends the one that the host has. */

@@ -14,6 +14,7 @@ import {
   isOfFormerHub,
   isRevoking,
   planTokenFile,
+  secretOf,
   type TokenFileDecision,
   type TokenFileRecord,
   type WantedTokenFile,
@@ -63,7 +64,7 @@ export async function attemptTokenFile(
     readonly isConfirmed: boolean;
   },
 ): Promise<Attempt | 'later'> {
-  const record = at.record?.path === tokenFile.path ? at.record : undefined;
+  const { record } = at;
   const revision = at.held?.revision ?? null;
   let live: LiveTokenFile | undefined;
   try {
@@ -74,10 +75,11 @@ export async function attemptTokenFile(
     const decision = planTokenFile(wanted, record, live, knownToHub);
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
+    const revokes = isRevoking(at.held, live);
     // An unusable template or account must not keep a disabled token valid. Every other change waits for the repair.
-    if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || isRevoking(wanted, live))) {
+    if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || revokes)) {
       if (!at.mayWrite) return 'later';
-      const written = await write(ports, tokenFile, { wanted, record, live });
+      const written = await write(ports, tokenFile, { wanted, record, live, revokes });
       const status = await stateOf(ports, tokenFile, { decision, record: written, live: undefined, revision });
       return { status: withFallback(status, wanted), hasWritten: true };
     }
@@ -148,12 +150,13 @@ interface Writing {
   readonly wanted: WantedTokenFile;
   readonly record: TokenFileRecord | undefined;
   readonly live: LiveTokenFile;
+  readonly revokes: boolean;
 }
 
 async function write(
   ports: AttemptPorts,
   tokenFile: TokenFileConfig,
-  { wanted, record, live }: Writing,
+  { wanted, record, live, revokes }: Writing,
 ): Promise<TokenFileRecord> {
   const { files } = ports;
   const { name, path } = tokenFile;
@@ -165,11 +168,11 @@ async function write(
   const isUnrecorded = record?.written !== undefined && record.written.digest !== projection.digest;
   const isReloadDue = tokenFile.reload !== undefined && (isOther || isUnrecorded || record?.isReloadDue === true);
   // A full state directory must not keep a disabled token valid.
-  const recording = { isOptional: isRevoking(wanted, live) };
+  const recording = { isOptional: revokes };
   const templates = [...new Set([...(record?.templates ?? []), ...templateNames(tokenFile)])];
   // Recorded before anything is written, so that the next start can finish or clean up after a crash.
   try {
-    await ports.remember({ name, path, ...writtenOf(record), writing: directory, templates, isReloadDue }, recording);
+    await ports.remember({ ...record, name, path, writing: directory, templates, isReloadDue }, recording);
   } catch (error) {
     if (live.kind !== 'absent' || record?.written?.wanted !== wantedKey(wanted)) throw error;
     return restoreFiles(files, tokenFile, { wanted, record, directory: record.written.directory });
@@ -207,10 +210,6 @@ async function restoreFiles(
   return { ...record, isReloadDue: reload !== undefined };
 }
 
-function writtenOf(record: TokenFileRecord | undefined): Pick<TokenFileRecord, 'written'> {
-  return record?.written === undefined ? {} : { written: record.written };
-}
-
 async function assertUsableParent(ports: AttemptPorts, path: string): Promise<void> {
   const parent = await ports.files.inspectTarget(parentOf(path));
   if (parent.kind !== 'directory') throw new RollcallError('token_file_parent_missing', { directory: parentOf(path) });
@@ -229,7 +228,8 @@ async function stateOf(
   },
 ): Promise<TokenFileState> {
   const { decision, record, revision } = at;
-  const written = record?.written;
+  // After `secret` has changed in the configuration, the files may still have the tokens of the previous one.
+  const written = secretOf(record?.written) === secret ? record?.written : undefined;
   const isLive =
     written !== undefined &&
     (decision === 'write' || (at.live?.kind === 'link' && at.live.content?.digest === written.digest));

@@ -22,8 +22,8 @@ async function start(disk: PowerLossDisk, held: Assignment): Promise<Attempt> {
   starts.count += 1;
   const records = new Map(await loadRecords(disk, STATE));
   const remember = async (record: TokenFileRecord) => {
-    await saveRecords(disk, STATE, new Map(records).set(record.name, record));
-    records.set(record.name, record);
+    await saveRecords(disk, STATE, new Map(records).set(record.path, record));
+    records.set(record.path, record);
   };
   const accounts = { userId: async () => undefined, groupId: async () => undefined };
   const ports = {
@@ -37,7 +37,7 @@ async function start(disk: PowerLossDisk, held: Assignment): Promise<Attempt> {
   };
   const attempt = await attemptTokenFile(ports, tokenFile, {
     held,
-    record: records.get(tokenFile.name),
+    record: records.get(tokenFile.path),
     mayWrite: true,
     isConfirmed: true,
   });
@@ -47,15 +47,15 @@ async function start(disk: PowerLossDisk, held: Assignment): Promise<Attempt> {
 
 const contentOf = (held: Assignment) =>
   Object.fromEntries([...projectAssignment(held, tokenFile).content].map(([name, bytes]) => [name, decodeUtf8(bytes)]));
-const isReloadDue = async (disk: PowerLossDisk) => (await loadRecords(disk, STATE)).get(tokenFile.name)?.isReloadDue;
+const isReloadDue = async (disk: PowerLossDisk) => (await loadRecords(disk, STATE)).get(tokenFile.path)?.isReloadDue;
 
 /** A disk with a token file whose program has been reloaded. */
 async function diskWith(...written: readonly Assignment[]): Promise<PowerLossDisk> {
   const disk = new PowerLossDisk(['etc', 'state']);
   for (const held of written) {
     expect((await start(disk, held)).status).not.toHaveProperty('problem');
-    const record = (await loadRecords(disk, STATE)).get(tokenFile.name) as TokenFileRecord;
-    await saveRecords(disk, STATE, new Map([[tokenFile.name, { ...record, isReloadDue: false }]]));
+    const record = (await loadRecords(disk, STATE)).get(tokenFile.path) as TokenFileRecord;
+    await saveRecords(disk, STATE, new Map([[tokenFile.path, { ...record, isReloadDue: false }]]));
   }
   // A copy with nothing buffered.
   const [settled] = disk.afterPowerCut();

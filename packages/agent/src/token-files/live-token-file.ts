@@ -6,7 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import { systemCode } from '../state/files-on-disk.ts';
 import { fileNames } from './file-formats.ts';
 import type { Permissions, TokenFileStorage } from './ports.ts';
-import { acceptedDigests, contentDigest } from './project-assignment.ts';
+import { contentDigest, tokenDigests } from './project-assignment.ts';
 import { isDirectoryName, parentOf } from './token-file-names.ts';
 
 export type LiveTokenFile =
@@ -27,8 +27,10 @@ export interface LiveContent {
   readonly looks: string;
   /** The number in the file `version`, if there is one. */
   readonly version?: number;
-  /** Digests of the tokens in the file `accept`, starting with the one to send. */
-  readonly accepted?: readonly string[];
+  /** The secret that `tokens.json` names. Senders have no such file. */
+  readonly secret?: string;
+  /** Digests of the tokens in the file `accept`, or in `send` for a sender. The one to send comes first. */
+  readonly tokens?: readonly string[];
 }
 
 /** Rejects with the system error if the path exists but is unreadable. */
@@ -59,10 +61,12 @@ export async function inspectDirectory(files: TokenFileStorage, directory: strin
     content.set(name, bytes);
   }
   const version = Number(decodeUtf8(content.get('version') ?? new Uint8Array()));
+  const secret = /^\{"secret":"([^"]+)"/.exec(decodeUtf8(content.get('tokens.json') ?? new Uint8Array()) ?? '')?.[1];
   return {
     digest: contentDigest(content),
     looks: looks.join(' '),
-    accepted: acceptedDigests(content),
+    tokens: tokenDigests(content),
+    ...(secret === undefined ? {} : { secret }),
     ...(version > 0 ? { version } : {}),
   };
 }

@@ -1,8 +1,8 @@
 /** Decides what to do with a token file, given the desired content, the record of the last write, and the files on disk. */
 
-import type { Assignment } from '@rollcall/core/seal';
+import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { LiveTokenFile } from './live-token-file.ts';
-import { acceptedDigests, assignedDigests, type Projection, withdrawn } from './project-assignment.ts';
+import { assignedDigests, type Projection, withdrawn } from './project-assignment.ts';
 
 export interface WantedTokenFile {
   readonly projection: Projection;
@@ -28,6 +28,7 @@ export interface WrittenTokenFile {
   readonly former?: string;
 }
 
+/** Belongs to the path, so it outlasts every change to the configuration. */
 export interface TokenFileRecord {
   readonly name: string;
   readonly path: string;
@@ -38,6 +39,8 @@ export interface TokenFileRecord {
   readonly templates: readonly string[];
   /** The content has changed and the program has not been reloaded yet. */
   readonly isReloadDue: boolean;
+  /** The agent has emptied the file because of a revoked token, and the program has not been reloaded yet. */
+  readonly isEmptied?: boolean;
 }
 
 export type TokenFileDecision = 'nothing' | 'write' | 'remove' | 'drifted' | 'newer' | 'in_the_way';
@@ -63,7 +66,7 @@ export function planTokenFile(
   // A link with our naming scheme but no record is safe to replace: an earlier agent lost its state directory.
   if (live.kind === 'link' && !isKnown && !live.isOurName) return 'in_the_way';
   if (wanted === undefined) return 'nothing';
-  if (isNewer(Math.max(wanted.projection.version, knownToHub), record, live)) return 'newer';
+  if (isNewer(wanted.projection, knownToHub, record, live)) return 'newer';
   // A missing file is not drift. For example, a tmpfs is empty after every boot.
   if (live.kind === 'absent' || written === undefined || record?.writing !== undefined) return 'write';
   if (written.wanted !== wantedKey(wanted)) return 'write';
@@ -94,31 +97,51 @@ export function isOfFormerHub(live: LiveTokenFile, record: TokenFileRecord | und
 }
 
 /** A later version in a directory that the record does not know suggests that the state comes from a backup. */
-function isNewer(known: number, record: TokenFileRecord | undefined, live: LiveTokenFile): boolean {
+function isNewer(
+  { secret, version }: Projection,
+  knownToHub: number,
+  record: TokenFileRecord | undefined,
+  live: LiveTokenFile,
+): boolean {
   if (live.kind !== 'link' || live.target === record?.written?.directory || live.target === record?.writing)
     return false;
-  return (live.content?.version ?? 0) > known;
+  // Versions of different secrets cannot be compared.
+  return (live.content?.secret ?? secret) === secret && (live.content?.version ?? 0) > Math.max(version, knownToHub);
 }
 
-/** Whether the files on disk accept a token that they must no longer accept. */
-export function isRevoking({ projection }: WantedTokenFile, live: LiveTokenFile): boolean {
-  const wanted = acceptedDigests(projection.content);
-  return live.kind === 'link' && live.content?.accepted?.some((digest) => !wanted.includes(digest)) === true;
+/** Whether writing the assignment takes a token out of the files that the assignment does not accept. */
+export function isRevoking(held: Assignment | undefined, live: LiveTokenFile): boolean {
+  const assigned = held === undefined ? [] : assignedDigests(held);
+  return live.kind === 'link' && live.content?.tokens?.some((digest) => !assigned.includes(digest)) === true;
 }
 
 /**
- * Whether a file that is no longer configured accepts a token that the hub has revoked. A token that the assignment
- * lacks may also be newer than the assignment, if the agent's state comes from a backup.
+ * Whether the files hold a token that the hub has revoked. The configuration does not matter, because it may now name
+ * another secret or none. A token that the assignment lacks may also be newer, if the agent's state comes from a backup.
  */
-export function hasRevokedToken(held: Assignment, written: WrittenTokenFile, live: LiveTokenFile): boolean {
+export function hasRevokedToken(
+  assignments: ReadonlyMap<string, Assignment>,
+  written: WrittenTokenFile | undefined,
+  live: LiveTokenFile,
+): boolean {
   if (live.kind !== 'link' || live.content === null) return false;
-  const assigned = assignedDigests(held);
-  const isLacking = (live.content.accepted ?? []).map((digest) => !assigned.includes(digest));
-  const isBehind = held.epoch === written.epoch ? held.revision < written.revision : held.epoch < written.epoch;
-  if (isBehind) return false;
-  if (live.target === written.directory) return isLacking.includes(true);
+  const { digest, version, tokens = [] } = live.content;
+  const isRecorded = live.target === written?.directory;
+  const secret = (isRecorded ? undefined : live.content.secret) ?? secretOf(written);
+  const held = secret === undefined ? undefined : assignments.get(secret);
+  if (held === undefined || !isRevoking(held, live)) return false;
+  if (written !== undefined && secret === secretOf(written)) {
+    const lead = held.epoch - written.epoch || held.revision - written.revision;
+    if (lead < 0) return false;
+    // A modified file stays until the assignment changes.
+    if (isRecorded) return lead > 0 || digest === written.digest;
+  }
   // The record is older than the file, so only the version of the token to send shows whether the assignment is newer.
-  return isLacking[0] === true && (live.content.version ?? held.send) < held.send;
+  return isDrop(held) || (!assignedDigests(held).includes(tokens[0] ?? '') && (version ?? held.send) < held.send);
+}
+
+export function secretOf(written: WrittenTokenFile | undefined): string | undefined {
+  return written === undefined ? undefined : parseWantedKey(written.wanted).secret;
 }
 
 export function isAsWritten(written: WrittenTokenFile, live: LiveTokenFile): boolean {

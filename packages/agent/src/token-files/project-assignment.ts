@@ -66,9 +66,9 @@ export function contentDigest(content: TokenFileContent): string {
   return hash('sha256', parts.join(''), 'hex');
 }
 
-/** Digests of the tokens that a directory accepts. Senders and identities have none. */
-export function acceptedDigests(content: TokenFileContent): readonly string[] {
-  const tokens = decodeUtf8(content.get('accept') ?? new Uint8Array())?.match(/\S+/g) ?? [];
+/** Digests of the tokens in a directory, starting with the one to send. Identities have none. */
+export function tokenDigests(content: TokenFileContent): readonly string[] {
+  const tokens = decodeUtf8(content.get('accept') ?? content.get('send') ?? new Uint8Array())?.match(/\S+/g) ?? [];
   return tokens.map((token) => hash('sha256', token, 'hex'));
 }
 

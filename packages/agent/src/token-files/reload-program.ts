@@ -22,11 +22,19 @@ export function failureOf(error: unknown): Failure {
   return { problem: error.code, cause: String(error.details['cause'] ?? error.code) };
 }
 
-/** Rejects with a `RollcallError`. `ownerId` is the token file's configured owner, if any. */
+export interface ReloadOptions {
+  /** The token file's configured owner, if any. */
+  readonly ownerId: number | undefined;
+  readonly signal: AbortSignal;
+  /** Decides whether the program restarts although its drain has failed. By default, it does not. */
+  readonly skipsDrain?: (failure: Failure) => boolean;
+}
+
+/** Rejects with a `RollcallError`. */
 export async function reloadProgram(
   ports: ReloadPorts,
   tokenFile: Pick<TokenFileConfig, 'name' | 'path'> & { readonly reload: TokenFileReload },
-  { ownerId, signal }: { readonly ownerId: number | undefined; readonly signal: AbortSignal },
+  { ownerId, signal, skipsDrain }: ReloadOptions,
 ): Promise<void> {
   const { reload } = tokenFile;
   if (reload.by === 'signal') return signalProgram(ports, reload, ownerId);
@@ -40,23 +48,33 @@ export async function reloadProgram(
   };
   const verb = reload.restart === undefined ? 'reload' : 'restart';
   const command = reload.by === 'unit' ? [...SYSTEMCTL, verb, '--', reload.unit] : reload.command;
-  for (const each of [reload.restart?.drain, command]) {
-    if (each !== undefined) await run(ports, each, { environment, timeoutMs: reload.timeoutMs, signal });
+  const options = { environment, timeoutMs: reload.timeoutMs, signal };
+  try {
+    if (reload.restart?.drain !== undefined) await run(ports, 'drain_command', reload.restart.drain, options);
+  } catch (error) {
+    if (signal.aborted || skipsDrain?.(failureOf(error)) !== true) throw error;
   }
+  await run(ports, `${verb}_${reload.by}`, command, options);
 }
 
-async function run({ processes }: ReloadPorts, command: readonly string[], options: RunOptions): Promise<void> {
+/** Errors name the command by its configuration `key`, because its arguments may contain secrets. */
+async function run(
+  { processes }: ReloadPorts,
+  key: string,
+  command: readonly string[],
+  options: RunOptions,
+): Promise<void> {
   const outcome = await processes.run(command, options);
   if (outcome.kind === 'exited' && outcome.status === 0) return;
   if (outcome.kind === 'timed_out')
-    throw new RollcallError('token_file_reload_timeout', { timeoutMs: options.timeoutMs });
+    throw new RollcallError('token_file_reload_timeout', { timeoutMs: options.timeoutMs, cause: key });
   const cause =
     outcome.kind === 'exited'
       ? `status ${outcome.status}`
       : outcome.kind === 'not_started'
         ? outcome.cause
         : outcome.kind;
-  throw new RollcallError('token_file_reload_failed', { cause });
+  throw new RollcallError('token_file_reload_failed', { cause: `${key}: ${cause}` });
 }
 
 /** Reads only the first line, because some programs write more. The entire line must be a valid pid. */

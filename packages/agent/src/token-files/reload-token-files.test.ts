@@ -173,3 +173,18 @@ it('a program that cannot reload waits for its turn, is drained, and then restar
   expect(processes.ran).toEqual(['/bin/drain', '/usr/bin/systemctl --no-ask-password --no-pager restart -- web']);
   await running.stop();
 });
+
+it.each([
+  [failed, 'drain_command: status 1'],
+  [{ kind: 'timed_out' }, 'drain_command'],
+] as const)('a drain that ends with %o prevents a restart until the restart is urgent', async (outcome, cause) => {
+  processes.outcome = () => (processes.ran.at(-1) === '/bin/drain' ? outcome : succeeded);
+  const restart = { drain: ['/bin/drain'] };
+  const running = run([web({ reload: { by: 'command', command: ['/bin/web'], timeoutMs: 1_000, restart } })], [one]);
+  running.tokenFiles.mayRestart(['web'], ['other']);
+  await running.until('web', { state: 'unreloaded', cause });
+  expect(processes.ran).toEqual(['/bin/drain']);
+  running.tokenFiles.mayRestart(['web'], ['web']);
+  await running.until('web', { state: 'reloaded' });
+  expect(processes.ran).toEqual(['/bin/drain', '/bin/drain', '/bin/web']);
+});

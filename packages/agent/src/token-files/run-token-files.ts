@@ -2,11 +2,10 @@
  * Keeps the token files current without delaying the heartbeats. It runs at start, when an assignment or the configuration changes,
  * and once a minute to find changes by others. `plan-token-file.ts` decides what to do.
  */
-import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
-import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
+import type { TokenFileConfig } from '@rollcall/protocol';
 import { type FindIdentity, stampOf } from '../identities/svid.ts';
 import type { ReportsPort } from '../loop.ts';
 import { problemLine } from '../problem-line.ts';
@@ -19,13 +18,20 @@ import {
   uncheckedState,
   unrecordedState,
 } from './attempt-token-file.ts';
-import { permissionsFor } from './desired-token-file.ts';
 import type { TokenFileRecord } from './plan-token-file.ts';
 import type { Accounts, Processes, TokenFileStorage } from './ports.ts';
-import { type Failure, failureOf, reloadProgram } from './reload-program.ts';
-import { freshMemory, type Memory, needsTurn, nextWakeMs, PERMANENT, WAITING } from './token-file-memory.ts';
-import { loadRecords, recordsToKeep, saveRecords, withRecord } from './token-file-record.ts';
-import { withdrawUnconfigured } from './withdraw-token-file.ts';
+import { runReload } from './run-reload.ts';
+import {
+  cacheAccounts,
+  freshMemory,
+  type Memory,
+  needsTurn,
+  nextWakeMs,
+  PERMANENT,
+  WAITING,
+} from './token-file-memory.ts';
+import { loadRecords, saveRecords, withRecord } from './token-file-record.ts';
+import { emptyIfRevoked } from './withdraw-token-file.ts';
 
 export interface TokenFilePorts {
   readonly clock: Clock;
@@ -51,8 +57,8 @@ export interface TokenFiles {
   readonly confirm: () => void;
   /** Like `hold`, for certificates. */
   readonly holdIdentities: (find: FindIdentity) => void;
-  /** Token files whose programs this host may restart now. Others wait for their turn. */
-  readonly mayRestart: (names: readonly string[]) => void;
+  /** Token files whose programs this host may restart now. Others wait for their turn. `urgent`: even if the drain fails. */
+  readonly mayRestart: (names: readonly string[], urgent?: readonly string[]) => void;
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
   /** The state of every token file, in configuration order. The hub waits only for the files listed here. */
   readonly states: () => readonly TokenFileState[];
@@ -67,7 +73,7 @@ export function createTokenFiles(
   configured: readonly TokenFileConfig[],
   initial: HeldAssignments,
 ): TokenFiles {
-  const { clock, log, files, hubRoot } = ports;
+  const { clock, log, files } = ports;
   let held = initial;
   let findIdentity: FindIdentity = () => undefined;
   let memories: readonly Memory[] = configured.map(freshMemory);
@@ -76,9 +82,10 @@ export function createTokenFiles(
   let isDue = true;
   let isConfirmed = false;
   let turns: readonly string[] = [];
+  let urgent: readonly string[] = [];
   const running = new Set<Promise<void>>();
   const loaded = createWakeup();
-  const ids = new Map<string, number>();
+  const accounts = cacheAccounts(ports.accounts);
 
   const due = () => {
     isDue = true;
@@ -86,26 +93,20 @@ export function createTokenFiles(
   };
 
   const remember = async (record: TokenFileRecord, { isOptional = false } = {}): Promise<void> => {
-    const next = recordsToKeep(withRecord(records, record), memories);
+    const next = withRecord(records, record, memories);
     await saveRecords(files, ports.directory, next, ports.takeLock).catch((error: unknown) => {
       if (!isOptional) throw error;
     });
     records = next;
   };
 
-  const cached = (kind: string, find: (name: string) => Promise<number | undefined>) => async (name: string) => {
-    const id = ids.get(`${kind} ${name}`) ?? (await find(name));
-    if (id !== undefined) ids.set(`${kind} ${name}`, id);
-    return id;
-  };
-  const accounts: Accounts = {
-    userId: cached('user', ports.accounts.userId),
-    groupId: cached('group', ports.accounts.groupId),
-  };
   const { uid } = ports.processes.self;
-  const attemptPorts = { files, accounts, hubRoot, random: ports.random, uid, remember, usableTemplates: new Map() };
+  const filePorts = { ...ports, accounts, uid, remember, usableTemplates: new Map() };
 
-  const isWaiting = (config: TokenFileConfig) => needsTurn(config) && !turns.includes(config.name);
+  const isEmptied = ({ path }: TokenFileConfig) => records?.get(path)?.isEmptied === true;
+  // The hub grants no turn for an emptied file, and the program still has the revoked token.
+  const isWaiting = (config: TokenFileConfig) =>
+    needsTurn(config) && !turns.includes(config.name) && !isEmptied(config);
 
   async function pass(signal: AbortSignal): Promise<void> {
     try {
@@ -114,23 +115,35 @@ export function createTokenFiles(
       for (const memory of memories) note(memory, unrecordedState(memory.config, error));
       return;
     }
+    const assignments = held;
     for (const memory of memories) {
       if (signal.aborted) return;
       await handleReloadOutcome(memory);
       await attempt(memory);
       startReload(memory, signal);
     }
-    await withdrawUnconfigured({ ...attemptPorts, log }, records.values(), memories, held);
+    for (const record of records.values()) {
+      if (!memories.some(({ config }) => config.path === record.path)) await revoke(record, assignments);
+    }
+  }
+
+  async function revoke({ name, path }: Pick<TokenFileRecord, 'name' | 'path'>, assignments: HeldAssignments) {
+    const record = records?.get(path) ?? { name, path, templates: [], isReloadDue: false };
+    const emptied = await emptyIfRevoked(filePorts, record, assignments);
+    if (emptied !== undefined) await remember(emptied, { isOptional: true });
+    return emptied !== undefined;
   }
 
   async function attempt(memory: Memory): Promise<void> {
     const { config } = memory;
+    const assignments = held;
     const mayWrite = clock.monotonic() >= memory.retryAtMs;
     const identity = findIdentity(config.secret);
-    const at = { held: held.get(config.secret), identity, record: records?.get(config.name), mayWrite, isConfirmed };
-    const attempted = await attemptTokenFile(attemptPorts, config, at);
+    const at = { held: held.get(config.secret), identity, record: records?.get(config.path), mayWrite, isConfirmed };
+    const attempted = await attemptTokenFile(filePorts, config, at);
     if (attempted === 'later') return;
-    const status = typeof identity === 'object' ? { ...attempted.status, stamp: identity.digest } : attempted.status;
+    let status = typeof identity === 'object' ? { ...attempted.status, stamp: identity.digest } : attempted.status;
+    if (await revoke(config, assignments)) status = { ...status, state: 'unwritten', version: null, live: null };
     const hasFailed = status.problem !== undefined && !PERMANENT.has(status.problem);
     memory.failures = hasFailed ? memory.failures + 1 : 0;
     memory.retryAtMs = hasFailed ? clock.monotonic() + backoffMs(memory.failures - 1, ports.random) : 0;
@@ -138,19 +151,24 @@ export function createTokenFiles(
       log.info('a token file was written', { tokenFile: config.name, of: config.secret, version: status.version });
       memory.reload.retryAtMs = 0;
     }
-    if (!memory.isSwept) await sweepTokenFile(attemptPorts, config.path, records?.get(config.name));
+    if (!memory.isSwept) await sweepTokenFile(filePorts, config.path, records?.get(config.path));
     memory.isSwept = true;
     const problem = isWaiting(config) ? WAITING : memory.reload.problem;
-    note(memory, status.state === 'unreloaded' && problem !== undefined ? { ...status, ...problem } : status);
+    if (isEmptied(config)) status = { ...problem, ...status };
+    note(memory, status.state === 'unreloaded' ? { ...status, ...problem } : status);
   }
 
   /** Starts a reload that is due, in the background so that it does not delay other token files. */
   function startReload({ config, status, reload }: Memory, signal: AbortSignal): void {
-    const directory = directoryOf(records?.get(config.name));
-    if (status?.state !== 'unreloaded' || config.reload === undefined || isWaiting(config)) return;
-    if (reload.runningFor !== undefined || clock.monotonic() < reload.retryAtMs) return;
+    const record = records?.get(config.path);
+    const directory = directoryOf(record);
+    if (status?.state !== 'unreloaded' && !isEmptied(config)) return;
+    if (config.reload === undefined || isWaiting(config)) return;
+    // A reload may have ended during this pass. The next pass handles its outcome.
+    if (reload.runningFor !== undefined || reload.outcome !== undefined || clock.monotonic() < reload.retryAtMs) return;
     reload.runningFor = directory;
-    const reloading = runReload(config.reload, config, signal).then((failure) => {
+    const when = { signal, isUrgent: () => urgent.includes(config.name) || isEmptied(config) };
+    const reloading = runReload(filePorts, { ...config, reload: config.reload }, record, when).then((failure) => {
       delete reload.runningFor;
       running.delete(reloading);
       reload.outcome = { directory, failure };
@@ -159,35 +177,17 @@ export function createTokenFiles(
     running.add(reloading);
   }
 
-  async function runReload(
-    reload: NonNullable<TokenFileConfig['reload']>,
-    config: TokenFileConfig,
-    signal: AbortSignal,
-  ): Promise<Failure | undefined> {
-    try {
-      const { permissions } = await permissionsFor(attemptPorts, config, records?.get(config.name));
-      await reloadProgram(ports, { ...config, reload }, { ownerId: permissions.uid, signal });
-      if (isIdentity(config.secret)) await clock.sleep(limits.identityReloadSettleMs, signal);
-      return undefined;
-    } catch (error) {
-      return failureOf(error);
-    }
-  }
-
   /** A reload counts only for the content that was current when it started. */
   async function handleReloadOutcome({ config, reload }: Memory): Promise<void> {
     const { outcome } = reload;
     if (outcome === undefined) return;
     delete reload.outcome;
-    const failure = outcome.failure ?? (await recordReload(config.name, outcome.directory));
+    const failure = outcome.failure ?? (await recordReload(config.path, outcome.directory));
     if (failure === 'superseded') return;
     if (failure === undefined) {
       delete reload.problem;
       reload.failures = 0;
-      log.info('reloaded the program of a token file', {
-        tokenFile: config.name,
-        by: config.reload?.by,
-      });
+      log.info('reloaded the program of a token file', { tokenFile: config.name, by: config.reload?.by });
       return;
     }
     reload.problem = failure;
@@ -196,10 +196,10 @@ export function createTokenFiles(
   }
 
   /** If the record cannot be written, the program may be reloaded again after the agent restarts, which is harmless. */
-  async function recordReload(name: string, directory: string): Promise<'superseded' | undefined> {
-    const record = records?.get(name);
+  async function recordReload(path: string, directory: string): Promise<'superseded' | undefined> {
+    const record = records?.get(path);
     if (record === undefined || directoryOf(record) !== directory) return 'superseded';
-    await remember({ ...record, isReloadDue: false }, { isOptional: true });
+    await remember({ ...record, isReloadDue: false, isEmptied: false }, { isOptional: true });
     return undefined;
   }
 
@@ -237,21 +237,25 @@ export function createTokenFiles(
         due();
       }
     },
-    mayRestart: (next) => {
-      if (next.join() === turns.join()) return;
-      turns = next;
+    mayRestart: (next, nextUrgent = []) => {
+      if (next.join() === turns.join() && nextUrgent.join() === urgent.join()) return;
+      // The backoff of a failing drain must not delay a restart that has become urgent.
+      for (const { config, reload } of memories) {
+        if (nextUrgent.includes(config.name) && !urgent.includes(config.name)) reload.retryAtMs = 0;
+      }
+      [turns, urgent] = [next, nextUrgent];
       due();
     },
     configure: (next) => {
       for (const { config } of memories) {
-        if (!next.some(({ name, path }) => name === config.name && path === config.path)) {
+        if (!next.some(({ path }) => path === config.path)) {
           log.info('a token file is no longer configured; its files stay until their token is disabled', {
             tokenFile: config.name,
             path: config.path,
           });
         }
       }
-      ids.clear();
+      accounts.clear();
       memories = next.map((config) => {
         const same = memories.find((memory) => JSON.stringify(memory.config) === JSON.stringify(config));
         return same ?? freshMemory(config);

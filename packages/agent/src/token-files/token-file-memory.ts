@@ -3,6 +3,7 @@ import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { TokenFileState } from './attempt-token-file.ts';
+import type { Accounts } from './ports.ts';
 import type { Failure } from './reload-program.ts';
 
 export interface Memory {
@@ -38,6 +39,17 @@ export const WAITING: Failure = { problem: 'token_file_restart_waiting', cause: 
 
 export function freshMemory(config: TokenFileConfig): Memory {
   return { config, isSwept: false, failures: 0, retryAtMs: 0, reload: { failures: 0, retryAtMs: 0 } };
+}
+
+/** Remembers the ids of users and groups that exist. */
+export function cacheAccounts({ userId, groupId }: Accounts): Accounts & { readonly clear: () => void } {
+  const ids = new Map<string, number>();
+  const cached = (kind: string, find: Accounts['userId']) => async (name: string) => {
+    const id = ids.get(`${kind} ${name}`) ?? (await find(name));
+    if (id !== undefined) ids.set(`${kind} ${name}`, id);
+    return id;
+  };
+  return { userId: cached('user', userId), groupId: cached('group', groupId), clear: () => ids.clear() };
 }
 
 /** A verifier restarts on one host at a time. A sender restarts as soon as the hub has switched its host. */

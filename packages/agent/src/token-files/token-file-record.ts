@@ -22,8 +22,10 @@ import type { TokenFileRecord, WrittenTokenFile } from './plan-token-file.ts';
 const FORMAT = 1;
 const FILE = 'tokenFiles.json';
 const TEMPORARY = 'tokenFiles.tmp';
+/** How many paths the agent remembers in addition to the most that can be configured. */
+const FORMER_PATHS = 240;
 
-/** Returns the records by token file name. Throws `token_file_record_unusable` if the file exists but is unreadable. */
+/** Returns the records by path, oldest first. Throws `token_file_record_unusable` if the file exists but is unreadable. */
 export async function loadRecords(
   files: Pick<Files, 'read'>,
   directory: string,
@@ -32,35 +34,26 @@ export async function loadRecords(
     const json = parseJson(await files.read(`${directory}/${FILE}`, limits.stateFileMaxBytes));
     const value = readObject(json, 'tokenFiles');
     if (readInteger(readMember(value, 'format'), 'format') !== FORMAT) throw new Error('unsupported format');
-    const records = readArray(readMember(value, 'tokenFiles'), 'tokenFiles', limits.tokenFilesPerHost).map(parseRecord);
-    return new Map(records.map((record) => [record.name, record]));
+    const records = [
+      ...readArray(readMember(value, 'former') ?? [], 'former', FORMER_PATHS),
+      ...readArray(readMember(value, 'tokenFiles'), 'tokenFiles', limits.tokenFilesPerHost),
+    ].map(parseRecord);
+    return new Map(records.map((record) => [record.path, record]));
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return new Map();
     throw unusable(error);
   }
 }
 
-/** If the token file has moved, keeps the record of the old path under that path, which no token file has as its name. */
+/** Also keeps records of paths that are no longer configured, as many as fit, so that revoked tokens can be removed. */
 export function withRecord(
   records: ReadonlyMap<string, TokenFileRecord> | undefined,
   record: TokenFileRecord,
-): ReadonlyMap<string, TokenFileRecord> {
-  const next = new Map(records);
-  const old = next.get(record.name);
-  if (old !== undefined && old.path !== record.path) next.set(old.path, { ...old, name: old.path });
-  return next.set(record.name, record);
-}
-
-/** Also keeps records of token files that are no longer configured, as many as fit, so that they can be withdrawn. */
-export function recordsToKeep(
-  records: ReadonlyMap<string, TokenFileRecord>,
   configured: readonly { readonly config: TokenFileConfig }[],
 ): ReadonlyMap<string, TokenFileRecord> {
-  const has = (key: 'name' | 'path', record: TokenFileRecord) =>
-    configured.some(({ config }) => config[key] === record[key]);
-  const current = [...records].filter(([, record]) => has('name', record));
-  const former = [...records].filter(([, record]) => !has('name', record) && !has('path', record));
-  return new Map([...former, ...current].slice(-limits.tokenFilesPerHost));
+  const rank = (path: string) => Number(configured.some(({ config }) => config.path === path));
+  const all = [...new Map(records).set(record.path, record)].sort(([a], [b]) => rank(a) - rank(b));
+  return new Map(all.slice(-(FORMER_PATHS + limits.tokenFilesPerHost)));
 }
 
 export async function saveRecords(
@@ -69,7 +62,10 @@ export async function saveRecords(
   records: ReadonlyMap<string, TokenFileRecord>,
   takeLock?: () => Promise<void>,
 ): Promise<void> {
-  const json = { format: FORMAT, tokenFiles: [...records.values()].map(encodeRecord) };
+  const tokenFiles = [...records.values()].map(encodeRecord);
+  // Older agents refuse a longer `tokenFiles`, and ignore `former`.
+  const former = tokenFiles.splice(0, Math.max(0, tokenFiles.length - limits.tokenFilesPerHost));
+  const json = { format: FORMAT, tokenFiles, ...(former.length === 0 ? {} : { former }) };
   try {
     await takeLock?.();
     await writeNewFile(files, `${directory}/${TEMPORARY}`, utf8(`${canonicalJson(json)}\n`));
@@ -85,11 +81,20 @@ function unusable(error: unknown): RollcallError {
   return new RollcallError('token_file_record_unusable', { cause: systemCode(error) ?? 'damaged' }, { cause: error });
 }
 
-function encodeRecord({ name, path, written, writing, templates, isReloadDue }: TokenFileRecord): JsonObject {
+function encodeRecord({
+  name,
+  path,
+  written,
+  writing,
+  templates,
+  isReloadDue,
+  isEmptied,
+}: TokenFileRecord): JsonObject {
   return {
     name,
     path,
     isReloadDue,
+    ...(isEmptied === true ? { isEmptied } : {}),
     ...(templates.length === 0 ? {} : { templates }),
     ...(written === undefined ? {} : { written: { ...written } }),
     ...(writing === undefined ? {} : { writing }),
@@ -104,6 +109,7 @@ function parseRecord(json: JsonValue): TokenFileRecord {
     name: text(value, 'name'),
     path: text(value, 'path'),
     isReloadDue: readMember(value, 'isReloadDue') === true,
+    ...(readMember(value, 'isEmptied') === true ? { isEmptied: true } : {}),
     templates: readArray(templates, 'templates', limits.tokenFilePathCharacters).map((name) =>
       readText(name, 'templates', limits.tokenFilePathCharacters),
     ),

@@ -95,7 +95,9 @@ describe('an agent with a token file', () => {
     const tokenFiles = [{ ...web(), reload: { by: 'command', command: ['/bin/false'], timeoutMs: 5_000 } } as const];
     const stop = start({ tokenFiles });
     await deliver(tokenAssignment({ versions: [1, 2] }));
-    await poll(statusOfFiles).toMatchObject([{ current: true, state: 'unreloaded', cause: 'status 1' }]);
+    await poll(statusOfFiles).toMatchObject([
+      { current: true, state: 'unreloaded', cause: 'reload_command: status 1' },
+    ]);
     await stop();
 
     const stopOffline = start({ tokenFiles, hub: ['https://127.0.0.1:1'] });

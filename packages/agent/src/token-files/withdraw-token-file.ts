@@ -8,7 +8,7 @@ import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
 import { causeOf } from '../state/files-on-disk.ts';
 import { type DesiredPorts, permissionsFor } from './desired-token-file.ts';
 import { inspectTokenFile } from './live-token-file.ts';
-import { hasRevokedToken, parseWantedKey, type TokenFileRecord } from './plan-token-file.ts';
+import { hasRevokedToken, parseWantedKey, type TokenFileRecord, type WantedTokenFile } from './plan-token-file.ts';
 import { withdrawn } from './project-assignment.ts';
 import { newDirectoryName, parentOf } from './token-file-names.ts';
 import { assertSafeParent, clearLeftovers, makeDirectory, switchLink } from './write-token-file.ts';
@@ -33,46 +33,48 @@ export async function writeWithdrawal(
 }
 
 /**
- * A program may still read a token file that is no longer configured. So the file stays until it accepts a token that
- * the hub has revoked.
+ * Empties the files at a path if they hold a revoked token, whatever the configuration says about the path. Call this
+ * after any attempt to write the path, with the same assignments. Returns the new record if it has emptied the files.
  */
-export async function withdrawUnconfigured(
+export async function emptyIfRevoked(
   ports: Ports & { readonly log: Log },
-  records: Iterable<TokenFileRecord>,
-  configured: readonly { readonly config: TokenFileConfig }[],
+  record: TokenFileRecord,
   assignments: ReadonlyMap<string, Assignment>,
-): Promise<void> {
-  for (const record of records) {
-    const { path } = record;
-    if (configured.some(({ config }) => config.path === path)) continue;
+): Promise<TokenFileRecord | undefined> {
+  const { files, log } = ports;
+  const { path, written, templates } = record;
+  let emptied: TokenFileRecord | undefined;
+  try {
+    if (!hasRevokedToken(assignments, written, await inspectTokenFile(files, path))) return undefined;
+    await assertSafeParent(ports, path);
+    const directory = newDirectoryName(path, ports.hubRoot, ports.random);
+    const permissions = await lastPermissions(ports, record);
     try {
-      if (await withdrawIfRevoked(ports, record, assignments))
-        ports.log.warn('the agent emptied a former token file that had a revoked token; reload its program', { path });
-    } catch (error) {
-      ports.log.warn('the agent cannot check or empty a former token file; delete it', { path, cause: causeOf(error) });
+      await makeDirectory(files, `${parentOf(path)}/${directory}`, { projection: withdrawn, ...permissions });
+      await switchLink(files, path, { directory, isAbsent: false });
+      emptied = { ...record, ...(written && { written: { ...written, directory } }), isEmptied: true };
+      log.warn('the agent emptied a token file that had a revoked token; check its configuration and program', {
+        path,
+      });
+    } finally {
+      const found = await files.inspect(path);
+      await clearLeftovers(files, path, new Set(found.kind === 'link' ? [found.target] : []), templates);
     }
+  } catch (error) {
+    log.warn('the agent cannot check a token file for revoked tokens, or cannot empty it', {
+      path,
+      cause: causeOf(error),
+    });
   }
+  return emptied;
 }
 
-async function withdrawIfRevoked(
-  ports: Ports,
-  { path, written, templates }: TokenFileRecord,
-  assignments: ReadonlyMap<string, Assignment>,
-): Promise<boolean> {
-  if (written === undefined) return false;
-  const { secret, ...permissions } = parseWantedKey(written.wanted);
-  const held = assignments.get(secret);
-  const live = await inspectTokenFile(ports.files, path);
-  if (held === undefined || !hasRevokedToken(held, written, live)) return false;
-  await assertSafeParent(ports, path);
-  const directory = newDirectoryName(path, ports.hubRoot, ports.random);
-  const { files } = ports;
-  try {
-    await makeDirectory(files, `${parentOf(path)}/${directory}`, { projection: withdrawn, ...permissions });
-    await switchLink(files, path, { directory, isAbsent: false });
-  } finally {
-    const found = await files.inspect(path);
-    await clearLeftovers(files, path, new Set(found.kind === 'link' ? [found.target] : []), templates);
-  }
-  return true;
+/** The configured permissions may be the reason why the agent cannot write the file. */
+async function lastPermissions(
+  { files }: Ports,
+  { path, written }: TokenFileRecord,
+): Promise<Omit<WantedTokenFile, 'projection'>> {
+  if (written !== undefined) return parseWantedKey(written.wanted);
+  const found = await files.inspect(`${path}/send`);
+  return found.kind === 'file' ? { mode: found.mode & 0o660, uid: found.uid, gid: found.gid } : { mode: 0o600 };
 }

@@ -76,6 +76,7 @@ export async function receiveHeartbeat(
     scan,
     identities,
     restart,
+    urgent,
     upgrade,
     lease,
     bundle: body.bundle,
@@ -132,6 +133,7 @@ interface Instructions {
   readonly scan?: number | undefined;
   readonly identities?: readonly string[] | null;
   readonly restart?: readonly string[];
+  readonly urgent?: readonly string[];
   readonly upgrade?: UpgradeOffer | undefined;
 }
 
@@ -192,7 +194,18 @@ function respond(
   time: HubTime,
   pin: PinAnswer,
   due: readonly Envelope[],
-  { certify, sendInventory, scan, identities = [], restart = [], upgrade, lease, bundle, audit }: Instructions = {},
+  {
+    certify,
+    sendInventory,
+    scan,
+    identities = [],
+    restart = [],
+    urgent = [],
+    upgrade,
+    lease,
+    bundle,
+    audit,
+  }: Instructions = {},
 ): string {
   const now = toTime(time.nowMs);
   const unconfirmed = time.aheadMs === 0 ? '' : ',"timeUnconfirmed":true';
@@ -205,9 +218,10 @@ function respond(
   const asked = scan === undefined ? '' : `,"scan":${scan}`;
   const assigned = identities?.length === 0 ? '' : `,"identities":${JSON.stringify(identities)}`;
   const restarts = restart.length === 0 ? '' : `,"restart":${JSON.stringify(restart)}`;
+  const urgently = urgent.length === 0 ? '' : `,"urgentRestart":${JSON.stringify(urgent)}`;
   const granted =
     lease === undefined ? '' : `,"lease":{"fencingNumber":${lease.fencingNumber},"timeoutMs":${lease.timeoutMs}}`;
   const offer = upgrade === undefined ? '' : `,"upgrade":${JSON.stringify(upgrade)}`;
   const proof = audit === undefined ? '' : `,"audit":${audit}`;
-  return `{"time":"${now}"${unconfirmed},"nextHeartbeatMs":${heartbeatMs},"pin":${JSON.stringify(pin)},"deliveries":${deliveries},"statements":${statements}${certificate}${inventory}${asked}${assigned}${restarts}${offer}${granted}${proof}}`;
+  return `{"time":"${now}"${unconfirmed},"nextHeartbeatMs":${heartbeatMs},"pin":${JSON.stringify(pin)},"deliveries":${deliveries},"statements":${statements}${certificate}${inventory}${asked}${assigned}${restarts}${urgently}${offer}${granted}${proof}}`;
 }

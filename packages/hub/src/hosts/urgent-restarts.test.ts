@@ -17,11 +17,15 @@ let hostile: TestHost;
 const waiting = { state: 'unreloaded', problem: 'token_file_restart_waiting' } as const;
 const reloaded = { state: 'reloaded' } as const;
 
-/** Returns the token files whose programs the host may restart. */
-async function beat(host: TestHost, status: Pick<TokenFileReport, 'state' | 'problem'>) {
+function answerTo(host: TestHost, status: Pick<TokenFileReport, 'state' | 'problem'>) {
   const { revision = null } = host.tokens.get('fleet') ?? {};
   const tokenFiles = [{ name: 'api', secret: 'fleet', version: 1, revision, digest: null, ...status }];
-  return (await host.heartbeat(hub, { body: { tokenFiles }, tokens: [] })).restart ?? [];
+  return host.heartbeat(hub, { body: { tokenFiles }, tokens: [] });
+}
+
+/** Returns the token files whose programs the host may restart. */
+async function beat(...given: Parameters<typeof answerTo>) {
+  return (await answerTo(...given)).restart ?? [];
 }
 
 /** The hostile host takes the turn, and the honest host waits for it. */
@@ -42,6 +46,15 @@ beforeEach(async () => {
   await importToken(hub);
   for (const host of [honest, hostile, honest, hostile]) await beat(host, reloaded);
   await hub.wall.advance(limits.tokenFileReloadTimeoutMaxMs);
+});
+
+it('marks a restart as urgent from the deadline, also for the host that has the turn', async () => {
+  const failing = { state: 'unreloaded', problem: 'token_file_reload_failed' } as const;
+  await start('leak', hub.clock.now() + HOUR_MS);
+  expect(await answerTo(hostile, failing)).not.toHaveProperty('urgentRestart');
+  await pass(HOUR_MS);
+  for (let count = 0; count < 3; count += 1)
+    expect(await answerTo(hostile, failing)).toMatchObject({ restart: ['api'], urgentRestart: ['api'] });
 });
 
 it.each(['leak', 'planned'] as const)('restarts without a turn from the deadline of a %s rotation', async (reason) => {
