@@ -492,7 +492,7 @@ export const alertCases: readonly AlertCase[] = [
     alert: 'RollcallRotationLost',
     labels: { severity: 'page', secret: 'fleet' },
     at: '40m',
-    fires: { when: 'nobody repeats the rotation', series: { 'rollcall_rotation_lost{secret="fleet"}': '0x29 1x60' } },
+    fires: { when: 'the rotation is not repeated', series: { 'rollcall_rotation_lost{secret="fleet"}': '0x29 1x60' } },
     silent: { when: 'it is repeated at once', series: { 'rollcall_rotation_lost{secret="fleet"}': '0x29 1x2 0x20' } },
   },
   {

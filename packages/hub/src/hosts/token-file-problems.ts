@@ -18,7 +18,7 @@ export function hasTokenFileProblem({ reports }: HubMemory, { id, incarnation }:
   return reports.of(id, incarnation).tokenFiles.some(needsOperator);
 }
 
-/** Also lists a file that waits for the restart on another host. That is no problem of this host, so it sets no flag. */
+/** Also lists a file that waits for a restart on another host. Waiting is normal, so this host gets no flag. */
 export function listTokenFileProblems(hub: HubMemory, { id, incarnation }: HostEntry): TokenFileProblem[] {
   return hub.reports.of(id, incarnation).tokenFiles.flatMap((file) => {
     const holder = hub.restartTurns.waitsFor(id, file);
