@@ -377,7 +377,14 @@ function keepFiles(at: Fleet): void {
   const dir = join(at.files.database, '..');
   for (const name of readdirSync(dir)) {
     const path = join(dir, name);
-    if (statSync(path).isFile()) at.recorder.keep('file', name, readFileSync(path));
+    try {
+      if (statSync(path).isFile()) at.recorder.keep('file', name, readFileSync(path));
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'ENOENT') throw error;
+      // The running hub has renamed a temporary file. Start again, to read it under its new name.
+      keepFiles(at);
+      return;
+    }
   }
 }
 
