@@ -91,11 +91,17 @@ describe('batches for the master key', () => {
 describe('batches for shared tokens', () => {
   const proven = [registeredHost('a'), registeredHost('b')];
 
-  it('have the configured size, with fresh hosts first', () => {
+  it('have the configured size, and no offline host', () => {
     const participants = [...proven, waiting('c', { fresh: false }), waiting('d'), waiting('e')];
     expect(summary(plan(participants, { canary: 'a' }, 1))).toBe('canary a, switch d');
     expect(summary(plan(participants, { canary: 'a' }, 2))).toBe('canary a, switch d e');
-    expect(summary(plan(participants, { canary: 'a' }, 9))).toBe('canary a, switch d e c');
+    expect(summary(plan(participants, { canary: 'a' }, 9))).toBe('canary a, switch d e');
+  });
+
+  it('include an offline host only if it is excluded, because it then delays nobody', () => {
+    const participants = [...proven, waiting('c', { fresh: false })];
+    expect(summary(plan(participants, { canary: 'a' }, 1))).toBe('canary a, switch -');
+    expect(summary(plan(participants, { canary: 'a', excluded: ['c'] }, 1))).toBe('canary a, switch c');
   });
 
   it('wait until all hosts of the last batch use the new version, unless they are excluded', () => {

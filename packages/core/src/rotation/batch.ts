@@ -59,7 +59,9 @@ export function planBatch(rotation: Rotation, participants: readonly RegisteredH
   // The next batch starts when all callers of the last one have used the new version. An offline caller is a blocker.
   const isBatchRunning = participants.some((host) => host.switched && isAwaited(rotation, host));
   if (isBatchRunning) return wait;
-  return { ...wait, participants: waiting.slice(0, policy.batch).map((host) => host.id) };
+  // An offline caller would keep the batch running, and so delay callers that return before it.
+  const ready = waiting.filter((host) => host.fresh || !isAwaited(rotation, host));
+  return { ...wait, participants: ready.slice(0, policy.batch).map((host) => host.id) };
 }
 
 /** One fresh host with a pinned key switches first. If it goes offline, another one becomes the canary. */
