@@ -156,7 +156,7 @@ function judgeConnection({ url, failure }: ProbedHub, directory: string): Findin
 function judgeClock({ url, dateMs, localMs }: ProbedHub): Finding[] {
   const skewMs = dateMs === null ? 0 : localMs - dateMs;
   if (Math.abs(skewMs) <= limits.clockSkewMs) return [];
-  const text = `The clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} the hub at ${url}.`;
+  const text = `The clock is ${Math.round(Math.abs(skewMs) / 1_000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} the hub at ${url}. If this clock is right, correct the hub’s, then run \`rollcall hub accept-time\`.`;
   return [{ code: 'clock_skew', about: 'the clock of this machine', text, remedy: 'timedatectl set-ntp true' }];
 }
 

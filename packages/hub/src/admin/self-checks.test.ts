@@ -1,7 +1,8 @@
 import { limits } from '@rollcall/core/limits';
 import { expect, it } from 'vitest';
 import { transact } from '../database/transaction.ts';
-import { createTestHub } from '../hub.fixture.ts';
+import { createTestHub, operator } from '../hub.fixture.ts';
+import { acceptTime } from './accept-time.ts';
 import { createHubStatus } from './hub-status.ts';
 import { createTestChecks } from './self-checks.fixture.ts';
 import { createSelfChecks } from './self-checks.ts';
@@ -32,4 +33,19 @@ it('reports a database that hangs, without waiting for it', async () => {
   });
   await hub.wall.advance(limits.sharedReadMs);
   expect(await failed()).toEqual([]);
+});
+
+it.each([
+  [limits.unsynchronizedMs, []],
+  [limits.unsynchronizedMs + 1, [{ code: 'hub_time', isWarning: true, hint: expect.stringContaining('accept-time') }]],
+])('warns if a corrected jump leaves the time so far ahead that hosts are flagged: %s ms', async (jumpMs, failed) => {
+  const hub = await createTestHub();
+  const failing = async () => (await createTestChecks(hub)()).filter(({ ok }) => !ok);
+  const rightMs = hub.wall.now();
+  hub.wall.setWall(rightMs + jumpMs);
+  expect(await failing()).toEqual([]);
+  hub.wall.setWall(rightMs);
+  expect(await failing()).toMatchObject(failed);
+  await acceptTime(hub, operator);
+  expect(await failing()).toEqual([]);
 });

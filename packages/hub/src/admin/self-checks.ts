@@ -224,12 +224,15 @@ function checkConnections({ registry, connections }: HubMemory & HubPorts): HubC
 /** Only a warning: the hub must stay in service so that hosts can confirm the wall clock. */
 function checkTime({ clock }: HubData): HubCheck {
   const { nowMs, aheadMs } = clock.read();
-  const [wall, own] = [nowMs + aheadMs, nowMs].map((ms) => new Date(ms).toISOString());
+  const offsetMs = aheadMs === 0 ? clock.wallTime().nowMs - nowMs : aheadMs;
+  const [wall, own] = [nowMs + offsetMs, nowMs].map((ms) => new Date(ms).toISOString());
   const hint =
     aheadMs > 0
       ? `The wall clock says ${wall}, but by elapsed time it is ${own}. Deadlines follow elapsed time until the wall clock is confirmed. After a leak, the old version gets 503 once the wall clock is past its deadline. If the wall clock is right, run \`rollcall hub accept-time\`, or wait for ${limits.confirmingHosts} hosts with matching clocks to confirm it. If it is wrong, correct it.`
       : `The wall clock says ${wall}, which is behind the hub’s time ${own}. Correct the wall clock. If it is right, run \`rollcall hub accept-time\`.`;
-  return { code: 'hub_time', ok: aheadMs === 0, hint, isWarning: true };
+  // Hub time follows a small jump forward, but not its correction. Hosts with correct clocks are then flagged.
+  const isLeftAhead = -offsetMs > limits.unsynchronizedMs;
+  return { code: 'hub_time', ok: aheadMs === 0 && !isLeftAhead, hint, isWarning: true };
 }
 
 async function checkSecrets(hub: HubMemory, isSilent: boolean): Promise<HubCheck> {
