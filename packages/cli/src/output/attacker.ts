@@ -11,7 +11,7 @@ const APPLICATION_KEYS = 'compute any other derived keys that your own programs 
 /** Each completes "an attacker can", "cannot" or "may". */
 const sentences: Readonly<Record<LeakAct, string>> = {
   command: 'send commands to hosts that do not have version {new} yet',
-  heartbeat: 'send heartbeats as any active host',
+  heartbeat: 'send heartbeats, and pass the check call of services, as any active host',
   session: APPLICATION_KEYS,
   terminal: APPLICATION_KEYS,
   invite: APPLICATION_KEYS,
