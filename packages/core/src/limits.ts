@@ -110,7 +110,7 @@ export const limits = {
   scanMs: 600_000, // 10 min
   /** The pause after a long search, even if the hub requests another one. */
   scanPauseMs: 10_000,
-  /** While the old version is observed, every host is searched again after this time. */
+  /** While the old version is observed, every host that has the token is searched again after this time. */
   scanAgainMs: 21_600_000, // 6 h
   /** Larger files are skipped and counted. */
   scanFileBytes: 67_108_864, // 64 MiB

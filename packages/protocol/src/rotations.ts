@@ -126,6 +126,8 @@ export const rotationStatus = Type.Object({
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
   unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
+  /** Shared tokens in observe only: active hosts that are not searched for copies because they do not have the token. */
+  unassignedHosts: Type.Optional(count(1)),
   /** Authority only: long-silent hosts that the rotation does not wait for. */
   asleep: Type.Optional(Type.Array(hostId())),
   /** Hosts that the deadline has locked out. */

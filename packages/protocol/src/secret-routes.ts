@@ -47,7 +47,7 @@ export const secretRoutes = {
     'operator',
     '/v1/secrets/:name/scan',
     'operator',
-    'Search all hosts for copies of a shared token',
+    'Search the hosts that have a shared token for copies of it',
     nothing,
     scanAnswer,
   ),

@@ -174,6 +174,8 @@ export const scanAnswer = Type.Object({
       isComplete: Type.Boolean(),
     }),
   ),
+  /** Active hosts that cannot search because the token is not assigned to them. Absent if there are none. */
+  unassignedHosts: Type.Optional(count(1)),
 });
 export type ScanAnswer = Static<typeof scanAnswer>;
 

@@ -215,6 +215,15 @@ describe('rollcall rotation advance before disable', () => {
     expect(isDone(await advance(free, ['--from', 'observe'], ['y']))).toBe(true);
   });
 
+  it('mentions hosts that were not searched, but does not ask because of them', async () => {
+    const showRotation = { ...free, callersBehind: [], unassignedHosts: 1 };
+    const advanced = await advance(showRotation);
+    expect(isDone(advanced)).toBe(true);
+    expect(advanced.stderr).toContain('Not searched: 1 active host');
+    const { stdout } = await transcript(['rotation', 'status', 'fleet'], { answers: { showRotation } });
+    expect(stdout).toMatch(/Not searched: 1 active host.*has no blockers/s);
+  });
+
   it('does not advance without a terminal or --yes', async () => {
     const refused = await advance(free);
     expect([refused.exit, isDone(refused)]).toEqual([2, false]);

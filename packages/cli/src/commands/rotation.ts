@@ -4,6 +4,7 @@ import { parseExcluded } from '@rollcall/core/keys';
 import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { routes } from '@rollcall/protocol';
 import { formatRotation, formatRotations, formatSources, phaseOrder } from '../output/rotation.ts';
+import { formatUnassigned } from '../output/scan.ts';
 import { durationOption } from '../time-option.ts';
 import { type Context, defineVerb, type Noun, yesOption } from '../verb.ts';
 import { hasReached, watchRotation } from '../watch-rotation.ts';
@@ -102,10 +103,12 @@ const advance = defineVerb<AdvanceOptions>({
 
 /** Asks before the old version is disabled if some callers were never seen with the new one. */
 async function confirmDisable(context: Context, id: string, options: AdvanceOptions): Promise<void> {
-  const { rotation, blockers, callersBehind } = await withRotationHints(id, () => readRotation(context, id));
-  if (isRehearsal(rotation) || rotation.phase !== 'observe' || blockers.length > 0 || callersBehind.length === 0)
-    return;
+  const status = await withRotationHints(id, () => readRotation(context, id));
+  const { rotation, blockers, callersBehind } = status;
+  if (isRehearsal(rotation) || rotation.phase !== 'observe' || blockers.length > 0) return;
   const { secret, from } = rotation;
+  for (const line of formatUnassigned(secret, status.unassignedHosts, context.view).slice(1)) context.progress(line);
+  if (callersBehind.length === 0) return;
   context.progress(`These callers last sent version ${from} of ${secret} and will be rejected:`);
   for (const line of formatSources(callersBehind, context.view)) context.progress(`  ${line}`);
   await context.confirm(`Disable version ${from} of ${secret}?`, options);

@@ -30,7 +30,7 @@ export const adopt = defineVerb<{ readonly file: string; readonly yes?: boolean 
       );
       if (unconfirmed.length > 0) context.progress(`  not confirmed by: ${formatNames(unconfirmed)}`);
     }
-    await context.confirm(`Make version ${body.send} of ${secret} current on all hosts?`, options);
+    await context.confirm(`Make version ${body.send} of ${secret} current on all hosts that have it?`, options);
     const answer = await ask(false);
     const enabled = answer.versions.filter(({ state }) => state === 'enabled');
     return {

@@ -73,6 +73,14 @@ describe('rollcall secret scan', () => {
     expect(JSON.stringify(run.json)).toContain(code);
   });
 
+  it('says how many hosts were not searched because they do not have the token, and exits 0', async () => {
+    const { exit, stdout } = await scan({ ...answer([{}]), unassignedHosts: 2 });
+    expect(exit).toBe(0);
+    expect(stdout).toContain('Not searched: 2 active hosts to which fleet is not assigned.');
+    expect(stdout).toContain('rollcall secret assign fleet HOST');
+    expect((await scan(answer([{}]))).stdout).not.toContain('Not searched');
+  });
+
   it('does not count a host as searched if its search timed out', async () => {
     expect((await scan(answer([{}, {}]))).stdout).toContain('on 2 searched hosts.');
     const { stdout } = await scan(answer([{}, { isComplete: false }]));

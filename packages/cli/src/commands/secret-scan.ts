@@ -13,7 +13,8 @@ import { type Context, defineVerb, type Result } from '../verb.ts';
 export const scan = defineVerb<{ readonly repo?: string }>({
   usage: 'scan <secret>',
   summary: 'Find copies of a shared token',
-  details: 'Searches all hosts, or a local repository. Exits 3 if it finds copies or the search is incomplete.',
+  details:
+    'Searches the hosts to which the token is assigned, or a local repository. Exits 3 if it finds copies or the search is incomplete.',
   examples: ['rollcall secret scan fleet-token', 'rollcall secret scan fleet-token --repo ./infrastructure'],
   options: [{ flags: '--repo <dir>', description: 'search this local directory instead of the hosts' }],
   run: (context, [text], { repo }) => {

@@ -18,6 +18,7 @@ import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatProblems } from './problems.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatReverted } from './reverted.ts';
+import { formatUnassigned } from './scan.ts';
 import { type Cell, formatTable } from './table.ts';
 import { formatUnconfirmed } from './unconfirmed.ts';
 
@@ -58,6 +59,7 @@ export function formatRotation(status: RotationStatus, view: View): string[] {
     style.bold(`${titleOf(rotation)}: ${resultOf(status)}`),
     ...formatFields(fields, view),
     ...formatHostsAhead(rotation.secret, status, view),
+    ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...formatBlocked(status, view),
     ...formatUnconfirmed(status.unconfirmed, view),
     ...formatReverted(status.reverted, view),

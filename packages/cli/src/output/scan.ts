@@ -58,7 +58,16 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
         ]),
     ...formatSkipped(answer, view),
     ...notesOn(hosts).flatMap((note) => ['', ...indented(note, view, 0)]),
+    ...formatUnassigned(secret, answer.unassignedHosts, view),
   ];
+}
+
+/** An agent can search only for a token that it has. */
+export function formatUnassigned(secret: string, hosts: number | undefined, view: View): string[] {
+  if (hosts === undefined) return [];
+  const name = printable(secret);
+  const note = `Not searched: ${countOf(hosts, 'active host')} to which ${name} is not assigned. If such a host may have a copy, check it yourself, or give it the token and scan again:`;
+  return ['', ...indented(note, view, 0), `  rollcall secret assign ${name} HOST`];
 }
 
 function placeOf({ place, pid, ports = [] }: Copy): string {

@@ -10,7 +10,7 @@ import { oldOf, type Step, titleOf } from './describe-rotation.ts';
 import { callersAt, fewBlockers } from './group-blockers.ts';
 
 export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
-  const { rotation, progress, callersBehind } = status;
+  const { rotation, progress, callersBehind, unassignedHosts } = status;
   const phase = next.name.toLowerCase();
   const isDisable = next.phase === 'disable';
   return {
@@ -25,6 +25,11 @@ export function advance(status: RotationStatus, next: Step): Action<'advanceRota
         {isDisable && callersBehind.length > 0 && (
           <Notice tone="bad" title={`These callers last sent ${oldOf(rotation)}, and will be rejected:`}>
             <CallerList callers={callersBehind} />
+          </Notice>
+        )}
+        {isDisable && unassignedHosts !== undefined && (
+          <Notice tone="warn" title={`Not searched: ${counted(unassignedHosts, 'active host')} without this token`}>
+            If such a host may have a copy, check it yourself, or assign the token to it first.
           </Notice>
         )}
         {isDisable && rotation.excluded.length > 0 && (

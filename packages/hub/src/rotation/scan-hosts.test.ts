@@ -50,6 +50,17 @@ async function reachObserve(): Promise<void> {
 }
 
 describe('a rotation', () => {
+  it('counts hosts without the token in the observe phase, and does not wait for them', async () => {
+    await createSecret(hub, { name: 'other', usedBy: ['b'] }, operator);
+    await heartbeats(2);
+    await rotateSecret(hub, { secret: 'other', auto: 'to_disable' });
+    expect(await showRotation(hub, 'other')).not.toHaveProperty('unassignedHosts');
+    await heartbeats(8);
+    const status = await showRotation(hub, 'other');
+    expect(status).toMatchObject({ rotation: { phase: 'observe' }, unassignedHosts: 1 });
+    expect(status.blockers.map(({ who }) => who)).not.toContain('a');
+  });
+
   it('scans all hosts automatically in the observe phase, and waits for their results', async () => {
     const [a, b] = hosts as [TestHost, TestHost];
     await reachObserve();
@@ -152,6 +163,12 @@ describe('a scan', () => {
     const [a, b] = hosts as [TestHost, TestHost];
     expect((await a.heartbeat(hub)).scan).toBeUndefined();
     expect((await b.heartbeat(hub)).scan).toBeGreaterThan(0);
+  });
+
+  it('counts the active hosts that cannot search because they do not have the token', async () => {
+    await createSecret(hub, { name: 'other', usedBy: ['b', 'caller:cron'] }, operator);
+    expect(await scanHosts(hub, 'other', operator)).toMatchObject({ hosts: [{ host: 'b' }], unassignedHosts: 1 });
+    expect(await scanHosts(hub, 'fleet', operator)).not.toHaveProperty('unassignedHosts');
   });
 
   it('is rejected for the master key or an unknown secret', async () => {

@@ -20,6 +20,7 @@ import type { Db } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import { toTimeOrNull } from '../http/to-time.ts';
 import type { Hub, HubData, HubMemory } from '../hub.ts';
+import { inSlices } from '../registry/in-slices.ts';
 import type { HostEntry } from '../registry/registry.ts';
 import {
   addDismissed,
@@ -28,12 +29,13 @@ import {
   listDismissed,
   markDismissed,
 } from '../secrets/dismissed-copies.ts';
+import { ANY_HOST, listParticipants } from '../secrets/participants.ts';
 import { findRotation } from '../secrets/rotations.ts';
 import { listVersions } from '../secrets/secrets.ts';
 import { readSecret } from './create-secret.ts';
 import { observeParticipants } from './observe-participants.ts';
 
-/** Phases that end only after every host was searched. */
+/** Phases that end only after every host that has the token was searched. */
 const searchedPhases: ReadonlySet<Phase> = new Set(['observe', 'reverting']);
 
 export function askForScans({ scans, clock }: HubData & HubMemory, rotation: Rotation): void {
@@ -72,7 +74,20 @@ export async function showScan(hub: Hub, secret: string): Promise<ScanAnswer> {
       const entry = hub.registry.get(id);
       return entry === undefined ? [] : [describeHost(hub, entry, fresh, secret, dismissed)];
     }),
+    ...(await showUnassigned(hub, secret)),
   };
+}
+
+/** Counts the active hosts that cannot search for the token because they do not have it. Absent if there are none. */
+export async function showUnassigned(hub: Hub, secret: string): Promise<{ unassignedHosts?: number }> {
+  if (!hub.secrets.tokens().includes(secret)) return {};
+  const participants = new Set(await listParticipants(hub.db, hub.vault, secret));
+  if (participants.has(ANY_HOST)) return {};
+  let unassignedHosts = 0;
+  await inSlices(hub.clock, hub.registry.entries(), ({ id, status }) => {
+    if (status === 'active' && !participants.has(id)) unassignedHosts += 1;
+  });
+  return unassignedHosts === 0 ? {} : { unassignedHosts };
 }
 
 function describeHost(

@@ -10,6 +10,7 @@ import { MASTER } from '../secrets/secrets.ts';
 import { hostsDeadlineWouldCutOff } from './cut-off.ts';
 import { showHostsAhead } from './hosts-ahead.ts';
 import { kindOf } from './kind-of.ts';
+import { showUnassigned } from './scan-hosts.ts';
 import { showReverted } from './show-reverted.ts';
 import { markLeaked } from './show-secret.ts';
 import { showUnconfirmed } from './unconfirmed-hosts.ts';
@@ -30,6 +31,7 @@ export async function showRotation(hub: Hub, id: string, perKind = Number.POSITI
     ...(await showUnconfirmed(hub, rotation.secret)),
     ...(await showReverted(hub, hub.db, rotation.secret)),
     ...(await showHostsAhead(hub, rotation.secret)),
+    ...(view.rotation.phase === 'observe' && (await showUnassigned(hub, rotation.secret))),
     verifyUntil: toTimeOrNull(kind.deadline(view)),
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     cutOff: await readCutOff(hub, hub.db, view.rotation),
