@@ -31,6 +31,16 @@ describe('counters', () => {
     ]);
   });
 
+  it('subtract a report once, however often it is confirmed', () => {
+    const counters = held(four, three);
+    counters.note([three], cron, 5);
+    const reports = counters.reports();
+    counters.reported(reports);
+    counters.reported(reports);
+    counters.note([three], cron, 2);
+    expect(counters.reports()[0]?.samples).toMatchObject([{ count: 2 }]);
+  });
+
   it('stay safe integers regardless of what a service reports', () => {
     const counters = held(four, three);
     const countOf = () => counters.reports()[0]?.uses[1]?.count as number;

@@ -116,6 +116,8 @@ export function createTokenCounters(
           caller.count -= sample.count ?? 1;
           caller.isUnreported = caller.count > 0;
           caller.reportedAtMs = Date.parse(sample.at);
+          // A sample can be part of several reports, but must be subtracted only once.
+          delete caller.sample;
         }
       }
     },
@@ -170,7 +172,7 @@ interface RememberedCaller extends Omit<SeenCaller, 'atMs'> {
   isUnreported: boolean;
   /** Time of the last reported use, or 0. */
   reportedAtMs: number;
-  /** The most recently reported sample. */
+  /** The latest sample, until the hub has received it. */
   sample?: Sample;
 }
 

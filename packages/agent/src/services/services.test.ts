@@ -21,6 +21,7 @@ let clock: FakeClock;
 let logged: string;
 let stored: JsonObject | undefined;
 let isFull: boolean;
+let whileStoring: (() => void) | undefined;
 let isPortTaken = false;
 let isDirectoryUnsafe = false;
 let requests: ServiceRequests;
@@ -76,6 +77,7 @@ function start(service: Partial<ServiceConfig> = {}): void {
     verifyHost: async () => false,
     store: async (next: JsonObject) => {
       if (isFull) throw Object.assign(new Error('full'), { code: 'ENOSPC' });
+      whileStoring?.();
       stored = structuredClone(next);
     },
   };
@@ -343,4 +345,29 @@ it('counts a caller that poses as a probe, but not its own probes from before a 
   expect(countsOf(report)).toEqual(['1: 2', '2: 0']);
   const named = report.usage?.samples.map(({ userAgent }) => userAgent);
   expect(named).toEqual(['rollcall-probe/x', 'rollcall-probe/unverified']);
+});
+
+it('a caller is reported once if the hub accepts a heartbeat while the counts are being stored', async () => {
+  start();
+  await clock.advance(limits.serviceReloadMs);
+  await heartbeat();
+  for (let time = 0; time < 3; time += 1) use(1, 'nightly-report/1');
+  await clock.advance(2 * limits.accessLogCheckMs);
+  const inFlight = services.reports.take();
+  expect(inFlight.services?.[0]?.usage?.samples).toMatchObject([{ count: 3 }]);
+  // A new assignment makes a store due.
+  services.hold(holding([tokenRevision(3, [1, 2], 2)]));
+  use(2, 'web/3');
+  whileStoring = () => {
+    whileStoring = undefined;
+    services.reports.taken(inFlight);
+  };
+  await clock.advance(limits.accessLogCheckMs);
+  expect(whileStoring).toBeUndefined();
+  const next = services.reports.take();
+  services.reports.taken(next);
+  expect(next.services?.[0]?.usage?.samples).toMatchObject([{ userAgent: 'web/3' }]);
+  use(1, 'nightly-report/1');
+  use(1, 'nightly-report/1');
+  expect((await heartbeat()).usage?.samples).toMatchObject([{ userAgent: 'nightly-report/1', count: 2 }]);
 });

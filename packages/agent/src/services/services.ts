@@ -47,6 +47,8 @@ export function createServices(
   let wanted = servicesOf(configured);
   /** The counts that are on disk. */
   let stored = new Map<Service, TokenReport>();
+  /** Samples that the hub has received. A report that was built before that still lists them. */
+  const delivered = new WeakSet<TokenReport['samples'][number]>();
   let storedText: string | undefined;
   let isStoreDue = true;
   let storeProblem: string | undefined;
@@ -106,6 +108,14 @@ export function createServices(
     storedText = text;
     isStoreDue = false;
     stored = usage;
+    dropDelivered();
+  };
+
+  const dropDelivered = (): void => {
+    for (const [service, usage] of stored) {
+      const samples = usage.samples.filter((sample) => !delivered.has(sample));
+      if (samples.length < usage.samples.length) stored.set(service, { ...usage, samples });
+    }
   };
 
   const pass = async (): Promise<void> => {
@@ -136,11 +146,12 @@ export function createServices(
       },
       taken({ services: reports = [] }) {
         isStoreDue = true;
-        for (const [service, usage] of stored) {
-          if (!reports.some((report) => report.usage === usage)) continue;
-          service.reported(usage);
-          stored.set(service, { ...usage, samples: [] });
+        for (const { name, usage } of reports) {
+          if (usage === null) continue;
+          services.find(({ config }) => config.name === name)?.reported(usage);
+          for (const sample of usage.samples) delivered.add(sample);
         }
+        dropDelivered();
       },
       news: news.wait,
     },
