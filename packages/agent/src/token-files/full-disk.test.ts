@@ -68,6 +68,21 @@ describe.skipIf(!canMount)('a full disk', () => {
     await tokenFiles.until('web', { state: 'reloaded', version: 2 });
   });
 
+  it('under a token file does not keep a revoked token in the file', async () => {
+    expect(mount(place.directory)).toBe(true);
+    const tokenFiles = runTokenFiles(place, [tokenFileConfig(place.path)], [one]);
+    running = tokenFiles;
+    await tokenFiles.until('web', { state: 'reloaded', version: 1 });
+    fill(place.directory);
+    tokenFiles.tokenFiles.hold(holding(tokenAssignment({ versions: [2], revision: 3 })));
+    await tokenFiles.until('web', { version: null, problem: 'token_file_disk_full' });
+    expect(contentAt(place.path)).toMatchObject({ 'tokens.json': expect.stringContaining('"withdrawn":true') });
+    expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
+    empty(place.directory);
+    await tokenFiles.nextMinute();
+    await tokenFiles.until('web', { state: 'reloaded', version: 2 });
+  });
+
   it('under the state directory keeps the old content, and the agent recovers', async () => {
     expect(mount(place.state)).toBe(true);
     mkdirSync(join(place.state, 'x'));

@@ -5,13 +5,13 @@
 import type { Log, Random } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
-import { causeOf } from '../state/files-on-disk.ts';
+import { causeOf, isDiskFull, systemCode } from '../state/files-on-disk.ts';
 import { type DesiredPorts, permissionsFor } from './desired-token-file.ts';
 import { inspectTokenFile } from './live-token-file.ts';
 import { hasRevokedToken, parseWantedKey, type TokenFileRecord, type WantedTokenFile } from './plan-token-file.ts';
 import { withdrawn } from './project-assignment.ts';
 import { newDirectoryName, parentOf } from './token-file-names.ts';
-import { assertSafeParent, clearLeftovers, makeDirectory, switchLink } from './write-token-file.ts';
+import { assertSafeParent, clearLeftovers, makeDirectory, removeTokenFile, switchLink } from './write-token-file.ts';
 
 type Ports = DesiredPorts & { readonly random: Random; readonly hubRoot: Uint8Array };
 
@@ -49,9 +49,17 @@ export async function emptyIfRevoked(
     await assertSafeParent(ports, path);
     const directory = newDirectoryName(path, ports.hubRoot, ports.random);
     const permissions = await lastPermissions(ports, record);
-    try {
+    const empty = async (isAbsent: boolean) => {
       await makeDirectory(files, `${parentOf(path)}/${directory}`, { projection: withdrawn, ...permissions });
-      await switchLink(files, path, { directory, isAbsent: false });
+      await switchLink(files, path, { directory, isAbsent });
+    };
+    try {
+      await empty(false).catch(async (error: unknown) => {
+        if (!isDiskFull(systemCode(error) ?? '')) throw error;
+        // The removal needs no disk space, and frees enough for the empty files.
+        await removeTokenFile(files, path, true, templates);
+        await empty(true);
+      });
       emptied = { ...record, ...(written && { written: { ...written, directory } }), isEmptied: true };
       log.warn('the agent emptied a token file that had a revoked token; check its configuration and program', {
         path,
