@@ -102,6 +102,8 @@ export interface AgentState {
   };
   /** The hub has refused this host since it last accepted a heartbeat. */
   readonly isRefused?: true;
+  /** The hub has rejected the body of a heartbeat since it last accepted one, so heartbeats leave out the details. */
+  readonly omitsDetails?: true;
   /** Whether the last heartbeat was sent early, to prove that a delivery was applied. */
   readonly sentEarly: boolean;
   /** Heartbeat counts since startup, by result. */

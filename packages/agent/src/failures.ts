@@ -1,6 +1,6 @@
 /** Classifies failed requests and computes the retry delay. All failures use the same backoff. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import { parseJson, readMember, readObject } from '@rollcall/core/json';
+import { type JsonObject, parseJson, readMember, readObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { TransportAnswer } from '@rollcall/core/ports';
@@ -13,6 +13,18 @@ export function failureOf(route: AgentRoute, answer: TransportAnswer): ErrorCode
   const code = statedCode(answer) ?? byStatus[status] ?? (status >= 500 ? 'unavailable' : 'hub_answer_unusable');
   return status >= 500 && !aboutTheHub.has(code) ? 'hub_failed' : code;
 }
+
+export function isBodyRejected(answer: TransportAnswer | undefined): boolean {
+  return answer?.status === 400 || answer?.status === 413;
+}
+
+/** For the log: the status, and the path of the field that the hub rejected. Never the field's value. */
+export function describeAnswer(answer: TransportAnswer): string {
+  const at = readProblem(answer, (problem) => readMember(readObject(readMember(problem, 'details'), 'details'), 'at'));
+  return `status ${answer.status}${typeof at === 'string' && FIELD_PATH.test(at) ? ` at ${at}` : ''}`;
+}
+
+const FIELD_PATH = /^\/[\w./-]{0,200}$/;
 
 /** The delay after `failures` consecutive failures: at least a second, and honoring `Retry-After` up to the cap. */
 export function waitMs(failures: number, answer: TransportAnswer | undefined, now: Moment): number {
@@ -54,12 +66,16 @@ const byStatus: Readonly<Record<number, ErrorCode>> = {
 };
 
 /** Returns the code of a problem document (RFC 9457), if the code is known and matches the status. */
-function statedCode({ status, body }: TransportAnswer): ErrorCode | undefined {
+function statedCode(answer: TransportAnswer): ErrorCode | undefined {
+  const code = readProblem(answer, (problem) => readMember(problem, 'code'));
+  const isOurs = typeof code === 'string' && Object.hasOwn(errorTable, code);
+  return isOurs && errorTable[code as ErrorCode].status === answer.status ? (code as ErrorCode) : undefined;
+}
+
+function readProblem<T>({ body }: TransportAnswer, read: (problem: JsonObject) => T): T | undefined {
   if (body.length > limits.heartbeatBodyBytes) return undefined;
   try {
-    const code = readMember(readObject(parseJson(body), 'problem'), 'code');
-    const isOurs = typeof code === 'string' && Object.hasOwn(errorTable, code);
-    return isOurs && errorTable[code as ErrorCode].status === status ? (code as ErrorCode) : undefined;
+    return read(readObject(parseJson(body), 'problem'));
   } catch {
     return undefined; // probably a proxy's error page, so use the status
   }

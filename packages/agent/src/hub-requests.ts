@@ -58,7 +58,7 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     ...now.reports,
     ...reportTokenFiles(now.tokenFiles ?? [], key, assignmentsInUse(state)),
   };
-  const complete = withScan(body, state, now);
+  const complete = state.omitsDetails === true ? withoutDetails(body) : withScan(body, state, now);
   const { seq, sentAt, ...report } = complete;
   const auditSize = auditSizeToSend(state);
   return {
@@ -75,6 +75,15 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     certificate: clientCertificate(durable),
     judge: chainTrust(durable),
   };
+}
+
+/**
+ * Leaves out the parts whose absence the hub reads as unknown, so that an invalid one cannot cost the host its
+ * deliveries. The listener, token files and services stay, because a rotation waits only for those that are listed.
+ */
+function withoutDetails(body: HeartbeatBody): HeartbeatBody {
+  const { tokens: _tokens, inventory: _inventory, upgrade: _upgrade, services, ...rest } = body;
+  return { ...rest, ...(services && { services: services.map((service) => ({ ...service, usage: null })) }) };
 }
 
 /** Adds the scan report while the hub requests it, truncated to fit the size limit of a heartbeat. */

@@ -60,7 +60,7 @@ export async function runLoop(
     const effect = ticked.actions.at(-1) as Effect;
     event = await perform(ports, effect, signal);
     if (effect.type === 'post_heartbeat' && event.type === 'answered' && event.answer.status === 200) {
-      if (now.reports !== undefined) ports.reports?.taken(now.reports);
+      if (now.reports !== undefined && state.omitsDetails !== true) ports.reports?.taken(now.reports);
     }
   }
 }

@@ -11,7 +11,7 @@ import { applyStatements } from './apply-statements.ts';
 import { freshBearerMemory, noteAccepted, noteRefused } from './bearer.ts';
 import { acceptCertificate, isCertificateRoute, isReissuing, rememberAccepted, withClock } from './certificates.ts';
 import { measureClock } from './clock.ts';
-import { failureOf, waitMs } from './failures.ts';
+import { describeAnswer, failureOf, isBodyRejected, waitMs } from './failures.ts';
 import { withCurrentKey } from './host-keys.ts';
 import { hubAddress, knownHubs } from './hub-addresses.ts';
 import { parseHeartbeatAnswer, parseJoinAnswer, parseTrustBundle } from './hub-answers.ts';
@@ -31,7 +31,7 @@ export function onAnswer(state: AgentState, now: Moment, answer: TransportAnswer
   if (answer.status !== 200) {
     return onFailure(state, now, {
       code: failureOf(asking.route, answer),
-      cause: `status ${answer.status}`,
+      cause: describeAnswer(answer),
       hasAnswered: true,
       answer,
     });
@@ -78,6 +78,7 @@ export function onFailure(
     hubIndex: before.hubIndex + (failsOver ? 1 : 0),
     joiningRefused: before.joiningRefused || code === 'join_refused',
     ...(route === 'heartbeat' && refusals.has(code) ? { isRefused: true } : {}),
+    ...(route === 'heartbeat' && isBodyRejected(answer) ? { omitsDetails: true } : {}),
     bearer: code === 'unauthenticated' ? noteRefused(master, before.bearer, bearerVersion) : before.bearer,
     heartbeats:
       route === 'heartbeat' ? counted(before, unreachable.has(code) ? 'unreachable' : code) : before.heartbeats,
@@ -118,7 +119,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
   const witnessed = witnessAudit(before, statements.next, parsed.audit, now);
   const measured = measureClock(before, now, parsed.time);
   const master = durable.assignments.get('master');
-  const { isRefused: _isRefused, ...accepted } = succeeded(before);
+  const { isRefused: _isRefused, omitsDetails: _omitsDetails, ...accepted } = succeeded(before);
   const state = settleKeyProof({
     ...accepted,
     clock: measured.clock,

@@ -5,7 +5,7 @@ import type { Clock, Log, Transport } from '@rollcall/core/ports';
 import type { AgentState } from './agent-state.ts';
 import type { FakeHub } from './fake-hub.fixture.ts';
 import { seededRandom } from './fleet.fixture.ts';
-import { runLoop } from './loop.ts';
+import { type ReportsPort, runLoop } from './loop.ts';
 import { decideStart, type Given } from './start.ts';
 import { loadState } from './state/load.ts';
 import { createPersist } from './state/persist.ts';
@@ -28,6 +28,7 @@ export async function runMachine(options: {
   readonly untilMs: number;
   readonly seed: string;
   readonly prepare?: (files: PowerLossFiles) => void;
+  readonly reports?: ReportsPort;
   /** Intercepts the agent's requests to the hub. */
   readonly network?: (index: number, ask: () => ReturnType<FakeHub['handle']>) => ReturnType<FakeHub['handle']>;
 }): Promise<Run> {
@@ -64,7 +65,8 @@ export async function runMachine(options: {
   try {
     const loaded = await loadState({ files, directory: DIRECTORY, uid: UID });
     const persist = createPersist(files, DIRECTORY, loaded?.inForce);
-    await runLoop({ clock, random, transport, log, persist }, decideStart(loaded?.state, given, random), {
+    const ports = { clock, random, transport, log, persist, ...(options.reports && { reports: options.reports }) };
+    await runLoop(ports, decideStart(loaded?.state, given, random), {
       signal: stopping.signal,
       onState: (next) => {
         state = next;
