@@ -146,8 +146,8 @@ describe('rollcall rotation status', () => {
     const lockedOut = { ...done, cutOff: ['web-1', 'web-2'] };
     for (const verb of ['status', 'watch']) {
       const text = await shown(lockedOut, verb, 'master');
-      expect(text).toContain('master 3 → 4: done, 2 hosts locked out\n');
-      expect(text).toMatch(/locked out +web-1, web-2\n/);
+      expect(text).toContain('master 3 → 4: done, 2 hosts missed the deadline\n');
+      expect(text).toMatch(/missed deadline +web-1, web-2\n/);
       expect(text).toContain('agents recover when they return');
       expect(JSON.parse(await shown(lockedOut, verb, 'master', '--json'))).toMatchObject({
         cutOff: ['web-1', 'web-2'],
@@ -155,7 +155,7 @@ describe('rollcall rotation status', () => {
     }
     // Control: no host was locked out.
     expect(await shown(done, 'status', 'master')).toContain('master 3 → 4: done\n');
-    expect(await shown(done, 'status', 'master')).not.toContain('locked out');
+    expect(await shown(done, 'status', 'master')).not.toContain('missed');
   });
 
   it('shows a disabled token as no longer accepted, even before its deadline', async () => {

@@ -75,20 +75,20 @@ export function formatReturnWarning({ rotation }: Pick<RotationStatus, 'rotation
   return ['', ...wrap(warning, width).map(style.warn)];
 }
 
-/** A bare "done" would hide that the deadline locked out hosts, or that hosts may still accept an old version. */
+/** A bare "done" would hide that hosts missed the deadline, or that hosts may still accept an old version. */
 function resultOf({ rotation, cutOff, unconfirmed = [] }: RotationStatus): string {
   const open = isEnded(rotation.phase) ? new Set(unconfirmed.flatMap(({ hosts }) => hosts)).size : 0;
   const phase = `${printable(rotation.phase)}${open === 0 ? '' : `, ${countOf(open, 'host')} unconfirmed`}`;
-  return cutOff.length === 0 ? phase : `${phase}, ${countOf(cutOff.length, 'host')} locked out`;
+  return cutOff.length === 0 ? phase : `${phase}, ${countOf(cutOff.length, 'host')} missed the deadline`;
 }
 
-/** Lists the hosts that the deadline has locked out or will lock out. */
+/** Lists the hosts that the deadline will lock out, and those that missed it. The latter may have caught up since. */
 function formatCutOff({ rotation, cutOff, wouldCutOff }: RotationStatus, { style }: View): (readonly [string, Cell])[] {
   const named = (names: readonly string[]) => names.map(printable).join(', ');
   const isMaster = rotation.terms === undefined;
   return [
     ...(wouldCutOff.length === 0 ? [] : [['will lock out', { text: named(wouldCutOff), paint: style.warn }] as const]),
-    ...(cutOff.length === 0 ? [] : [['locked out', { text: named(cutOff), paint: style.bad }] as const]),
+    ...(cutOff.length === 0 ? [] : [['missed deadline', { text: named(cutOff), paint: style.bad }] as const]),
     ...(cutOff.length === 0 || !isMaster
       ? []
       : [['', 'agents recover when they return; `rollcall status` lists any that need approval'] as const]),

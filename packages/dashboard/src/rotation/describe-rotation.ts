@@ -66,7 +66,7 @@ export function nextStepOf(rotation: RotationRow): Step | undefined {
 }
 
 export function stateOf({ rotation, blockers, cutOff, unconfirmed }: RotationStatus): readonly [Tone, string] {
-  if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} locked out`];
+  if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} missed the deadline`];
   if (!isRunning(rotation) && unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
   if (!isRunning(rotation)) return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
   if (rotation.pausedBecause !== null) return ['warn', 'Paused'];
