@@ -37,7 +37,8 @@ describe('a problem', () => {
       '    `rollcall rotation exclude master HOST --reason TEXT`.',
       '  b',
       '    The hub is waiting for a heartbeat from this host. Last seen: never.',
-      '    Start its agent, or continue without the host:',
+      '    Check `rollcall hub status` first: the hub needs its database to record',
+      '    heartbeats. Then start the agent, or continue without the host:',
       '    `rollcall rotation exclude master HOST --reason TEXT`.',
     ]);
   });

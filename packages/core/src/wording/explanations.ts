@@ -31,7 +31,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   host_offline: [
     'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
-    'Start its agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
+    'Check `rollcall hub status` first: the hub needs its database to record heartbeats. Then start the agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
   ],
   certificate_not_presented: [
     'The host has used mTLS, but its heartbeats now have no certificate. The hub ignores their reports.',

@@ -49,3 +49,16 @@ it.each([
   await acceptTime(hub, operator);
   expect(await failing()).toEqual([]);
 });
+
+it('advises a restart for stopped jobs only while the database works', async () => {
+  const hub = await createTestHub();
+  const checks = createSelfChecks(hub, { areJobsAlive: () => false, certificate: { hasEnded: false, isLate: false } });
+  const jobs = async () => (await checks()).find(({ code }) => code === 'jobs');
+  await transact(hub.db, async () => {
+    const answer = jobs();
+    await hub.wall.advance(limits.databaseCheckMs);
+    expect(await answer).toMatchObject({ ok: false, hint: expect.not.stringContaining('restart') });
+  });
+  await hub.wall.advance(limits.sharedReadMs);
+  expect(await jobs()).toMatchObject({ ok: false, hint: expect.stringContaining('restart the hub') });
+});

@@ -76,7 +76,7 @@ export function createSelfChecks(
       {
         code: 'jobs',
         ok: observed.areJobsAlive(),
-        hint: 'The background jobs have stopped. Check the hub log, then restart the hub.',
+        hint: `The background jobs have stopped. ${database.ok ? 'Check the hub log, then restart the hub.' : 'They need the database, so fix that first.'}`,
       },
       checkTime(hub),
       {
