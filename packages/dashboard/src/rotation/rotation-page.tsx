@@ -94,7 +94,7 @@ function canRollBack({ terms, phase }: RotationRow): boolean {
 
 function LeftBehind({ status }: { readonly status: RotationStatus }) {
   const lists = [
-    ['bad', 'Locked out by the deadline', status.cutOff],
+    ['bad', 'Missed the deadline', status.cutOff],
     ...(status.unconfirmed ?? []).map(
       ({ version, hosts }) => ['bad', `These have not confirmed that they reject version ${version}`, hosts] as const,
     ),
