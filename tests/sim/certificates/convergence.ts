@@ -52,7 +52,7 @@ export async function converge(world: World, ledger: CertificateLedger): Promise
   );
 }
 
-/** Lets time pass while no process runs. It starts between two transactions, because no real one lasts for days. */
+/** Lets time pass while no process runs. It waits for the hub, because no real start or transaction lasts for days. */
 export async function skipTime(world: World, ms: number): Promise<void> {
   const { hub, agents, scheduler } = world;
   while (hub.isBusy) await step(world, scheduler.nowMs + POLL_MS);

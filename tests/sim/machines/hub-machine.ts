@@ -115,7 +115,8 @@ export class HubMachine {
   }
 
   get isBusy(): boolean {
-    return this.#open.size > 0 || this.sqlite.isTransaction;
+    const isStartingOrStopping = this.isUp && this.hub === undefined;
+    return isStartingOrStopping || this.#open.size > 0 || this.sqlite.isTransaction;
   }
 
   start(): void {
