@@ -180,6 +180,7 @@ export const withCertificates: MustOccur = {
       (flaw) => `a certificate was refused: ${flaw}`,
     ),
     'a host was accepted while host tokens were disabled',
+    'a bearer reported for a host that uses mTLS',
     'a host slept through a change of the root',
     'a host recovered',
     'a host key was rotated',

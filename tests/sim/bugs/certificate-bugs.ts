@@ -40,7 +40,7 @@ const bugs: readonly Bug[] = [
     file: 'core/dist/auth-methods/strongest-credential.js',
     from: 'used.certificate && !presented.certificate',
     to: 'used.certificate && !presented.certificate && !BUG()',
-    breaks: 'trust before signing',
+    breaks: 'no trust from a bearer',
   },
   {
     name: 'drop-root-in-use',

@@ -14,6 +14,7 @@ import { converge, skipTime } from './convergence.ts';
 import { issuingChecks } from './issuing-checks.ts';
 import { CertificateLedger } from './ledger.ts';
 import { certificateActs } from './operator.ts';
+import { reportChecks } from './report-checks.ts';
 import { requestChecks } from './request-checks.ts';
 
 const MINUTE_MS = 60_000;
@@ -45,6 +46,7 @@ export function runCertificates(seed: string, initialHub: InitialHub): Promise<R
   };
   const world = new World(dice, knobs, initialHub);
   const ledger = checkCertificates(world);
+  world.checks = [...world.checks, reportChecks(ledger)];
   return runIn(world, seed, async () => {
     await begin(world);
     startCertificateActors(world, ledger);
