@@ -43,8 +43,7 @@ export async function createUpdates(deps: {
   const { db, clock, replicas, registry } = deps;
   const readers = new Map<string, (from: Db, hosts?: readonly string[]) => Promise<unknown>>();
   let asNewAtMs = clock.monotonic();
-  const last = await db.selectFrom('update_counter').select('version').executeTakeFirst();
-  let readUpTo = last?.version ?? 0;
+  let readUpTo = await readLastUpdate(db);
 
   // Rows may name hosts and replicas that have only just appeared.
   const prepare = async (tx: Tx) => {
@@ -103,7 +102,12 @@ export async function createUpdates(deps: {
       );
     },
     listen: (subject, readKeys) => void readers.set(subject, readKeys),
-    catchUp: () => readSnapshot(db, read),
+    async catchUp() {
+      const beganAtMs = clock.monotonic();
+      // One statement, where a transaction takes three.
+      if ((await readLastUpdate(db)) === readUpTo) asNewAtMs = beganAtMs;
+      else await readSnapshot(db, read);
+    },
     get asNewAtMs() {
       return asNewAtMs;
     },
@@ -116,5 +120,9 @@ async function nextVersion(tx: Tx): Promise<number> {
     .values({ id: 1, version: 1 })
     .onConflict((c) => c.column('id').doUpdateSet({ version: sql`update_counter.version + 1` }))
     .execute();
-  return (await tx.selectFrom('update_counter').select('version').executeTakeFirstOrThrow()).version;
+  return readLastUpdate(tx);
+}
+
+async function readLastUpdate(db: Db): Promise<number> {
+  return (await db.selectFrom('update_counter').select('version').executeTakeFirst())?.version ?? 0;
 }
