@@ -1,9 +1,10 @@
 import { setFlagsFromString } from 'node:v8';
 
-/**
- * Loading a large fleet convinces V8 that objects from some lines of code live long, and it then allocates them in the old
- * generation. Heartbeats run those lines too, and would leave 2 KB each for the expensive full collections.
- */
 export function tuneHeap(): void {
+  // Loading a large fleet convinces V8 that objects from some lines of code live long, and it then allocates them in the old
+  // generation. Heartbeats run those lines too, and would leave 2 KB each for the expensive full collections.
   setFlagsFromString('--no-allocation-site-pretenuring');
+  // About every 100 seconds, V8 shrinks the heap as if the process were idle. Heartbeats then make it grow again, which
+  // takes several full collections. `--no-memory-reducer` has no effect once the process runs.
+  setFlagsFromString('--memory-reducer-gc-count=0');
 }
