@@ -138,6 +138,56 @@ describe('each line is read once', () => {
   });
 });
 
+describe('lines that the agent reads between the copy and the truncation', () => {
+  const readPastCopy = async (copied: number, meanwhile?: () => Promise<void>) => {
+    write(copied);
+    await follower.read();
+    await meanwhile?.();
+    copyFileSync(log, `${log}.1`);
+    age(`${log}.1`, 10);
+    write(3);
+    await follower.read();
+    truncateSync(log);
+  };
+
+  it.each([
+    ['a short log', 1, undefined],
+    ['a long log', 100, undefined],
+    ['a log that the agent resumed after a restart', 100, restart],
+  ])('cause no gap in %s', async (_, copied, meanwhile) => {
+    for (let day = 0; day < 3; day += 1) {
+      await readPastCopy(copied, meanwhile);
+      write(2);
+      await follower.read();
+      expect([lines, gaps]).toEqual([all(), 0]);
+    }
+  });
+
+  it('do not hide a later copy', async () => {
+    await readPastCopy(100);
+    renameSync(`${log}.1`, `${log}.2`);
+    write(5);
+    copyTruncate('access.log.1');
+    age(`${log}.1`, 5);
+    write(2);
+    await follower.read();
+    expect([lines, gaps]).toEqual([all(), 0]);
+  });
+
+  it.each([
+    ['is gone', () => rmSync(`${log}.1`)],
+    ['is empty', () => truncateSync(`${log}.1`)],
+    ['is from another day', () => writeFileSync(`${log}.1`, 'line 0\n')],
+    ['differs after its start', () => appendFileSync(`${log}.1`, 'other\n'.repeat(50))],
+  ])('cause a gap if the copy %s', async (_, change) => {
+    await readPastCopy(100);
+    change();
+    write(2);
+    await follower.read();
+    expect(gaps).toBe(1);
+  });
+});
+
 it('skips lines written before the service was configured', async () => {
   await follower.close();
   write(5);

@@ -51,11 +51,14 @@ interface LogOptions {
 export function createLogFollower(files: LogFiles, { path, from, now, onLine, onGap }: LogOptions): LogFollower {
   let position = from;
   let file: LogFile | undefined;
+  /** The first bytes that were read from `file`. They identify a copy that ends before the position. */
+  let head: Uint8Array = new Uint8Array();
 
   const moveTo = async (next: LogFile, offset: number): Promise<void> => {
     if (file !== next) await file?.close();
     file = next;
     position = { file: next.id, offset, mark: markOf(await readBefore(next, offset)) };
+    head = await next.read(0, Math.min(offset, MARK_BYTES));
   };
 
   /** Closes every file that `act` opens except the current one. Node exits if it garbage-collects an open file handle. */
@@ -76,9 +79,13 @@ export function createLogFollower(files: LogFiles, { path, from, now, onLine, on
   const find = () =>
     search(async (open) => {
       const live = await open(path);
-      const all = [...(live === undefined ? [] : [live]), ...(await openAll(open, await files.rotated(path)))];
-      const found = position === undefined ? undefined : await findPosition(all, position);
-      if (found !== undefined && position !== undefined) return moveTo(found, position.offset);
+      const rotated = await openAll(open, await files.rotated(path));
+      if (position !== undefined) {
+        const found = await findPosition(live === undefined ? rotated : [live, ...rotated], position);
+        if (found !== undefined) return moveTo(found, position.offset);
+        const shorter = await findShorterCopy(rotated, position, head);
+        if (shorter !== undefined) return moveTo(shorter.copy, shorter.size);
+      }
       if (live === undefined) {
         // Once the log appears, read it from the beginning.
         position ??= NO_LOG_YET;
@@ -134,6 +141,7 @@ export function createLogFollower(files: LogFiles, { path, from, now, onLine, on
   const take = (at: LogPosition, before: Uint8Array, bytes: Uint8Array): void => {
     for (const line of Buffer.from(bytes).toString('utf8').split('\n')) if (line.trim() !== '') onLine(line);
     const mark = markOf(concatBytes(before, bytes).slice(-MARK_BYTES));
+    if (at.offset < MARK_BYTES) head = concatBytes(before, bytes).slice(0, MARK_BYTES);
     position = { ...at, offset: at.offset + bytes.length, mark };
   };
 
@@ -177,6 +185,20 @@ async function findPosition(
   const marked: LogFile[] = [];
   for (const one of files) if (markOf(await readBefore(one, offset)) === mark) marked.push(one);
   return marked.find(({ id }) => id === file) ?? (offset > 0 ? marked[0] : undefined);
+}
+
+/**
+ * With `copytruncate`, the agent can read lines that were written after the copy and before the truncation. The copy
+ * then starts like the log but ends before the position, so all of its lines have been read.
+ */
+async function findShorterCopy(files: readonly LogFile[], { offset }: LogPosition, head: Uint8Array) {
+  for (const copy of files) {
+    const { size } = await copy.inspect();
+    const start = head.subarray(0, size);
+    if (size >= offset || start.length === 0) continue;
+    if (markOf(await copy.read(0, start.length)) === markOf(start)) return { copy, size };
+  }
+  return undefined;
 }
 
 async function openAll(open: LogFiles['open'], paths: readonly string[]): Promise<readonly LogFile[]> {

@@ -173,7 +173,7 @@ export function createService(
           onGap: () => {
             session = newSession();
             log.warn(
-              'an access log was removed before the agent read it, so usage may be missing; use delaycompress in logrotate',
+              'the agent lost its place in an access log, so usage may be missing; keep the last rotated file uncompressed in the same directory (logrotate: delaycompress, noolddir)',
               {
                 service: name,
               },
