@@ -156,6 +156,9 @@ export async function startHub(
   let checkpoints: Checkpoints | undefined;
   // Set once the hub listens, because it also probes its own listener.
   let ask: AskVerifier | undefined;
+  const failWithDatabaseError = (error: unknown): never => {
+    throw asDatabaseError(error, options.database ?? paths.database);
+  };
   // The last write of liveness may fail, for example on a full disk. The database must be closed anyway.
   const end = async () => {
     try {
@@ -210,7 +213,7 @@ export async function startHub(
         try {
           await listeners.close();
         } finally {
-          await end();
+          await end().catch(failWithDatabaseError);
         }
         log.info('the hub has stopped');
       },
@@ -218,7 +221,7 @@ export async function startHub(
   } catch (error) {
     // Otherwise, the jobs and the open database would keep the process running.
     await end();
-    throw asDatabaseError(error, options.database ?? paths.database);
+    return failWithDatabaseError(error);
   }
 }
 

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createSelfChecks } from '../admin/self-checks.ts';
 import { backUpHub } from '../backup/main.ts';
 import { codeOf, createTestHub } from '../hub.fixture.ts';
-import { initHub } from '../main.ts';
+import { initHub, startHub } from '../main.ts';
 import { openSqlite } from './sqlite.ts';
 import { SqliteDatabase } from './sqlite-database.ts';
 
@@ -34,4 +34,16 @@ it.each([true, false])('reports a damaged page of the SQLite file: %s', async (i
   const certificate = { hasEnded: false, isLate: false };
   const [check] = await createSelfChecks(await createTestHub(), { areJobsAlive: () => true, certificate, isCorrupt })();
   expect(check).toMatchObject(isDamaged ? { code: 'database', ok: false, hint: advice } : { ok: true });
+});
+
+it.each([true, false])('reports a database that fails while the hub stops: %s', async (isDamaged) => {
+  const parent = mkdtempSync(join(tmpdir(), 'rollcall-corrupt-'));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const dir = join(parent, 'hub');
+  await initHub({ dir, listen: '127.0.0.1:0' });
+  const hub = await startHub({ dir });
+  const sqlite = new SqliteDatabase(join(dir, 'hub.db'));
+  if (isDamaged) sqlite.exec('alter table meta rename to away');
+  sqlite.close();
+  expect(await codeOf(hub.stop())).toBe(isDamaged ? 'database_unreadable' : 'done');
 });
