@@ -1,3 +1,4 @@
+import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { attackerBearer, joinNew, type TestHost } from '../host.fixture.ts';
@@ -125,6 +126,20 @@ describe('background jobs', () => {
     await pass(limits.jobRetryFirstMs);
     expect(state()).toMatchObject({ failuresInARow: 2, failures: failures + 2 });
     expect(state()?.durations.read().count).toBeGreaterThan(failures);
+  });
+
+  it.each([
+    ['a bug', new TypeError('hunter2\n    at hunter2'), true],
+    ['an unknown code', Object.assign(new Error('hunter2'), { code: 'ERR_OUT_OF_RANGE' }), true],
+    ['a known error', new RollcallError('store_unreadable'), false],
+    ['a database failure', Object.assign(new Error('hunter2'), { code: 'SQLITE_BUSY' }), false],
+  ])('log a stack only for unexpected errors, and never the message: %s', async (_, error, hasStack) => {
+    Object.assign(hub.auditCheckpoints, { refresh: () => Promise.reject(error) });
+    start();
+    await pass(0);
+    const line = hub.logged.find((one) => one.includes('a job failed'));
+    expect(line?.includes('run-jobs.test.ts')).toBe(hasStack);
+    expect(line).not.toContain('hunter2');
   });
 
   it('stay alive while a verifier hangs, which delays only the probe job', async () => {

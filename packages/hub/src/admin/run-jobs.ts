@@ -2,10 +2,12 @@
  * The background jobs of the hub. They write liveness and time, reload secrets and the registry, renew certificates,
  * advance rotations, and probe verifiers.
  */
+import { errorTable } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
 import type { ServerCertificate } from '../certificates/server-certificate.ts';
+import { findDatabaseFailure } from '../database/failures.ts';
 import { createHistogram, durationBounds, type Histogram } from '../http/histogram.ts';
 import type { Hub, HubPorts } from '../hub.ts';
 import { startDueRehearsals } from '../rotation/rehearse.ts';
@@ -179,10 +181,13 @@ function loop(hub: HubPorts, clock: Clock, name: JobName, round: () => Promise<n
       failuresInARow += 1;
       const { waitMs, isLogged } = retryJob(failuresInARow);
       const code = (error as { code?: string }).code ?? 'internal';
+      const isKnown =
+        code !== 'internal' && (Object.hasOwn(errorTable, code) || findDatabaseFailure(code) !== undefined);
       if (isLogged)
         hub.log.error('a job failed; the hub retries; if it repeats, run `rollcall hub status`', {
           job: name,
           code,
+          ...(isKnown ? {} : { error: describeWithoutMessage(error) }),
           failures: failuresInARow,
           retryInMs: waitMs,
         });
@@ -211,4 +216,12 @@ function loop(hub: HubPorts, clock: Clock, name: JobName, round: () => Promise<n
       return ended;
     },
   };
+}
+
+/** The name and the first stack frames. The message may contain a secret, even in a line that looks like a frame. */
+function describeWithoutMessage(error: unknown): string {
+  if (!(error instanceof Error)) return typeof error;
+  const lines = (error.stack ?? '').split('\n').slice(error.message.split('\n').length);
+  const frames = lines.map((line) => line.trim()).filter((line) => line.startsWith('at '));
+  return [error.name, ...frames.slice(0, 6)].join(' | ');
 }
