@@ -96,6 +96,23 @@ describe('a hub that cannot be reached', () => {
 });
 
 describe('a hub that does not answer', () => {
+  it.each([
+    [408, 'hub_no_answer'],
+    [500, 'hub_no_answer'],
+    [503, 'hub_no_answer'],
+    [404, 'hub_answer_unusable'],
+  ])('status %i without JSON is %s', async (status, code) => {
+    const run = await transcript(['hub', 'status', '--json'], { answers: { hubStatus: { raw: '', status } } });
+    expect(run).toMatchObject({ exit: 1, json: { error: { code } } });
+  });
+
+  it('status 503 without JSON points to the log, and warns that a write may have taken effect', async () => {
+    const run = await transcript(['host', 'remove', 'agent-7', '--yes', '--json'], {
+      answers: { removeHost: { raw: '', status: 503 } },
+    });
+    expect(run).toMatchObject({ json: { error: { hint: expect.stringMatching(/log.*may have succeeded/) } } });
+  });
+
   it.each(['drop', 'hang'] as const)('%s: a read-only command reports that nothing was changed', async (hubStatus) => {
     const run = await transcript(['hub', 'status', '--json'], { answers: { hubStatus }, late: hubStatus === 'hang' });
     expect(run).toMatchObject({

@@ -40,7 +40,7 @@ export function createHubClient(parts: HubClientParts): HubClient {
   return {
     async call(route, options = {}) {
       const answer = await exchange(parts, route, options);
-      const json = parseAnswer(answer);
+      const json = parseAnswer(answer, route.method !== 'GET');
       if (answer.status >= 200 && answer.status < 300) return checkedAnswer(route, json);
       throw refusal(answer.status, json);
     },
@@ -97,11 +97,17 @@ function fillQuery(query: unknown): string {
     : `?${new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)])).toString()}`;
 }
 
-function parseAnswer(answer: SocketAnswer): JsonValue {
+function parseAnswer({ status, body }: SocketAnswer, changes: boolean): JsonValue {
   try {
-    return parseJson(answer.body);
+    return parseJson(body);
   } catch (cause) {
-    throw new RollcallError('hub_answer_unusable', { status: answer.status, reason: 'not JSON' }, { cause });
+    // The HTTP server of a stalled hub, or a proxy in front of it, sends these without a problem document.
+    if (status === 408 || status >= 500) {
+      const hint = `Check the hub’s log. ${changes ? errorTable.hub_no_answer.hint : 'Nothing was changed.'}`;
+      const reason = 'the hub did not respond in time';
+      throw new RollcallError('hub_no_answer', { status, reason, hint }, { cause });
+    }
+    throw new RollcallError('hub_answer_unusable', { status, reason: 'not JSON' }, { cause });
   }
 }
 
