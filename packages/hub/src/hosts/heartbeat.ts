@@ -182,10 +182,16 @@ async function recordHeartbeat(hub: Hub, heartbeat: ReceivedHeartbeat): Promise<
  */
 async function recordClaims(hub: Hub, heartbeat: ReceivedHeartbeat, isFollowed: boolean): Promise<void> {
   recordVersions(hub, heartbeat);
-  if (isFollowed) await recordReport(hub, heartbeat);
-  if (isFollowed) recordScan(hub, heartbeat);
-  await recordProofs(hub, heartbeat);
-  if (isFollowed) recordLiveness(hub, heartbeat);
+  try {
+    if (isFollowed) await recordReport(hub, heartbeat);
+    if (isFollowed) recordScan(hub, heartbeat);
+    await recordProofs(hub, heartbeat);
+    if (isFollowed) recordLiveness(hub, heartbeat);
+  } catch (error) {
+    if (findDatabaseFailure((error as { code?: string }).code) !== 'full') throw error;
+    // The host still needs its lease, and repeats its claims. It goes offline, so that no phase ends on its old report.
+    postpone(hub, 'the hub cannot store a report', heartbeat.sender.entry.id, error);
+  }
 }
 
 /** Concatenates JSON strings, because the statements are shared by all hosts and already serialized. */

@@ -47,6 +47,25 @@ it('renews without a transaction', async () => {
   await expectReclaimAfter(60);
 });
 
+it('renews on a full disk, but counts a host as online only once its new report is stored', async () => {
+  const send = () =>
+    host.heartbeat(hub, { body: { leaseHolder: 'a', listener: { address: '192.0.2.1:7444', open: true } } });
+  const failWith = (code: string) =>
+    vi.spyOn(hub.reports, 'write').mockRejectedValueOnce(Object.assign(new Error(code), { code }));
+  const isOnline = async () => (await showHost(hub, 'web-7')).host.fresh;
+  await pass(50);
+
+  // Another replica may have a working database, so this error must reach the agent.
+  failWith('POSTGRES_ECONNREFUSED');
+  await expect(send()).rejects.toThrow('POSTGRES_ECONNREFUSED');
+
+  failWith('SQLITE_FULL');
+  expect((await send()).lease?.fencingNumber).toBe(1);
+  expect(await isOnline()).toBe(false);
+  await send();
+  expect(await isOnline()).toBe(true);
+});
+
 it('reclaims once, and gives the returning host the new number', async () => {
   const change = await readLastChange(hub.db);
   await pass(60);
