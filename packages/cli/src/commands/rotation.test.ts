@@ -234,9 +234,13 @@ describe('rollcall rotation advance before disable', () => {
   it.each<[string, RotationStatus]>([
     ['all callers have switched', { ...free, callersBehind: [] }],
     ['another phase ends', { ...free, rotation: { ...free.rotation, phase: 'switch' } }],
-    ['the phase cannot end yet', { ...free, blockers: switching.blockers }],
   ])('does not ask when %s', async (_when, status) => {
     expect(isDone(await advance(status))).toBe(true);
+  });
+
+  it('neither asks nor advances while there are blockers, which could clear at any moment', async () => {
+    const blocked = await advance({ ...free, blockers: switching.blockers });
+    expect([blocked.exit, isDone(blocked)]).toEqual([3, false]);
   });
 });
 

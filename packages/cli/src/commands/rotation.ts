@@ -1,5 +1,6 @@
 /** `rollcall rotation`: moves a secret to its next version, in phases that end only on evidence. */
 
+import { RollcallError } from '@rollcall/core/errors';
 import { parseExcluded } from '@rollcall/core/keys';
 import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { routes } from '@rollcall/protocol';
@@ -16,7 +17,6 @@ import {
   excludeOption,
   readRotation,
   withBlockers,
-  withRotationHints,
 } from './rotation-results.ts';
 import { start } from './rotation-start.ts';
 
@@ -92,9 +92,9 @@ const advance = defineVerb<AdvanceOptions>({
     const { from } = options;
     // The master key is never sent, so it has no callers.
     const hasCallers = id !== 'master';
-    if (hasCallers && (from === undefined || from === 'observe')) await confirmDisable(context, id, options);
     const body = from === undefined ? {} : { from };
     return withBlockers(context, id, async () => {
+      if (hasCallers && (from === undefined || from === 'observe')) await confirmDisable(context, id, options);
       const answer = await context.hub().call(routes.advanceRotation, { params: { id }, body });
       return { json: answer, text: formatRotation(answer, context.view) };
     });
@@ -103,9 +103,12 @@ const advance = defineVerb<AdvanceOptions>({
 
 /** Asks before the old version is disabled if some callers were never seen with the new one. */
 async function confirmDisable(context: Context, id: string, options: AdvanceOptions): Promise<void> {
-  const status = await withRotationHints(id, () => readRotation(context, id));
+  const status = await readRotation(context, id);
   const { rotation, blockers, callersBehind } = status;
-  if (isRehearsal(rotation) || rotation.phase !== 'observe' || blockers.length > 0) return;
+  if (isRehearsal(rotation) || rotation.phase !== 'observe') return;
+  // Do not leave this to the hub. The last blocker may clear before the request arrives, and nobody would be asked.
+  if (blockers.length > 0)
+    throw new RollcallError('phase_blocked', { blockers: [...new Set(blockers.map(({ who }) => who))] });
   const { secret, from } = rotation;
   for (const line of formatUnassigned(secret, status.unassignedHosts, context.view).slice(1)) context.progress(line);
   if (callersBehind.length === 0) return;
