@@ -52,11 +52,12 @@ describe('the status of a rotation with services', () => {
       { who: 'web-4/api', code: 'version_accepted', since, version: 1 },
       { who: 'web-5', code: 'version_accepted', since, version: 1 },
     ];
-    expect(formatRotation({ ...observing, blockers }, view).slice(-14)).toEqual([
+    expect(formatRotation({ ...observing, blockers }, view).slice(-15)).toEqual([
       'Waiting in observe for 3 d, with 5 blockers:',
       '  api on web-1',
       '    The service accepts this token, but does not report who uses it.',
-      '    Connect it (docs/guides/connect-a-service.md), or continue without it:',
+      '    Connect it (docs/guides/connect-a-service.md). If it is connected, read the',
+      '    agent’s log. Or continue without it:',
       '    `rollcall rotation exclude fleet-token web-1/api --reason TEXT`.',
       '  api on web-2',
       '    The service accepts any token.',
