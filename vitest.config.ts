@@ -33,6 +33,7 @@ const long = [
   'tests/e2e/mtls-clients.test.ts',
   'tests/e2e/operations-pages.test.ts',
   'tests/e2e/rehearsal.test.ts',
+  'tests/e2e/replica-balancer.test.ts',
   'tests/e2e/replica-faults.test.ts',
   'tests/e2e/restart-deadline.test.ts',
   'tests/e2e/replica-restore.test.ts',

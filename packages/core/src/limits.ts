@@ -360,6 +360,8 @@ export const limits = {
   answerTimeoutMs: 10_000,
   /** Connections are replaced after this time, because certificates are only checked when a connection opens. */
   connectionMaxAgeMs: 3_600_000, // 1 h
+  /** The same after a 5xx response. Not 0, or each check call during an outage would cost the hub a handshake. */
+  failedConnectionMaxAgeMs: 1_000,
   hubAddresses: 16,
   hubAddressCharacters: 300,
   /** All addresses together must fit into a join token. */

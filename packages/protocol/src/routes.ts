@@ -105,6 +105,7 @@ export const routes = {
   trustBundle: get('fleet', '/v1/trust-bundle', 'public', 'Get the fleet’s certificate authorities', trustBundle),
   time: post('fleet', '/v1/time', 'public', 'Get the hub’s signed time and current keys', timeBody, timeAnswer),
   health: get('fleet', '/healthz', 'open', 'Check that the hub is running', okAnswer),
+  databaseHealth: get('fleet', '/healthz/database', 'open', 'Check that this replica reads its database', okAnswer),
   ready: get('fleet', '/readyz', 'open', 'Check that the hub is ready to serve', okAnswer),
   version: get('fleet', '/version', 'open', 'Get the hub’s version', versionAnswer),
   metrics: get('metrics', '/metrics', 'open', 'Get Prometheus metrics', metricsText),

@@ -100,6 +100,29 @@ describe('a request to the hub', () => {
     expect(server.seen).toHaveLength(4);
   });
 
+  it.each([
+    [503, 2],
+    [429, 1],
+  ])('after status %i, has used %i connections a second later', async (status, connections) => {
+    const sockets = new Set<Socket>();
+    const server = keep(
+      await serveHub(hub, (asked, answer) => {
+        sockets.add(asked.socket);
+        answer.writeHead(status).end();
+      }),
+    );
+    let nowMs = 0;
+    const clock = { ...createSystemClock(), monotonic: () => nowMs };
+    const agent = keep(createTlsTransport({ clock, log }, timeouts));
+    const send = () => agent.request(heartbeat(server.url, chainTrust(authority, [hub.spki])));
+    await send();
+    await send();
+    expect(sockets.size).toBe(1);
+    nowMs = 1_001;
+    await send();
+    expect(sockets.size).toBe(connections);
+  });
+
   it('accepts an expired certificate only for a known key, and logs a warning', async () => {
     const expired = issueExpiredHubCertificate(authority);
     const server = await answering(expired);

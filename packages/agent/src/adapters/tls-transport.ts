@@ -41,13 +41,17 @@ export function createTlsTransport(
   timeouts: TransportTimeouts = limits,
 ): TlsTransport {
   let kept: { readonly trust: string; readonly sinceMs: number; readonly agent: VerifyingAgent } | undefined;
+  /** After a 5xx response, only a new connection lets a load balancer choose another replica. */
+  let hasFailed = false;
 
   /** A connection is verified only once, so reconnect when trust or client certificate change, and after an hour. */
   const agentFor = ({ judge, certificate }: TransportRequest): VerifyingAgent => {
     const trust = `${trustKey(judge)} ${hash('sha256', certificate?.chain[0] ?? '', 'hex')}`;
     const nowMs = clock.monotonic();
-    if (kept === undefined || kept.trust !== trust || nowMs - kept.sinceMs > limits.connectionMaxAgeMs) {
+    const maxAgeMs = hasFailed ? limits.failedConnectionMaxAgeMs : limits.connectionMaxAgeMs;
+    if (kept === undefined || kept.trust !== trust || nowMs - kept.sinceMs > maxAgeMs) {
       kept?.agent.retire();
+      hasFailed = false;
       kept = {
         trust,
         sinceMs: nowMs,
@@ -59,7 +63,11 @@ export function createTlsTransport(
 
   return {
     request: async (request, signal) => {
-      const send = () => exchange(request, agentFor(request), clock, timeouts, signal);
+      const send = async () => {
+        const answer = await exchange(request, agentFor(request), clock, timeouts, signal);
+        hasFailed ||= answer.status >= 500;
+        return answer;
+      };
       const answer = await send();
       // The second attempt has a body, because an error response ends the confirmation of the digest.
       return request.report !== undefined && answer.status === errorTable.report_required.status ? send() : answer;

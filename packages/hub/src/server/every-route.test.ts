@@ -85,7 +85,13 @@ describe('the credentials of routes', () => {
   it('only known routes need none', () => {
     const without = table.filter(({ auth }) => auth === 'open' || auth === 'public' || auth === 'self-proving');
     const byAuth = (wanted: RouteAuth) => without.filter(({ auth }) => auth === wanted).map(name);
-    expect(byAuth('open')).toEqual(['GET /healthz', 'GET /readyz', 'GET /version', 'GET /metrics']);
+    expect(byAuth('open')).toEqual([
+      'GET /healthz',
+      'GET /healthz/database',
+      'GET /readyz',
+      'GET /version',
+      'GET /metrics',
+    ]);
     expect(of('metrics').map(name)).toEqual(['GET /metrics']);
     const named = [
       'POST /v1/join',

@@ -10,6 +10,7 @@ import Fastify, { type FastifyInstance } from 'fastify';
 import { createAfterReads } from '../adapters/after-reads.ts';
 import { watchLoad } from '../adapters/watch-load.ts';
 import type { SelfChecks } from '../admin/self-checks.ts';
+import { isCacheFresh } from '../auth/authenticate.ts';
 import { ownerOf } from '../auth/note-uses.ts';
 import { assertRecentlySynced, createSignedTime } from '../certificates/signed-time.ts';
 import { certifyHost, receiveChallengeRequest } from '../hosts/certify-host.ts';
@@ -92,6 +93,11 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
   const signTime = createSignedTime(hub);
   register(app, routes.time, ({ body, request }) => signTime(body, request.ip), { bodyLimit: limits.joinBodyBytes });
   register(app, routes.health, () => ({ status: 'ok' }));
+  register(app, routes.databaseHealth, (_call, reply) => {
+    const canAuthenticate = isCacheFresh(hub);
+    reply.code(canAuthenticate ? 200 : 503);
+    return { status: canAuthenticate ? 'ok' : 'unavailable' };
+  });
   register(app, routes.ready, async (_call, reply) => {
     // In a network partition, each check waits for a database timeout. A load balancer needs the answer sooner.
     const isSilent = hub.replicas.others().length > 0 && !hub.replicas.isCurrent();
