@@ -8,6 +8,7 @@ import { retryJob } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
 import type { ServerCertificate } from '../certificates/server-certificate.ts';
 import { findDatabaseFailure } from '../database/failures.ts';
+import { describeWithoutMessage } from '../http/errors.ts';
 import { createHistogram, durationBounds, type Histogram } from '../http/histogram.ts';
 import type { Hub, HubPorts } from '../hub.ts';
 import { startDueRehearsals } from '../rotation/rehearse.ts';
@@ -216,12 +217,4 @@ function loop(hub: HubPorts, clock: Clock, name: JobName, round: () => Promise<n
       return ended;
     },
   };
-}
-
-/** The name and the first stack frames. The message may contain a secret, even in a line that looks like a frame. */
-function describeWithoutMessage(error: unknown): string {
-  if (!(error instanceof Error)) return typeof error;
-  const lines = (error.stack ?? '').split('\n').slice(error.message.split('\n').length);
-  const frames = lines.map((line) => line.trim()).filter((line) => line.startsWith('at '));
-  return [error.name, ...frames.slice(0, 6)].join(' | ');
 }

@@ -37,7 +37,10 @@ export function toErrorAnswer(
   const known = toRollcallError(error);
   if (known.code === 'unauthenticated') return unauthenticatedAnswer;
   if (known.code === 'internal')
-    log.error('a request failed with an unexpected error; report this as a bug', { ...at, error: describe(error) });
+    log.error('a request failed with an unexpected error; report this as a bug', {
+      ...at,
+      error: describeWithoutMessage(error),
+    });
   if (findDatabaseFailure(known.details['because']) !== undefined)
     log.error('the database failed; run `rollcall hub status`', { ...at, ...known.details });
   return {
@@ -85,12 +88,11 @@ function toRollcallError(error: unknown): RollcallError {
   return new RollcallError(fastifyCodes[code] ?? otherwise, details, { cause: error });
 }
 
-/** Name, code and stack frames, but not the message, which may contain a secret. */
-function describe(error: unknown): string {
-  const { name, code, stack } = error as { name?: string; code?: string; stack?: string };
-  const frames = (stack ?? '')
-    .split('\n')
-    .filter((line) => line.trimStart().startsWith('at '))
-    .slice(0, 6);
-  return [`${name ?? typeof error} ${code ?? ''}`.trim(), ...frames.map((frame) => frame.trim())].join(' | ');
+/** Name, code and the first stack frames. The message may contain a secret, even in a line that looks like a frame. */
+export function describeWithoutMessage(error: unknown): string {
+  if (!(error instanceof Error)) return typeof error;
+  const { name, code = '', message, stack = '' } = error as NodeJS.ErrnoException;
+  const lines = stack.split('\n').slice(message.split('\n').length);
+  const frames = lines.map((line) => line.trim()).filter((line) => line.startsWith('at '));
+  return [`${name} ${code}`.trim(), ...frames.slice(0, 6)].join(' | ');
 }
