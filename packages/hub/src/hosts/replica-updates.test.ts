@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { emptyReport } from '../secrets/host-reports.ts';
 import { createTwoReplicas, rowAt } from './two-replicas.fixture.ts';
 
 const listener = { address: '192.0.2.1:7443', open: true };
@@ -17,6 +18,17 @@ it('a running replica and a new one show what a host has told a third', async ()
     expect(hub.scans.of({ id: 'web-7', incarnation: 1 })).toBeDefined();
     expect((await host.heartbeat(hub, { body: { inventory: 'id-3', listener } })).sendInventory).toBeUndefined();
   }
+});
+
+it('concurrent reports share a transaction, and the last one of a host counts', async () => {
+  const { a, b, runJobs } = await createTwoReplicas();
+  const transaction = vi.spyOn(a.db, 'transaction');
+  await Promise.all(
+    (['open', 'closed'] as const).map((listener) => a.reports.write('web-7', 1, { ...emptyReport, listener })),
+  );
+  expect(transaction).toHaveBeenCalledTimes(1);
+  await runJobs();
+  expect([a, b].map((hub) => hub.reports.of('web-7', 1).listener)).toEqual(['closed', 'closed']);
 });
 
 it('a replica reads all rows again if updates were deleted before it read them', async () => {

@@ -5,7 +5,7 @@
 import type { Probe, Revision } from '@rollcall/core/rotation';
 import { upsertRows } from '../database/batches.ts';
 import type { Db, HostReportsTable } from '../database/schema.ts';
-import { transact } from '../database/transaction.ts';
+import { shareTransactions } from '../database/shared-transaction.ts';
 import { openRow, readOrUnreadable, sealRow } from '../database/trust-row.ts';
 import type { Updates } from '../database/updates.ts';
 import type { Vault } from '../database/vault.ts';
@@ -116,6 +116,13 @@ export async function createHostReports({
     held.set(host, { incarnation, report, text });
     damaged.delete(host);
   });
+  // A rotation changes the reports of all hosts within one interval. A transaction for each would fill the connection.
+  const store = shareTransactions(db, async (tx, rows: readonly HostReportsTable[]) => {
+    const newest = new Map(rows.map((row) => [row.host, row]));
+    await upsertRows(tx, 'host_reports', ['host'], [...newest.values()]);
+    await updates.announce(tx, 'host_reports', [...newest.keys()]);
+    return new Map(rows.map((row) => [row, 'done']));
+  });
   return {
     of(host, incarnation) {
       const found = held.get(host);
@@ -132,11 +139,7 @@ export async function createHostReports({
       const isSame =
         before === undefined ? text === EMPTY_TEXT : before.incarnation === incarnation && before.text === text;
       if (isSame && !damaged.has(host)) return;
-      const row = sealRow<HostReportsTable>(vault, 'host_reports', { host, incarnation, report: text });
-      await transact(db, async (tx) => {
-        await upsertRows(tx, 'host_reports', ['host'], [row]);
-        await updates.announce(tx, 'host_reports', [host]);
-      });
+      await store(sealRow<HostReportsTable>(vault, 'host_reports', { host, incarnation, report: text }));
       held.set(host, { incarnation, report, text });
       damaged.delete(host);
     },
