@@ -438,6 +438,8 @@ export const limits = {
   joinsPerNetworkBurst: 1_000,
   joinsPerHostPerSecond: 1,
   joinsPerHostBurst: 20,
+  /** How long a join, or a write of a heartbeat, may wait for earlier ones. Below `answerTimeoutMs`. */
+  queueWaitMs: 5_000,
   /** For one claimed host from one network. High enough that a few unauthenticated requests a second do not use it up. */
   challengesPerHostPerSecond: 20,
   challengesPerHostBurst: 60,

@@ -21,6 +21,7 @@ import { dueDeliveries } from './due-deliveries.ts';
 import { followInstance } from './follow-instance.ts';
 import { recordInventory } from './inventory.ts';
 import { judgeHostKey, pinForIgnored } from './judge-host-key.ts';
+import { queueWrite } from './queue-write.ts';
 import type { ReceivedHeartbeat } from './received-heartbeat.ts';
 import { recordClone } from './record-clone.ts';
 import { noteOldVersions, recordDeclaredLiveness, recordLiveness, recordWeakerLiveness } from './record-liveness.ts';
@@ -107,15 +108,16 @@ function deliveriesIfReadable(hub: Hub, { sender: { entry }, body }: ReceivedHea
 
 /** Without the database, the restart waits, but the host still gets its response. */
 function takeRestartTurns(hub: Hub, { sender: { entry }, body }: ReceivedHeartbeat): Promise<readonly string[]> {
-  return hub.restartTurns
-    .take(entry, body)
-    .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart', entry.id, error));
+  return queueWrite(hub, () => hub.restartTurns.take(entry, body)).catch((error: unknown) =>
+    postpone(hub, 'the hub cannot grant a restart', entry.id, error),
+  );
 }
 
 /** The jobs already report a database outage. A line for each heartbeat would flood the log. */
 function postpone({ log }: Hub, message: string, host: string, error: unknown): readonly never[] {
   const { code = 'internal' } = error as { code?: string };
-  log[findDatabaseFailure(code) === undefined ? 'error' : 'debug'](`${message}; run \`rollcall hub status\``, {
+  const isExpected = code === 'too_many_requests' || findDatabaseFailure(code) !== undefined;
+  log[isExpected ? 'debug' : 'error'](`${message}; run \`rollcall hub status\``, {
     host,
     code,
   });

@@ -15,6 +15,7 @@ import { type HostRecord, readHost } from '../registry/hosts.ts';
 import { nullIfNever } from '../registry/never.ts';
 import type { HostEntry } from '../registry/registry.ts';
 import { findFirstUse, toHeldPins } from './held-pins.ts';
+import { queueWrite } from './queue-write.ts';
 import { setPin } from './set-pin.ts';
 
 /** A key from a host that authenticated with a host token of its current incarnation. */
@@ -27,7 +28,9 @@ export interface Publication {
 /** Reloads the host in memory if its trust has changed. */
 export async function publishHostKey(hub: Hub, entry: HostEntry, publication: Publication): Promise<PinAnswer> {
   const sent = readHostKey(publication.body);
-  const { decision, changed } = await transact(hub.db, (tx) => decide(hub, tx, publication, sent));
+  const { decision, changed } = await queueWrite(hub, () =>
+    transact(hub.db, (tx) => decide(hub, tx, publication, sent)),
+  );
   if (changed) await hub.registry.reload(publication.host);
   noteSeen(hub, { entry, decision, published: sent.published, from: publication.from });
   switch (decision.kind) {

@@ -21,6 +21,7 @@ import { createAnonymousLimit, joinRates, publicRates, shareRates, tooMany } fro
 import { keepAuthenticated } from '../http/keep-authenticated.ts';
 import { createRateLimit } from '../http/rate-limit.ts';
 import { prepare, register } from '../http/register.ts';
+import { createRequestQueue } from '../http/request-queue.ts';
 import { ajvOptions, fastifyOptions, fleetTlsOptions } from '../http/server-options.ts';
 import type { Hub } from '../hub.ts';
 import { type BodyCheck, createHeartbeatEndpoint, isHeartbeat } from './heartbeat-endpoint.ts';
@@ -71,13 +72,14 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
   prepare(app, hub.log);
 
   const limitJoins = createAnonymousLimit(shareRates(joinRates, hub.replicas));
+  const queueJoin = createRequestQueue(hub.clock, limits.queueWaitMs);
   register(
     app,
     routes.join,
     ({ body, request }) => {
       // The limit is per host and key. An attacker who knows only the name of a host cannot use up its share.
       limitJoins(request.ip, `${body.host} ${hash('sha256', body.hostKey.public)}`, hub.clock.monotonic());
-      return joinHost(hub, body, request.ip);
+      return queueJoin(() => joinHost(hub, body, request.ip));
     },
     { bodyLimit: limits.joinBodyBytes },
   );
