@@ -63,6 +63,23 @@ describe('the job of an idle replica', () => {
       await b.wall.advance(2 * limits.replicaRenewMs);
     }
   });
+
+  it('reports a rotation again when a replica returns after this one was alone', async () => {
+    const runRounds = async () => {
+      for (let round = 0; round < 4; round += 1) {
+        await b.wall.advance(limits.replicaRenewMs);
+        await job.run();
+      }
+    };
+    await transact(a.db, (tx) => a.replicas.leave(tx));
+    await rotateSecret(a);
+    await runRounds();
+    await a.replicas.renew();
+    // Any job can be the first to notice the other replica.
+    await b.replicas.read(b.db);
+    await runRounds();
+    expect(await blockersOfB('master')).toEqual([]);
+  });
 });
 
 describe('a rotation waits for the other replica', () => {

@@ -47,7 +47,8 @@ export class ReplicaJob {
 
   async run(): Promise<void> {
     const hub = this.#hub;
-    const mark = JSON.stringify(await readChangeMark(hub.db));
+    // A replica that is alone loads no rotations, so a new replica counts as a change.
+    const mark = JSON.stringify([await readChangeMark(hub.db), hub.replicas.others().map(({ id }) => id)]);
     const hasChanged = mark !== this.#syncedMark;
     const isBusy = hasChanged || this.#isRotating || hub.clock.monotonic() <= this.#busyUntilMs;
     this.isIdle = !isBusy && hub.replicas.others().length > 0;
