@@ -81,7 +81,7 @@ function defaultRootKeyFile(dir: string, { env, clock }: Io): string | undefined
   if (isAbsolute(dir) && dirname(dir) !== resolve()) return undefined;
   const state = env['XDG_STATE_HOME'] || (env['HOME'] && join(env['HOME'], '.local', 'state'));
   if (!state) throw usageError('HOME is not set', 'Choose a location for the root key with --root-key-file.');
-  return join(state, 'rollcall', `${basename(resolve(dir))}-${Math.floor(clock.now() / 1_000)}.root-key`);
+  return join(state, 'rollcall', `${basename(resolve(dir))}-${clock.now()}.root-key`);
 }
 
 const status = defineVerb<DirOptions>({
