@@ -20,8 +20,7 @@ export function createLog(level: LogLevel): LeveledLog {
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
-    // Synchronous, so that a fatal error is written before the process exits.
-    destination({ fd: 2, sync: true }),
+    standardError(),
   );
   return {
     debug: (message, fields) => logger.debug(fields ?? {}, message),
@@ -32,4 +31,16 @@ export function createLog(level: LogLevel): LeveledLog {
       logger.level = next;
     },
   };
+}
+
+/** Drops lines that it cannot write, for example on a full disk. Otherwise the error would reach whoever logs. */
+function standardError(): { write(line: string): void } {
+  // Synchronous, so that a fatal error is written before the process exits.
+  const open = () =>
+    destination({ fd: 2, sync: true }).on('error', () => {
+      // A failed stream would keep every later line in memory.
+      stream = open();
+    });
+  let stream = open();
+  return { write: (line) => void stream.write(line) };
 }
