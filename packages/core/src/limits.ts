@@ -213,6 +213,8 @@ export const limits = {
   /** How many heartbeats a rotation waits for its canary, but at most `canaryMs`. */
   canaryHeartbeats: 6,
   canaryMs: 60_000,
+  /** In a large fleet, the canary's last heartbeat is about this many intervals old. Below 1 minus the jitter. */
+  canaryAgeIntervals: 0.87,
   /** Heartbeats for each host after the canary: one for the delivery, one for the proof, two that may be lost. */
   deliveryHeartbeats: 4,
   jobSilentMs: 60_000,

@@ -68,6 +68,16 @@ describe('batches for the master key', () => {
     expect(plan(participants, rotation).kind).toBe('switch');
   });
 
+  it('prefer a canary whose next heartbeat is due soon, but is not yet on its way', () => {
+    const participants = Object.entries({ a: 900, b: 100, c: 300, d: 200 }).map(([id, lastSeenAtMs]) =>
+      waiting(id, { lastSeenAtMs }),
+    );
+    const after = (canarySeenAfterMs: number) =>
+      summary(planBatch(rotationIn('switch'), participants, { batch: 'everyone', canarySeenAfterMs }));
+    expect(after(150)).toBe('canary d, switch d');
+    expect(after(1_000)).toBe('canary a, switch a');
+  });
+
   it('wait for the canary only for a limited time', () => {
     const participants = [switching('a'), waiting('b'), waiting('c', { fresh: false })];
     const at = (canaryIsOver: boolean) =>

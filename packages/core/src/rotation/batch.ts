@@ -18,6 +18,8 @@ export interface BatchPolicy {
    * attacker impersonating the canary could stall until the deadline locks them all out.
    */
   readonly canaryIsOver?: boolean;
+  /** Prefer as canary the first host that was last seen after this time, because its next heartbeat is due soonest. */
+  readonly canarySeenAfterMs?: number;
 }
 
 export type Batch =
@@ -53,7 +55,7 @@ export function planBatch(rotation: Rotation, participants: readonly RegisteredH
 
   const needsCanary = policy.batch !== 'everyone' || policy.canaryIsOver !== true;
   if (needsCanary && !participants.some((host) => hasProven(host, rotation.to)))
-    return planCanary(rotation, participants);
+    return planCanary(rotation, participants, policy);
   const waiting = participants.filter((host) => !host.switched && isAssignable(host)).sort(freshFirst);
   if (policy.batch === 'everyone') return { ...wait, participants: waiting.map((host) => host.id) };
   // The next batch starts when all callers of the last one have used the new version. An offline caller is a blocker.
@@ -65,12 +67,16 @@ export function planBatch(rotation: Rotation, participants: readonly RegisteredH
 }
 
 /** One fresh host with a pinned key switches first. If it goes offline, another one becomes the canary. */
-function planCanary(rotation: Rotation, participants: readonly RegisteredHost[]): Batch {
+function planCanary(rotation: Rotation, participants: readonly RegisteredHost[], policy: BatchPolicy): Batch {
   const canary = participants.find((host) => host.id === rotation.canary);
   if (canary !== undefined && canBeCanary(rotation, canary)) {
     return { kind: 'switch', participants: canary.switched ? [] : [canary.id], canary: canary.id };
   }
-  const chosen = participants.filter((host) => canBeCanary(rotation, host)).sort(freshFirst)[0];
+  const { canarySeenAfterMs = Number.MAX_SAFE_INTEGER } = policy;
+  const rankOf = ({ lastSeenAtMs }: RegisteredHost) =>
+    lastSeenAtMs !== null && lastSeenAtMs > canarySeenAfterMs ? lastSeenAtMs : Number.MAX_SAFE_INTEGER;
+  const candidates = participants.filter((host) => canBeCanary(rotation, host));
+  const [chosen] = candidates.sort((a, b) => rankOf(a) - rankOf(b) || freshFirst(a, b));
   if (chosen === undefined) return { kind: 'switch', participants: [], canary: rotation.canary };
   return { kind: 'switch', participants: chosen.switched ? [] : [chosen.id], canary: chosen.id };
 }

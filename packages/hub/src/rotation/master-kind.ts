@@ -2,7 +2,9 @@
  * Rotation of the master key. The hub is its only verifier, so no phase before `disable` can lock out a host, and none
  * waits for an operator. `disable` starts at the deadline, or with `rotation retire`.
  */
+
 import { encodeHex } from '@rollcall/core/bytes';
+import { limits } from '@rollcall/core/limits';
 import {
   canaryMs,
   decideDeadline,
@@ -62,7 +64,10 @@ export const masterKind: RotationKind<RotationView> = {
 
   planBatch({ rotation, hosts }, nowMs, heartbeatMs) {
     const canaryIsOver = nowMs - rotation.phaseStartedAtMs >= canaryMs(heartbeatMs);
-    return planBatch(rotation, hosts, { batch: 'everyone', canaryIsOver });
+    // A large fleet always has a host whose heartbeat is about to arrive. Choosing it saves up to an interval.
+    const canarySeenAfterMs = nowMs - limits.canaryAgeIntervals * heartbeatMs;
+    const isLarge = hosts.length > limits.nudgingHosts;
+    return planBatch(rotation, hosts, { batch: 'everyone', canaryIsOver, ...(isLarge && { canarySeenAfterMs }) });
   },
 
   continuesAutomatically: ({ rotation, blockers }) => blockers.length === 0 && rotation.pausedBecause === null,
