@@ -108,6 +108,11 @@ describe('batches for shared tokens', () => {
     expect(summary(plan(participants, { canary: 'a' }, 9))).toBe('canary a, switch d e');
   });
 
+  it('include a host that is online without its certificate', () => {
+    const participants = [...proven, waiting('c', { fresh: false, lacksCertificate: true })];
+    expect(summary(plan(participants, { canary: 'a' }, 1))).toBe('canary a, switch c');
+  });
+
   it('include an offline host only if it is excluded, because it then delays nobody', () => {
     const participants = [...proven, waiting('c', { fresh: false })];
     expect(summary(plan(participants, { canary: 'a' }, 1))).toBe('canary a, switch -');

@@ -62,7 +62,7 @@ export function planBatch(rotation: Rotation, participants: readonly RegisteredH
   const isBatchRunning = participants.some((host) => host.switched && isAwaited(rotation, host));
   if (isBatchRunning) return wait;
   // An offline caller would keep the batch running, and so delay callers that return before it.
-  const ready = waiting.filter((host) => host.fresh || !isAwaited(rotation, host));
+  const ready = waiting.filter((host) => host.fresh || host.lacksCertificate === true || !isAwaited(rotation, host));
   return { ...wait, participants: ready.slice(0, policy.batch).map((host) => host.id) };
 }
 
