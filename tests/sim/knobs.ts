@@ -48,6 +48,11 @@ const attackers = ['master', 'master', 'bearer', 'recording', 'network', 'disk',
 
 export type AttackerKind = (typeof attackers)[number];
 
+/** Consecutive seeds take the attackers in turn, so that a short run meets every kind. */
+export function withAttackerOf(seed: string, knobs: Knobs): Knobs {
+  return { ...knobs, attacker: attackers[Number(seed) % attackers.length] ?? knobs.attacker };
+}
+
 export function drawKnobs(dice: Dice): Knobs {
   const isRough = dice.chance(0.6);
   const heartbeatMs = dice.pick([5_000, 10_000, 20_000, 30_000]);

@@ -13,7 +13,7 @@ import { createDice } from './engine/dice.ts';
 import { Violation } from './engine/scheduler.ts';
 import { takeTriggeredTrap } from './engine/traps.ts';
 import type { InitialHub } from './init-hub.ts';
-import { drawKnobs, type Knobs } from './knobs.ts';
+import { drawKnobs, type Knobs, withAttackerOf } from './knobs.ts';
 import { passLastDeadline } from './last-deadline.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import {
@@ -54,7 +54,7 @@ export async function run(seed: string, initialHub: InitialHub): Promise<RunResu
   const dice = createDice(seed);
   const ofTokens = createDice(`${seed} tokens`);
   const tokens = ofTokens.chance(0.4) ? new TokenWorld(ofTokens, drawTokenKnobs(ofTokens)) : undefined;
-  const drawn = drawKnobs(dice);
+  const drawn = withAttackerOf(seed, drawKnobs(dice));
   const knobs = tokens === undefined ? drawn : withTokens(drawn, ofTokens);
   const world = new World(dice, knobs, initialHub, tokens);
   return runIn(world, seed, async () => {
