@@ -162,11 +162,9 @@ function assertInteger(value: number): void {
   if (!Number.isSafeInteger(value) || Object.is(value, -0)) throw malformed('number');
 }
 
-const LONE_SURROGATE = /\p{Surrogate}/u;
-
 /** UTF-8 replaces every lone surrogate by the same character, so two different texts would have the same signature. */
 function assertWellFormed(text: string): void {
-  if (LONE_SURROGATE.test(text)) throw malformed('encoding');
+  if (!text.isWellFormed()) throw malformed('encoding');
 }
 
 function writeCanonical(value: JsonValue, depth: number): string {
