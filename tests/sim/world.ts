@@ -257,7 +257,10 @@ export class World {
       log: this.#log(name),
       faults: { fail: (operation) => this.#storeFails(operation), delayMs: () => this.#delayMs() },
       onCommit: () => this.onCommit(),
-      onStarted: (hub) => this.#hubStarted(hub),
+      onStart: () => {
+        const before = this.snapshot;
+        return (hub) => this.#hubStarted(hub, before);
+      },
       onJobFailed: () => undefined,
     });
   }
@@ -297,9 +300,9 @@ export class World {
     return 'EIO';
   }
 
-  #hubStarted(hub: Hub): void {
+  #hubStarted(hub: Hub, before: StoreSnapshot): void {
     this.record(`${this.hub.name} listens`);
-    for (const check of this.checks) this.#examine(() => check.onHubStarted?.(this, hub));
+    for (const check of this.checks) this.#examine(() => check.onHubStarted?.(this, hub, before));
   }
 
   #agentChanged(machine: AgentMachine, state: AgentState): void {

@@ -22,14 +22,14 @@ const settingBack = new WeakMap<Hub, number>();
 const ended = new WeakMap<World, Map<string, number>>();
 
 const hubTimeNeverGoesBack: Check = {
-  onHubStarted: (world, hub) => {
+  onHubStarted: (world, hub, before) => {
     const nowMs = hub.clock.now();
+    // Another replica may have changed the stored time during the start. This one follows at its next poll.
     assertThat(
-      nowMs >= world.snapshot.clockFloorMs,
+      nowMs >= Math.min(before.clockFloorMs, world.snapshot.clockFloorMs),
       'hub clock',
       () => `hub time began at ${nowMs}, before the stored floor`,
     );
-    // Another replica may have changed the stored time during the start.
     const { resumedFromMs } = hub.clock;
     const jumpMs = nowMs - Math.max(resumedFromMs, world.snapshot.clockFloorMs);
     assertThat(

@@ -32,7 +32,8 @@ export interface Check {
   readonly onAgentState?: (world: World, machine: AgentMachine, state: AgentState) => void;
   /** The agent exited with this error code. */
   readonly onEnded?: (world: World, machine: AgentMachine, code: string) => void;
-  readonly onHubStarted?: (world: World, hub: Hub) => void;
+  /** `before` is the database when the start began. */
+  readonly onHubStarted?: (world: World, hub: Hub, before: StoreSnapshot) => void;
   readonly onLog?: (world: World, line: string) => void;
   /** A caller got a response from the hub or from the listener of a host. */
   readonly onCalled?: (world: World, call: Call, status: number) => void;

@@ -45,7 +45,8 @@ export interface HubMachineParts {
   /** Probes verifiers of shared tokens. */
   readonly ask: (hub: () => Hub) => AskVerifier;
   readonly onCommit: () => void;
-  readonly onStarted: (hub: Hub) => void;
+  /** Returns the function to call when the start has succeeded. */
+  readonly onStart: () => (hub: Hub) => void;
   readonly onJobFailed: (error: unknown) => void;
 }
 
@@ -144,7 +145,8 @@ export class HubMachine {
   }
 
   async #listen(db: Hub['db']): Promise<void> {
-    const { scheduler, dice, vault, settings, log, clock, onStarted } = this.#parts;
+    const { scheduler, dice, vault, settings, log, clock } = this.#parts;
+    const onStarted = this.#parts.onStart();
     const ask = this.#parts.ask(() => hub);
     const { trustStorage } = this;
     const nudgeRotation = () => this.#jobs?.nudge();
