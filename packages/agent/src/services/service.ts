@@ -128,13 +128,13 @@ export function createService(
   const requests: ServiceRequests = {
     check: (rawHeaders, connection) => checkCaller(view, rawHeaders, connection),
     reportUsage(body) {
-      const uses = parseUsage(body).map((use) => {
-        const token = tokens.byVersion.get(use.version);
-        if (token === undefined) throw new RollcallError('usage_version_unknown', { version: use.version });
-        return { ...use, token };
-      });
-      for (const { token, source, userAgent, count } of uses)
-        note(token, { address: source, userAgent, route: '', declaredHost: null }, count);
+      let unknown: number | undefined;
+      for (const { version, source, userAgent, count } of parseUsage(body)) {
+        const token = tokens.byVersion.get(version);
+        if (token === undefined) unknown = version;
+        else note(token, { address: source, userAgent, route: '', declaredHost: null }, count);
+      }
+      if (unknown !== undefined) throw new RollcallError('usage_version_unknown', { version: unknown });
     },
   };
   const view = {

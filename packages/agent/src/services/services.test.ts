@@ -242,17 +242,17 @@ it('a full disk loses no counts, and usage is reported as missing meanwhile', as
   expect(countsOf(await heartbeat())).toEqual(['1: 2', '2: 0']);
 });
 
+it('counts the known versions in a report with an unknown one, because libraries do not send it again', async () => {
+  start();
+  await clock.advance(limits.serviceReloadMs);
+  const uses = [1, 9, 2].map((version) => ({ version, source: 'a', userAgent: 'b', count: 1 }));
+  expect(() => requests.reportUsage(utf8(JSON.stringify({ uses })))).toThrow(
+    expect.objectContaining({ code: 'usage_version_unknown' }),
+  );
+  expect(countsOf(await heartbeat())).toEqual(['1: 1', '2: 1']);
+});
+
 it.each([
-  [
-    'an unknown version',
-    {
-      uses: [
-        { version: 1, source: 'a', userAgent: 'b', count: 1 },
-        { version: 9, source: 'a', userAgent: 'b', count: 1 },
-      ],
-    },
-    'usage_version_unknown',
-  ],
   ['a negative count', { uses: [{ version: 1, source: 'a', userAgent: 'b', count: -1 }] }, 'malformed_json'],
   [
     'an implausibly large count',
