@@ -90,7 +90,10 @@ function replicasAgree(faults: ReplicaFaults): Check {
 /** A host that reaches one replica is stale on none. A host that reaches none becomes stale on all. */
 function livenessIsShared(faults: ReplicaFaults): Check {
   const heard = new Map<string, { readonly sinceMs: number; readonly lastMs: number; readonly by: string }>();
-  const instances = new Map<string, { readonly instance: string; readonly sinceMs: number }>();
+  const instances = new Map<
+    string,
+    { readonly instance: string; readonly sinceMs: number; readonly isBack: boolean }
+  >();
   const sequences = new Map<string, number>();
   const triedAtMs = new Map<string, number>();
   const findWrong = (world: World, host: string, liveness: string): boolean => {
@@ -98,7 +101,10 @@ function livenessIsShared(faults: ReplicaFaults): Check {
     const staleMs = staleAfterMs(world.knobs.heartbeatMs);
     const { sinceMs = nowMs, lastMs = 0 } = heard.get(host) ?? {};
     // If another instance has replaced the agent, the agent's heartbeats count only once that instance is stale.
-    const isOnlyInstance = nowMs - (instances.get(host)?.sinceMs ?? nowMs) > 1.5 * staleMs + SPREAD_MS;
+    // A replica that was cut off reports the other instance only after the fault.
+    const { sinceMs: aloneSinceMs = nowMs, isBack = false } = instances.get(host) ?? {};
+    const aloneForMs = isBack ? Math.min(nowMs - aloneSinceMs, faults.calmForMs) : nowMs - aloneSinceMs;
+    const isOnlyInstance = aloneForMs > 1.5 * staleMs + SPREAD_MS;
     if (nowMs - lastMs < staleMs / 2) return isOnlyInstance && nowMs - sinceMs > SPREAD_MS && liveness === 'stale';
     if (nowMs - (triedAtMs.get(host) ?? nowMs) < staleMs + 2 * SPREAD_MS) return false;
     world.coverage.note('a host was silent on all replicas');
@@ -114,8 +120,9 @@ function livenessIsShared(faults: ReplicaFaults): Check {
       // The hub does not count a duplicate, an overtaken heartbeat, or an older version than the host has proven.
       const isBehind = bearer !== undefined && bearer.version < (snapshot.hosts.get(host)?.proven_version ?? 0);
       if (isBehind || seq <= (sequences.get(instance) ?? -1)) return;
+      if (instances.get(host)?.instance !== instance)
+        instances.set(host, { instance, sinceMs: scheduler.nowMs, isBack: sequences.has(instance) });
       sequences.set(instance, seq);
-      if (instances.get(host)?.instance !== instance) instances.set(host, { instance, sinceMs: scheduler.nowMs });
       const last = heard.get(host);
       if (last !== undefined && last.by !== hub.name) coverage.note(`a host changed its replica: ${knobs.routing}`);
       const isSteady = last !== undefined && nowMs - last.lastMs < staleAfterMs(knobs.heartbeatMs) / 2;
