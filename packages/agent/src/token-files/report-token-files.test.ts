@@ -1,7 +1,10 @@
 import { utf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
+import type { AgentStatusAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { reportTokenFiles } from './report-token-files.ts';
+import type { AgentState } from '../agent-state.ts';
+import { durableState } from '../fleet.fixture.ts';
+import { reportTokenFiles, withTokenFiles } from './report-token-files.ts';
 import { tokenAssignment, tokenText } from './token-file.fixture.ts';
 
 it.each([
@@ -15,4 +18,17 @@ it.each([
     new Map([['fleet', tokenAssignment()]]),
   );
   expect(tokenFiles).toMatchObject([{ version }]);
+});
+
+it.each([
+  [1, 'reloaded'],
+  [2, 'unwritten'],
+])('shows a file of revision 1 for an assignment of revision %i as %s', (revision, state) => {
+  const file = { name: 'web', path: '/etc/web', secret: 'fleet', version: 1, revision: 1, state: 'reloaded' } as const;
+  const durable = durableState({ assignments: new Map([['fleet', tokenAssignment({ revision })]]) });
+  const status: Pick<AgentStatusAnswer, 'problems'> = { problems: [] };
+  const { tokenFiles } = withTokenFiles(status as AgentStatusAnswer, [{ ...file, live: null }], {
+    durable,
+  } as AgentState);
+  expect(tokenFiles).toMatchObject([{ state }]);
 });

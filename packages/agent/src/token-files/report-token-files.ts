@@ -63,13 +63,15 @@ export function withTokenFiles(
 /** The status never includes a token or its digest. */
 function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus {
   const { name, secret, path, version, state, problem = null, cause } = tokenFile;
+  // While a write hangs, the state still describes the previous assignment.
+  const isBehind = (agent.durable.assignments.get(secret)?.revision ?? null) !== tokenFile.revision;
   const hasCause = cause !== undefined && cause !== problem;
   return {
     name,
     secret,
     path,
     version,
-    state,
+    state: isBehind && state === 'reloaded' ? 'unwritten' : state,
     current: isCurrent(agent, tokenFile),
     problem,
     ...(hasCause ? { cause } : {}),
