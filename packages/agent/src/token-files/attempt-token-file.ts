@@ -62,6 +62,8 @@ export async function attemptTokenFile(
     readonly record: TokenFileRecord | undefined;
     readonly mayWrite: boolean;
     readonly isConfirmed: boolean;
+    /** The files had a revoked token, and were removed to free disk space. */
+    readonly wasRevoked?: boolean;
   },
 ): Promise<Attempt | 'later'> {
   const { record } = at;
@@ -75,7 +77,7 @@ export async function attemptTokenFile(
     const decision = planTokenFile(wanted, record, live, knownToHub);
     if (wanted === 'dropped')
       return { status: await drop(ports, tokenFile, { decision, record, live, revision }), hasWritten: false };
-    const revokes = isRevoking(at.held, live);
+    const revokes = at.wasRevoked ?? isRevoking(at.held, live);
     // An unusable template or account must not keep a disabled token valid. Every other change waits for the repair.
     if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || revokes)) {
       if (!at.mayWrite) return 'later';

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { systemTokenFileStorage } from '../adapters/token-file-storage.ts';
 import {
   contentAt,
   FakeProcesses,
@@ -68,16 +69,43 @@ describe.skipIf(!canMount)('a full disk', () => {
     await tokenFiles.until('web', { state: 'reloaded', version: 2 });
   });
 
-  it('under a token file does not keep a revoked token in the file', async () => {
+  it.each([
+    ['a token file', false],
+    ['a token file and the state directory', true],
+  ])('under %s revokes a token and keeps the valid one', async (_where, isStateFull) => {
+    expect([mount(place.directory), mount(place.state)]).toEqual([true, true]);
+    const tokenFiles = runTokenFiles(place, [tokenFileConfig(place.path)], [two]);
+    running = tokenFiles;
+    await tokenFiles.until('web', { state: 'reloaded', version: 2 });
+    fill(place.directory);
+    if (isStateFull) fill(place.state);
+    tokenFiles.tokenFiles.hold(holding(tokenAssignment({ versions: [2], revision: 3 })));
+    await tokenFiles.until('web', { state: 'reloaded', revision: 3 });
+    expect(contentAt(place.path)).toMatchObject({ send: tokenText(2) });
+    expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
+  });
+
+  it('under a token file does not keep a revoked token if the new files do not fit', async () => {
     expect(mount(place.directory)).toBe(true);
-    const tokenFiles = runTokenFiles(place, [tokenFileConfig(place.path)], [one]);
+    // Stands for a program that takes most of the freed space.
+    let isTaken = false;
+    const create: typeof systemTokenFileStorage.create = async (path, mode) => {
+      const file = await systemTokenFileStorage.create(path, mode);
+      if (!isTaken || !path.endsWith('/version')) return file;
+      await file.close();
+      throw Object.assign(new Error('full'), { code: 'ENOSPC' });
+    };
+    const files = { ...systemTokenFileStorage, create };
+    const tokenFiles = runTokenFiles(place, [tokenFileConfig(place.path)], [one], { files });
     running = tokenFiles;
     await tokenFiles.until('web', { state: 'reloaded', version: 1 });
     fill(place.directory);
+    isTaken = true;
     tokenFiles.tokenFiles.hold(holding(tokenAssignment({ versions: [2], revision: 3 })));
     await tokenFiles.until('web', { version: null, problem: 'token_file_disk_full' });
     expect(contentAt(place.path)).toMatchObject({ 'tokens.json': expect.stringContaining('"withdrawn":true') });
     expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
+    isTaken = false;
     empty(place.directory);
     await tokenFiles.nextMinute();
     await tokenFiles.until('web', { state: 'reloaded', version: 2 });

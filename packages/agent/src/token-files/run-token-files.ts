@@ -30,7 +30,7 @@ import {
   PERMANENT,
   WAITING,
 } from './token-file-memory.ts';
-import { loadRecords, saveRecords, withRecord } from './token-file-record.ts';
+import { directoryOf, loadRecords, saveRecords, withRecord } from './token-file-record.ts';
 import { emptyIfRevoked } from './withdraw-token-file.ts';
 
 export interface TokenFilePorts {
@@ -67,6 +67,8 @@ export interface TokenFiles {
   /** Runs until `signal` aborts. Finishes a write in progress; an interrupted reload stays due. */
   readonly run: (signal: AbortSignal) => Promise<void>;
 }
+
+type Place = Pick<TokenFileRecord, 'name' | 'path'>;
 
 export function createTokenFiles(
   ports: TokenFilePorts,
@@ -127,9 +129,9 @@ export function createTokenFiles(
     }
   }
 
-  async function revoke({ name, path }: Pick<TokenFileRecord, 'name' | 'path'>, assignments: HeldAssignments) {
+  async function revoke({ name, path }: Place, assignments: HeldAssignments, rewrite?: () => Promise<boolean>) {
     const record = records?.get(path) ?? { name, path, templates: [], isReloadDue: false };
-    const emptied = await emptyIfRevoked(filePorts, record, assignments);
+    const emptied = await emptyIfRevoked(filePorts, record, assignments, rewrite);
     if (emptied !== undefined) await remember(emptied, { isOptional: true });
     return emptied !== undefined;
   }
@@ -140,10 +142,18 @@ export function createTokenFiles(
     const mayWrite = clock.monotonic() >= memory.retryAtMs;
     const identity = findIdentity(config.secret);
     const at = { held: held.get(config.secret), identity, record: records?.get(config.path), mayWrite, isConfirmed };
-    const attempted = await attemptTokenFile(filePorts, config, at);
-    if (attempted === 'later') return;
+    const first = await attemptTokenFile(filePorts, config, at);
+    if (first === 'later') return;
+    let attempted = first;
+    const rewrite = async () => {
+      const again = await attemptTokenFile(filePorts, config, { ...at, wasRevoked: true });
+      if (again !== 'later') attempted = again;
+      return attempted.hasWritten;
+    };
+    const isFull = first.status.problem === 'token_file_disk_full';
+    const hasEmptied = await revoke(config, assignments, isFull ? rewrite : undefined);
     let status = typeof identity === 'object' ? { ...attempted.status, stamp: identity.digest } : attempted.status;
-    if (await revoke(config, assignments)) status = { ...status, state: 'unwritten', version: null, live: null };
+    if (hasEmptied) status = { ...status, state: 'unwritten', version: null, live: null };
     const hasFailed = status.problem !== undefined && !PERMANENT.has(status.problem);
     memory.failures = hasFailed ? memory.failures + 1 : 0;
     memory.retryAtMs = hasFailed ? clock.monotonic() + backoffMs(memory.failures - 1, ports.random) : 0;
@@ -284,9 +294,4 @@ export function createTokenFiles(
     await clock.sleep(ms, woken.signal);
     wake = () => undefined;
   }
-}
-
-/** The link's target, or an empty string after the files were removed. */
-function directoryOf(record: TokenFileRecord | undefined): string {
-  return record?.written?.directory ?? '';
 }

@@ -134,3 +134,8 @@ function parseWritten(value: JsonObject): WrittenTokenFile {
 function text(value: JsonObject, field: string): string {
   return readText(readMember(value, field), field, limits.tokenFilePathCharacters);
 }
+
+/** The link's target, or an empty string after the files were removed. */
+export function directoryOf(record: TokenFileRecord | undefined): string {
+  return record?.written?.directory ?? '';
+}

@@ -35,11 +35,13 @@ export async function writeWithdrawal(
 /**
  * Empties the files at a path if they hold a revoked token, whatever the configuration says about the path. Call this
  * after any attempt to write the path, with the same assignments. Returns the new record if it has emptied the files.
+ * Pass `rewrite` if the attempt failed on a full disk. It repeats the attempt, and resolves to whether that succeeded.
  */
 export async function emptyIfRevoked(
   ports: Ports & { readonly log: Log },
   record: TokenFileRecord,
   assignments: ReadonlyMap<string, Assignment>,
+  rewrite?: () => Promise<boolean>,
 ): Promise<TokenFileRecord | undefined> {
   const { files, log } = ports;
   const { path, written, templates } = record;
@@ -53,11 +55,16 @@ export async function emptyIfRevoked(
       await makeDirectory(files, `${parentOf(path)}/${directory}`, { projection: withdrawn, ...permissions });
       await switchLink(files, path, { directory, isAbsent });
     };
+    // The removal needs no disk space, and frees enough for new files.
+    const makeRoom = () => removeTokenFile(files, path, true, templates);
     try {
-      await empty(false).catch(async (error: unknown) => {
-        if (!isDiskFull(systemCode(error) ?? '')) throw error;
-        // The removal needs no disk space, and frees enough for the empty files.
-        await removeTokenFile(files, path, true, templates);
+      if (rewrite !== undefined) {
+        await makeRoom();
+        if (await rewrite()) return undefined;
+      }
+      await empty((await files.inspect(path)).kind === 'absent').catch(async (error: unknown) => {
+        if (!isDiskFull(systemCode(error) ?? '') || rewrite !== undefined) throw error;
+        await makeRoom();
         await empty(true);
       });
       emptied = { ...record, ...(written && { written: { ...written, directory } }), isEmptied: true };
