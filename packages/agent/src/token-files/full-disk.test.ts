@@ -87,7 +87,7 @@ describe.skipIf(!canMount)('a full disk', () => {
 
   it('under a token file does not keep a revoked token if the new files do not fit', async () => {
     expect(mount(place.directory)).toBe(true);
-    // Stands for a program that takes most of the freed space.
+    // Simulates a program that takes most of the freed space.
     let isTaken = false;
     const create: typeof systemTokenFileStorage.create = async (path, mode) => {
       const file = await systemTokenFileStorage.create(path, mode);

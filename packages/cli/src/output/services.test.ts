@@ -57,7 +57,7 @@ describe('the status of a rotation with services', () => {
       '  api on web-1',
       '    The service accepts this token, but does not report who uses it.',
       '    Connect it (docs/guides/connect-a-service.md). If it is connected, read the',
-      '    agent’s log. Or continue without it:',
+      '    agent’s log and check the disk of its state. Or continue without it:',
       '    `rollcall rotation exclude fleet-token web-1/api --reason TEXT`.',
       '  api on web-2',
       '    The service accepts any token.',
