@@ -228,7 +228,7 @@ function checkTime({ clock }: HubData): HubCheck {
   const [wall, own] = [nowMs + offsetMs, nowMs].map((ms) => new Date(ms).toISOString());
   const hint =
     aheadMs > 0
-      ? `The wall clock says ${wall}, but by elapsed time it is ${own}. Deadlines follow elapsed time until the wall clock is confirmed. After a leak, the old version gets 503 once the wall clock is past its deadline. If the wall clock is right, run \`rollcall hub accept-time\`, or wait for ${limits.confirmingHosts} hosts with matching clocks to confirm it. If it is wrong, correct it.`
+      ? `The wall clock says ${wall}, but by elapsed time it is ${own}. Deadlines follow elapsed time until the wall clock is confirmed. After a leak, the hub answers the old version with 503 once the wall clock is past its deadline, but hosts keep accepting it. If the wall clock is right, run \`rollcall hub accept-time\`, or wait for ${limits.confirmingHosts} hosts with matching clocks to confirm it. If it is wrong, correct it.`
       : `The wall clock says ${wall}, which is behind the hub’s time ${own}. Correct the wall clock. If it is right, run \`rollcall hub accept-time\`.`;
   // Hub time follows a small jump forward, but not its correction. Hosts with correct clocks are then flagged.
   const isLeftAhead = -offsetMs > limits.unsynchronizedMs;
