@@ -61,14 +61,20 @@ const long = [
 
 /** Also too slow for `npm test`, but CI runs them. Faster tests cover their subjects. */
 const longInCi = [
+  'tests/e2e/authority-rotation.test.ts',
   'tests/e2e/dashboard/interventions.test.ts',
   'tests/e2e/dashboard/on-call.test.ts',
+  'tests/e2e/dashboard/single-sign-on.test.ts',
   'tests/e2e/docs.test.ts',
   'tests/e2e/expired-authority.test.ts',
   'tests/e2e/hub-keys.test.ts',
   'tests/e2e/interoperation/prometheus.test.ts',
+  'tests/e2e/listener-certificate.test.ts',
+  'tests/e2e/operators-over-tcp.test.ts',
   'tests/e2e/quickstart.test.ts',
+  'tests/e2e/readiness-and-corrupt-rows.test.ts',
   'tests/e2e/recovery.test.ts',
+  'tests/e2e/reinstalled-host.test.ts',
   'tests/sim/audit-log/scenario.test.ts',
   'tests/sim/certificates/scenario.test.ts',
   'tests/sim/leases/scenario.test.ts',
