@@ -5,6 +5,7 @@ export function tuneHeap(): void {
   // generation. Heartbeats run those lines too, and would leave 2 KB each for the expensive full collections.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // About every 100 seconds, V8 shrinks the heap as if the process were idle. Heartbeats then make it grow again, which
-  // takes several full collections. `--no-memory-reducer` has no effect once the process runs.
-  setFlagsFromString('--memory-reducer-gc-count=0');
+  // takes several full collections. So wait for an hour without one. `--no-memory-reducer` has no effect once the
+  // process runs, and lowering `--memory-reducer-gc-count` aborts the process if V8 is shrinking the heap at that moment.
+  setFlagsFromString('--memory-reducer-delay-ms=3600000');
 }
