@@ -1,12 +1,11 @@
 /** After faults have stopped, token rotations must finish and every host must have its latest assignment. */
 import { limits } from '@rollcall/core/limits';
-import { createCleanupOperator } from './acts/cleanup-operator.ts';
+import { createCleanupOperator, hasReusedRevision } from './acts/cleanup-operator.ts';
 import { supervise } from './acts/faults.ts';
 import { repairListener } from './acts/token-operator.ts';
 import { isCutOff } from './convergence.ts';
 import { Violation } from './engine/scheduler.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
-import type { TokenAssignmentRow } from './machines/store-snapshot.ts';
 import { runningOf, sidesOf } from './reference-phases.ts';
 import { hasPinnedKey } from './reference-recovery.ts';
 import { holds } from './token-ledger.ts';
@@ -65,7 +64,6 @@ export function expectedToEnd(world: World, expected: readonly AgentMachine[]): 
       ![...comes].some((host) => holds(snapshot, secret, host)) &&
       [...world.agents.values()].some(({ tokensToSend }) => tokensToSend.has(secret));
     if (wasReleased || !isHeld || areCallersStranded || isUsedByStrandedHost(world, secret)) return false;
-    if (hasReusedRevision(world, secret)) return false;
     return [...snapshot.hosts.values()].every(
       ({ id, status }) =>
         status === 'removed' ||
@@ -93,25 +91,6 @@ function isUsedByStrandedHost(world: World, secret: string): boolean {
   );
 }
 
-/** After a replayed row, the hub may issue a revision that the host already has with other tokens. The rotation then waits. */
-function hasReusedRevision({ agents, ledger, snapshot }: World, secret: string): boolean {
-  return [...agents.values()].some(({ host, state }) => {
-    const wanted = snapshot.tokenAssignments.get(`${secret} ${host}`);
-    const held = state?.durable.assignments.get(secret);
-    if (!ledger.putBack.has(host) || held === undefined || held.revision !== wanted?.revision) return false;
-    return held.send !== wanted.send || JSON.stringify(held.accept.map(({ version }) => version)) !== wanted.accept;
-  });
-}
-
-/** If a restore has lost a later rotation, hosts keep their tokens until an operator adopts them or rotates again. */
-function awaitsOperator(world: World, { secret, accept }: TokenAssignmentRow): boolean {
-  const isDisabled = (version: number) => {
-    const row = world.snapshot.tokenVersions.get(`${secret} ${version}`);
-    return row?.state === 'disabled' && row.enabled_until === null;
-  };
-  return world.hasLostRecords && (JSON.parse(accept) as number[]).some(isDisabled);
-}
-
 /** Describes the first unmet condition, if there is one. */
 export function findUnconvergedToken(
   world: World,
@@ -134,7 +113,7 @@ export function findUnconvergedToken(
       const held = state?.durable.assignments.get(secret);
       // A host that is ahead of a restored database or a replayed row need not converge.
       if (held !== undefined && held.revision > wanted.revision && held.epoch >= wanted.epoch) continue;
-      if (awaitsOperator(world, wanted)) continue;
+      if (hasReusedRevision(world, secret, host)) continue;
       if (held?.revision !== wanted.revision)
         return `${name} has revision ${held?.revision} of ${secret} instead of ${wanted.revision}`;
       if (wanted.acked_revision !== wanted.revision)

@@ -1,6 +1,5 @@
 /** Operators of shared tokens run plausible commands, and sometimes wrong or concurrent ones. */
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
-import { isRollcallError } from '@rollcall/core/errors';
 import {
   changeParticipants,
   createSecret,
@@ -123,10 +122,7 @@ const acts: readonly TokenAct[] = [
     perform: async ({ world, tokens: { dice }, secret, running }, hub) => {
       const deadlineMs = hub.clock.now() + world.knobs.heartbeatMs * dice.between(8, 48);
       const input = { secret, reason: 'leak', deadlineMs, overwrite: true } as const;
-      const { supersedes } = await rotations.start(hub, { ...input, exclude: [] }, operator).catch((error: unknown) => {
-        if (!isRollcallError(error, 'would_strand')) throw error;
-        return rotations.start(hub, { ...input, exclude: error.details['hosts'] as string[] }, operator);
-      });
+      const { supersedes } = await rotations.startExcludingStranded(hub, input, operator);
       if (supersedes !== null) world.coverage.note(`a leak superseded a rotation in ${running?.phase}`);
     },
   },
