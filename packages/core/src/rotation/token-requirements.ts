@@ -23,6 +23,8 @@ export function everyVerifierRefusesRetiring(rotation: Rotation): Requirement<Pa
 /** Every known caller has used only its assigned version since it was switched. */
 export function everyCallerSwitched(rotation: Rotation, { participants }: Observations): Requirement<Participant> {
   const version = stayingVersion(rotation);
+  // Declared callers send no heartbeats. The next phase finds them by the evidence of verifiers.
+  const hasCaller = participants.some(({ sends, kind }) => sends || kind === 'caller');
   return {
     appliesTo: ({ sends }) => sends,
     findMissing: (participant) => {
@@ -33,8 +35,7 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
       if (!isAssigned) return reasonOf(participant, { code: 'switch_pending' });
       return participant.provenVersion === version ? null : reasonOf(participant, { code: 'version_unused', version });
     },
-    // Declared callers send no heartbeats. The next phase finds them by the evidence of verifiers.
-    ifNoneApplies: participants.some(({ kind }) => kind === 'caller') ? null : tokenUnassigned(rotation),
+    ifNoneApplies: hasCaller ? null : tokenUnassigned(rotation),
   };
 }
 
