@@ -85,6 +85,22 @@ describe.skipIf(!canMount)('a full disk', () => {
     expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
   });
 
+  it('under a token file that is no longer configured keeps its token only until that is revoked', async () => {
+    expect(mount(place.directory)).toBe(true);
+    running = runTokenFiles(place, [tokenFileConfig(place.path)], [one]);
+    await running.until('web', { state: 'reloaded', version: 1 });
+    await running.stop();
+    fill(place.directory);
+    running = runTokenFiles(place, [], [two]);
+    await running.nextMinute();
+    expect(contentAt(place.path)).toMatchObject({ send: tokenText(1) });
+    await running.stop();
+    running = runTokenFiles(place, [], [tokenAssignment({ versions: [2], revision: 3 })]);
+    await running.nextMinute();
+    expect(contentAt(place.path)).toMatchObject({ 'tokens.json': expect.stringContaining('"withdrawn":true') });
+    expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
+  });
+
   it('under a token file does not keep a revoked token if the new files do not fit', async () => {
     expect(mount(place.directory)).toBe(true);
     // Simulates a program that takes most of the freed space.
