@@ -98,7 +98,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   usage_unreported: [
     'The service accepts this token, but does not report who uses it.',
-    'Connect it (docs/guides/connect-a-service.md). If it is connected, read the agent’s log and check the disk of its state. Or continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
+    'Connect it (docs/guides/connect-a-service.md). If it is connected, read the agent’s log and check that its state directory is writable. Or continue without it: `rollcall rotation exclude SECRET HOST/NAME --reason TEXT`.',
   ],
   scan_pending: ['The host is still scanning for copies of the old version.', wait],
   scan_timed_out: [

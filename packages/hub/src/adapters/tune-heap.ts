@@ -5,7 +5,7 @@ export function tuneHeap(): void {
   // generation. Heartbeats run those lines too, and would leave 2 KB each for the expensive full collections.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // About every 100 seconds, V8 shrinks the heap as if the process were idle. Heartbeats then make it grow again, which
-  // takes several full collections. So wait for an hour without one. `--no-memory-reducer` has no effect once the
-  // process runs, and lowering `--memory-reducer-gc-count` aborts the process if V8 is shrinking the heap at that moment.
+  // takes several full collections. This flag delays the shrinking by an hour.
+  // Two other flags do not work at run time: V8 ignores `--no-memory-reducer`, and `--memory-reducer-gc-count` can abort it.
   setFlagsFromString('--memory-reducer-delay-ms=3600000');
 }
