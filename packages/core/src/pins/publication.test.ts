@@ -74,6 +74,7 @@ const approvedB: HeldPins = { ...pinned(A), approved: B };
 const cases: readonly Case[] = [
   // No pin
   ['the first key with a join token is pinned', invited, valid(A), ['join-token'], closed, 'pinned, a, join-token, pinned'],
+  ['a row from before the first join was replayed', { ...pinned(A), status: 'invited' }, valid(B), ['join-token'], closed, 'pinned, b, join-token, incarnation rises, pin_replaced, pinned'],
   ['an active host joins again', unpinned, valid(A), ['join-token'], closed, 'pinned, a, join-token, incarnation rises, pinned'],
   ['first use, accepted key', acceptedA, valid(A), hostToken, firstUseOpen, 'pinned, a, first-use, pinned'],
   ['first use, a key other than the accepted one', acceptedA, valid(B), hostToken, firstUseOpen, 'observed, first_use_other_key, not_accepted'],

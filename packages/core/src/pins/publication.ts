@@ -131,12 +131,15 @@ function ignoreSharedToken(_held: HeldPins, published: Fingerprint): Publication
   return { kind: 'kept', counted: 'shared_token', answer: { state: published === '' ? 'none' : 'not_accepted' } };
 }
 
-/** Joining starts a new incarnation, except for an invited host: `host add` has created its first one. */
+/**
+ * Joining starts a new incarnation, except for an invited host: `host add` has created its first one. An invited host
+ * with a pinned key has joined before, and someone has replayed its old row.
+ */
 function pinJoined(held: HeldPins, published: Fingerprint): PublicationDecision {
   const pin: NewPin = {
     fingerprint: published,
     trustSource: 'join-token',
-    raisesIncarnation: held.status !== 'invited',
+    raisesIncarnation: held.status !== 'invited' || held.pin.state === 'pinned',
   };
   return pinKey(pin, replacementAlert(held, published));
 }
