@@ -30,6 +30,8 @@ const { run, mustOccur } = findScenario(values.scenario);
 
 const TWICE_EVERY = 10;
 const PROGRESS_EVERY = 500;
+/** A worker grows by about 1 MB with each seed, so a new process takes over. */
+const SEEDS_PER_WORKER = 500;
 
 if (values.worker) await work();
 else if (values.seed !== undefined) process.exitCode = await runOne(values.seed);
@@ -78,7 +80,10 @@ async function runMany(first: number, seeds: number, workers: number): Promise<n
     failed += 1;
     printFailure(result, failed === 1);
   };
-  await Promise.all(Array.from({ length: workers }, () => runWorker(waiting, note)));
+  const runWorkersInTurn = async () => {
+    while (waiting.length > 0) await runWorker(waiting, note);
+  };
+  await Promise.all(Array.from({ length: workers }, runWorkersInTurn));
   const counts = [...coverage.counts].sort(([a], [b]) => (a < b ? -1 : 1));
   if (values.counts) for (const [name, count] of counts) console.log(`${String(count).padStart(8)} ${name}`);
   const missing = mustOccur === undefined ? [] : missingFrom(coverage, seeds, mustOccur);
@@ -88,20 +93,24 @@ async function runMany(first: number, seeds: number, workers: number): Promise<n
   return failed === 0 && missing.length === 0 ? 0 : 1;
 }
 
-/** Starts a worker and feeds it seeds until the list is empty. */
+/** Starts a worker and feeds it seeds until the list is empty or the worker has had its share. */
 function runWorker(waiting: string[], note: (result: Report) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker: ChildProcess = fork(new URL(import.meta.url), ['--worker', '--scenario', values.scenario], {
       execArgv: process.execArgv,
     });
+    let sent = 0;
     worker.on('message', (message: 'ready' | (Report & { coverage: [string, number][] })) => {
       if (message !== 'ready') note({ ...message, coverage: new Map(message.coverage) });
-      const seed = waiting.shift();
+      const seed = sent < SEEDS_PER_WORKER ? waiting.shift() : undefined;
+      sent += 1;
       if (seed === undefined) worker.disconnect();
       else worker.send(seed);
     });
     worker.on('error', reject);
-    worker.on('exit', (code) => (code === 0 ? resolve() : reject(new Error(`a worker ended with ${code}`))));
+    worker.on('exit', (code, signal) =>
+      code === 0 ? resolve() : reject(new Error(`a worker ended with ${code ?? signal}`)),
+    );
   });
 }
 
