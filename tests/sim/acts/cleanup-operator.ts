@@ -68,7 +68,7 @@ function nextCommand(world: World, hub: Hub, secret: string, running: RotationRo
 function hasLostRotation({ hasLostRecords, snapshot }: World, secret: string): boolean {
   const isDisabled = (version: number) => {
     const row = snapshot.tokenVersions.get(`${secret} ${version}`);
-    return row?.state === 'disabled' && row.enabled_until === null;
+    return row?.state === 'destroyed' || (row?.state === 'disabled' && row.enabled_until === null);
   };
   const assignments = [...snapshot.tokenAssignments.values()].filter(
     (row) => row.secret === secret && snapshot.hosts.get(row.host)?.status === 'active',
