@@ -85,7 +85,7 @@ describe.skipIf(!canMount)('a full disk', () => {
     expect(JSON.stringify(contentAt(place.path))).not.toContain(tokenText(1));
   });
 
-  it('under a token file that is no longer configured keeps its token only until that is revoked', async () => {
+  it('under a former token file does not keep a revoked token', async () => {
     expect(mount(place.directory)).toBe(true);
     running = runTokenFiles(place, [tokenFileConfig(place.path)], [one]);
     await running.until('web', { state: 'reloaded', version: 1 });
