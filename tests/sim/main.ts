@@ -30,8 +30,6 @@ const { run, mustOccur } = findScenario(values.scenario);
 
 const TWICE_EVERY = 10;
 const PROGRESS_EVERY = 500;
-/** A worker grows by about 1 MB with each seed, so a new process takes over. */
-const SEEDS_PER_WORKER = 500;
 
 if (values.worker) await work();
 else if (values.seed !== undefined) process.exitCode = await runOne(values.seed);
@@ -80,10 +78,7 @@ async function runMany(first: number, seeds: number, workers: number): Promise<n
     failed += 1;
     printFailure(result, failed === 1);
   };
-  const runWorkersInTurn = async () => {
-    while (waiting.length > 0) await runWorker(waiting, note);
-  };
-  await Promise.all(Array.from({ length: workers }, runWorkersInTurn));
+  await Promise.all(Array.from({ length: workers }, () => runWorker(waiting, note)));
   const counts = [...coverage.counts].sort(([a], [b]) => (a < b ? -1 : 1));
   if (values.counts) for (const [name, count] of counts) console.log(`${String(count).padStart(8)} ${name}`);
   const missing = mustOccur === undefined ? [] : missingFrom(coverage, seeds, mustOccur);
@@ -93,17 +88,15 @@ async function runMany(first: number, seeds: number, workers: number): Promise<n
   return failed === 0 && missing.length === 0 ? 0 : 1;
 }
 
-/** Starts a worker and feeds it seeds until the list is empty or the worker has had its share. */
+/** Starts a worker and feeds it seeds until the list is empty. */
 function runWorker(waiting: string[], note: (result: Report) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker: ChildProcess = fork(new URL(import.meta.url), ['--worker', '--scenario', values.scenario], {
       execArgv: process.execArgv,
     });
-    let sent = 0;
     worker.on('message', (message: 'ready' | (Report & { coverage: [string, number][] })) => {
       if (message !== 'ready') note({ ...message, coverage: new Map(message.coverage) });
-      const seed = sent < SEEDS_PER_WORKER ? waiting.shift() : undefined;
-      sent += 1;
+      const seed = waiting.shift();
       if (seed === undefined) worker.disconnect();
       else worker.send(seed);
     });

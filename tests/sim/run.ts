@@ -78,6 +78,7 @@ export async function runIn(world: World, seed: string, script: () => Promise<vo
     for (const machine of world.agents.values()) world.record(describe(world, machine));
   }
   const { trace, scheduler, coverage, knobs } = world;
+  scheduler.close();
   return {
     seed,
     hash: trace.hash,

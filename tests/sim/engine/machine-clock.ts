@@ -32,9 +32,7 @@ export class MachineClock implements Clock {
   async sleep(ms: number, signal?: AbortSignal): Promise<void> {
     if (signal?.aborted === true) return;
     const waiting = this.#scheduler.wait('sleeps', ms / this.#rate + this.#lateMs());
-    signal?.addEventListener('abort', waiting.wake, { once: true });
-    await waiting.due;
-    signal?.removeEventListener('abort', waiting.wake);
+    await this.#scheduler.until(waiting, signal);
   }
 
   after(ms: number, task: () => void): () => void {

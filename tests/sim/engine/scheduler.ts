@@ -64,6 +64,8 @@ export class Scheduler {
   readonly #paused = new Map<string, Parked[]>();
   /** Tasks with nothing parked: they wait for another task of their process. */
   readonly #unparked = new Set<Task>();
+  /** The signals that tasks listen to. A killed task never removes its listener. */
+  readonly #signals = new Map<Waiting, AbortSignal>();
 
   constructor(dice: Dice, trace: Trace, onTaskFailed: (task: Task, error: unknown) => void) {
     this.#dice = dice;
@@ -116,6 +118,21 @@ export class Scheduler {
   /** Parks the running task until the delay has passed or `wake` is called. */
   wait(what: string, delayMs: number): Waiting {
     return this.#wait(what, delayMs, true);
+  }
+
+  /** Awaits `waiting`, which ends early if `signal` aborts. */
+  async until(waiting: Waiting, signal: AbortSignal | undefined): Promise<void> {
+    if (signal === undefined) return waiting.due;
+    signal.addEventListener('abort', waiting.wake, { once: true });
+    this.#signals.set(waiting, signal);
+    await waiting.due;
+    signal.removeEventListener('abort', waiting.wake);
+    this.#signals.delete(waiting);
+  }
+
+  /** Call after a run. Node keeps a signal from `AbortSignal.any` while it has a listener, and with it the whole run. */
+  close(): void {
+    for (const [waiting, signal] of this.#signals) signal.removeEventListener('abort', waiting.wake);
   }
 
   /** Drops all parked tasks of the process. */

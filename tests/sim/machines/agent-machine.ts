@@ -272,9 +272,7 @@ export class AgentMachine {
           outcome ??= known;
           waiting.wake();
         });
-        signal?.addEventListener('abort', waiting.wake, { once: true });
-        await waiting.due;
-        signal?.removeEventListener('abort', waiting.wake);
+        await this.#parts.scheduler.until(waiting, signal);
         // TypeScript does not see the assignment in the callback.
         const known = outcome as Outcome | undefined;
         if (known === undefined) throw new RollcallError('hub_timeout');
