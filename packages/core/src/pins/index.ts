@@ -47,6 +47,7 @@ export {
 } from './pin.ts';
 export {
   decidePublication,
+  joinRaisesIncarnation,
   type Publication,
   type PublicationPolicy,
   type PublishedKey,

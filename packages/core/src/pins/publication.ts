@@ -135,11 +135,15 @@ function ignoreSharedToken(_held: HeldPins, published: Fingerprint): Publication
  * Joining starts a new incarnation, except for an invited host: `host add` has created its first one. An invited host
  * with a pinned key has joined before, and someone has replayed its old row.
  */
+export function joinRaisesIncarnation(status: HeldPins['status'] | 'removed', isPinned: boolean): boolean {
+  return status !== 'invited' || isPinned;
+}
+
 function pinJoined(held: HeldPins, published: Fingerprint): PublicationDecision {
   const pin: NewPin = {
     fingerprint: published,
     trustSource: 'join-token',
-    raisesIncarnation: held.status !== 'invited' || held.pin.state === 'pinned',
+    raisesIncarnation: joinRaisesIncarnation(held.status, held.pin.state === 'pinned'),
   };
   return pinKey(pin, replacementAlert(held, published));
 }

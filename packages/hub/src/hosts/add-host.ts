@@ -3,13 +3,14 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { encodeJoinToken, expandHostPattern, joinKey, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import { joinRaisesIncarnation } from '@rollcall/core/pins';
 import { assertTimeTrusted } from '@rollcall/core/rotation';
 import type { AddHostAnswer, AddHostBody, JoinTokenAnswer, JoinTokenBody } from '@rollcall/protocol';
 import { type Actor, appendAudit } from '../audit/audit.ts';
 import type { Tx } from '../database/schema.ts';
 import { transact } from '../database/transaction.ts';
 import type { Hub } from '../hub.ts';
-import { deleteHostKeys } from '../registry/host-keys.ts';
+import { deleteHostKeys, findPin } from '../registry/host-keys.ts';
 import { type HostRecord, listHostsIgnoringCase, updateHost } from '../registry/hosts.ts';
 import { createJoinTokenId, insertJoinTokens, revokeJoinTokens } from '../registry/join-tokens.ts';
 import { refresh } from '../registry/refresh.ts';
@@ -62,7 +63,8 @@ export async function rejoinHost(
       outcome: 'done',
       details: { expiresAt: token.expiresAt, repaired },
     });
-    const next = host.status === 'invited' ? host.incarnation : host.incarnation + 1;
+    const isPinned = (await findPin(tx, hub.vault, id)) !== undefined;
+    const next = joinRaisesIncarnation(host.status, isPinned) ? host.incarnation + 1 : host.incarnation;
     const incarnation = Math.max(next, await readUnusedIncarnation(tx, hub.vault));
     return { host: id, incarnation, ...token, ...revoked };
   });

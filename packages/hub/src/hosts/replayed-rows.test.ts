@@ -45,6 +45,27 @@ async function rejoin(): Promise<TestHost> {
   return next;
 }
 
+it('a rejoin ends the earlier credentials, although the row of the host is from before its first join', async () => {
+  const putBack = copyRows();
+  await host.join(hub, token);
+  expect(await codeOf(host.heartbeat(hub))).toBe('done');
+  await putBack(['hosts']);
+  const offer = await rejoinHost(hub, 'web-1', undefined, operator);
+  const next = createTestHost('web-1');
+  await next.join(hub, offer.token ?? '');
+  expect([await codeOf(next.heartbeat(hub)), await codeOf(host.heartbeat(hub))]).toEqual(['done', 'unauthenticated']);
+  expect([offer.incarnation, hub.registry.get('web-1')?.incarnation]).toEqual([2, 2]);
+});
+
+it('an eviction and a rejoin end the earlier credentials, even if the pinned key was deleted too', async () => {
+  const putBack = copyRows();
+  await host.join(hub, token);
+  await putBack(['hosts', 'host_keys']);
+  await evict();
+  const next = await rejoin();
+  expect([await codeOf(next.heartbeat(hub)), await codeOf(host.heartbeat(hub))]).toEqual(['done', 'unauthenticated']);
+});
+
 const endings: [string, () => Promise<unknown>][] = [
   ['an eviction', () => evict()],
   ['a ban', () => evict(true)],
