@@ -63,6 +63,8 @@ export async function rotateKek(
     if (record !== undefined) await createTrustStorage(paths.trustRecord).write(record);
     await rekeyCheckpoint(storage, keys);
     if (database === undefined) {
+      // The copy that `vacuum` makes may not fit into memory.
+      await sql`pragma temp_store = FILE`.execute(db);
       // Free pages and the WAL still contain values that the old key decrypts.
       await sql`vacuum`.execute(db);
       await sql`pragma wal_checkpoint(truncate)`.execute(db);

@@ -22,6 +22,8 @@ export async function openSqlite(file: string, options: { readonly create: boole
   try {
     const sqlite = new SqliteDatabase(file, { mustExist: !options.create });
     sqlite.exec('pragma journal_mode = WAL; pragma synchronous = FULL');
+    // Otherwise, a statement that writes many rows creates a temporary file for its own rollback.
+    sqlite.exec('pragma temp_store = MEMORY');
     assertDurable(sqlite);
     let isCorrupt = false;
     const log = (event: LogEvent) => {
