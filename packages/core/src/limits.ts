@@ -225,6 +225,8 @@ export const limits = {
   jobFailuresPerLog: 12,
   /** A wall clock further than this ahead of the stored time plus elapsed time is unconfirmed. */
   clockJumpMs: 300_000, // 5 min
+  /** The wall clock and elapsed time can differ by this much between two readings without a jump. */
+  clockNoiseMs: 100,
   /** Fewer hosts cannot confirm the wall clock of the hub. */
   confirmingHosts: 3,
   /** A host whose clock is further from the hub's is unsynchronized. Below `certificateBackdateMs`. */

@@ -8,6 +8,7 @@ import {
   type HubTime,
   isConfirmedByHosts,
   isInGap,
+  isWallClockCorrected,
   moveDeadline,
   readHubTime,
   startHubTime,
@@ -41,6 +42,24 @@ describe('hub time', () => {
     expect(started(wall, wall + aheadMs)).toEqual({ nowMs: wall + nowMs, aheadMs: unconfirmedMs, monotonicMs: 0 });
     const later = readHubTime(started(wall), { wallMs: wall + hour + aheadMs, monotonicMs: hour });
     expect(later).toEqual({ nowMs: wall + hour + nowMs, aheadMs: unconfirmedMs, monotonicMs: hour });
+  });
+
+  // biome-ignore format: a table
+  it.each<readonly [wallClock: string, aheadMs: number, nowMs: number, unconfirmedMs: number, isCorrected: boolean]>([
+    ['agrees',                  limits.clockNoiseMs,    limits.clockNoiseMs, 0,                      false],
+    ['is a little ahead',       minute,                 0,                   minute,                 true],
+    ['is ahead by the maximum', limits.clockJumpMs,     0,                   limits.clockJumpMs,     true],
+    ['is further ahead',        limits.clockJumpMs + 1, 0,                   limits.clockJumpMs + 1, false],
+    ['is a little behind',      -minute,                0,                   0,                      false],
+    ['is two hours behind',     -2 * hour,              0,                   -2 * hour,              false],
+  ])('if the wall clock was wrong and now %s', (_what, aheadMs, nowMs, unconfirmedMs, isCorrected) => {
+    const reading = { wallMs: wall + aheadMs, monotonicMs: 0 };
+    for (const wrongMs of [month, -month]) {
+      const time = readHubTime(started(wall, wall + wrongMs), reading);
+      expect(time).toEqual({ nowMs: wall + nowMs, aheadMs: unconfirmedMs, monotonicMs: 0 });
+      expect(readHubTime(time, reading)).toEqual(time);
+      expect(isWallClockCorrected(time)).toBe(isCorrected);
+    }
   });
 
   it('of a new hub is its wall clock, but an unreadable stored time is an error', () => {

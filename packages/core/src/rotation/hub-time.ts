@@ -18,7 +18,7 @@ export interface HubTime {
   /** The time used for deadlines. It is stored in the database, so a restart never sets it back. */
   readonly nowMs: number;
   /**
-   * How far the wall clock is ahead of `nowMs`; negative if it is behind. 0 if they agree within `limits.clockJumpMs`.
+   * How far the wall clock is ahead of `nowMs`; negative if it is behind. 0 while the hub follows its wall clock.
    * Above 0 the wall clock is unconfirmed, and deadlines between the two times may have passed or not.
    */
   readonly aheadMs: number;
@@ -33,10 +33,18 @@ export function startHubTime(storedMs: number | null, reading: ClockReading): Hu
   return storedMs === null || storedMs === 0 ? acceptHubTime(reading) : judge(storedMs, reading);
 }
 
-/** The next reading. It includes all elapsed time, so setting the wall clock back extends no deadline. */
+/**
+ * The next reading. It includes all elapsed time, so setting the wall clock back extends no deadline.
+ *
+ * A hub that started with a wrong wall clock has missed its own downtime. Catching up could pass a deadline, so the
+ * corrected wall clock stays unconfirmed until the hub has moved its deadlines.
+ */
 export function readHubTime(state: HubTime, reading: ClockReading): HubTime {
   const elapsedMs = Math.max(0, reading.monotonicMs - state.monotonicMs);
-  return judge(state.nowMs + elapsedMs, reading);
+  const expectedMs = state.nowMs + elapsedMs;
+  const next = judge(expectedMs, reading);
+  const jumpMs = next.nowMs - expectedMs;
+  return state.aheadMs !== 0 && jumpMs > limits.clockNoiseMs ? { ...next, nowMs: expectedMs, aheadMs: jumpMs } : next;
 }
 
 function judge(expectedMs: number, { wallMs, monotonicMs }: ClockReading): HubTime {
@@ -61,6 +69,11 @@ export function supersedesTime(stored: StoredTime, own: StoredTime): boolean {
 export function acceptHubTime({ wallMs, monotonicMs }: ClockReading): HubTime {
   if (!Number.isFinite(wallMs)) throw new RollcallError('malformed_time');
   return { nowMs: wallMs, aheadMs: 0, monotonicMs };
+}
+
+/** Whether a wrong wall clock has come back so close to hub time that the hub may confirm it alone. */
+export function isWallClockCorrected({ aheadMs }: HubTime): boolean {
+  return aheadMs > 0 && aheadMs <= limits.clockJumpMs;
 }
 
 /**

@@ -66,6 +66,7 @@ export {
   type HubTime,
   isConfirmedByHosts,
   isInGap,
+  isWallClockCorrected,
   moveDeadline,
   readHubTime,
   type StoredTime,

@@ -1,6 +1,7 @@
 /**
- * Handles jumps in the hub's time. The time jumps at startup, and when an operator (`hub accept-time`) or enough hosts
- * confirm the wall clock. Deadlines move in the same transaction, so that the jump does not lock out any host.
+ * Handles jumps in the hub's time. The time jumps at startup, when a wrong wall clock is corrected, and when an operator
+ * (`hub accept-time`) or enough hosts confirm the wall clock. Deadlines move in the same transaction, so that the jump
+ * does not lock out any host.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -8,6 +9,7 @@ import { isHostFresh } from '@rollcall/core/liveness';
 import {
   isConfirmedByHosts,
   isRunning,
+  isWallClockCorrected,
   isWindowOpen,
   moveDeadline,
   type Rotation,
@@ -35,7 +37,12 @@ type Change = Pick<TimeChange, 'beforeMs' | 'afterMs'>;
 
 export async function acceptTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer> {
   await followTime(hub);
-  return hub.clock.adjust(() => jumpToWallTime(hub, actor));
+  return hub.clock.adjust(async () => {
+    for (;;) {
+      const answer = await jumpToWallTime(hub, actor);
+      if (answer !== undefined) return answer;
+    }
+  });
 }
 
 /** Adopts the time and the epoch of the other replicas. */
@@ -45,7 +52,8 @@ export async function followTime({ clock, db, secrets }: Hub): Promise<void> {
   follow();
 }
 
-async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer> {
+/** Returns `undefined` if the time has not changed, and the caller must try again. */
+async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer | undefined> {
   const beforeMs = hub.clock.now();
   const accepted = hub.clock.wallTime();
   const change = { beforeMs, afterMs: accepted.nowMs };
@@ -73,8 +81,8 @@ async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer>
   // Never compare deadlines with a later time than they were set for, because that would lock out hosts. So load the
   // moved deadlines before a forward jump, and after a backward one.
   if (!isBack) await hub.secrets.catchUp();
-  // If a deadline passed during this transaction, it was not moved, and the new time would reopen it. Start over.
-  if (hasDeadlinePassed(hub, running, beforeMs)) return jumpToWallTime(hub, actor);
+  // If a deadline passed during this transaction, it was not moved, and the new time would reopen it.
+  if (hasDeadlinePassed(hub, running, beforeMs)) return undefined;
   if (isBack) hub.secrets.freezeTime();
   // Set both with no `await` in between, so that no statement combines the new epoch with the old time.
   hub.clock.accept(accepted);
@@ -88,15 +96,21 @@ async function jumpToWallTime(hub: Hub, actor: Actor): Promise<AcceptTimeAnswer>
   return { before: toTime(beforeMs), after: toTime(accepted.nowMs), ...closed };
 }
 
-/** Accepts a wall clock that is ahead once enough hosts agree with it. Returns whether they did. */
-export async function acceptTimeOfHosts(hub: Hub): Promise<boolean> {
+/** Accepts a wall clock that is ahead, if that needs no operator. Returns whether the time has changed. */
+export async function acceptConfirmedTime(hub: Hub): Promise<boolean> {
+  if (!isConfirmed(hub)) return false;
+  await followTime(hub);
+  // Meanwhile, the wall clock may have jumped again, or another replica may have stored a later time.
+  if (!isConfirmed(hub)) return false;
+  return (await hub.clock.adjust(() => jumpToWallTime(hub, hubActor))) !== undefined;
+}
+
+function isConfirmed(hub: Hub): boolean {
   const time = hub.clock.read();
+  if (isWallClockCorrected(time)) return true;
   // Right after startup, too few hosts have reported to represent the fleet.
   const isStarting = !hub.registry.isLoaded || time.monotonicMs - hub.clock.startedMonotonic < hub.settings.heartbeatMs;
-  if (time.aheadMs <= 0 || isStarting) return false;
-  if (!isConfirmedByHosts(time, clocksOfHosts(hub, time.monotonicMs))) return false;
-  await acceptTime(hub, hubActor);
-  return true;
+  return time.aheadMs > 0 && !isStarting && isConfirmedByHosts(time, clocksOfHosts(hub, time.monotonicMs));
 }
 
 /**

@@ -13,7 +13,7 @@ import { createHistogram, durationBounds, type Histogram } from '../http/histogr
 import type { Hub, HubPorts } from '../hub.ts';
 import { startDueRehearsals } from '../rotation/rehearse.ts';
 import { observeRotations, stepRotations } from '../rotation/rotation.ts';
-import { acceptTimeOfHosts } from './accept-time.ts';
+import { acceptConfirmedTime } from './accept-time.ts';
 import { reloadInstructions } from './reload-instructions.ts';
 import { ReplicaJob } from './sync-replica.ts';
 
@@ -64,7 +64,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     await hub.callers.flush();
     await hub.scans.flush();
     if (clock.monotonic() - hub.clock.savedMonotonic >= limits.hubTimeStoredMs) await hub.clock.save(hub.db);
-    await acceptTimeOfHosts(hub);
+    await acceptConfirmedTime(hub);
     await hub.leases.expire();
     await hub.recentCallers.flushIfDue();
     return limits.livenessFlushMs;

@@ -9,7 +9,7 @@ import { attackerBearer, joinNew, type TestHost } from '../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, operator, START_MS, type TestHub } from '../hub.fixture.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
-import { acceptTime, acceptTimeOfHosts } from './accept-time.ts';
+import { acceptConfirmedTime, acceptTime } from './accept-time.ts';
 
 const MONTH_MS = 30 * DAY_MS;
 let hub: TestHub;
@@ -65,6 +65,43 @@ describe('a planned rotation', () => {
   });
 });
 
+describe.each([MONTH_MS, -MONTH_MS])('a hub that starts with a wall clock that is off by %i ms', (wrongMs) => {
+  /** The hub stops a second before the deadline. Its clock is corrected a minute later. */
+  async function missDeadline(reason: 'planned' | 'leak'): Promise<void> {
+    await rotateSecret(hub, { reason, deadlineMs: START_MS + DAY_MS });
+    await hub.wall.advance(DAY_MS - 1_000);
+    await hub.clock.save(hub.db);
+    hub = await hub.restart(new FakeClock(START_MS + wrongMs));
+    expect(await acceptConfirmedTime(hub)).toBe(false);
+    hub.wall.setWall(START_MS + DAY_MS + 59_000);
+  }
+
+  it('postpones a planned deadline before it catches up', async () => {
+    await missDeadline('planned');
+    expect(await heartbeatOld('a')).toBe('done');
+    expect(await acceptConfirmedTime(hub)).toBe(true);
+    expect(hub.clock.read()).toMatchObject({ nowMs: hub.wall.now(), aheadMs: 0 });
+    await hub.wall.advance(shortestDeadlineMs(hub.settings.heartbeatMs) - 1);
+    expect(await heartbeatOld('a')).toBe('done');
+    await hub.wall.advance(1);
+    expect(await heartbeatOld('a')).toBe('unauthenticated');
+  });
+
+  it('does not postpone the deadline after a leak', async () => {
+    await missDeadline('leak');
+    expect(await heartbeatOld('a')).toBe('unavailable');
+    expect(await acceptConfirmedTime(hub)).toBe(true);
+    expect(await heartbeatOld('a')).toBe('unauthenticated');
+  });
+
+  it('does not accept a wall clock that jumps again while the hub reads its database', async () => {
+    await missDeadline('planned');
+    const accepting = acceptConfirmedTime(hub);
+    hub.wall.setWall(START_MS + wrongMs);
+    expect([await accepting, hub.clock.now()]).toEqual([false, START_MS + DAY_MS - 1_000]);
+  });
+});
+
 describe('after a leak', () => {
   it('the old version gets 503 while the clock is unconfirmed and its deadline may have passed, and then 401', async () => {
     await rotate('leak');
@@ -108,10 +145,10 @@ describe('hosts confirm the wall clock', () => {
     await startLater();
     await heartbeatAll();
     // Right after startup, too few hosts have reported to represent the fleet.
-    expect(await acceptTimeOfHosts(hub)).toBe(false);
+    expect(await acceptConfirmedTime(hub)).toBe(false);
     await hub.wall.advance(hub.settings.heartbeatMs);
     await heartbeatAll();
-    expect(await acceptTimeOfHosts(hub)).toBe(true);
+    expect(await acceptConfirmedTime(hub)).toBe(true);
     expect(hub.clock.read()).toMatchObject({ aheadMs: 0, nowMs: START_MS + MONTH_MS + hub.settings.heartbeatMs });
     expect(await heartbeatOld('a')).toBe('done');
     await switchAll();
@@ -122,11 +159,11 @@ describe('hosts confirm the wall clock', () => {
     await startLater();
     await hub.wall.advance(hub.settings.heartbeatMs);
     await heartbeatAll(START_MS);
-    expect(await acceptTimeOfHosts(hub)).toBe(false);
+    expect(await acceptConfirmedTime(hub)).toBe(false);
     for (const host of hosts.slice(0, 2)) await host.heartbeat(hub);
-    expect(await acceptTimeOfHosts(hub)).toBe(false);
+    expect(await acceptConfirmedTime(hub)).toBe(false);
     await hosts[2]?.heartbeat(hub);
-    expect(await acceptTimeOfHosts(hub)).toBe(true);
+    expect(await acceptConfirmedTime(hub)).toBe(true);
   });
 
   it('after a leak only if they use the new version, because an attacker can use the old one', async () => {
@@ -134,17 +171,17 @@ describe('hosts confirm the wall clock', () => {
     hub.wall.setWall(START_MS + DAY_MS);
     await hub.wall.advance(hub.settings.heartbeatMs);
     for (const { id } of hosts) expect(await heartbeatOld(id)).toBe('done');
-    expect(await acceptTimeOfHosts(hub)).toBe(false);
+    expect(await acceptConfirmedTime(hub)).toBe(false);
     await switchAll();
-    expect(await acceptTimeOfHosts(hub)).toBe(true);
+    expect(await acceptConfirmedTime(hub)).toBe(true);
   });
 
   it('only once: old heartbeats do not confirm another jump', async () => {
     await startLater();
     await hub.wall.advance(hub.settings.heartbeatMs);
     await heartbeatAll();
-    expect(await acceptTimeOfHosts(hub)).toBe(true);
+    expect(await acceptConfirmedTime(hub)).toBe(true);
     hub.wall.setWall(hub.wall.now() + MONTH_MS);
-    expect(await acceptTimeOfHosts(hub)).toBe(false);
+    expect(await acceptConfirmedTime(hub)).toBe(false);
   });
 });

@@ -49,6 +49,12 @@ describe('the quiet period', () => {
     expect(quietForMs()).toBe(2 * HOUR_MS);
   });
 
+  it('does not include a small clock jump, which the hub follows at once', async () => {
+    await hub.wall.advance(HOUR_MS);
+    hub.wall.setWall(START_MS + HOUR_MS + 5_000);
+    expect([quietForMs(), hub.clock.now()]).toEqual([HOUR_MS, hub.wall.now()]);
+  });
+
   it('starts again when the clock is set back', async () => {
     await hub.wall.advance(HOUR_MS);
     hub.wall.setWall(START_MS - DAY_MS);

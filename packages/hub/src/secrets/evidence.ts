@@ -126,6 +126,10 @@ export async function createEvidenceRecorder(deps: {
     unwritten.add(key);
   };
 
+  const changeOwn = (update: (evidence: Evidence) => Evidence): void => {
+    for (const [key, evidence] of held) if (isOwn(key)) change(key, update(evidence));
+  };
+
   /** Detects recording gaps caused by a paused process, a suspended machine or a clock change. */
   const detectGap = (): number => {
     const now = clock.read();
@@ -134,11 +138,9 @@ export async function createEvidenceRecorder(deps: {
     // Monotonic time continues while a process is stopped, so only the missing calls of `tick` show the gap.
     const gapMs = isTicking && elapsedMs > limits.freshMinMs ? Math.max(wallMs, elapsedMs) : wallMs - elapsedMs;
     last = now;
-    if (gapMs > limits.freshMinMs || wallMs < 0) {
-      for (const [key, evidence] of held) {
-        if (isOwn(key)) change(key, skipGap(evidence, gapMs > limits.freshMinMs ? gapMs : 0, now.nowMs));
-      }
-    }
+    if (gapMs > limits.freshMinMs) changeOwn((evidence) => skipGap(evidence, gapMs, now.nowMs));
+    else if (wallMs < 0) changeOwn((evidence) => skipGap(evidence, 0, now.nowMs));
+    else if (gapMs > limits.clockNoiseMs) changeOwn((evidence) => moveOverStop(evidence, gapMs, now.nowMs));
     return now.nowMs;
   };
 
