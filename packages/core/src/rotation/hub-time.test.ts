@@ -52,12 +52,12 @@ describe('hub time', () => {
     ['is further ahead',        limits.clockJumpMs + 1, 0,                   limits.clockJumpMs + 1, false],
     ['is a little behind',      -minute,                0,                   0,                      false],
     ['is two hours behind',     -2 * hour,              0,                   -2 * hour,              false],
-  ])('if the wall clock was wrong and now %s', (_what, aheadMs, nowMs, unconfirmedMs, isCorrected) => {
+  ])('if the wall clock was wrong at the start and now %s', (_what, aheadMs, nowMs, unconfirmedMs, isCorrected) => {
     const reading = { wallMs: wall + aheadMs, monotonicMs: 0 };
     for (const wrongMs of [month, -month]) {
-      const time = readHubTime(started(wall, wall + wrongMs), reading);
+      const time = readHubTime(started(wall, wall + wrongMs), reading, true);
       expect(time).toEqual({ nowMs: wall + nowMs, aheadMs: unconfirmedMs, monotonicMs: 0 });
-      expect(readHubTime(time, reading)).toEqual(time);
+      expect(readHubTime(time, reading, true)).toEqual(time);
       expect(isWallClockCorrected(time)).toBe(isCorrected);
     }
   });

@@ -39,12 +39,12 @@ export function startHubTime(storedMs: number | null, reading: ClockReading): Hu
  * A hub that started with a wrong wall clock has missed its own downtime. Catching up could pass a deadline, so the
  * corrected wall clock stays unconfirmed until the hub has moved its deadlines.
  */
-export function readHubTime(state: HubTime, reading: ClockReading): HubTime {
+export function readHubTime(state: HubTime, reading: ClockReading, hasMissedDowntime = false): HubTime {
   const elapsedMs = Math.max(0, reading.monotonicMs - state.monotonicMs);
   const expectedMs = state.nowMs + elapsedMs;
   const next = judge(expectedMs, reading);
   const jumpMs = next.nowMs - expectedMs;
-  return state.aheadMs !== 0 && jumpMs > limits.clockNoiseMs ? { ...next, nowMs: expectedMs, aheadMs: jumpMs } : next;
+  return hasMissedDowntime && jumpMs > limits.clockNoiseMs ? { ...next, nowMs: expectedMs, aheadMs: jumpMs } : next;
 }
 
 function judge(expectedMs: number, { wallMs, monotonicMs }: ClockReading): HubTime {

@@ -57,6 +57,7 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
   const sync = new ReplicaJob(hub);
   const liveness = loop(hub, clock, 'liveness', async () => {
     hub.evidence.tick();
+    await acceptConfirmedTime(hub);
     if (hub.registry.isLoaded) await hub.history.sampleIfDue(hub);
     await hub.liveness.writeChanges();
     await hub.evidence.flush();
@@ -64,7 +65,6 @@ export function runJobs(hub: Hub, clock: Clock, certificate: Pick<ServerCertific
     await hub.callers.flush();
     await hub.scans.flush();
     if (clock.monotonic() - hub.clock.savedMonotonic >= limits.hubTimeStoredMs) await hub.clock.save(hub.db);
-    await acceptConfirmedTime(hub);
     await hub.leases.expire();
     await hub.recentCallers.flushIfDue();
     return limits.livenessFlushMs;

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type AuthMethodPolicy, noPolicy } from '@rollcall/core/auth-methods';
 import { limits } from '@rollcall/core/limits';
-import type { HubCheck } from '@rollcall/core/rotation';
+import { type HubCheck, isWallClockCorrected } from '@rollcall/core/rotation';
 import { hubConfigTable } from '@rollcall/protocol';
 import type { Checkpoints } from '../backup/checkpoint.ts';
 import type { ServerCertificate } from '../certificates/server-certificate.ts';
@@ -223,7 +223,12 @@ function checkConnections({ registry, connections }: HubMemory & HubPorts): HubC
 
 /** Only a warning: the hub must stay in service so that hosts can confirm the wall clock. */
 function checkTime({ clock }: HubData): HubCheck {
-  const { nowMs, aheadMs } = clock.read();
+  const time = clock.read();
+  if (isWallClockCorrected(time)) {
+    const hint = 'The wall clock was corrected. The hub follows it as soon as it can write to its database.';
+    return { code: 'hub_time', ok: false, hint, isWarning: true };
+  }
+  const { nowMs, aheadMs } = time;
   const offsetMs = aheadMs === 0 ? clock.wallTime().nowMs - nowMs : aheadMs;
   const [wall, own] = [nowMs + offsetMs, nowMs].map((ms) => new Date(ms).toISOString());
   const hint =

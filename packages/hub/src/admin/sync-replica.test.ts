@@ -13,7 +13,7 @@ import { codeOf, createTestHub, DAY_MS, HOUR_MS, MINUTE_MS, operator, START_MS, 
 import { requestAuthority } from '../rotation/authority-request.ts';
 import { importToken, probeHub, rotateSecret } from '../rotation/rotation.fixture.ts';
 import { showRotation } from '../rotation/show-rotation.ts';
-import { acceptTime } from './accept-time.ts';
+import { acceptTime, followTime } from './accept-time.ts';
 import { signPending } from './rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from './rotate-hub-keys.ts';
 import { runReplicas } from './sync-replica.fixture.ts';
@@ -212,6 +212,16 @@ describe('the hub’s time', () => {
   it('is the same on replicas whose clocks are two minutes apart', () => {
     expect(b.clock.now() - a.clock.now()).toBeLessThanOrEqual(limits.replicaRenewMs);
     expect(a.clock.read().aheadMs).toBe(0);
+  });
+
+  it('needs only one confirmation after all replicas were down for a day', async () => {
+    const wall = new FakeClock(START_MS + DAY_MS);
+    [a, b] = [await a.replica('a', wall), await b.replica('b', wall)];
+    await acceptTime(a, operator);
+    await wall.advance(500);
+    expect(b.clock.read().aheadMs).toBeGreaterThan(0);
+    await followTime(b);
+    expect(b.clock.read()).toMatchObject({ nowMs: wall.now(), aheadMs: 0 });
   });
 
   it('ignores one clock that is a day ahead', async () => {

@@ -1,6 +1,7 @@
 /**
  * A wall clock that jumps far ahead must not lock out hosts. Deadlines follow elapsed time until the jump is confirmed.
  */
+
 import { limits } from '@rollcall/core/limits';
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import { FakeClock } from '@rollcall/core/testing';
@@ -10,6 +11,7 @@ import { auditOf, codeOf, createTestHub, DAY_MS, operator, START_MS, type TestHu
 import { importToken, OLD_TOKEN, rotateSecret } from '../rotation/rotation.fixture.ts';
 import { stepRotations } from '../rotation/rotation.ts';
 import { acceptConfirmedTime, acceptTime } from './accept-time.ts';
+import { createTestChecks } from './self-checks.fixture.ts';
 
 const MONTH_MS = 30 * DAY_MS;
 let hub: TestHub;
@@ -84,6 +86,26 @@ describe.each([MONTH_MS, -MONTH_MS])('a hub that starts with a wall clock that i
     await hub.wall.advance(shortestDeadlineMs(hub.settings.heartbeatMs) - 1);
     expect(await heartbeatOld('a')).toBe('done');
     await hub.wall.advance(1);
+    expect(await heartbeatOld('a')).toBe('unauthenticated');
+  });
+
+  it('warns until it has caught up', async () => {
+    await missDeadline('planned');
+    const check = async () => (await createTestChecks(hub)()).find(({ code }) => code === 'hub_time');
+    expect(await check()).toMatchObject({ ok: false, hint: expect.stringContaining('write to its database') });
+    await acceptConfirmedTime(hub);
+    expect(await check()).toMatchObject({ ok: true });
+  });
+
+  it('postpones a deadline only once, even if the wall clock keeps jumping', async () => {
+    await missDeadline('planned');
+    await acceptConfirmedTime(hub);
+    await hub.wall.advance(shortestDeadlineMs(hub.settings.heartbeatMs) - 1_000);
+    hub.wall.setWall(START_MS + wrongMs);
+    expect(await heartbeatOld('a')).toBe('done');
+    hub.wall.setWall(hub.clock.now() + 500);
+    expect(await acceptConfirmedTime(hub)).toBe(false);
+    await hub.wall.advance(500);
     expect(await heartbeatOld('a')).toBe('unauthenticated');
   });
 

@@ -72,8 +72,11 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
   const startedMonotonic = time.monotonicMs;
   let savedMs = resumedFromMs;
   let savedMonotonic = startedMonotonic;
+  // Holds only once for each start. Otherwise, a wall clock that keeps jumping could postpone a deadline forever.
+  let hasMissedDowntime = true;
   const read = () => {
-    time = readHubTime(time, reading());
+    hasMissedDowntime &&= time.aheadMs !== 0;
+    time = readHubTime(time, reading(), hasMissedDowntime);
     return time;
   };
   const isAhead = (stored: StoredTime) => supersedesTime(stored, { floorMs: read().nowMs, rewinds });
@@ -84,7 +87,10 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
       savedMs = stored.floorMs;
       rewinds = stored.rewinds;
     }
-    for (const listener of listeners) listener(epoch, Math.abs(time.nowMs - beforeMs) > limits.clockSkewMs);
+    const hasJumped = Math.abs(time.nowMs - beforeMs) > limits.clockSkewMs;
+    // The replica that stored the jump has moved the deadlines.
+    if (hasJumped) hasMissedDowntime = false;
+    for (const listener of listeners) listener(epoch, hasJumped);
   };
   return {
     now: () => read().nowMs,
