@@ -116,6 +116,29 @@ describe.each([MONTH_MS, -MONTH_MS])('a hub that starts with a wall clock that i
     expect(await heartbeatOld('a')).toBe('unauthenticated');
   });
 
+  it.each([-MONTH_MS, -60_000])(
+    'keeps refusing a leaked version if the clock moves by %i ms before the hub has caught up',
+    async (jumpMs) => {
+      await missDeadline('leak');
+      expect(await heartbeatOld('a')).toBe('unavailable');
+      hub.wall.setWall(hub.wall.now() + jumpMs);
+      expect(await heartbeatOld('a')).toBe('unavailable');
+      // Control: the new version is accepted.
+      const bearer = attackerBearer(hub, 'a', 1, 2);
+      expect(await codeOf((hosts[0] as TestHost).heartbeat(hub, { bearer, lost: true }))).toBe('done');
+      await hub.wall.advance(1_000);
+      expect(await heartbeatOld('a')).toBe('unauthenticated');
+    },
+  );
+
+  it('accepts a leaked version until its deadline if an operator confirms an earlier time', async () => {
+    await missDeadline('leak');
+    expect(await heartbeatOld('a')).toBe('unavailable');
+    hub.wall.setWall(START_MS + DAY_MS / 2);
+    await acceptTime(hub, operator);
+    expect(await heartbeatOld('a')).toBe('done');
+  });
+
   it('does not accept a wall clock that jumps again while the hub reads its database', async () => {
     await missDeadline('planned');
     const accepting = acceptConfirmedTime(hub);

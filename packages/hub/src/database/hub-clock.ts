@@ -10,6 +10,8 @@ import type { Clock } from '@rollcall/core/ports';
 import {
   acceptHubTime,
   type HubTime,
+  isInGap,
+  isWallClockCorrected,
   readHubTime,
   type StoredTime,
   startHubTime,
@@ -29,6 +31,8 @@ export interface HubClock {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Returns the full reading, including whether the wall clock is unconfirmed. */
   read(): HubTime;
+  /** Whether a deadline has passed by an unconfirmed wall clock, but not yet by `now`. */
+  mayHavePassed(deadlineMs: number | null): boolean;
   readonly startedMonotonic: number;
   /** The stored time that this process resumed from, or 0 on the first start. */
   readonly resumedFromMs: number;
@@ -74,15 +78,19 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
   let savedMonotonic = startedMonotonic;
   // Holds only once for each start. Otherwise, a wall clock that keeps jumping could postpone a deadline forever.
   let hasMissedDowntime = true;
+  /** The latest time that a corrected wall clock has shown. The clock can go wrong again before the hub catches up. */
+  let correctedMs = 0;
   const read = () => {
     hasMissedDowntime &&= time.aheadMs !== 0;
     time = readHubTime(time, reading(), hasMissedDowntime);
+    if (isWallClockCorrected(time)) correctedMs = Math.max(correctedMs, time.nowMs + time.aheadMs);
     return time;
   };
   const isAhead = (stored: StoredTime) => supersedesTime(stored, { floorMs: read().nowMs, rewinds });
   const follow = (stored: StoredTime, epoch: number) => {
     const beforeMs = read().nowMs;
     if (isAhead(stored)) {
+      if (stored.rewinds > rewinds) correctedMs = 0;
       time = { ...time, nowMs: stored.floorMs };
       savedMs = stored.floorMs;
       rewinds = stored.rewinds;
@@ -97,6 +105,10 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
     monotonic: () => clock.monotonic(),
     sleep: (ms, signal) => clock.sleep(ms, signal),
     read,
+    mayHavePassed: (deadlineMs) => {
+      const now = read();
+      return isInGap(deadlineMs, { ...now, aheadMs: Math.max(now.aheadMs, correctedMs - now.nowMs) });
+    },
     startedMonotonic,
     resumedFromMs,
     get savedMs() {
@@ -107,6 +119,7 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
     },
     wallTime: () => acceptHubTime(reading()),
     accept: (accepted) => {
+      if (savedRewinds.has(accepted)) correctedMs = 0;
       time = accepted;
       rewinds = savedRewinds.get(accepted) ?? rewinds;
       // A later time is not stored yet.

@@ -6,7 +6,7 @@ import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { MasterVersion as MasterKey } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { isInGap, isRunning, type Rotation, retiringVersion, type SecretState } from '@rollcall/core/rotation';
+import { isRunning, type Rotation, retiringVersion, type SecretState } from '@rollcall/core/rotation';
 import { EVERY_HOST, readLastChange } from '../database/changes.ts';
 import type { HubClock } from '../database/hub-clock.ts';
 import type { Db } from '../database/schema.ts';
@@ -168,7 +168,7 @@ export function createLiveSecrets(deps: {
 
   const isUndecided = (secret: string, version: number): boolean => {
     const rotation = held.get(secret)?.rows?.rotation;
-    return rotation?.reason === 'leak' && rotation.from === version && isInGap(rotation.terms.deadlineMs, clock.read());
+    return rotation?.reason === 'leak' && rotation.from === version && clock.mayHavePassed(rotation.terms.deadlineMs);
   };
 
   const assertDecided = (secret: string, version: number): void => {
