@@ -19,8 +19,8 @@ export function saveMemoryWhileIdle(): void {
   let before = process.cpuUsage();
   let wasBusy = false;
   const timer = setInterval(() => {
-    const { user, system } = process.cpuUsage(before);
-    const isBusy = (user + system) / 1_000 >= BUSY_CPU_MS;
+    // Compilers cannot reduce time in the kernel, and slow page faults in a virtual machine can add much of it.
+    const isBusy = process.cpuUsage(before).user / 1_000 >= BUSY_CPU_MS;
     // One busy sample can be the start or a delivery.
     if (isBusy && wasBusy) {
       clearInterval(timer);
