@@ -13,6 +13,7 @@ export async function buildDashboard(outDir = 'dist'): Promise<Rolldown.Rolldown
     oxc: { jsx: { runtime: 'automatic', importSource: 'preact', development: false } },
     build: {
       outDir,
+      emptyOutDir: true,
       // The first versions with `light-dark()` and `AbortSignal.any`.
       target: ['chrome123', 'firefox124', 'safari17.5'],
       modulePreload: { polyfill: false },
