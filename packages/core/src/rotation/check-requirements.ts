@@ -39,14 +39,26 @@ export function checkRequirements<T extends RegisteredHost>(
       hasApplied[at] = true;
       const missing = findMissing(participant);
       if (missing === null || isEvicted(participant) || isExcluded(participant.id, excluded)) continue;
-      // An offline host fails every requirement for the same reason. Keeping the duplicates is slow in a large fleet.
-      const last = blockers.at(-1);
-      if (last?.who === participant.id && last.code === missing.code) blockers.pop();
-      blockers.push({ who: participant.id, sinceMs, ...missing });
+      addInOrder(blockers, { who: participant.id, sinceMs, ...missing });
     }
   }
   for (const [at, { ifNoneApplies }] of requirements.entries()) {
     if (!hasApplied[at] && ifNoneApplies !== null) blockers.push(ifNoneApplies);
   }
   return blockers;
+}
+
+/**
+ * Keeps the blockers of the last participant sorted by code, with one for each code. In a large fleet, this is faster
+ * than sorting the whole list afterward.
+ */
+function addInOrder(blockers: Blocker[], blocker: Blocker): void {
+  const last = blockers.at(-1);
+  if (last?.who !== blocker.who || last.code < blocker.code) {
+    blockers.push(blocker);
+    return;
+  }
+  blockers.pop();
+  addInOrder(blockers, blocker);
+  if (last.code !== blocker.code) blockers.push(last);
 }

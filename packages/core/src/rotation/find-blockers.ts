@@ -36,16 +36,14 @@ function skipsBlockers(
   return hosts.length > 0 && !isWindowOpen(verifyUntilMs, nowMs);
 }
 
-/**
- * Sorts by name and code, and removes duplicates. Hosts come from the registry in order, so sorting is fast even for
- * large fleets.
- */
+/** Sorts by name and code, and removes duplicates. */
 export function sortBlockers(blockers: Blocker[]): readonly Blocker[] {
-  blockers.sort(compareBlockers);
-  return blockers.filter((blocker, at) => {
+  const precedesNext = (blocker: Blocker, at: number) => {
     const next = blockers[at + 1];
-    return next === undefined || compareBlockers(blocker, next) !== 0;
-  });
+    return next === undefined || compareBlockers(blocker, next) < 0;
+  };
+  // Hosts come from the registry in order. Sorting and filtering each copy the list, which is slow in a large fleet.
+  return blockers.every(precedesNext) ? blockers : blockers.sort(compareBlockers).filter(precedesNext);
 }
 
 function compareBlockers(a: Blocker, b: Blocker): number {

@@ -75,7 +75,9 @@ export function findMissing(
   };
   if (rotation.secret !== 'master')
     return find(isRehearsal(rotation) ? ofRehearsal : ofToken, observations.participants);
-  return [...find(ofMaster, observations.hosts), ...findMissingInHub(rotation, observations, nowMs)];
+  const blockers = find(ofMaster, observations.hosts);
+  blockers.push(...findMissingInHub(rotation, observations, nowMs));
+  return blockers;
 }
 
 /** Blockers of a master key rotation that concern the hub rather than hosts. */
