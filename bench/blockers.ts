@@ -3,6 +3,8 @@
  * 1,000, for every phase that checks the hosts, without blockers and with every host blocking. The worse ratio counts. A hundred
  * different small fleets take part, since a single one would stay in the processor's cache.
  */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { findBlockers, type Observations, type Phase, type Rotation } from '@rollcall/core/rotation';
 import { type Kind, NOW_MS, observe, POLICY, rotationIn, type State } from './blockers/fleet.ts';
 import { atMost, type BenchResult, median } from './measure.ts';
@@ -12,6 +14,9 @@ const FEW = 1_000;
 const MIN_ROUNDS = 7;
 /** A round can take 4 ms, so a single disturbance could span most of seven rounds and move the median. */
 const MIN_MS = 1_500;
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as NodeJS.GCFunction;
 
 /** The accept phase of the master key checks only replicas, so it does not grow with the fleet. */
 const phasesOf: Readonly<Record<Kind, readonly Phase[]>> = {
@@ -62,6 +67,9 @@ function timeOf(evaluations: readonly (() => unknown)[]): number {
   const before = process.cpuUsage();
   // The results stay alive, so that the garbage collector copies the same number of blockers on both sides.
   for (const evaluate of evaluations) results.push(evaluate());
+  // Each side pays for its own garbage. By itself, V8 can collect during the same side in almost every round.
+  collectGarbage({ type: 'minor' });
+  results.length = 0;
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1_000;
 }
