@@ -1,6 +1,5 @@
 /** One run: sets up a fleet, injects faults for a while, and then checks that the hosts converge. */
 
-import { isInGap } from '@rollcall/core/rotation';
 import { createSecret, type Hub } from '@rollcall/hub/parts';
 import { actAsAttacker } from './acts/attacker.ts';
 import { beginCalls } from './acts/callers.ts';
@@ -188,7 +187,7 @@ export async function converge(world: World): Promise<void> {
 async function settleLeakDeadline(world: World): Promise<void> {
   const isUndecided = ({ hub: { hub } }: World) => {
     const rotation = hub?.secrets.rotation('master');
-    return hub !== undefined && rotation?.reason === 'leak' && isInGap(rotation.terms.deadlineMs, hub.clock.read());
+    return hub !== undefined && rotation?.reason === 'leak' && hub.clock.mayHavePassed(rotation.terms.deadlineMs);
   };
   if (!isUndecided(world)) return;
   perform(world, acceptingTime);

@@ -9,6 +9,7 @@ import {
   isConfirmedByHosts,
   isInGap,
   isWallClockCorrected,
+  matchesWallClock,
   moveDeadline,
   readHubTime,
   startHubTime,
@@ -60,6 +61,17 @@ describe('hub time', () => {
       expect(readHubTime(time, reading, true)).toEqual(time);
       expect(isWallClockCorrected(time)).toBe(isCorrected);
     }
+  });
+
+  it.each([
+    [minute, true],
+    [-limits.clockNoiseMs, true],
+    [-limits.clockNoiseMs - 1, false],
+    [month, false],
+    [Number.NaN, false],
+  ])('matches a wall clock that starts %d ms after the stored time: %s', (aheadMs, matches) => {
+    const reading = { wallMs: wall + aheadMs, monotonicMs: 0 };
+    expect(matchesWallClock(startHubTime(wall, reading), reading)).toBe(matches);
   });
 
   it('of a new hub is its wall clock, but an unreadable stored time is an error', () => {

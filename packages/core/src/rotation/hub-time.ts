@@ -71,6 +71,11 @@ export function acceptHubTime({ wallMs, monotonicMs }: ClockReading): HubTime {
   return { nowMs: wallMs, aheadMs: 0, monotonicMs };
 }
 
+/** Stricter than `aheadMs === 0`, which also holds for a wall clock that is a few minutes behind. */
+export function matchesWallClock({ nowMs }: HubTime, { wallMs }: ClockReading): boolean {
+  return Math.abs(wallMs - nowMs) <= limits.clockNoiseMs;
+}
+
 /** Whether a wrong wall clock has come back so close to hub time that the hub may confirm it alone. */
 export function isWallClockCorrected({ aheadMs }: HubTime): boolean {
   return aheadMs > 0 && aheadMs <= limits.clockJumpMs;

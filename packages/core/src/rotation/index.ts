@@ -67,6 +67,7 @@ export {
   isConfirmedByHosts,
   isInGap,
   isWallClockCorrected,
+  matchesWallClock,
   moveDeadline,
   readHubTime,
   type StoredTime,

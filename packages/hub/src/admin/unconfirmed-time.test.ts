@@ -67,7 +67,11 @@ describe('a planned rotation', () => {
   });
 });
 
-describe.each([MONTH_MS, -MONTH_MS])('a hub that starts with a wall clock that is off by %i ms', (wrongMs) => {
+describe.each([
+  ['weeks ahead', MONTH_MS],
+  ['weeks behind', -MONTH_MS],
+  ['30 seconds behind its stored time', DAY_MS - 31_000],
+])('a hub that starts with a wall clock that is %s', (_what, wrongMs) => {
   /** The hub stops a second before the deadline. Its clock is corrected a minute later. */
   async function missDeadline(reason: 'planned' | 'leak'): Promise<void> {
     await rotateSecret(hub, { reason, deadlineMs: START_MS + DAY_MS });
@@ -131,10 +135,10 @@ describe.each([MONTH_MS, -MONTH_MS])('a hub that starts with a wall clock that i
     },
   );
 
-  it('accepts a leaked version until its deadline if an operator confirms an earlier time', async () => {
+  it.each([DAY_MS / 2, 500])('accepts a leaked version if an operator confirms %i ms to go', async (leftMs) => {
     await missDeadline('leak');
     expect(await heartbeatOld('a')).toBe('unavailable');
-    hub.wall.setWall(START_MS + DAY_MS / 2);
+    hub.wall.setWall(START_MS + DAY_MS - leftMs);
     await acceptTime(hub, operator);
     expect(await heartbeatOld('a')).toBe('done');
   });

@@ -12,6 +12,7 @@ import {
   type HubTime,
   isInGap,
   isWallClockCorrected,
+  matchesWallClock,
   readHubTime,
   type StoredTime,
   startHubTime,
@@ -72,17 +73,19 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
   const savedRewinds = new WeakMap<HubTime, number>();
   const listeners: Parameters<HubClock['onFollow']>[0][] = [];
   let adjusting = 0;
-  let time = startHubTime(resumedFromMs, reading());
+  const first = reading();
+  let time = startHubTime(resumedFromMs, first);
   const startedMonotonic = time.monotonicMs;
   let savedMs = resumedFromMs;
   let savedMonotonic = startedMonotonic;
   // Holds only once for each start. Otherwise, a wall clock that keeps jumping could postpone a deadline forever.
-  let hasMissedDowntime = true;
+  let hasMissedDowntime = !matchesWallClock(time, first);
   /** The latest time that a corrected wall clock has shown. The clock can go wrong again before the hub catches up. */
   let correctedMs = 0;
   const read = () => {
-    hasMissedDowntime &&= time.aheadMs !== 0;
-    time = readHubTime(time, reading(), hasMissedDowntime);
+    const next = reading();
+    time = readHubTime(time, next, hasMissedDowntime);
+    hasMissedDowntime &&= !matchesWallClock(time, next);
     if (isWallClockCorrected(time)) correctedMs = Math.max(correctedMs, time.nowMs + time.aheadMs);
     return time;
   };
@@ -119,7 +122,8 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
     },
     wallTime: () => acceptHubTime(reading()),
     accept: (accepted) => {
-      if (savedRewinds.has(accepted)) correctedMs = 0;
+      hasMissedDowntime = false;
+      correctedMs = 0;
       time = accepted;
       rewinds = savedRewinds.get(accepted) ?? rewinds;
       // A later time is not stored yet.
