@@ -69,6 +69,7 @@ function timeOf(evaluations: readonly (() => unknown)[]): number {
   for (const evaluate of evaluations) results.push(evaluate());
   // Each side pays for its own garbage. By itself, V8 can collect during the same side in almost every round.
   collectGarbage({ type: 'minor' });
+  // Using the results here keeps them alive during the collection.
   results.length = 0;
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1_000;

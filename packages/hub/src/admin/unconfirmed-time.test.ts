@@ -135,13 +135,16 @@ describe.each([
     },
   );
 
-  it.each([DAY_MS / 2, 500])('accepts a leaked version if an operator confirms %i ms to go', async (leftMs) => {
-    await missDeadline('leak');
-    expect(await heartbeatOld('a')).toBe('unavailable');
-    hub.wall.setWall(START_MS + DAY_MS - leftMs);
-    await acceptTime(hub, operator);
-    expect(await heartbeatOld('a')).toBe('done');
-  });
+  it.each([DAY_MS / 2, 500])(
+    'accepts a leaked version at a confirmed time %i ms before its deadline',
+    async (leftMs) => {
+      await missDeadline('leak');
+      expect(await heartbeatOld('a')).toBe('unavailable');
+      hub.wall.setWall(START_MS + DAY_MS - leftMs);
+      await acceptTime(hub, operator);
+      expect(await heartbeatOld('a')).toBe('done');
+    },
+  );
 
   it('does not accept a wall clock that jumps again while the hub reads its database', async () => {
     await missDeadline('planned');
