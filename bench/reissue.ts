@@ -13,37 +13,31 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeBase64url } from '@rollcall/core/bytes';
-import { deriveHostKey, encodeToken, joinKey, joinProof, parseJoinToken } from '@rollcall/core/keys';
+import { deriveHostKey, encodeToken } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { answerChallenge, generateHostKey, type SignedStatement } from '@rollcall/core/seal';
+import { answerChallenge, type SignedStatement } from '@rollcall/core/seal';
 import { signAuthority } from '@rollcall/hub';
 import { generateP256KeyPair, systemRandom } from '@rollcall/hub/parts';
-import type {
-  AddHostAnswer,
-  AuthorityRequest,
-  CertificateAnswer,
-  ChallengeAnswer,
-  JoinAnswer,
-} from '@rollcall/protocol';
+import type { AuthorityRequest, CertificateAnswer, ChallengeAnswer } from '@rollcall/protocol';
 import { createCertificateRequest } from '@rollcall/x509';
 import { startProcess, usableCores } from './heartbeat/process.ts';
-import { askOperator, type HubAddress } from './heartbeat/registry.ts';
+import { askOperator } from './heartbeat/registry.ts';
 import type { ServerAnswers } from './heartbeat/server.ts';
 import { atMost, type BenchResult, figure } from './measure.ts';
+import { firstRevision, hostIds, hostKey, master, seedHub } from './scale/seed.ts';
 
 const ADDRESSES = 100;
-const HOSTS_PER_ADDRESS = 100;
+const HOSTS = 10_000;
 
 export async function benchReissue(): Promise<BenchResult[]> {
   // Other systems have only one loopback address.
   if (process.platform !== 'linux') return [];
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-bench-'));
+  await seedHub({ dir: join(dir, 'hub') }, HOSTS);
   const server = startProcess<ServerAnswers>('server.js', ['hub', join(dir, 'hub')], usableCores()[0]);
   try {
     const hub = await server.ask('started');
-    const master = systemRandom(32);
-    await askOperator(hub, '/v1/secrets', { name: 'master', value: encodeBase64url(master) });
-    const hosts: Awaited<ReturnType<typeof joinHost>>[] = [];
+    const hosts: Awaited<ReturnType<typeof startHost>>[] = [];
     const agents = Array.from(
       { length: ADDRESSES },
       (_, at) =>
@@ -55,11 +49,9 @@ export async function benchReissue(): Promise<BenchResult[]> {
           rejectUnauthorized: false,
         }),
     );
-    for (let round = 0; round < HOSTS_PER_ADDRESS; round += 1) {
-      hosts.push(
-        ...(await Promise.all(agents.map((agent, at) => joinHost(hub, agent, master, `host-${round}-${at}`)))),
-      );
-    }
+    const ids = hostIds(HOSTS);
+    for (let first = 0; first < HOSTS; first += ADDRESSES)
+      hosts.push(...(await Promise.all(agents.map((agent, at) => startHost(agent, ids[first + at] ?? '')))));
 
     // The baseline: the same requests from every host, with no rotation and no interval to wait for.
     const renewingAt = performance.now();
@@ -97,26 +89,19 @@ export async function benchReissue(): Promise<BenchResult[]> {
   }
 }
 
-/** Returns a host that has joined and has a certificate. */
-async function joinHost(hub: HubAddress, agent: Agent, master: Uint8Array, host: string) {
-  const { token = '', incarnation } = (await askOperator(hub, '/v1/hosts', { host })) as AddHostAnswer;
-  const key = generateHostKey(systemRandom);
-  const instance = systemRandom(16);
-  const proof = joinProof(joinKey(parseJoinToken(token).secret), { host, hostPublicKey: key.public.bytes, instance });
-  const hostKey = { suite: key.public.suite, public: encodeBase64url(key.public.bytes) };
-  const self = { host, instance: encodeBase64url(instance) };
-  const { deliveries } = await post<JoinAnswer>(agent, '/v1/join', { ...self, hostKey, proof: encodeBase64url(proof) });
-  const held = Object.fromEntries(deliveries.map(({ secret, epoch, revision }) => [secret, { epoch, revision }]));
+/** Gets the first certificate of a seeded host. */
+async function startHost(agent: Agent, host: string) {
   const state = {
-    ...self,
-    hostKey: key.public.fingerprint,
-    held,
+    host,
+    instance: encodeBase64url(systemRandom(16)),
+    hostKey: hostKey.public.fingerprint,
+    held: { master: firstRevision },
     refused: [],
     agent: { version: '0.1.0' },
     startup: 'restored',
     seq: 0,
   };
-  const authorization = `Bearer ${encodeToken('rcb', deriveHostKey(master, 'heartbeat', host, incarnation))}`;
+  const authorization = `Bearer ${encodeToken('rcb', deriveHostKey(master, 'heartbeat', host, 1))}`;
   let bundle = { id: '', issuer: '' };
 
   const heartbeat = async () => {
@@ -135,7 +120,7 @@ async function joinHost(hub: HubAddress, agent: Agent, master: Uint8Array, host:
       suite: 'x-wing',
     });
     const subject = { purpose: 'certificate', csr, csrUse: 'client' } as const;
-    const { id, answer } = answerChallenge(challenge, { host, hostKeys: [key], subject });
+    const { id, answer } = answerChallenge(challenge, { host, hostKeys: [hostKey], subject });
     const body = {
       host,
       id: encodeBase64url(id),
