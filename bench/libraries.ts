@@ -14,7 +14,8 @@ import { atLeast, type BenchResult, figure, median } from './measure.ts';
 /** Many short rounds, because the speed of a shared machine changes within a second. */
 const ROUNDS = 160;
 const ROUND_MS = 50;
-const WARM_UP_MS = 4_000;
+/** These alternate too. A server that waits while the other warms up stays slower. */
+const WARM_UP_ROUNDS = 80;
 const TOKEN = `rcf_${'a'.repeat(43)}`;
 
 const root = join(import.meta.dirname, '..', '..');
@@ -50,24 +51,23 @@ async function compare(name: string, command: readonly string[], directory: stri
   const pinned = loadCore === undefined ? command : ['taskset', '-c', String(serverCore), ...command];
   const load = startProcess<HttpLoadAnswers>('../http-load.js', [], loadCore);
   const servers = { open: await startServer(pinned), guarded: await startServer([...pinned, directory]) };
-  const measure = async (of: keyof typeof servers, ms: number) => {
+  const measure = async (of: keyof typeof servers) => {
     const before = cpuSeconds(servers[of].pid);
-    const { count } = await load.ask('run', { name: of, ms });
+    const { count } = await load.ask('run', { name: of, ms: ROUND_MS });
     return count / (cpuSeconds(servers[of].pid) - before);
   };
   try {
     const headers = [`X-Node-Token: ${TOKEN}`, 'User-Agent: bench/1'];
     for (const of of ['open', 'guarded'] as const) {
       await load.ask('open', { name: of, port: servers[of].port, path: '/', headers, end: '\r\n\r\nok' });
-      await measure(of, WARM_UP_MS);
     }
     const rounds: Readonly<Record<keyof typeof servers, number>>[] = [];
-    for (let round = 0; round < ROUNDS; round += 1) {
+    for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round += 1) {
       const rates = { open: 0, guarded: 0 };
       // The order alternates, so that noise affects both servers equally.
       const order = round % 2 === 0 ? (['open', 'guarded'] as const) : (['guarded', 'open'] as const);
-      for (const of of order) rates[of] = await measure(of, ROUND_MS);
-      rounds.push(rates);
+      for (const of of order) rates[of] = await measure(of);
+      if (round >= 0) rounds.push(rates);
     }
     const perSecond = median(rounds.map(({ guarded }) => guarded));
     const ratio = median(rounds.map(({ open, guarded }) => guarded / open));
@@ -99,11 +99,16 @@ async function startServer([program = '', ...args]: readonly string[]): Promise<
 
 /** All threads. `/proc/PID/stat` has this too, but only in steps of 10 ms. */
 function cpuSeconds(pid: number): number {
-  const threads = readdirSync(`/proc/${pid}/task`);
-  const nanoseconds = threads.map(
-    (thread) => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0],
-  );
-  return nanoseconds.reduce((sum, own) => sum + Number(own), 0) / 1e9;
+  let nanoseconds = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      nanoseconds += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1'), 10);
+    } catch (error) {
+      const hasEnded = ['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '');
+      if (!hasEnded) throw error;
+    }
+  }
+  return nanoseconds / 1e9;
 }
 
 function buildGoService(dir: string): readonly string[] | undefined {

@@ -19,6 +19,8 @@ class Handler(WSGIRequestHandler):
     """wsgiref closes the connection after each request. This handler keeps it open, as real servers do."""
 
     protocol_version = "HTTP/1.1"
+    # Otherwise each response waits 40 ms for an acknowledgment, and the server is almost idle.
+    disable_nagle_algorithm = True
 
     def handle(self):
         self.close_connection = False
