@@ -59,8 +59,8 @@ type Rollcall struct {
 	// Not yet reported: how often each caller used each version.
 	uses        map[use]int
 	isReporting bool
-	// Open streams, and whether each was open at the previous sweep. Until then, it may be an ordinary request.
-	streams    map[*stream]bool
+	// Open streams. Every request is one, and a slice changes faster than a map.
+	streams    []*stream
 	isSweeping bool
 }
 
@@ -103,10 +103,18 @@ type use struct {
 type stream struct {
 	version int
 	caller  Caller
-	end     func()
+	ender   interface{ end() }
 	// Set if the stream lasts until this socket is closed.
 	socket syscall.RawConn
+	// Its place in Rollcall.streams while it is open.
+	index int
+	// Whether it was open at the previous sweep. Until then, it may be an ordinary request.
+	isLasting bool
 }
+
+type endFunc func()
+
+func (f endFunc) end() { f() }
 
 var errEnded = errors.New("rollcall: the token of this request is no longer accepted")
 
@@ -114,7 +122,6 @@ var errEnded = errors.New("rollcall: the token of this request is no longer acce
 // the agent's configuration.
 func Open(directory string) (*Rollcall, error) {
 	r := &Rollcall{path: filepath.Join(directory, "tokens.json"), canRead: true, uses: map[use]int{}}
-	r.streams = map[*stream]bool{}
 	if err := r.read(); err != nil {
 		return nil, fmt.Errorf("rollcall: %w", err)
 	}
@@ -147,10 +154,11 @@ func (r *Rollcall) Middleware(next http.Handler) http.Handler {
 		}
 		guarded := &guardedResponse{ResponseWriter: response, owner: r}
 		guarded.context.Context, guarded.context.version = request.Context(), version
-		guarded.stream = stream{version: version, caller: caller, end: guarded.end}
+		guarded.stream = stream{version: version, caller: caller, ender: guarded}
 		r.watch(&guarded.stream)
 		defer r.forget(&guarded.stream)
-		request = request.WithContext(&guarded.context)
+		guarded.request = *request.WithContext(&guarded.context)
+		request = &guarded.request
 		if request.Body != nil && request.Body != http.NoBody {
 			request.Body = guardedBody{request.Body, &guarded.isEnded}
 		}
@@ -176,7 +184,8 @@ func (r *Rollcall) Check(value string, caller Caller) (version int, ok bool) {
 
 func (r *Rollcall) check(tokens *tokens, value string, caller Caller) (version int, ok bool) {
 	token := tokens.tokenIn(value)
-	version, isAccepted := tokens.find([]byte(token))
+	var onStack [128]byte
+	version, isAccepted := tokens.find(append(onStack[:0], token...))
 	if token == "" || version == 0 {
 		return 0, false
 	}
@@ -462,7 +471,7 @@ func post(socket string, uses map[use]int) bool {
 // Watch is for a stream that Check has accepted, as in gRPC. It reports the stream as a use, and calls end in a new
 // goroutine when the version is no longer accepted. Call done when the stream has ended.
 func (r *Rollcall) Watch(version int, caller Caller, end func()) (done func()) {
-	one := &stream{version: version, caller: caller, end: end}
+	one := &stream{version: version, caller: caller, ender: endFunc(end)}
 	r.watch(one)
 	return func() { r.forget(one) }
 }
@@ -470,17 +479,25 @@ func (r *Rollcall) Watch(version int, caller Caller, end func()) (done func()) {
 func (r *Rollcall) watch(one *stream) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	r.streams[one] = false
+	one.index, r.streams = len(r.streams), append(r.streams, one)
 	if !r.isSweeping {
 		r.isSweeping = true
 		go r.sweep()
 	}
 }
 
+// forget can be repeated.
 func (r *Rollcall) forget(one *stream) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	delete(r.streams, one)
+	last := len(r.streams) - 1
+	if one.index > last || r.streams[one.index] != one {
+		return
+	}
+	moved := r.streams[last]
+	moved.index, r.streams[one.index] = one.index, moved
+	r.streams[last] = nil
+	r.streams = r.streams[:last]
 }
 
 // sweep runs until no stream is open.
@@ -500,7 +517,7 @@ func (r *Rollcall) sweep() {
 			r.count(tokens.useOf(one.version, one.caller))
 			if !tokens.accepts(one.version) {
 				r.forget(one)
-				go endSafely(one.end)
+				go endSafely(one.ender.end)
 			}
 		}
 	}
@@ -519,11 +536,11 @@ func endSafely(end func()) {
 func (r *Rollcall) lastingStreams() (lasting []*stream, hasAny bool) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	for one, isLasting := range r.streams {
-		if isLasting {
+	for _, one := range r.streams {
+		if one.isLasting {
 			lasting = append(lasting, one)
 		}
-		r.streams[one] = true
+		one.isLasting = true
 	}
 	r.isSweeping = len(r.streams) > 0
 	return lasting, r.isSweeping
@@ -559,9 +576,11 @@ func (c *requestContext) Value(key any) any {
 type guardedResponse struct {
 	http.ResponseWriter
 	owner   *Rollcall
+	isEnded atomic.Bool
+	// Values, so that a request needs only one allocation.
 	stream  stream
 	context requestContext
-	isEnded atomic.Bool
+	request http.Request
 }
 
 func (g *guardedResponse) end() {
@@ -632,10 +651,11 @@ func (g *guardedResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	one := &stream{g.stream.version, g.stream.caller, func() {
-		g.stream.end()
+	one := &stream{version: g.stream.version, caller: g.stream.caller, socket: socketOf(connection)}
+	one.ender = endFunc(func() {
+		g.end()
 		connection.Close()
-	}, socketOf(connection)}
+	})
 	g.owner.forget(&g.stream)
 	g.owner.watch(one)
 	if one.socket == nil {

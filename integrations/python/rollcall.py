@@ -30,6 +30,7 @@ from ipaddress import ip_address, ip_network
 from itertools import islice
 from typing import Any
 from urllib.parse import parse_qs
+from weakref import WeakSet
 
 REFUSAL = b'{"error":"node token invalid"}'
 REFUSAL_HEADERS = (("Content-Type", "application/json"), ("Content-Length", str(len(REFUSAL))))
@@ -42,11 +43,13 @@ USES_PER_REPORT = 500
 # Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name.
 MAX_WAITING_USES = 10_000
 USER_AGENT_CHARACTERS = 128
+REPORTER, SWEEPER = "rollcall", "rollcall-streams"
 ENDED = "rollcall: the token of this request is no longer accepted"
 # Some proxies add the port to a forwarded address: 192.0.2.7:40112 or [2001:db8::7]:40112.
 WITH_PORT = re.compile(r"^\[(.+)\](?::\d+)?$|^([\d.]+):\d+$")
 
 log = logging.getLogger("rollcall")
+_instances: WeakSet[Rollcall] = WeakSet()
 
 
 class Rollcall:
@@ -61,28 +64,30 @@ class Rollcall:
         self._lock = threading.Lock()  # for the fields below
         # Not yet reported: how often each caller used each version, by (version, source, user agent).
         self._uses: dict[tuple[int, str, str], int] = {}
-        self._reporter: threading.Thread | None = None
-        self._sweeper: threading.Thread | None = None
-        # Removing a stream needs no lock, so a finalizer can do that.
+        # The names of the running threads. Asking the threads themselves would slow down every request.
+        self._threads: set[str] = set()
+        # Changing this set needs no lock, so a finalizer can remove a stream.
         self._streams: set[_Stream] = set()
+        _instances.add(self)
 
     def wsgi(self, application: Callable[[Any, Any], Iterable[bytes]]) -> Callable[[Any, Any], Iterable[bytes]]:
         """WSGI middleware: answers 401 unless the request has an accepted token."""
 
         def guarded(environ: dict[str, Any], start_response: Callable[..., object]) -> Iterable[bytes]:
-            caller = environ.get("REMOTE_ADDR"), environ.get("HTTP_X_FORWARDED_FOR"), environ.get("HTTP_USER_AGENT")
+            address, forwarded_for = environ.get("REMOTE_ADDR"), environ.get("HTTP_X_FORWARDED_FOR")
+            user_agent = environ.get("HTTP_USER_AGENT")
             tokens = self._current()
             if tokens.query_parameter is None:
                 value = environ.get(tokens.wsgi_header)
             else:
                 value = _query_value(environ.get("QUERY_STRING", ""), tokens.query_parameter)
-            version = self.check(value, *caller)
+            version = self.check(value, address, forwarded_for, user_agent)
             if version is None:
                 # A new list for each response, because servers and middleware add their headers to it.
                 start_response("401 Unauthorized", list(tokens.refusal_headers))
                 return [REFUSAL]
             environ["rollcall.version"] = version
-            stream = self._watch(version, caller, lambda: _shut_down(environ))
+            stream = self._watch(version, (address, forwarded_for, user_agent), lambda: _shut_down(environ))
             try:
                 body = application(environ, start_response)
             except BaseException:
@@ -191,12 +196,26 @@ class Rollcall:
 
     def _watch(self, version: int, caller: tuple[str | None, ...], end: Callable[[], object]) -> _Stream:
         stream = _Stream(version, caller, end, self._streams)
-        with self._lock:
-            self._streams.add(stream)
-            if self._sweeper is None or not self._sweeper.is_alive():
-                self._sweeper = threading.Thread(target=self._sweep, name="rollcall-streams", daemon=True)
-                self._sweeper.start()
+        self._streams.add(stream)
+        if SWEEPER not in self._threads:
+            self._start(SWEEPER, self._sweep)
         return stream
+
+    def _start(self, name: str, work: Callable[[], None]) -> None:
+        """If the thread fails, the next request starts another."""
+
+        def run() -> None:
+            try:
+                work()
+            except BaseException:
+                with self._lock:
+                    self._threads.discard(name)
+                raise
+
+        with self._lock:
+            if name not in self._threads:
+                threading.Thread(target=run, name=name, daemon=True).start()
+                self._threads.add(name)
 
     def _sweep(self) -> None:
         """Runs until no stream is open. A stream that was not open at the previous sweep may be an ordinary request."""
@@ -204,10 +223,12 @@ class Rollcall:
         while True:
             time.sleep(REPORT_EVERY_SECONDS)
             with self._lock:
+                # In this order, a new stream is either in the copy, or starts another sweeper.
+                self._threads.discard(SWEEPER)
                 streams = self._streams.copy()
                 if not streams:
-                    self._sweeper = None
                     return
+                self._threads.add(SWEEPER)
             accepted = {version for _, version in self._current().accepted}
             for stream in streams & before:
                 self._count(stream.version, *stream.caller)
@@ -220,10 +241,8 @@ class Rollcall:
         use = version, source, (user_agent or "")[:USER_AGENT_CHARACTERS]
         with self._lock:
             self._add(use, 1)
-            # After a fork, the thread of the parent process is not alive here.
-            if self._reporter is None or not self._reporter.is_alive():
-                self._reporter = threading.Thread(target=self._report, name="rollcall", daemon=True)
-                self._reporter.start()
+        if REPORTER not in self._threads:
+            self._start(REPORTER, self._report)
 
     def _add(self, use: tuple[int, str, str], count: int) -> None:
         if len(self._uses) >= MAX_WAITING_USES and use not in self._uses:
@@ -236,7 +255,7 @@ class Rollcall:
             with self._lock:
                 uses = {use: self._uses.pop(use) for use in list(islice(self._uses, USES_PER_REPORT))}
                 if not uses:
-                    self._reporter = None
+                    self._threads.discard(REPORTER)
                     return
             path = self._tokens.socket
             is_done = path is None or _post(path, uses)
@@ -248,15 +267,26 @@ class Rollcall:
                 time.sleep(REPORT_EVERY_SECONDS)
 
 
+def _forget_threads() -> None:
+    """A fork copies no threads, and one of them may have held the lock."""
+    for instance in _instances:
+        instance._lock, instance._threads = threading.Lock(), set()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_forget_threads)
+
+
 class _Stream:
     """A request that has not ended yet."""
 
-    is_ended = False
+    __slots__ = ("_end", "_streams", "caller", "is_ended", "version")
 
     def __init__(
         self, version: int, caller: tuple[str | None, ...], end: Callable[[], object], streams: set[_Stream]
     ) -> None:
-        self.version, self.caller, self._end, self._streams = version, caller, end, streams
+        self.version, self.caller, self.is_ended = version, caller, False
+        self._end, self._streams = end, streams
 
     def done(self) -> None:
         self._streams.discard(self)
