@@ -11,8 +11,8 @@
  */
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type IncomingMessage, type ServerResponse, request as sendRequest } from 'node:http';
-import { BlockList, isIP } from 'node:net';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { BlockList, connect, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -35,7 +35,7 @@ interface Tokens {
   readonly text: string;
   /** `undefined` after the agent has withdrawn the token. Then no token is accepted. */
   readonly toSend: string | undefined;
-  readonly accepted: readonly AcceptedToken[];
+  readonly accepted: readonly { readonly version: number; readonly codes: Uint16Array }[];
   /** Disabled versions by the hex SHA-256 of their token. Their callers are refused, and reported to the agent. */
   readonly disabled: ReadonlyMap<string, number>;
   readonly header: string;
@@ -149,7 +149,7 @@ export class Rollcall {
     const tokens = this.#current();
     const token = tokenIn(value ?? '', tokens);
     if (!token) return undefined;
-    const accepted = tokens.accepted.find((one) => isSameToken(one.token, token))?.version;
+    const accepted = tokens.accepted.find((one) => isSameToken(one.codes, token))?.version;
     const version = accepted ?? tokens.disabled.get(hash('sha256', token, 'hex'));
     if (version === undefined) return undefined;
     this.#countCaller(version, caller);
@@ -290,10 +290,10 @@ function tokenIn(value: string, { isBearer, basicUser, queryParameter }: Tokens)
 }
 
 /** Compares in constant time, like `timingSafeEqual`, but without allocating a buffer for each request. */
-function isSameToken(expected: string, actual: string): boolean {
+function isSameToken(expected: Uint16Array, actual: string): boolean {
   if (expected.length !== actual.length) return false;
   let difference = 0;
-  for (let at = 0; at < expected.length; at += 1) difference |= expected.charCodeAt(at) ^ actual.charCodeAt(at);
+  for (let at = 0; at < expected.length; at += 1) difference |= (expected[at] as number) ^ actual.charCodeAt(at);
   return difference === 0;
 }
 
@@ -306,7 +306,10 @@ function parseTokens(text: string, path: string): Tokens {
     return {
       text,
       toSend: file.withdrawn ? undefined : accept.find(({ version }: AcceptedToken) => version === send).token,
-      accepted,
+      accepted: accepted.map(({ version, token }) => ({
+        version,
+        codes: Uint16Array.from(token.split(''), (one) => one.charCodeAt(0)),
+      })),
       disabled: new Map(disabled.map((one: { sha256: string; version: number }) => [one.sha256, one.version])),
       header,
       isBearer: header.toLowerCase() === 'authorization',
@@ -372,27 +375,29 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
 }
 
 /** Returns whether the agent has answered. If not, the uses must be sent again. */
-function post(socketPath: string, uses: readonly Use[]): Promise<boolean> {
+async function post(socketPath: string, uses: readonly Use[]): Promise<boolean> {
+  const status = (await sendReport(socketPath, JSON.stringify({ uses }))) ?? 500;
+  // The agent would refuse the same report again, and all later uses would wait behind it.
+  const isRefused = status >= 400 && status < 500 && status !== 429;
+  if (isRefused) console.error(`rollcall: the agent refused a report of usage with status ${status}`);
+  return status < 300 || isRefused;
+}
+
+/** Returns the status, if one arrives. Node's HTTP client shares code with its server, and using it slows the server down. */
+function sendReport(socketPath: string, body: string): Promise<number | undefined> {
   return new Promise((resolve) => {
-    const headers = { 'Content-Type': 'application/json' };
-    const request = sendRequest({
-      socketPath,
-      path: '/v1/usage',
-      method: 'POST',
-      headers,
-      agent: false,
-      timeout: 5_000,
+    let response = '';
+    const socket = connect(socketPath);
+    socket.setTimeout(5_000, () => socket.destroy());
+    socket.on('error', () => undefined).on('close', () => resolve(undefined));
+    socket.on('data', (chunk) => {
+      response += chunk;
+      if (response.length < 'HTTP/1.1 204'.length) return;
+      const status = /^HTTP\/1\.[01] (\d{3})/.exec(response)?.[1];
+      if (status !== undefined) resolve(Number(status));
+      socket.destroy();
     });
-    request.once('timeout', () => request.destroy());
-    request.once('error', () => resolve(false));
-    request.once('response', (response) => {
-      const status = response.statusCode ?? 500;
-      response.resume();
-      // The agent would refuse the same report again, and all later uses would wait behind it.
-      const isRefused = status >= 400 && status < 500 && status !== 429;
-      if (isRefused) console.error(`rollcall: the agent refused a report of usage with status ${status}`);
-      resolve(status < 300 || isRefused);
-    });
-    request.end(JSON.stringify({ uses }));
+    const headers = `Host: localhost\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
+    socket.write(`POST /v1/usage HTTP/1.1\r\n${headers}\r\n\r\n${body}`);
   });
 }
