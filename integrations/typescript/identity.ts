@@ -22,6 +22,7 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 
 /** Paths of SPIFFE ids in this host's trust domain, or a function that decides about one path. */
 export type Allowed = readonly string[] | ((path: string) => boolean);
@@ -44,6 +45,7 @@ interface Files {
   readonly trustDomain: string;
   readonly revoked: ReadonlySet<string>;
   readonly options: SecureContextOptions;
+  /** Slow to build, so it is kept when only the list of revoked certificates changes. */
   readonly context: SecureContext;
 }
 
@@ -64,7 +66,7 @@ export class Identity {
     let files = this.#current();
     const server = createServer({ ...files.options, requestCert: true, rejectUnauthorized: true }, listener);
     server.prependListener('connection', () => {
-      if (this.#current() === files) return;
+      if (this.#current().context === files.context) return;
       files = this.#files;
       server.setSecureContext(files.options);
     });
@@ -161,7 +163,7 @@ export class Identity {
   /** If the files cannot be read, the last certificate stays in use. */
   #current(): Files {
     try {
-      if (versionOf(this.#path) !== this.#files.version) this.#files = readFiles(this.#path);
+      if (versionOf(this.#path) !== this.#files.version) this.#files = readFiles(this.#path, this.#files);
       this.#canRead = true;
     } catch (error) {
       if (this.#canRead) console.error(`rollcall: the last certificate stays in use: ${(error as Error).message}`);
@@ -178,7 +180,7 @@ function versionOf(path: string): string {
 }
 
 /** Resolves the link first, so that the files belong together. */
-function readFiles(path: string): Files {
+function readFiles(path: string, last?: Files): Files {
   const version = versionOf(path);
   const directory = realpathSync(path);
   const read = (name: string) => readFileSync(`${directory}/${name}`);
@@ -196,7 +198,7 @@ function readFiles(path: string): Files {
     // An older agent writes no list.
     revoked: new Set(readdirSync(directory).includes('revoked') ? read('revoked').toString().match(/\w+/g) : []),
     options,
-    context: createSecureContext(options),
+    context: last && isDeepStrictEqual(options, last.options) ? last.context : createSecureContext(options),
   };
 }
 
