@@ -38,8 +38,14 @@ function createCollector(): () => void {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('globalThis.gc') as NodeJS.GCFunction | undefined;
   let heapBytes = 0;
+  let isDue = true;
   return () => {
-    if (oldSpaceBytes() < heapBytes + GARBAGE_BYTES) return;
+    if (!isDue) {
+      // The work that has grown the heap may still be running, so the pause comes one sample later.
+      isDue = oldSpaceBytes() >= heapBytes + GARBAGE_BYTES;
+      return;
+    }
+    isDue = false;
     // This flavor also shrinks the heap.
     collect?.({ type: 'major', execution: 'sync', flavor: 'last-resort' });
     heapBytes = oldSpaceBytes();

@@ -74,11 +74,12 @@ async function makeDirectory(files: TokenFileStorage, directory: string, plan: F
   const { content, digest } = plan.kind === 'content' ? plan.projection : withdrawn;
   const { mode, ...owners } = plan.permissions;
   await files.makeDirectory(directory, PRIVATE_DIRECTORY);
+  const changesOwner = owners.uid !== undefined || owners.gid !== undefined;
   // Together, so that the file system can combine the syncs.
   const writes = [...content].map(async ([name, bytes]) => {
     const path = `${directory}/${name}`;
-    await fill(await files.create(path, PRIVATE_FILE), bytes);
-    await setPermissions(files, path, { mode, ...owners });
+    await fill(await files.create(path, changesOwner ? PRIVATE_FILE : mode), bytes);
+    if (changesOwner) await setPermissions(files, path, { mode, ...owners });
   });
   // After a failure, the caller removes the directory, so no write may still be running.
   await Promise.allSettled(writes);
