@@ -41,9 +41,11 @@ export async function scheduleRotations(
     ...(batch === undefined ? {} : { batch: wholeNumber('--batch', batch, 1) }),
   };
   const result = toCalendar(context, await context.hub().call(routes.scheduleRotations, { body }));
-  if (auto === 'all' || secret === 'master') return result;
+  if (secret === 'master') return result;
   const note =
-    'Each rotation waits for you before it disables the old version. To let it finish by itself, add --auto all.';
+    auto === 'all'
+      ? 'If an agent probes a service, each rotation still waits for you before it disables the old version.'
+      : 'Each rotation waits for you before it disables the old version. To let it finish by itself, add --auto all.';
   return { ...result, text: [...result.text, ...wrap(note, context.view.width)] };
 }
 

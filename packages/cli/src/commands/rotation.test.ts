@@ -115,6 +115,18 @@ describe('rollcall rotation status', () => {
     expect(stdout).toContain('(see --json)');
   });
 
+  it.each([
+    ['all', false, true],
+    ['all', true, false],
+    ['to_disable', false, false],
+  ] as const)('with --auto %s and advancing %s, explains a wait: %s', async (auto, advancesAutomatically, explains) => {
+    const rotation = { ...unblocked.rotation, secret: 'api', terms: { auto, batch: 1, deadline: null } };
+    const answers = { showRotation: { ...unblocked, rotation, advancesAutomatically } };
+    const { stdout } = await transcript(['rotation', 'status', 'api'], { answers });
+    expect(stdout).toContain('has no blockers');
+    expect(stdout.includes('waits for you despite --auto all')).toBe(explains);
+  });
+
   it('shows the next step for unblocked and paused rotations, and none for finished ones', async () => {
     expect(
       (await transcript(['rotation', 'status', 'master'], { answers: { showRotation: unblocked } })).stdout,

@@ -87,13 +87,18 @@ export function formatAcceptances(decisions: readonly Decision[], view: View): s
   return ['Unverified, but accepted:', ...firstOf(decisions, format)];
 }
 
+const SELF_REPORTED =
+  'The hub waits for you despite --auto all: agents ran some of the probes, and it cannot check their reports.';
+
 /** For a running rotation. The command gets a separate, unwrapped line so that it can be copied. */
-export function formatNextStep(status: RotationStatus, { style }: View): string[] {
+export function formatNextStep(status: RotationStatus, { style, width }: View): string[] {
   const { rotation, blockers, advancesAutomatically } = status;
   if (blockers.length > 0 || rotation.pausedBecause !== null) return [];
   if (isRehearsal(rotation) || advancesAutomatically === true) return [style.good('The hub continues by itself.')];
   const isOpen = judgePhase(status).unverified.length > 0;
+  const isHeldBack = !isOpen && advancesAutomatically === false && rotation.terms?.auto === 'all';
   return [
+    ...(isHeldBack ? wrap(SELF_REPORTED, width) : []),
     isOpen ? style.warn('To continue without proof:') : style.good('Continue:'),
     `  rollcall rotation advance ${printable(rotation.secret)} --from ${printable(rotation.phase)}`,
   ];
