@@ -40,6 +40,11 @@ export class Candidate {
     return this.#obstacle === undefined ? Math.min(this.#slots, Math.floor(this.#memoryMb / memoryMb)) : 0;
   }
 
+  /** Whether the score is at least `count`. Faster, because it needs no division. */
+  fits(count: number, memoryMb: number): boolean {
+    return this.#slots >= count && this.#memoryMb >= count * memoryMb && this.#obstacle === undefined;
+  }
+
   get free(): Resources {
     return { slots: this.#slots, memory_mb: this.#memoryMb };
   }

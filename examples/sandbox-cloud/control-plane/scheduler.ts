@@ -68,10 +68,9 @@ function best(
   let winner: Candidate | undefined;
   let highest = 0;
   for (const candidate of candidates) {
-    const score = candidate.score(memoryMb);
-    if (score <= highest || skip(candidate)) continue;
+    if (!candidate.fits(highest + 1, memoryMb) || skip(candidate)) continue;
     winner = candidate;
-    highest = score;
+    highest = candidate.score(memoryMb);
   }
   return winner;
 }
