@@ -183,6 +183,7 @@ export {
   recordedPhase,
   withoutRevoked,
 } from './revoked-versions.ts';
+export { roundPauseMs } from './round-pause.ts';
 export { secretKind } from './secret-kind.ts';
 export { canaryMs, isHalfOver, shortestDeadlineMs } from './shortest-deadline.ts';
 export { decideStart, type StartDecision, type StartRequest } from './start.ts';

@@ -7,6 +7,7 @@ import { errorTable } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
+import { roundPauseMs } from '@rollcall/core/rotation';
 import { acceptConfirmedTime } from '../continuity/clock/accept-time.ts';
 import { ReplicaJob, reloadInstructions } from '../continuity/replicas/sync-replica.ts';
 import { findDatabaseFailure } from '../database/failures.ts';
@@ -22,8 +23,6 @@ import { startDueRotations } from '../secrets/schedules/start-due-rotations.ts';
 
 /** How often the hub looks for rotations and rehearsals that are due. */
 const SCHEDULE_CHECK_MS = 30_000;
-/** In a large fleet, the rotation job pauses so that it visits no more hosts than this. */
-const ROTATION_HOSTS_PER_SECOND = 10_000;
 /** Hub time is stored at least this often: well below `limits.clockJumpMs`, or an ordinary restart would look like a jump. */
 const HUB_TIME_STORED_MS = 60_000;
 const REVOCATIONS_PAUSE_MS = 100;
@@ -134,9 +133,8 @@ export function runJobs(
       await startDueRehearsals(hub, fence);
     }
     if (sync.isIdle) return limits.storePollMs;
-    // A round visits every host. Its duration is no measure of that work, because it includes waiting for the database.
-    const pauseMs = (1_000 * hub.registry.size) / ROTATION_HOSTS_PER_SECOND;
-    return Math.max(limits.rotationStepMs, Math.min(pauseMs, limits.jobSilentMs / 2));
+    // The duration of a round is no measure of its work, because it includes waiting for the database.
+    return roundPauseMs(hub.registry.size, hub.wakeups.hasBacklog);
   });
   // A separate job, because hosts may be slow to respond.
   const stopping = new AbortController();

@@ -56,6 +56,7 @@ export class Wakeups {
   readonly #watched: { readonly read: () => unknown; readonly select: SelectHosts; seen: unknown }[] = [];
   #calls = 0;
   #fleetFreeAtMs = NEVER;
+  #sentAtMs = NEVER;
   #nudgeAtMs: number | undefined;
   /** Called when `send` has work before the time that it returned. */
   onDue: () => void = () => undefined;
@@ -68,6 +69,12 @@ export class Wakeups {
   /** Whether hosts wait for room in the window. */
   get hasBacklog(): boolean {
     return this.#queued.size > 0;
+  }
+
+  /** Whether hosts wait for room, or a fleet too large for the window may still be reporting after a wake-up. */
+  get isBusy(): boolean {
+    const isRecent = this.#deps.clock.monotonic() - this.#sentAtMs < FOLLOW_UP.withinMs;
+    return this.hasBacklog || (isRecent && this.#connections.size > WAKE_WINDOW);
   }
 
   isConnected(host: string): boolean {
@@ -158,6 +165,7 @@ export class Wakeups {
       if (!connection.socket.writable) continue;
       // The listener for hosts writes each response in one piece, so this cannot land inside one.
       connection.socket.write(WAKEUP);
+      this.#sentAtMs = nowMs;
       connection.wokenAtMs = nowMs;
       connection.followUps = FOLLOW_UP.reports;
       this.#awaited.add(connection);

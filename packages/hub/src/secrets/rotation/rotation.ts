@@ -158,7 +158,8 @@ function storeStep(
     }
     if (waitsAfterRestore(view)) return false;
     if (await applyBatch(hub, tx, kind, view, kind.planBatch(view, now, hub.settings.heartbeatMs))) return true;
-    if (hub.wakeups.hasBacklog && mayPostponeReissue(rotation, view.blockers, now)) return false;
+    // Reissuing reads and verifies the assignment of every host.
+    if (hub.wakeups.isBusy && mayPostponeReissue(rotation, view.blockers, now)) return false;
     if (await kind.reissue(hub, tx, view)) return true;
     // Safe cast: only shared tokens are rehearsed.
     if (isRehearsal(rotation)) return stepRehearsal(hub, tx, kind, view as TokenView);
