@@ -14,7 +14,7 @@ import { atLeast, type BenchResult, figure, median } from './measure.ts';
 /** Many short rounds, because the speed of a shared machine changes within a second. */
 const ROUNDS = 160;
 const ROUND_MS = 50;
-/** These alternate too. A server that waits while the other warms up stays slower. */
+/** The servers warm up in turns. One that waits for the whole warm-up of the other stays slower. */
 const WARM_UP_ROUNDS = 80;
 const TOKEN = `rcf_${'a'.repeat(43)}`;
 

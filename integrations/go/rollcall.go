@@ -486,7 +486,7 @@ func (r *Rollcall) watch(one *stream) {
 	}
 }
 
-// forget can be repeated.
+// forget does nothing if the stream is no longer watched.
 func (r *Rollcall) forget(one *stream) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -577,7 +577,7 @@ type guardedResponse struct {
 	http.ResponseWriter
 	owner   *Rollcall
 	isEnded atomic.Bool
-	// Values, so that a request needs only one allocation.
+	// These are not pointers, so that a request needs only one allocation.
 	stream  stream
 	context requestContext
 	request http.Request
