@@ -111,7 +111,10 @@ interface Manifest {
 function entryPoints(root: string): Readonly<Record<string, string>> {
   const found = readdirSync(join(root, 'packages')).flatMap((name) => {
     const manifest: Manifest = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'));
-    return Object.entries(manifest.private ? {} : (manifest.exports ?? {})).map(([path, targets]) => {
+    const promised = Object.entries(manifest.private ? {} : (manifest.exports ?? {})).filter(
+      ([path]) => path !== './internal/*',
+    );
+    return promised.map(([path, targets]) => {
       const source =
         targets['rollcall-source'] ?? `../../integrations/typescript/${basename(targets.default, '.js')}.ts`;
       return [name + path.slice(1), join(root, 'packages', name, source)];

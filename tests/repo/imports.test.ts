@@ -30,7 +30,7 @@ describe('imports', () => {
 describe('the rule about imports', () => {
   const fake = new Map<string, Manifest>([
     ['', { name: 'workspace', devDependencies: { vitest: '1' } }],
-    ['packages/core', { name: '@rollcall/core', exports: { './errors': {} } }],
+    ['packages/core', { name: '@rollcall/core', exports: { './errors': {}, './internal/*': {} } }],
     [
       'packages/hub',
       { name: '@rollcall/hub', dependencies: { '@rollcall/core': '1', fastify: '5' }, exports: { '.': {} } },
@@ -56,6 +56,7 @@ describe('the rule about imports', () => {
     ['packages/hub/bin/a.js', '../src/main.js'],
     ['packages/hub/src/a.ts', '@rollcall/core'],
     ['packages/hub/src/a.ts', '@rollcall/core/src/errors.ts'],
+    ['packages/hub/src/a.ts', '@rollcall/core/internal/../errors'],
     ['packages/hub/src/a.ts', './b.test.ts'],
     ['packages/hub/src/a.ts', './b.fixture.ts'],
     ['packages/hub/src/a.test.ts', '@rollcall/agent'],
@@ -76,6 +77,7 @@ describe('the rule about imports', () => {
     ['packages/hub/src/a.ts', 'fastify'],
     ['packages/hub/src/a.ts', 'fastify/types'],
     ['packages/hub/src/a.ts', '@rollcall/core/errors'],
+    ['packages/hub/src/a.ts', '@rollcall/core/internal/scan'],
     ['packages/hub/src/a.ts', 'node:net'],
     ['tests/e2e/a.test.ts', '@rollcall/hub'],
     ['tests/e2e/a.test.ts', '../../integrations/typescript/rollcall.ts'],

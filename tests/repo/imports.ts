@@ -83,7 +83,7 @@ function importRoot(path: string): string {
 function judgeSubpath(name: string, specifier: string, manifests: ReadonlyMap<string, Manifest>): string | undefined {
   const target = [...manifests.values()].find((manifest) => manifest.name === name);
   if (target === undefined) return undefined;
-  const subpath = `.${specifier.slice(name.length)}`;
+  const subpath = `.${specifier.slice(name.length)}`.replace(/^\.\/internal\/[\w-]+$/, './internal/*');
   return Object.hasOwn(target.exports ?? {}, subpath) ? undefined : 'not exported by that package';
 }
 
