@@ -107,8 +107,16 @@ it.each<readonly [string, string, () => unknown]>([
   git('config', 'uploadpack.allowFilter', 'true');
   create();
   const gaps = expect.arrayContaining([expect.objectContaining({ code })]);
-  expect(await scan('other')).toMatchObject({ exit: 3, json: { isComplete: false, gaps, history: [] } });
+  const json = { isComplete: false, gaps, history: [] };
+  expect(await scan('other', ['--json', '--history'])).toMatchObject({ exit: 3, json });
+  expect(await scan('other')).toMatchObject({ exit: code.startsWith('history_') ? 0 : 3, json });
   expect((await scan('other', [])).stdout).toMatch(/^The search is incomplete/);
+});
+
+it('fails for a copy in the part of the history that a shallow clone has', async () => {
+  commitAndRemove();
+  git('clone', '--depth=2', `file://${dir}/repo`, '../other');
+  expect(await scan('other')).toMatchObject({ exit: 3, json: { history: [{ version: 1 }], isComplete: false } });
 });
 
 it('only lists a large executable', async () => {

@@ -4,13 +4,13 @@ import { parseHostId, parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { routes, type ScanAnswer } from '@rollcall/protocol';
 import { formatNames } from '../output/page.ts';
-import { formatRepository } from '../output/repository-scan.ts';
+import { formatRepository, lacksOnlyHistory } from '../output/repository-scan.ts';
 import { formatScan, isCompleteScan, isOpen } from '../output/scan.ts';
 import { searchRepository } from '../search-repository.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, defineVerb, type Result } from '../verb.ts';
 
-export const scan = defineVerb<{ readonly repo?: string; readonly history: boolean }>({
+export const scan = defineVerb<{ readonly repo?: string; readonly history?: boolean }>({
   usage: 'scan <secret>',
   summary: 'Find copies of a shared token',
   details:
@@ -18,6 +18,7 @@ export const scan = defineVerb<{ readonly repo?: string; readonly history: boole
   examples: ['rollcall secret scan fleet-token', 'rollcall secret scan fleet-token --repo ./infrastructure'],
   options: [
     { flags: '--repo <dir>', description: 'search this local directory and its git history instead of the hosts' },
+    { flags: '--history', description: 'with --repo, exit 3 if history is missing, as in a shallow clone' },
     { flags: '--no-history', description: 'with --repo, search only the current files' },
   ],
   run: (context, [text], { repo, history }) => {
@@ -80,16 +81,21 @@ async function scanRepository(
   context: Context,
   name: string,
   directory: string,
-  withHistory: boolean,
+  history: boolean | undefined,
 ): Promise<Result> {
   const params = { name };
   const { versions, stores = [] } = await context.hub().call(routes.showSecret, { params });
   const digests = await context.hub().call(routes.tokenDigests, { params });
-  const found = await searchRepository(context, { directory, withHistory }, { name, versions, stores, digests });
+  const found = await searchRepository(
+    context,
+    { directory, withHistory: history !== false },
+    { name, versions, stores, digests },
+  );
   const json = { secret: name, ...found, guessable: digests.guessable };
   const text = formatRepository(json, directory, context.view);
+  const isEnough = found.isComplete || (history === undefined && lacksOnlyHistory(json));
   if (found.copies.length + found.references.length > 0 || found.history.some(({ isAccepted }) => isAccepted)) {
     return { json, text, exit: 3, failure: new RollcallError('copies_found') };
   }
-  return found.isComplete ? { json, text } : { json, text, exit: 3, failure: new RollcallError('scan_incomplete') };
+  return isEnough ? { json, text } : { json, text, exit: 3, failure: new RollcallError('scan_incomplete') };
 }

@@ -16,8 +16,18 @@ const gapNotes: Readonly<Record<RepositoryGap['code'], (places: string) => strin
   file_too_large: (places) => `Too large to search, so check these files yourself: ${places}`,
   history_unreadable: (places) =>
     `git could not read the history of ${places}. Check that \`git log\` works there, or add --no-history.`,
-  history_partial: (places) => `${places} is a shallow or partial clone. Search a full clone, or add --no-history.`,
+  history_partial: (places) =>
+    `${places} is a shallow or partial clone, so a part of its history was not searched. To search all of it, use a full clone.`,
 };
+
+/** Whether all current files were searched. A CI job usually has a shallow clone, and its container may have no git. */
+export function lacksOnlyHistory({ gaps, skipped, guessable }: RepositoryScan): boolean {
+  return (
+    gaps.every(({ code }) => code === 'history_partial' || code === 'history_unreadable') &&
+    skipped.every(({ reason }) => reason !== 'unreadable') &&
+    guessable.length === 0
+  );
+}
 
 export function formatRepository(scan: RepositoryScan, directory: string, view: View): string[] {
   const { secret, copies, references, history, isComplete } = scan;
@@ -34,7 +44,9 @@ export function formatRepository(scan: RepositoryScan, directory: string, view: 
   ].map((cells) => ({ cells }));
   const verdict = isComplete
     ? `No copies of ${secret} in ${printable(directory)}.`
-    : `The search is incomplete, so ${printable(directory)} may have copies of ${secret}.`;
+    : lacksOnlyHistory(scan)
+      ? `The search is incomplete: the files in ${printable(directory)} have no copies of ${secret}, but the history may.`
+      : `The search is incomplete, so ${printable(directory)} may have copies of ${secret}.`;
   return [
     ...(rows.length === 0 ? [verdict] : formatTable([{ title: 'FOUND' }, { title: 'FILE' }], rows, view.width)),
     ...[...adviceOn(scan), ...coverageOf(scan, directory)].flatMap((note) => ['', ...indented(note, view, 0)]),
