@@ -1,5 +1,5 @@
 /** Reads processes and mounts from /proc. A process that has since exited has no ports and the name `unknown`. */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { hidesProcesses, type Mount, parseMounts } from '../scan/visibility.ts';
 
 /** Excludes this process. */
@@ -8,6 +8,23 @@ export function listProcesses(): readonly number[] {
     .filter((name) => /^\d+$/.test(name))
     .map(Number)
     .filter((pid) => pid !== process.pid);
+}
+
+/**
+ * A process and its descendants, except this process. Reads nothing about any other. `undefined` if the process does not
+ * exist, or the kernel does not list children.
+ */
+export function listProcessTree(root: number): readonly number[] | undefined {
+  if (!existsSync(`/proc/${root}/task/${root}/children`)) return undefined;
+  const tree = new Set([root]);
+  // Twice, because the kernel can skip a child while another one exits.
+  for (const pid of tree) for (const child of [...listChildren(pid), ...listChildren(pid)]) tree.add(child);
+  return [...tree].filter((pid) => pid !== process.pid);
+}
+
+function listChildren(pid: number): readonly number[] {
+  const ofThread = (thread: string) => read(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? [];
+  return list(`/proc/${pid}/task`).flatMap(ofThread).map(Number);
 }
 
 /** Changes at each boot. `undefined` on systems other than Linux. */

@@ -9,6 +9,7 @@ type GapCode =
   | 'path_missing'
   | 'nothing_searched'
   | 'processes_hidden'
+  | 'process_missing'
   | 'mount_skipped'
   | 'path_hidden'
   | 'namespace_empty'
@@ -16,6 +17,8 @@ type GapCode =
 
 export interface Coverage {
   addPath(path: string): void;
+  /** An operator has chosen to search fewer processes, so this is no gap. */
+  narrowProcesses(scope: 'none' | 'tree'): void;
   count(kind: 'files' | 'processes'): void;
   skip(place: string, reason: SkipReason): void;
   addGap(code: GapCode, place?: string): void;
@@ -28,8 +31,12 @@ export function createCoverage(tokens: readonly SearchedToken[]): Coverage {
   const gaps = new Map<string, CoverageGap>();
   const listed: Record<SkipReason, SearchResult['skipped']> = { unreadable: [], too_large: [], protected_process: [] };
   let unread = 0;
+  let processScope: string | undefined;
   return {
     addPath: (path) => void paths.add(path),
+    narrowProcesses(scope) {
+      processScope = scope;
+    },
     count(kind) {
       counts[kind] += 1;
     },
@@ -50,6 +57,7 @@ export function createCoverage(tokens: readonly SearchedToken[]): Coverage {
         encodings: [...searchedEncodings],
         secrets: [...new Set(tokens.map(({ secret }) => secret))],
         ...counts,
+        ...(processScope !== undefined && { processScope }),
       },
       gaps: keepGaps([...gaps.values()], limits.gapsPerSource),
     }),

@@ -12,6 +12,7 @@ export interface LiveOptions {
   readonly logLevel?: LogLevel | undefined;
   readonly tokenFiles?: readonly TokenFileConfig[] | undefined;
   readonly scanPaths?: readonly string[] | undefined;
+  readonly scanProcesses?: 'all' | 'none' | number | undefined;
   readonly scanNamespaces?: readonly string[] | undefined;
 }
 
@@ -30,8 +31,8 @@ export function createReload(
     try {
       const next = await started.reload();
       const { changed, needRestart } = compareConfig(agentConfigTable, { ...running }, { ...next });
-      const { logLevel, tokenFiles, scanPaths, scanNamespaces } = next;
-      const live = { logLevel, tokenFiles, scanPaths, scanNamespaces };
+      const { logLevel, tokenFiles, scanPaths, scanProcesses, scanNamespaces } = next;
+      const live = { logLevel, tokenFiles, scanPaths, scanProcesses, scanNamespaces };
       running = { ...running, ...live };
       take(live);
       log.info('reloaded the configuration', { changed, needRestart });

@@ -115,6 +115,10 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'The agent cannot see the processes of other users.',
     `Run the agent as root with CAP_SYS_PTRACE, or mount /proc without \`hidepid\`, ${scanAgain}`,
   ],
+  process_missing: [
+    'Process {place} is in `scan_processes`, but does not exist, or the kernel does not list its children.',
+    `Correct \`scan_processes\`, ${scanAgain}`,
+  ],
   mount_skipped: [
     'The agent did not search the network or FUSE mount {place}.',
     `Add the mount to \`scan_paths\`, ${scanAgain}`,
