@@ -37,7 +37,7 @@ class Comparison {
 
   #unions(old: readonly Shape[], now: readonly Shape[], direction: Direction): readonly string[] {
     if (direction === 'in' ? now.includes('unknown') : old.includes('unknown') || old.includes('void')) return [];
-    if (old.includes('any') || now.includes('any')) return [];
+    if ([...old, ...now].some((member) => member === 'any' || member === 'unseen')) return [];
     const lost = old.flatMap((member) => {
       if (direction === 'out' && (member === 'null' || member === 'undefined')) return [];
       const alike = now.filter((other) => kindOf(other) === kindOf(member));
