@@ -84,6 +84,7 @@ export interface AgentOptions extends AgentFlags {
   readonly daemonApi?: readonly SocketConfig[];
   /** Where the agent searches for copies of shared tokens, instead of the default directories. */
   readonly scanPaths?: readonly string[];
+  readonly scanProcesses?: SearchedPlaces['processes'];
   readonly scanNamespaces?: readonly string[];
   /** Rereads the configuration on SIGHUP or on a reload request. Without it, SIGHUP only logs a warning. */
   readonly reload?: () => Promise<AgentOptions>;

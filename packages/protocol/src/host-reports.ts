@@ -69,6 +69,8 @@ export const scanCovered = Type.Object({
   secrets: Type.Optional(Type.Array(name(), { maxItems: limits.namedSecrets })),
   files: count(),
   processes: count(),
+  /** Present if `scan_processes` narrows the search: `none`, or `tree` for one process and its descendants. */
+  processScope: Type.Optional(word()),
 });
 
 export const tokenFileReport = Type.Object({

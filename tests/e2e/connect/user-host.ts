@@ -40,6 +40,7 @@ export function useUserHost(token: string): UserHost {
     env: {
       PATH: `${home}:/usr/sbin:/usr/bin:/bin`,
       HOME: home,
+      ROLLCALL_SCAN_PROCESSES: String(process.pid),
       ROLLCALL_STATE: path('web-1'),
       NODE_COMPILE_CACHE: path('cache'),
     },

@@ -7,7 +7,14 @@ import { readPieces } from '@rollcall/protocol/adapters/search-files';
 import type { Coverage } from '../scan/coverage.ts';
 import { createFindings, type Findings } from '../scan/findings.ts';
 import type { SearchedPlaces, SearchedToken, SearchRequest, SearchResult, TokenCopy } from '../scan/search.ts';
-import { areProcessesHidden, listeningPorts, listProcesses, processName, readMounts } from './read-proc.ts';
+import {
+  areProcessesHidden,
+  listeningPorts,
+  listProcesses,
+  listProcessTree,
+  processName,
+  readMounts,
+} from './read-proc.ts';
 import { listSearchedFiles } from './searched-files.ts';
 
 export interface SearchOptions {
@@ -51,8 +58,7 @@ interface Source {
 }
 
 function* listSources(places: SearchedPlaces, coverage: Coverage): Generator<Source, void> {
-  if (areProcessesHidden()) coverage.addGap('processes_hidden');
-  for (const pid of listProcesses()) {
+  for (const pid of selectProcesses(places, coverage)) {
     yield { pid, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe: () => describeProcess(pid) };
   }
   for (const { kind, path, rawPath, listedPath, linkedDirectory } of listSearchedFiles(
@@ -63,6 +69,16 @@ function* listSources(places: SearchedPlaces, coverage: Coverage): Generator<Sou
     if (kind === 'unread' || kind === 'too_large') coverage.skip(path, kind === 'unread' ? 'unreadable' : kind);
     yield { files: kind === 'file' ? [rawPath] : [], listedPath, linkedDirectory, describe: () => ({ place: path }) };
   }
+}
+
+function selectProcesses({ processes = 'all' }: SearchedPlaces, coverage: Coverage): readonly number[] {
+  if (processes !== 'all') coverage.narrowProcesses(processes === 'none' ? 'none' : 'tree');
+  if (processes === 'none') return [];
+  if (areProcessesHidden()) coverage.addGap('processes_hidden');
+  if (processes === 'all') return listProcesses();
+  const tree = listProcessTree(processes);
+  if (tree === undefined) coverage.addGap('process_missing', String(processes));
+  return tree ?? [];
 }
 
 function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'> {

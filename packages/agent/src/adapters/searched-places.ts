@@ -10,7 +10,12 @@ import { systemTokenFileStorage } from './token-file-storage.ts';
 /** Excludes the state directory, and the hidden token file directories, whose names change with each version. */
 export async function searchedPlaces(
   stateDirectory: string,
-  { scanPaths = defaultScanPaths, scanNamespaces: namespaces = [], tokenFiles = [] }: Omit<LiveOptions, 'logLevel'>,
+  {
+    scanPaths = defaultScanPaths,
+    scanProcesses,
+    scanNamespaces: namespaces = [],
+    tokenFiles = [],
+  }: Omit<LiveOptions, 'logLevel'>,
 ): Promise<SearchedPlaces> {
   const written = tokenFiles.map(async ({ path }) => join(await resolveDirectory(parentOf(path)), prefixOf(path)));
   const ownSecrets = Object.fromEntries(tokenFiles.map(({ path, store }) => [path, Object.keys(store?.content ?? {})]));
@@ -22,6 +27,7 @@ export async function searchedPlaces(
   return {
     paths: scanPaths,
     isDefault: scanPaths === defaultScanPaths,
+    processes: scanProcesses,
     excluded: [`${stateDirectory}/`, ...(await Promise.all(written))],
     ...(namespaces.length > 0 && { cluster: { namespaces, ownSecrets } }),
     ...(stores.length > 0 && { stores }),

@@ -15,6 +15,8 @@ export interface SearchedPlaces {
   readonly paths: readonly string[];
   /** No operator chose the paths, so they need not exist, and network mounts among them are not searched. */
   readonly isDefault?: boolean;
+  /** A number selects that process and its descendants. The default is `all`. */
+  readonly processes?: 'all' | 'none' | number | undefined;
   /** Path prefixes of the agent's own files. */
   readonly excluded: readonly string[];
   readonly cluster?: SearchedCluster;
