@@ -25,6 +25,8 @@ export type MetaKey =
   /** See `continuity/trust-record/removed-grants.ts`. */
   | 'removed_grants'
   | 'rollout'
+  /** The environment variable that a secret was imported from, keyed by its name. */
+  | `variable ${string}`
   /** See `keys/revocations/live-revocations.ts`. */
   | 'revocations'
   /** When the certificates that a restore may have lost have expired. */
