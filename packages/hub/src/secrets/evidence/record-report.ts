@@ -171,9 +171,11 @@ function recordUses(hub: Using<'evidence'>, verifier: string, usage: TokenReport
   noteRefusedCallers(hub, verifier, usage, nowMs);
   const { secret, counter, session, uses, samples } = usage;
   const version = hub.secrets.retiring(secret);
-  const count = uses.find((use) => use.version === version)?.count;
-  // An unknown count is not zero.
-  if (version === null || count === undefined) return;
+  if (version === null) return;
+  // An unknown count is not zero. But listeners count only what they accept, and hosts never get a version that the trust record rejects.
+  const count =
+    uses.find((use) => use.version === version)?.count ?? (hub.secrets.refused(secret).includes(version) ? 0 : null);
+  if (count === null) return;
   const sources = samples
     .filter((sample) => sample.version === version)
     .map(({ address, userAgent, route, host }) => ({ address, userAgent, route, host, atMs: nowMs }));
