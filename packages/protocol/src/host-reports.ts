@@ -107,6 +107,8 @@ export const serviceReport = Type.Object({
   secret: name(),
   /** Which tokens the service accepted at the current revision; `null`: not known yet. */
   probe: Type.Union([probeReport, Type.Null()]),
+  /** The version that the proxy sends to the service as its fixed inner token. */
+  innerVersion: Type.Optional(count(1)),
   /** Why the probe failed. */
   problem: Type.Optional(word()),
   /** Who called the service, and with which version; `null`: currently unknown. */
@@ -124,6 +126,8 @@ export const tokenCopy = Type.Object({
   place: sentence(limits.placeCharacters),
   /** Set for a process that has the token in its environment or arguments. */
   pid: Type.Optional(count(1)),
+  /** The service whose inner token this is. */
+  innerOf: Type.Optional(name()),
   /** The TCP ports on which this process listens. */
   ports: Type.Optional(Type.Array(Type.Integer({ minimum: 1, maximum: 65_535 }), { maxItems: limits.portsPerProcess })),
 });
