@@ -33,6 +33,8 @@ const serviceStatus = Type.Object({
   url: sentence(limits.probeUrlCharacters),
   /** The address of its check port, if it has one. */
   listen: Type.Optional(networkAddress()),
+  /** Present if its inner token equals this version, which the host no longer accepts. */
+  retiredInnerVersion: Type.Optional(count(1)),
   /** Whether it accepts and refuses the right tokens; `null`: not known yet. */
   passed: nullable(Type.Boolean()),
   /** Whether the agent learns who calls it; `null`: not known yet. */

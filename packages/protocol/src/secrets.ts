@@ -74,6 +74,11 @@ export const endingRow = Type.Object({
 });
 export type EndingRow = Static<typeof endingRow>;
 
+/** Services, as HOST/NAME, whose inner token equals a version of the secret. Absent if there are none. */
+export const innerTokens = Type.Optional(
+  Type.Array(Type.Object({ version: count(1), isRetired: Type.Boolean(), services: Type.Array(sentence(200)) })),
+);
+
 export const secretRow = Type.Object({
   name: name(),
   versions: Type.Array(versionRow),
@@ -91,6 +96,7 @@ export const secretRow = Type.Object({
   issuer: Type.Optional(issuerRow),
   /** Absent if no agent keeps the secret in a store. */
   stores: Type.Optional(Type.Array(storeRow)),
+  innerTokens,
   /** Absent if no host has reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
@@ -186,6 +192,7 @@ export const scanAnswer = Type.Object({
       gaps: Type.Optional(coverageGaps),
     }),
   ),
+  innerTokens,
   /** Active hosts that cannot search because the token is not assigned to them. Absent if there are none. */
   unassignedHosts: Type.Optional(count(1)),
 });

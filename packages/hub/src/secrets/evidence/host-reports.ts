@@ -67,6 +67,7 @@ export interface ReportedService {
   /** Which tokens the service accepted, and for which revision. */
   readonly probe: (Probe & { readonly revision: number }) | null;
   readonly problem: string | null;
+  readonly innerVersion?: number;
   /** Whether the agent learns who calls the service. */
   readonly reportsUsage: boolean;
   /** The host no longer reports this service, but did so during the running rotation. */

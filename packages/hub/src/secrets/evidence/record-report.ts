@@ -144,11 +144,12 @@ function followServices(
   for (const service of before) {
     if (isRotating(service.secret)) services.set(`${service.secret} ${service.name}`, { ...service, isGone: true });
   }
-  for (const { name, secret, probe, problem = null, usage, gaps } of reported) {
+  for (const { name, secret, probe, problem = null, usage, gaps, innerVersion } of reported) {
     if (!hasToken(entry, secret)) continue;
     const reportsUsage = usage !== null;
     const service = { name, secret, probe: probe && toProbe(probe), problem, reportsUsage, isGone: false };
-    services.set(`${secret} ${name}`, { ...service, ...(gaps && { gaps: gaps.map(copyGap) }) });
+    const inner = innerVersion === undefined ? {} : { innerVersion };
+    services.set(`${secret} ${name}`, { ...service, ...inner, ...(gaps && { gaps: gaps.map(copyGap) }) });
   }
   return [...services.values()].slice(0, limits.servicesPerHost);
 }
