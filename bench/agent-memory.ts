@@ -16,7 +16,10 @@ export async function benchAgentMemory(): Promise<BenchResult[]> {
   if (process.platform !== 'linux') return [];
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-bench-'));
   const executable = join(dir, `rollcall-linux-${process.arch}`);
-  const options = { cwd: dir, env: { HOME: dir, ROLLCALL_HUB: 'unix:hub/operator.sock' } };
+  const options = {
+    cwd: dir,
+    env: { HOME: dir, ROLLCALL_SCAN_PROCESSES: String(process.pid), ROLLCALL_HUB: 'unix:hub/operator.sock' },
+  };
   const daemons: ChildProcess[] = [];
   const run = (command: string) => execFileSync(executable, command.split(' '), { ...options, stdio: 'pipe' });
   const start = async (command: string, creates: string) => {

@@ -27,7 +27,10 @@ export async function inWorkspace<T>(use: (workspace: Workspace) => Promise<T>):
         return join(dir, name);
       },
       start: ([program = '', ...args], env = {}) => {
-        const child = spawn(program, args, { env: { PATH: process.env['PATH'], HOME: dir, ...env }, stdio: 'ignore' });
+        const child = spawn(program, args, {
+          env: { PATH: process.env['PATH'], HOME: dir, ROLLCALL_SCAN_PROCESSES: String(process.pid), ...env },
+          stdio: 'ignore',
+        });
         steps.push(() => child.kill('SIGKILL') && once(child, 'exit'));
         return child;
       },

@@ -11,7 +11,7 @@ export type AgentAnswers = typeof answers;
 answerParent(answers);
 
 await runAgent(
-  { ...options, logLevel: 'error' },
+  { ...options, logLevel: 'error', scanProcesses: 'none' },
   {
     wakeups,
     onState: (state) => {

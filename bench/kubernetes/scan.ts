@@ -56,6 +56,7 @@ async function searchNamespace(
   const input = JSON.stringify({
     tokens,
     paths: [],
+    processes: 'none',
     excluded: [],
     cluster: { namespaces: [namespace], ownSecrets: {} },
   });

@@ -28,7 +28,13 @@ export class Terminal {
 
   constructor(dir: string) {
     this.#dir = dir;
-    this.#env = { PATH: process.env['PATH'], HOME: dir, NO_COLOR: '1', ROLLCALL_HUB: `unix:${dir}/hub/operator.sock` };
+    this.#env = {
+      PATH: process.env['PATH'],
+      HOME: dir,
+      ROLLCALL_SCAN_PROCESSES: String(process.pid),
+      NO_COLOR: '1',
+      ROLLCALL_HUB: `unix:${dir}/hub/operator.sock`,
+    };
     mkdirSync(join(dir, 'logs'));
     this.interrupted = new Promise((resolve) => {
       this.interrupt = () => {

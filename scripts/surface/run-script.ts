@@ -43,6 +43,7 @@ export async function runScript(script: string, main: string): Promise<Surface> 
     HOME: dir,
     ROLLCALL_HUB: `unix:${dir}/hub/operator.sock`,
     ROLLCALL_SCAN_PATHS: join(dir, 'searched'),
+    ROLLCALL_SCAN_PROCESSES: String(process.pid),
     NODE_COMPILE_CACHE: join(dir, 'cache'),
   };
   const surface: Record<string, Shape> = {};

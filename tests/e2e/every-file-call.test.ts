@@ -173,7 +173,7 @@ describe.skipIf(!hasStrace)('a fault at a file call of an agent', () => {
       logLevel: 'silent',
       ...(join === undefined ? {} : { join }),
     } as const;
-    const agent = runAgent(options, { signal: stopping.signal });
+    const agent = runAgent({ ...options, scanProcesses: 'none' }, { signal: stopping.signal });
     const stop = async () => {
       stopping.abort();
       await agent.catch(() => undefined);

@@ -111,6 +111,7 @@ export class LocalCloud {
     const config = {
       state: `${home}/state`,
       scan_paths: [`${home}/jobs`],
+      scan_processes: process.pid,
       token_files: files,
       daemon_api: [{ socket: `${home}/daemon.sock` }],
     };

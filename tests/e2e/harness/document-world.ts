@@ -49,6 +49,7 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
       env: {
         PATH: `${inside}:${process.env['PATH'] ?? ''}`,
         HOME: dir,
+        ROLLCALL_SCAN_PROCESSES: String(process.pid),
         NO_COLOR: '1',
       },
     });

@@ -14,6 +14,7 @@ import {
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'rolldown';
+import { confineSearch } from './confine-search.ts';
 
 export interface Release {
   readonly name: string;
@@ -50,6 +51,7 @@ export async function buildRelease(
       if (!existsSync(dir)) throw error;
     }
   }
+  confineSearch(join(dir, BUNDLE));
   return join(dir, BUNDLE, 'main.js');
 }
 

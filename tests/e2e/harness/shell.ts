@@ -25,6 +25,7 @@ export function openShell(variables: Readonly<Record<string, string>> = {}): She
   const env = {
     PATH: `${dir}:${process.env['PATH']}`,
     HOME: dir,
+    ROLLCALL_SCAN_PROCESSES: String(process.pid),
     ROLLCALL_DIR: join(dir, 'hub'),
     ROLLCALL_HEARTBEAT: '300ms',
     ROLLCALL_METRICS: '127.0.0.1:0',

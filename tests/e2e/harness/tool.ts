@@ -36,7 +36,7 @@ export function runTool(
       timeout: withinMs,
       killSignal: 'SIGKILL',
       ...(cwd === undefined ? {} : { cwd }),
-      env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C', ...env },
+      env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C', ROLLCALL_SCAN_PROCESSES: String(process.pid), ...env },
     });
     const [stdout, stderr]: [Buffer[], Buffer[]] = [[], []];
     child.stdout.on('data', (chunk: Buffer) => stdout.push(chunk));

@@ -113,7 +113,9 @@ describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => 
 });
 
 function start(command: string, ...args: readonly string[]): void {
-  const child = spawn(command, args, { env: { PATH: process.env['PATH'], TMPDIR: dir } });
+  const child = spawn(command, args, {
+    env: { PATH: process.env['PATH'], TMPDIR: dir, ROLLCALL_SCAN_PROCESSES: String(process.pid) },
+  });
   const closed = once(child, 'close');
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk: Buffer) => {

@@ -139,7 +139,7 @@ describe.skipIf(process.platform !== 'linux')('the single executable', () => {
     await waitFor('hub status', 'version');
     await run('secret import fleet-token --env-file job.env --variable TOKEN');
     writeFileSync(join(dir, 'join-token'), await run('host add web-1'));
-    start(`agent start --state agent --join join-token --scan-paths ${dir}/job.env`);
+    start(`agent start --state agent --join join-token --scan-paths ${dir}/job.env --scan-processes none`);
     await waitFor('agent status --state agent', 'fleet-token');
 
     renameSync(executable, join(dir, 'moved'));

@@ -120,7 +120,15 @@ async function rotateUnderTraffic({ run, until }: Shell, url: string, token: () 
 
 function openShell(command: string): Shell {
   const dir = mkdtempSync(join(tmpdir(), 'rc-'));
-  const options = { cwd: dir, env: { PATH: systemPath, HOME: dir, ROLLCALL_HUB: 'unix:hub/operator.sock' } };
+  const options = {
+    cwd: dir,
+    env: {
+      PATH: systemPath,
+      HOME: dir,
+      ROLLCALL_SCAN_PROCESSES: String(process.pid),
+      ROLLCALL_HUB: 'unix:hub/operator.sock',
+    },
+  };
   const daemons: ChildProcess[] = [];
   let log = '';
   onTestFinished(async () => {

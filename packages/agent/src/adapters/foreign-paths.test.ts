@@ -57,7 +57,7 @@ it('follows a link to an access log only if no other user could have made the li
 it.runIf(process.getuid?.() === 0)('does not start as root if others can replace the state directory', async () => {
   const stateDir = join(dir, 'state');
   mkdirSync(stateDir, { mode: 0o700 });
-  const start = () => runAgent({ stateDir }).catch(causeOf);
+  const start = () => runAgent({ scanProcesses: 'none', stateDir }).catch(causeOf);
   expect(await start()).not.toBe('directory_unsafe');
   chmodSync(dir, 0o770);
   expect(await start()).toBe('directory_unsafe');

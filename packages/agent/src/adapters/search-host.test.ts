@@ -25,6 +25,7 @@ const tokens = [
   { secret: 'fleet', version: 1, text: OLD, use: 'outgoing' as const },
   { secret: 'fleet', version: 2, text: NEW, use: 'sent' as const },
 ];
+const processes = process.pid;
 
 let dir: string;
 let children: ChildProcess[];
@@ -47,7 +48,10 @@ function write(name: string, content: string): string {
 
 function search(paths: readonly string[] = [dir], excluded: readonly string[] = []): SearchResult {
   const copies: TokenCopy[] = [];
-  return { ...searchHost({ tokens, paths, excluded }, { maxMs: 60_000 }, (copy) => copies.push(copy)), copies };
+  return {
+    ...searchHost({ tokens, processes, paths, excluded }, { maxMs: 60_000 }, (copy) => copies.push(copy)),
+    copies,
+  };
 }
 const placesOf = ({ copies }: SearchResult) =>
   copies.map(({ version, place }) => `${version} ${place.replace(dir, '')}`).sort();
@@ -210,7 +214,10 @@ describe('a search', () => {
   it('survives directories that disappear and reappear', async () => {
     for (let n = 0; n < 200; n += 1) write(`moving/${n}/file`, 'x');
     write('staying/file', OLD);
-    const running = searchInProcess({ tokens, paths: Array(50).fill(dir), excluded: [] }, new AbortController().signal);
+    const running = searchInProcess(
+      { processes, tokens, paths: Array(50).fill(dir), excluded: [] },
+      new AbortController().signal,
+    );
     for (let n = 0; n < 200; n += 1) {
       renameSync(join(dir, 'moving'), join(dir, 'moved'));
       await new Promise((resolve) => setTimeout(resolve, 1));
@@ -224,7 +231,11 @@ describe('a search', () => {
 
   it('stops at its time limit', () => {
     write('file', OLD);
-    const result = searchHost({ tokens, paths: Array(10_000).fill(dir), excluded: [] }, { maxMs: 50 }, () => undefined);
+    const result = searchHost(
+      { tokens, processes, paths: Array(10_000).fill(dir), excluded: [] },
+      { maxMs: 50 },
+      () => undefined,
+    );
     expect(result.isComplete).toBe(false);
   });
 
@@ -239,7 +250,8 @@ describe('a search', () => {
 });
 
 describe('the coverage of a search', () => {
-  it('names its paths and tokens, and counts what it read', () => {
+  it('names its paths and tokens, and counts what it read', async () => {
+    await startListener({});
     for (const name of ['a', 'b/c']) write(name, 'x');
     const { covered, gaps } = search();
     expect({ covered, gaps }).toMatchObject({ covered: { paths: [dir], secrets: ['fleet'], files: 2 }, gaps: [] });
@@ -271,7 +283,7 @@ describe('the coverage of a search', () => {
     symlinkSync('nowhere', join(dir, 'dangling'));
     const request = { tokens, paths: [write('job', 'x'), join(dir, name)], excluded: [`${dir}/state/`] };
     const gapsOf = (isDefault: boolean) =>
-      searchHost({ ...request, isDefault }, { maxMs: 60_000 }, () => undefined).gaps;
+      searchHost({ ...request, processes, isDefault }, { maxMs: 60_000 }, () => undefined).gaps;
     expect([gapsOf(false), gapsOf(true)]).toEqual([[{ code, place: join(dir, name) }], []]);
   });
 
@@ -302,7 +314,7 @@ describe('the coverage of a search', () => {
     symlinkSync('../data', join(dir, 'opt/app'));
     let isFound = false;
     const options = { maxMs: 60_000, isAbandoned: () => isFound };
-    const result = searchHost({ tokens, paths: [join(dir, 'opt')], excluded: [] }, options, () => {
+    const result = searchHost({ tokens, processes, paths: [join(dir, 'opt')], excluded: [] }, options, () => {
       isFound = true;
       // The search checks whether it must stop only after 20 ms of work.
       execFileSync('sleep', ['0.03']);
@@ -342,20 +354,26 @@ describe.skipIf(spawnSync('unshare', [...NAMESPACES, 'true']).status !== 0)('a s
 describe('a search in its own process', () => {
   it('finds the same copies', async () => {
     write('file', OLD);
-    const result = await searchInProcess({ tokens, paths: [dir], excluded: [] }, new AbortController().signal);
+    const result = await searchInProcess(
+      { processes, tokens, paths: [dir], excluded: [] },
+      new AbortController().signal,
+    );
     expect(placesOf(result)).toEqual(['1 /file']);
     expect(result.isComplete).toBe(true);
   });
 
   it('fails if it crashes, so that a rotation does not assume there are no copies', async () => {
     const broken = [{ ...tokens[0], text: null }] as unknown as typeof tokens;
-    const running = searchInProcess({ tokens: broken, paths: [dir], excluded: [] }, new AbortController().signal);
+    const running = searchInProcess(
+      { processes, tokens: broken, paths: [dir], excluded: [] },
+      new AbortController().signal,
+    );
     await expect(running).rejects.toMatchObject({ code: 'status 1' });
   });
 
   it('ends with the agent', async () => {
     const agent = new AbortController();
-    const running = searchInProcess({ tokens, paths: Array(100_000).fill(dir), excluded: [] }, agent.signal);
+    const running = searchInProcess({ processes, tokens, paths: Array(100_000).fill(dir), excluded: [] }, agent.signal);
     setTimeout(() => agent.abort(), 200);
     await expect(running).rejects.toThrow('aborted');
   });
@@ -368,4 +386,19 @@ it('lists unreadable paths before other skipped places, without the tokens in th
   const { skipped } = search([dir, join(dir, OLD)]);
   expect(skipped).toHaveLength(limits.skippedPerHost);
   expect(skipped[0]).toEqual({ place: join(dir, '[redacted]'), reason: 'unreadable' });
+});
+
+it('searches only the processes that `scan_processes` selects, and says so', async () => {
+  await startListener({ TOKEN: OLD });
+  await startListener({ TOKEN: NEW });
+  const within = (selected: 'none' | number) => {
+    const versions: number[] = [];
+    const request = { tokens, processes: selected, paths: [dir], excluded: [] };
+    const totals = searchHost(request, { maxMs: 60_000 }, ({ version }) => versions.push(version));
+    return { ...totals, versions: versions.sort((a, b) => a - b) };
+  };
+  expect(within(process.pid)).toMatchObject({ versions: [1, 2], gaps: [], covered: { processScope: 'tree' } });
+  expect(within(children[0]?.pid ?? 0)).toMatchObject({ versions: [1], gaps: [], covered: { processes: 1 } });
+  expect(within('none')).toMatchObject({ versions: [], gaps: [], covered: { processes: 0, processScope: 'none' } });
+  expect(within(2 ** 30)).toMatchObject({ versions: [], gaps: [{ code: 'process_missing' }] });
 });

@@ -89,7 +89,7 @@ async function writeState(stateDir: string, hubUrl: string, ...tokens: readonly 
 function start(stateDir: string, more: Partial<AgentOptions> = {}) {
   const stopping = new AbortController();
   const options = { stateDir, logLevel: 'silent', listen: '127.0.0.1:0', ...more } as const;
-  const stopped = runAgent(options, { signal: stopping.signal });
+  const stopped = runAgent({ ...options, scanProcesses: 'none' }, { signal: stopping.signal });
   stopped.catch(() => undefined);
   const stop = () => {
     stopping.abort();

@@ -59,7 +59,10 @@ const stateDir = () => join(directory, 'state');
 
 function start(options: Partial<AgentOptions>): { readonly stopped: Promise<void>; stop(): Promise<void> } {
   const stopping = new AbortController();
-  const stopped = runAgent({ stateDir: stateDir(), logLevel: 'silent', ...options }, { signal: stopping.signal });
+  const stopped = runAgent(
+    { scanProcesses: 'none', stateDir: stateDir(), logLevel: 'silent', ...options },
+    { signal: stopping.signal },
+  );
   stopped.catch(() => undefined);
   const stop = () => {
     stopping.abort();

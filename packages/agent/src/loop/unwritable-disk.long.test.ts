@@ -34,7 +34,10 @@ const heldRevision = () => lastHeartbeat()?.held['master']?.revision;
 
 function start(more: Partial<AgentOptions> = {}) {
   const stopping = new AbortController();
-  const ended = runAgent({ stateDir: state(), logLevel: 'silent', ...more }, { signal: stopping.signal });
+  const ended = runAgent(
+    { scanProcesses: 'none', stateDir: state(), logLevel: 'silent', ...more },
+    { signal: stopping.signal },
+  );
   const error = ended.then(
     () => undefined,
     (thrown: unknown) => thrown,

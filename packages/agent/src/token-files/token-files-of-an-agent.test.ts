@@ -42,7 +42,7 @@ const web = () => tokenFileConfig(join(place, 'etc', 'web'));
 
 function start(more: Partial<AgentOptions> = {}): () => Promise<void> {
   const control = new AbortController();
-  const stopped = runAgent({ ...options, ...more }, { signal: control.signal });
+  const stopped = runAgent({ scanProcesses: 'none', ...options, ...more }, { signal: control.signal });
   stopped.catch(() => undefined);
   const stop = () => {
     control.abort();

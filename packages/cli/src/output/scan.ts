@@ -38,8 +38,9 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)],
   }));
   const searched = hosts.filter(isSearched);
+  const isNarrowed = hosts.some(({ covered }) => covered?.processScope !== undefined);
   const verdict = isCompleteScan(answer)
-    ? `No copies of ${secret} outside token files on ${countOf(searched.length, 'searched host')}.`
+    ? `No copies of ${secret} outside token files on ${countOf(searched.length, 'searched host')}${isNarrowed ? ', except maybe in processes' : ''}.`
     : `There may be copies of ${secret}: the search is complete on ${searched.length} of ${countOf(hosts.length, 'host')}.`;
   const columns = [
     { title: 'HOST', elastic: 12 },
@@ -60,7 +61,7 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   ];
   const [first] = open;
   return [
-    ...(rows.length === 0 ? [verdict] : formatTable(columns, rows, view.width)),
+    ...(rows.length === 0 ? indented(verdict, view, 0) : formatTable(columns, rows, view.width)),
     ...(first === undefined
       ? []
       : [
@@ -126,6 +127,8 @@ function notesOn(hosts: ScanAnswer['hosts']): string[] {
     [named(({ isPending, isOnline }) => isPending && isOnline), 'Not searched yet:'],
     [named(({ isPending, searchedAt }) => !isPending && searchedAt === null), 'Not searched (token not delivered):'],
     [named(hasTimedOut), 'Partly searched (timed out):'],
+    [named(({ covered }) => covered?.processScope === 'none'), 'Searched no processes (`scan_processes`) on:'],
+    [named(({ covered }) => covered?.processScope === 'tree'), 'Searched only one process tree (`scan_processes`) on:'],
     [named(skippedOnlyProcesses), 'Skipped processes that the agent may not read on:'],
     [named(({ more }) => more > 0), 'These hosts have more copies than they can list; remove some, then scan again:'],
   ];

@@ -9,6 +9,7 @@ import { findJwtProblem, jwtConfigTable } from './jwt-config.ts';
 import { scanNamespacesRow } from './kubernetes-config.ts';
 import type { ConfigSource } from './plain-yaml.ts';
 import { commandLine } from './reload-config.ts';
+import { scanProcessesRow } from './scan-config.ts';
 import { daemonSocketList, workloadSocketList } from './socket-config.ts';
 import { clashes, isWithin, type TokenFileConfig, tokenFileList, trueOrFalse } from './token-file-config.ts';
 
@@ -114,6 +115,7 @@ export const agentConfigTable = {
       'Where the agent searches for copies of shared tokens, besides processes. Entries may be globs. This replaces the default: /etc, crontabs, systemd units, /usr/local, /opt, /srv, /root and /home.',
     example: '[/etc, /var/spool/cron, /opt, /srv]',
   },
+  scanProcesses: scanProcessesRow,
   scanNamespaces: scanNamespacesRow,
   tokenFiles: {
     key: 'token_files',

@@ -78,7 +78,7 @@ async function findListeningProcesses(
   await inSlices(hub.clock, participants, ({ id: host }) => {
     const entry = hub.registry.get(host);
     const report = entry && hub.scans.of(entry);
-    if (report === undefined) return;
+    if (report === undefined || report.covered?.processScope === 'none') return;
     scanned += 1;
     for (const copy of report.copies) {
       const { place: name, ports = [] } = copy;
