@@ -55,6 +55,8 @@ export interface Settings {
   /** How long a host must have published a key before first use can accept it. */
   firstUseMinAgeMs: number;
   recovery: RecoveryPolicy;
+  /** Without it, the age of each secret decides: see `secrets/rotation/warn-only.ts`. */
+  unverified?: 'stop' | 'warn' | undefined;
 }
 
 /** One flat object, so that passing a part of it allocates nothing. Only the wiring takes all of it. */

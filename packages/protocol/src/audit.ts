@@ -184,6 +184,8 @@ export const hubStatusAnswer = Type.Object({
   operatorsAddress: Type.Optional(networkAddress()),
   /** Absent if the dashboard is off. */
   dashboardUrl: Type.Optional(networkAddress()),
+  /** Present if unverified items only warn: for all secrets (`setting`), or for the listed ones (`upgrade`). */
+  unverifiedWarns: Type.Optional(Type.Object({ because: word(), secrets: Type.Optional(Type.Array(sentence(200))) })),
   /** The replica that responds comes first. Absent in version 0.1.0. */
   replicas: Type.Optional(Type.Array(replicaRow)),
   checks: Type.Array(Type.Object({ name: word(), ok: Type.Boolean(), detail: sentence() })),

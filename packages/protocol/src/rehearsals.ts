@@ -3,7 +3,7 @@ import { type Static, Type } from 'typebox';
 import { count } from './heartbeat.ts';
 import { nullable } from './nullable.ts';
 import { revertedRow } from './owners.ts';
-import { auto, blocker, phase, rotationRow } from './rotations.ts';
+import { auto, blocker, phase, rotationRow, unverifiedRow } from './rotations.ts';
 import { get, nothing, post } from './route.ts';
 import { name, rotated, sentence, time, word } from './text-kinds.ts';
 
@@ -24,6 +24,8 @@ export const rehearsalReport = Type.Object({
   /** The number of findings. `findings` may list fewer. */
   found: count(),
   findings: Type.Array(Type.Object({ phase, ...blocker.properties })),
+  /** Unverified items that only warn. They are no findings. Absent if there are none. */
+  warnings: Type.Optional(Type.Array(unverifiedRow)),
   /** Hosts that had reverted when the hub began the rollback. Absent if there were none. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** The current phase has outlasted its time limit by an hour. */

@@ -94,6 +94,8 @@ export const unverifiedRow = Type.Object({
     .properties,
   /** An operator has accepted the item for all rotations of the secret. */
   accepted: Type.Optional(acceptance),
+  /** With `accepted`: the hub lets the item pass, because unverified items only warn for this secret. */
+  isWarning: Type.Optional(Type.Boolean()),
 });
 export type UnverifiedRow = Static<typeof unverifiedRow>;
 
@@ -182,6 +184,8 @@ export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
   /** The id of the running rotation or rehearsal that this one replaced. */
   superseded: Type.Optional(word()),
+  /** Where unverified items will stop the rotation despite `auto`. */
+  willStop: Type.Optional(Type.Object({ phase, unverified: Type.Array(unverifiedRow) })),
 });
 export type StartRotationAnswer = Static<typeof startRotationAnswer>;
 

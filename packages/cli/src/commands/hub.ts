@@ -11,6 +11,7 @@ import { formatReadiness } from '../output/readiness.ts';
 import { formatReplicas } from '../output/replicas.ts';
 import { formatGrants, formatRestore } from '../output/restore.ts';
 import { formatTable } from '../output/table.ts';
+import { formatWarnOnly } from '../output/verdict.ts';
 import { withHubConfig } from '../setup/hub-config.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, type Verb, yesOption } from '../verb.ts';
@@ -189,6 +190,7 @@ function formatStatus(answer: HubStatusAnswer, view: View): string[] {
         ['trust', answer.hubRoot.trustDomain],
         ['hub key', `serial ${answer.hubKey.serial}`],
         ['', answer.hubKey.kid],
+        ...formatWarnOnly(answer, view).map((line) => ['rotations', line] as const),
         ...formatReplicas(answer, view).map((line, at) => [at === 0 ? 'replicas' : '', line] as const),
       ],
       view,

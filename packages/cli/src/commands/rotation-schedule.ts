@@ -4,6 +4,7 @@ import { parseSecretName } from '@rollcall/core/keys';
 import { type Calendar, type RotationScheduleBody, routes } from '@rollcall/protocol';
 import { wrap } from '../output/page.ts';
 import { formatCalendar } from '../output/rehearsal.ts';
+import { formatUnverified, formatWarnings } from '../output/verdict.ts';
 import { usageError, wholeNumber } from '../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, type VerbOptions } from '../verb.ts';
 
@@ -46,7 +47,20 @@ export async function scheduleRotations(
     auto === 'all'
       ? 'If an agent probes a service, each rotation still waits for you before it disables the old version.'
       : 'Each rotation waits for you before it disables the old version. To let it finish by itself, add --auto all.';
-  return { ...result, text: [...result.text, ...wrap(note, context.view.width)] };
+  return {
+    ...result,
+    text: [...result.text, ...wrap(note, context.view.width), ...(await formatStops(context, secret))],
+  };
+}
+
+async function formatStops({ hub, view }: Context, name: string): Promise<string[]> {
+  // The schedule is stored, so a failure here must not fail the command.
+  const plan = await hub()
+    .call(routes.planRotation, { params: { name } })
+    .catch(() => undefined);
+  const open = plan?.unverified.filter(({ accepted }) => accepted === undefined) ?? [];
+  if (open.length === 0) return formatWarnings(plan?.unverified, name, view);
+  return ['Each rotation will stop until you fix or accept these items.', ...formatUnverified(open, name, view)];
 }
 
 export const unschedule: Verb = defineVerb<{ readonly only?: 'rotations' | 'rehearsals' }>({

@@ -2,12 +2,12 @@
 
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { secretKind } from '@rollcall/core/rotation';
-import { judgePhase } from '@rollcall/core/wording';
+import { judgePhase, printable } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
 import { readCredentialFile } from '../credential-file.ts';
 import { type View, wrap } from '../output/page.ts';
 import { formatReturnWarning, formatRotation, isDisabling, titleOf } from '../output/rotation.ts';
-import { formatUnverified } from '../output/verdict.ts';
+import { formatUnverified, formatWarnings } from '../output/verdict.ts';
 import { timeOption } from '../time-option.ts';
 import { usageError, wholeNumber } from '../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, type VerbOptions, yesOption } from '../verb.ts';
@@ -114,22 +114,32 @@ export async function startRotation(
   };
   const status = await withRotationHints(secret, () => send(body));
   const { view } = context;
+  // On standard error, so that it also reaches the log of a script that parses or drops the output.
+  for (const line of formatStop(status, view)) context.progress(line);
   const superseded = formatSuperseded(status, view);
   if (status.rotation.reason === 'leak')
     return withAttacker(context, status, [...superseded, ...formatRotation(status, view)]);
   return { json: status, text: [...superseded, ...formatStarted(status, view)] };
 }
 
+function formatStop({ willStop }: StartRotationAnswer, { width }: View): string[] {
+  if (willStop === undefined) return [];
+  const codes = [...new Set(willStop.unverified.map(({ code }) => code))].join(', ');
+  const notice = `Despite --auto, this rotation will stop in the ${willStop.phase} phase, until you fix or accept what is unverified: ${codes}.`;
+  return wrap(printable(notice), width);
+}
+
 /** Omits the blockers: right after the start, every host is one. */
 function formatStarted(status: StartRotationAnswer, view: View): string[] {
-  const { rotation } = status;
+  const { rotation, willStop } = status;
   const { secret, terms } = rotation;
   const what = isDisabling(rotation) ? 'the auth method' : 'the old version';
   const auto = `The rotation advances automatically, then waits for you before it disables ${what}.`;
   return [
     view.style.bold(`${titleOf(rotation)}: ${rotation.phase}`),
-    ...(terms?.auto === 'to_disable' ? wrap(auto, view.width) : []),
-    ...formatUnverified(judgePhase(status).unverified, secret, view),
+    ...(terms?.auto === 'to_disable' && willStop === undefined ? wrap(auto, view.width) : []),
+    ...formatUnverified(willStop?.unverified ?? judgePhase(status).unverified, secret, view),
+    ...formatWarnings(status.unverified, secret, view),
     'To see its progress:',
     `  rollcall rotation status ${secret}`,
     ...formatReturnWarning({ rotation }, view),

@@ -8,7 +8,7 @@ import { createCopyList } from '../old-copies.ts';
 import { formatPlan } from '../output/plan.ts';
 import { formatRotation, formatRotations, formatSummary, isEnded, phaseOrder } from '../output/rotation.ts';
 import { formatUnassigned } from '../output/scan.ts';
-import { formatAcceptances, formatUnverified, unverifiedOf } from '../output/verdict.ts';
+import { formatAcceptances, formatUnverified, formatWarnings, unverifiedOf } from '../output/verdict.ts';
 import { durationOption } from '../time-option.ts';
 import { usageError, wholeNumber } from '../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Verb, yesOption } from '../verb.ts';
@@ -159,6 +159,7 @@ async function confirmAdvance(context: Context, id: string, options: AdvanceOpti
   if (blockers.length > 0 && (phase === 'observe' || status.unverified !== undefined))
     throw new RollcallError('phase_blocked', { blockers: [...new Set(blockers.map(({ who }) => who))] });
   for (const line of formatUnassigned(secret, status.unassignedHosts, context.view).slice(1)) context.progress(line);
+  for (const line of formatWarnings(status.unverified, secret, context.view)) context.progress(line);
   const risks = formatUnverified(
     judgePhase({ blockers, unverified: unverifiedOf(status) }).unverified,
     secret,

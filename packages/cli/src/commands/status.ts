@@ -12,6 +12,7 @@ import { formatFields, type View } from '../output/page.ts';
 import { formatReplicas } from '../output/replicas.ts';
 import { formatBrief, isEnded } from '../output/rotation.ts';
 import type { Cell } from '../output/table.ts';
+import { formatWarnOnly } from '../output/verdict.ts';
 import { type Context, defineVerb, type Verb } from '../verb.ts';
 import { readRotation } from './rotation-results.ts';
 
@@ -81,7 +82,7 @@ async function readHub({ hub, view }: Context): Promise<Section> {
   return {
     json: { ...status, hosts: examined, pendingPins },
     state: isAnySilent ? 'attention' : state,
-    lines: [...lines, ...formatReplicas(status, view)],
+    lines: [...lines, ...formatReplicas(status, view), ...formatWarnOnly(status, view)],
   };
 }
 

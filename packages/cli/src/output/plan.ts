@@ -2,7 +2,7 @@
 import { countOf, describeWaiting, formatSpan, judgePhase, nameOf, printable } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { firstOf, formatFields, formatNames, indented, type View, wrap } from './page.ts';
-import { formatAcceptances, formatCauses, formatUnverified } from './verdict.ts';
+import { formatAcceptances, formatCauses, formatUnverified, formatWarnings } from './verdict.ts';
 
 export function formatPlan(plan: PlanAnswer, view: View): string[] {
   const { secret, services, listeners, senders, assumedSenders, callers } = plan;
@@ -27,6 +27,7 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
     ),
     ...formatCauses('To fix:', blocked, secret, view),
     ...formatUnverified(unverified, secret, view),
+    ...formatWarnings(plan.unverified, secret, view),
     ...formatAcceptances(plan.acceptances, view),
     ...(waiting.length === 0 ? [] : wrap(describeWaiting(waiting, view.nowMs), view.width)),
     ...(isMaster

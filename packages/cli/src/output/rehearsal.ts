@@ -6,6 +6,7 @@ import { formatProblems, type Problem } from './problems.ts';
 import { formatReverted } from './reverted.ts';
 import { isEnded, titleOf } from './rotation.ts';
 import { formatTable } from './table.ts';
+import { formatWarnings } from './verdict.ts';
 
 export function formatReport(report: RehearsalReport, view: View): string[] {
   const { rotation, phases, findings, found } = report;
@@ -22,6 +23,7 @@ export function formatReport(report: RehearsalReport, view: View): string[] {
       ...formatProblems(group.map(toProblem), secret, view),
     ]),
     ...(found > findings.length ? [`  … and ${found - findings.length} more that the hub did not store`] : []),
+    ...formatWarnings(report.warnings, secret, view),
     ...formatReverted(report.reverted, view),
     ...wrap(printable(state), view.width),
   ];

@@ -1,9 +1,10 @@
 /** What an operator must do about a phase: one entry for each cause, and one line for all that needs only time. */
 import { isRehearsal } from '@rollcall/core/rotation';
 import { describeWaiting, formatInstant, judgePhase, printable } from '@rollcall/core/wording';
-import type { BlockerRow, RotationStatus, UnverifiedRow } from '@rollcall/protocol';
+import type { BlockerRow, HubStatusAnswer, RotationStatus, UnverifiedRow } from '@rollcall/protocol';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
 import { formatProblems, type Problem } from './problems.ts';
+import type { Cell } from './table.ts';
 
 /** An older hub knows only one kind of unverified item, and has a separate list for it. */
 export function unverifiedOf({ rotation, unverified, callersBehind }: RotationStatus): UnverifiedRow[] {
@@ -24,7 +25,8 @@ export function formatVerdict(
   { isVerbose = false, copies = [] }: Detail = {},
 ): string[] {
   const { secret } = status.rotation;
-  const { blocked, waiting, unverified, accepted } = judgePhase(status);
+  const { blocked, waiting, unverified, accepted: passed } = judgePhase(status);
+  const accepted = passed.filter(({ isWarning }) => isWarning !== true);
   const named = new Set(blocked.map(callerOf));
   const others = unverified.filter((item) => item.code !== 'caller_not_switched' || !named.has(callerOf(item)));
   const decisions = [...Map.groupBy(accepted, (item) => `${item.code} ${item.accepted?.at}`).values()].flatMap(
@@ -36,6 +38,7 @@ export function formatVerdict(
   return [
     ...formatToFix(blocked, copies, secret, view),
     ...formatUnverified(others, secret, view),
+    ...formatWarnings(passed, secret, view),
     ...formatAcceptances(decisions, view),
     // An accepted address and user agent can hide a new job, so its old uses stay visible.
     ...formatProblems(toCauses(accepted.filter(({ address }) => address !== undefined)), secret, view),
@@ -71,6 +74,23 @@ export function formatUnverified(items: readonly UnverifiedRow[], secret: string
     ...formatProblems(causes, secret, view),
     ...(first === undefined ? [] : indented(`To accept the risk for all rotations: \`${accept}\``, view, 2)),
   ];
+}
+
+/** Shows those of the items that the hub lets pass without an operator's decision. */
+export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secret: string, view: View): string[] {
+  const warnings = items?.filter(({ isWarning }) => isWarning) ?? [];
+  const reason = warnings[0]?.accepted?.reason;
+  if (reason === undefined) return [];
+  return [...formatCauses('Unverified, but only a warning:', warnings, secret, view), ...indented(reason, view, 2)];
+}
+
+/** For the status of a hub. */
+export function formatWarnOnly({ unverifiedWarns }: HubStatusAnswer, { style }: View): Cell[] {
+  if (unverifiedWarns === undefined) return [];
+  const { secrets } = unverifiedWarns;
+  const scope = secrets === undefined ? 'all secrets' : `the secrets from before 0.3.0: ${formatNames(secrets)}`;
+  const text = `Unverified items only warn for ${scope}. To make them stop rotations, set \`unverified: stop\` on the hub.`;
+  return [{ text, paint: style.warn }];
 }
 
 interface Decision {

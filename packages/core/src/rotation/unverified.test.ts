@@ -189,3 +189,13 @@ it('a plan names roles, known obstacles and the time', () => {
     totalMs: 1_070,
   });
 });
+
+it('a caller that last sent the old version stops a rotation whose other items only warn', () => {
+  const observe = tokenRotation('observe');
+  const stops = (more: Partial<TokenEvidence>) =>
+    waitsForOperator(observe, findUnverified(observe, evidence([...healthy, redis('b')], more)));
+  const callersBehind = [{ verifier: 'a/api', version: 1, address: '10.0.0.9', userAgent: 'job', host: null, atMs: 0 }];
+  expect(stops({})).toBe(true);
+  expect(stops({ warnsBecause: 'upgrade' })).toBe(false);
+  expect(stops({ warnsBecause: 'upgrade', callersBehind })).toBe(true);
+});

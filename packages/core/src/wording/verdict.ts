@@ -9,6 +9,7 @@ interface Row {
   readonly code: string;
   readonly until?: string;
   readonly accepted?: unknown;
+  readonly isWarning?: boolean;
 }
 
 /** Completes a sentence whose subject is the phase. */
@@ -20,7 +21,8 @@ export function describeVerdict(status: {
   if (verdict === 'blocked') return 'is blocked';
   if (verdict === 'waiting') return 'is waiting';
   if (verdict === 'proven') return 'has no blockers';
-  return unverified.length > 0 ? 'is unverified' : `can end, with ${countOf(accepted.length, 'accepted item')}`;
+  const kind = accepted.some(({ isWarning }) => isWarning) ? 'unverified item' : 'accepted item';
+  return unverified.length > 0 ? 'is unverified' : `can end, with ${countOf(accepted.length, kind)}`;
 }
 
 const periods: Readonly<Record<string, string>> = {

@@ -27,6 +27,8 @@ export type MetaKey =
   | 'rollout'
   /** The environment variable that a secret was imported from, keyed by its name. */
   | `variable ${string}`
+  /** See `legacy/upgraded-secrets.ts`. */
+  | 'upgraded_secrets'
   /** See `keys/revocations/live-revocations.ts`. */
   | 'revocations'
   /** When the certificates that a restore may have lost have expired. */

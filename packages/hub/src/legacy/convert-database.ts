@@ -18,15 +18,22 @@ import { appendAudit, hubActor } from '../monitoring/audit/audit.ts';
 import { FIRST_RELEASE } from './first-schema.ts';
 import { OldRows } from './old-rows.ts';
 import { type Conversion, conversions, obstacles, RANDOM_TOKEN_ROTATION } from './table-conversions.ts';
+import { markUpgradedSecrets } from './upgraded-secrets.ts';
 
 interface Deps {
   readonly vault: Vault;
   readonly clock: Pick<Clock, 'now'>;
   readonly log: Log;
+  /** No file shows that a later release has used this data. */
+  readonly isFirstUpgrade?: boolean;
 }
 
 /** `db` is the open `file`. The caller must hold the hub's lock, and must have checked the key-encryption key. */
-export async function convertDatabase(db: Db, file: string, { vault, clock, log }: Deps): Promise<void> {
+export async function convertDatabase(
+  db: Db,
+  file: string,
+  { vault, clock, log, isFirstUpgrade }: Deps,
+): Promise<void> {
   // A second connection still sees the old tables while the transaction replaces them.
   const old = new SqliteDatabase(file, { readOnly: true });
   try {
@@ -46,6 +53,7 @@ export async function convertDatabase(db: Db, file: string, { vault, clock, log 
       let damagedRows = 0;
       for (const conversion of conversions) damagedRows += await convertTable(tx, old, vault, conversion);
       await migrate(tx);
+      if (isFirstUpgrade === true) await markUpgradedSecrets(tx, vault);
       await appendAudit(tx, {
         at: clock.now(),
         actor: hubActor,

@@ -21,6 +21,7 @@ export interface LiveOptions {
   readonly certificateLifetimeMs?: number | undefined;
   readonly firstUseMinAgeMs?: number | undefined;
   readonly recovery?: RecoveryPolicy | undefined;
+  readonly unverified?: Settings['unverified'];
   readonly logLevel?: LogLevel | undefined;
 }
 
@@ -34,6 +35,7 @@ export function settingsOf(options: LiveOptions): Settings {
     certificateLifetimeMs: options.certificateLifetimeMs ?? limits.hostCertificateLifetimeMs,
     firstUseMinAgeMs: options.firstUseMinAgeMs ?? limits.firstUseMinAgeMs,
     recovery: options.recovery ?? 'automatic',
+    unverified: options.unverified,
   };
 }
 

@@ -115,6 +115,14 @@ export const hubConfigTable = {
       'How long the old version of a shared token must be unused before it can be disabled; 50h by default, which is two runs of a daily job. Set it longer than the longest pause of any program that sends the token.',
     example: '50h',
   },
+  unverified: {
+    key: 'unverified',
+    kind: oneOf('stop', 'warn'),
+    isLive: true,
+    about:
+      'Whether unverified items stop a rotation, or only warn. By default they stop it, except for secrets that the hub had when it was upgraded from 0.2.0 or earlier.',
+    example: 'stop',
+  },
   certificateLifetimeMs: {
     key: 'certificate_lifetime',
     kind: duration,

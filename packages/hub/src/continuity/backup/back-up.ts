@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log } from '@rollcall/core/ports';
-import { existsAsync } from '../../adapters/files.ts';
+import { exists, existsAsync } from '../../adapters/files.ts';
 import type { HubPaths } from '../../adapters/hub-paths.ts';
 import { readRange } from '../../adapters/large-files.ts';
 import { readChangeMark } from '../../database/changes.ts';
@@ -13,9 +13,11 @@ import { type Migration, migrate, migrations, readSchemaVersion } from '../../da
 import type { DatabaseOptions } from '../../database/open-database.ts';
 import type { Db } from '../../database/schema.ts';
 import { readTables, withSnapshot } from '../../database/table-rows.ts';
+import { transact } from '../../database/transaction.ts';
 import type { Vault } from '../../database/vault.ts';
 import { convertDatabase } from '../../legacy/convert-database.ts';
-import { type BackupKeys, type BackupSize, type Position, writeBackupFile } from './backup-file.ts';
+import { FIRST_STRICT_SCHEMA, listUpgradedSecrets, markUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
+import { type BackupKeys, type BackupSize, type Position, readBackupFile, writeBackupFile } from './backup-file.ts';
 
 /** The location of the hub's data, and the keys to read it. */
 export interface HubStorage extends BackupKeys, DatabaseOptions {
@@ -60,13 +62,34 @@ export async function backUpAndMigrate(
 ): Promise<void> {
   const from = await readSchemaVersion(db);
   if (from === 0 && storage.database === undefined)
-    await convertDatabase(db, storage.paths.database, { ...storage, log });
+    await convertDatabase(db, storage.paths.database, {
+      ...storage,
+      log,
+      isFirstUpgrade: !exists(storage.paths.checkpoint),
+    });
   else if (from < known.length) {
     const backup = join(dirname(storage.paths.database), `before-schema-${from + 1}.backup`);
     await backUp(storage, backup);
     log.info('migrating the database schema', { from, to: known.length, backup });
+    if (from < FIRST_STRICT_SCHEMA) await keepWarnings(storage, db, log);
   }
   await migrate(db, known);
+}
+
+/** Someone who can edit the database can lower its schema version, but not the version in the checkpoint. */
+async function keepWarnings(storage: HubStorage, db: Db, log: Log): Promise<void> {
+  const { paths, vault } = storage;
+  const checkpoint = await readBackupFile(paths.checkpoint, storage).catch(() => undefined);
+  await transact(db, async (tx) => {
+    // Another replica may have migrated the database meanwhile.
+    if ((await readSchemaVersion(tx)) >= FIRST_STRICT_SCHEMA) return;
+    if (checkpoint !== undefined && checkpoint.position.schema < FIRST_STRICT_SCHEMA)
+      await markUpgradedSecrets(tx, vault);
+    else if ((await listUpgradedSecrets(tx, vault)).length === 0)
+      log.warn(
+        'no checkpoint confirms the age of this database, so unverified items stop rotations; see the setting `unverified`',
+      );
+  });
 }
 
 export async function readPosition(db: Db, vault: Vault): Promise<Position> {

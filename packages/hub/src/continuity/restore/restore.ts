@@ -14,6 +14,7 @@ import { insertPage, listTables, type Row } from '../../database/table-rows.ts';
 import { transact } from '../../database/transaction.ts';
 import { numberAbove } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
+import { FIRST_STRICT_SCHEMA, markUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { readArchiveMark } from '../../monitoring/audit/archived-hashes.ts';
 import { appendAudit, hubActor, keepAuditTree } from '../../monitoring/audit/audit.ts';
 import type { HubStorage } from '../backup/back-up.ts';
@@ -53,6 +54,7 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
       }
       await insertAll(tx, newest);
       if (checkpoint !== undefined) await insertAudit(tx, backup, checkpoint.auditAfter);
+      if (newest.position.schema < FIRST_STRICT_SCHEMA) await markUpgradedSecrets(tx, vault);
       const recovered = await listActions(tx, backup.position.audit);
       const details = {
         backupAt: toTime(backup.createdAtMs),

@@ -7,6 +7,7 @@ import { listReplicas } from '../../continuity/replicas/sync-replica.ts';
 import type { Using } from '../../hub.ts';
 import { checkOldAgents } from '../../legacy/old-agents.ts';
 import { showReadiness } from '../../secrets/rotation/show-rotation.ts';
+import { showWarnOnly } from '../../secrets/rotation/warn-only.ts';
 import { checkHosts } from './host-checks.ts';
 import { isDatabaseSilent, type SelfChecks } from './self-checks.ts';
 
@@ -42,6 +43,8 @@ export function createHubStatus(
     const isSilent = isDatabaseSilent(own);
     return {
       ...info,
+      // The checks report a database that fails.
+      ...(!isSilent && (await showWarnOnly(hub).catch(() => ({})))),
       replicas: await listReplicas(hub, isSilent),
       startedAt,
       time: new Date(hub.clock.now()).toISOString(),

@@ -13,6 +13,7 @@ export interface RehearsalRecord
   extends RehearsalTerms,
     Pick<RehearsalReport, 'outcome' | 'phases' | 'found' | 'reverted'> {
   readonly findings: readonly (Omit<Unverified, 'accepted'> & { readonly phase: Phase })[];
+  readonly warnings?: readonly Unverified[];
   /** See `ObservedRehearsal`. Only during the reverting phase. */
   readonly unswitched: readonly string[];
 }

@@ -8,7 +8,7 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Store } from '../../hub.ts';
 import { findRotation, listRehearsals } from '../rotation/rotations.ts';
-import { toBlockerRow, toRotationRow } from '../rotation/show-rotation.ts';
+import { toBlockerRow, toRotationRow, toUnverifiedRow } from '../rotation/show-rotation.ts';
 import { showRotationSchedules } from '../schedules/rotation-schedules.ts';
 import { listTokenNames } from '../versions/secrets.ts';
 import { findSchedule, readRehearsal } from './rehearsals.ts';
@@ -37,6 +37,7 @@ async function toReport({ db, vault, clock, settings }: Store, rotation: Rotatio
     found: record.found,
     findings: record.findings.map((finding) => ({ ...toBlockerRow(finding), phase: finding.phase })),
     ...(record.reverted === undefined ? {} : { reverted: record.reverted }),
+    ...(record.warnings === undefined ? {} : { warnings: record.warnings.map(toUnverifiedRow) }),
     overdue: isRehearsalStuck({ ...record, rotation }, { nowMs: clock.now(), quietWindowMs: settings.quietWindowMs }),
   };
 }

@@ -1,5 +1,6 @@
 /** `rotation plan`: what a rotation of a secret would depend on. Changes nothing. */
 
+import { predictStop } from '@rollcall/core/internal/unverified';
 import {
   callerKey,
   estimateDuration,
@@ -11,10 +12,11 @@ import {
   predictBlockers,
   predictUnverified,
   type RegisteredHost,
+  secretKind,
   sortBlockers,
   UNVERIFIED_PROBE,
 } from '@rollcall/core/rotation';
-import { type PlanAnswer, version } from '@rollcall/protocol';
+import { type PlanAnswer, type StartRotationAnswer, version } from '@rollcall/protocol';
 import { showRestoreGap } from '../../continuity/restore/restore-gap.ts';
 import { inSlices } from '../../fleet/registry/in-slices.ts';
 import { toTime } from '../../http/to-time.ts';
@@ -64,6 +66,14 @@ export async function planRotation(hub: Deps, secret: string, batch: number = GR
       batch === GROWING_BATCH ? findRestarting(hosts).size : 0,
     ),
   };
+}
+
+/** For a rotation that has just started. */
+export async function showStop(hub: Using<'evidence'>, secret: string): Promise<Pick<StartRotationAnswer, 'willStop'>> {
+  const rotation = secretKind(secret).isShared ? await findRunning(hub.db, hub.vault, secret) : undefined;
+  if (rotation === undefined || rotation.terms.auto === 'off') return {};
+  const stop = predictStop(rotation, await readEvidence(hub, hub.db, secret, rotation));
+  return stop === undefined ? {} : { willStop: { phase: stop.phase, unverified: stop.items.map(toUnverifiedRow) } };
 }
 
 /** Such a process is probably a service. Workers that share a name and ports count once. */

@@ -10,7 +10,7 @@ import { setIssuer } from '../issuers/set-issuer.ts';
 import { retireRotation } from '../master-key/retire.ts';
 import { acceptUnverified } from './accept-unverified.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
-import { planRotation } from './plan.ts';
+import { planRotation, showStop } from './plan.ts';
 import { advanceRotation, rollBackRotation, startRotation, stepRotation } from './rotation.ts';
 import { listRotations } from './rotations.ts';
 import { showRotation, toRotationRow } from './show-rotation.ts';
@@ -39,7 +39,7 @@ export function registerRotationRoutes(
       issued === undefined ? await startRotation(hub, input, actor) : { id: issued, supersedes: null };
     // The first phase often ends at once, and the response shows the next one. If this fails, the rotation job repeats it.
     await stepRotation(hub, body.secret).catch(() => undefined);
-    const status = await showRotation(hub, id);
+    const status = { ...(await showRotation(hub, id)), ...(await showStop(hub, body.secret)) };
     return supersedes === null ? status : { ...status, superseded: supersedes };
   };
   on(routes.startRotation, ({ body, actor }) => start(body, actor));

@@ -59,11 +59,13 @@ export async function enterPhase<View extends ObservedRotation>(
 }
 
 function describeUnverified(view: ObservedRotation): AuditDetails {
-  const { unverified, accepted } = judgePhase(view);
+  const { unverified, accepted: passed } = judgePhase(view);
+  const { warned = [], accepted = [] } = Object.groupBy(passed, ({ isWarning }) => (isWarning ? 'warned' : 'accepted'));
   const named = (items: readonly Unverified[]) => [...new Set(items.map(({ code, who }) => `${code} ${who}`))];
   return {
     ...(unverified.length > 0 && { unverified: named(unverified) }),
     ...(accepted.length > 0 && { accepted: named(accepted) }),
+    ...(warned.length > 0 && { warned: named(warned) }),
   };
 }
 

@@ -20,6 +20,7 @@ import { reportedWithinMs } from '../evidence/evidence.ts';
 import { issuerBlockers, observeIssuer } from '../issuers/issuer-evidence.ts';
 import { findIssuer, type IssuerRecord } from '../issuers/issuer-record.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
+import { whyWarnOnly } from '../rotation/warn-only.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { observeParticipants } from './observe-participants.ts';
 
@@ -70,6 +71,7 @@ export async function readEvidence(
     callersBehind: [...callersBehind, ...(ofIssuer?.callersBehind ?? [])],
     hasLostCallers: hub.callers.hasLost(secret),
     acceptances,
+    warnsBecause: await whyWarnOnly(hub, db, secret),
     ...describeTurnover(hub, secret),
   };
 }

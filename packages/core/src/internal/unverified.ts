@@ -1,0 +1,2 @@
+/** Forecasts about unverified items. */
+export { predictStop } from '../rotation/unverified.ts';
