@@ -6,7 +6,7 @@ import { count } from './heartbeat.ts';
 import { issuerRow } from './issuer-messages.ts';
 import { nullable } from './nullable.ts';
 import { revertedRow } from './owners.ts';
-import { refusedCaller, unconfirmedRow } from './secrets.ts';
+import { innerTokens, refusedCaller, unconfirmedRow } from './secrets.ts';
 import {
   digits,
   hostId,
@@ -169,6 +169,7 @@ export const rotationStatus = Type.Object({
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
   unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
+  innerTokens,
   /** Shared tokens in observe only: active hosts that are not searched for copies because they do not have the token. */
   unassignedHosts: Type.Optional(count(1)),
   /** Authority only: long-silent hosts that the rotation does not wait for. */

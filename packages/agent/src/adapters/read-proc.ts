@@ -36,6 +36,10 @@ export function processName(pid: number): string {
   return read(`/proc/${pid}/comm`).trim() || 'unknown';
 }
 
+export function parentOfProcess(pid: number): number | undefined {
+  return Number(/^PPid:\s*(\d+)$/m.exec(read(`/proc/${pid}/status`))?.[1]) || undefined;
+}
+
 /** TCP ports, sorted. */
 export function listeningPorts(pid: number): readonly number[] {
   const portOf = new Map<string, number>();

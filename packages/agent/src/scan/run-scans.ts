@@ -75,7 +75,7 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
 }
 
 /** Includes disabled versions, because programs with a copy of one are refused. */
-function tokensOf(assignments: ReadonlyMap<string, Assignment>): readonly SearchedToken[] {
+export function tokensOf(assignments: ReadonlyMap<string, Assignment>): readonly SearchedToken[] {
   return [...assignments.values()].flatMap(({ secret, accept, refuse = [], send }) =>
     [...accept, ...refuse].flatMap(({ version, value }) => {
       const text = 'keys' in value ? undefined : decodeUtf8(value.reveal());

@@ -1,12 +1,14 @@
 /** `rollcall status`: the hub, its running rotations and the local agent on one page. */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { innerTokenFix } from '@rollcall/core/internal/inner-token';
 import { countOf, formatAge } from '@rollcall/core/wording';
-import { attentionReasons, type RotationStatus, routes } from '@rollcall/protocol';
+import { attentionReasons, type RotationStatus, routes, type SecretRow } from '@rollcall/protocol';
 import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../agent-state.ts';
 import { describeFailure, failureJson } from '../failure.ts';
 import { loadAgent } from '../optional-package.ts';
 import { byAgentClock } from '../output/agent-view.ts';
+import { describeInnerTokens, describeLocalInnerTokens } from '../output/inner-tokens.ts';
 import { formatIssuer } from '../output/issuer.ts';
 import { formatFields, type View } from '../output/page.ts';
 import { formatReplicas } from '../output/replicas.ts';
@@ -53,9 +55,11 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
       ? { hosts: await readHosts(hubContext).catch(failed), rotations: await readRotations(hubContext).catch(failed) }
       : {};
     // A damaged secret needs attention, but does not mean that the hub cannot be queried.
-    const unlisted = (error: unknown): Section => ({ ...failed(error), state: 'attention' });
-    const issuers = isHubUp ? await readIssuers(hubContext).catch(unlisted) : undefined;
-    const sections = Object.entries<Section>({ hub, ...fleet, ...(issuers && { issuers }), agent });
+    const unlisted = (error: unknown): Record<string, Section> => ({
+      issuers: { ...failed(error), state: 'attention' },
+    });
+    const secrets = isHubUp ? await readSecrets(hubContext).catch(unlisted) : {};
+    const sections = Object.entries<Section>({ hub, ...fleet, ...secrets, agent });
     const states = sections.map(([, { state }]) => state);
     const fields = sections.flatMap(([name, { lines }]) =>
       lines.map((line, at) => [at === 0 ? name : '', line] as const),
@@ -127,8 +131,28 @@ async function readRotations(context: Context): Promise<Section> {
   };
 }
 
-async function readIssuers({ hub, view }: Context): Promise<Section | undefined> {
+async function readSecrets({ hub, view }: Context): Promise<Record<string, Section>> {
   const { secrets } = await hub().call(routes.listSecrets);
+  const issuers = describeIssuers(secrets, view);
+  const innerTokens = secrets.flatMap(({ name, innerTokens: rows = [] }) =>
+    rows.filter(({ isRetired }) => isRetired).map((row) => ({ secret: name, ...row })),
+  );
+  const lines = warnOfInnerTokens(
+    innerTokens.flatMap((row) => describeInnerTokens(row.secret, [row])),
+    view,
+  );
+  return {
+    ...(issuers && { issuers }),
+    ...(lines.length > 0 && { services: { state: 'ok', json: { innerTokens }, lines } }),
+  };
+}
+
+/** This changes no exit code, because operators may choose to keep such a token. */
+function warnOfInnerTokens(facts: readonly string[], { style }: View): Cell[] {
+  return facts.length === 0 ? [] : [...facts.map((text) => ({ text, paint: style.warn })), innerTokenFix];
+}
+
+function describeIssuers(secrets: readonly SecretRow[], view: View): Section | undefined {
   const issuers = secrets.flatMap(({ name, issuer }) => (issuer === undefined ? [] : [{ secret: name, ...issuer }]));
   if (issuers.length === 0) return undefined;
   return {
@@ -146,7 +170,12 @@ async function readAgent({ io, view }: Context, options: StatusOptions): Promise
   const problems = status.problems.map(({ code, hint }) => `${code}: ${hint}`);
   if (!status.hubReachable) problems.unshift('The agent cannot reach its hub.');
   const summary = `running as ${status.host}, last heartbeat ${formatAge(status.lastAnswerAt, byAgentClock(status, view).nowMs)}`;
-  return { json: status, ...withProblems(summary, problems, view) };
+  const { state, lines } = withProblems(summary, problems, view);
+  return {
+    json: status,
+    state,
+    lines: [...lines, ...warnOfInnerTokens(describeLocalInnerTokens(status.services), view)],
+  };
 }
 
 function withProblems(summary: string, problems: readonly string[], { style }: View): Section {

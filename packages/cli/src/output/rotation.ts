@@ -14,6 +14,7 @@ import {
 } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { formatHostsAhead } from './hosts-ahead.ts';
+import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer } from './issuer.ts';
 import { formatOldUses } from './old-uses.ts';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
@@ -79,6 +80,11 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatVerdict(status, view, detail),
     ...(isEnded(rotation.phase) ? [] : formatNextStep(status, view)),
     ...formatUnconfirmed(status.unconfirmed, view),
+    ...formatInnerTokens(
+      rotation.secret,
+      status.innerTokens?.filter(({ isRetired }) => isRetired || rotation.phase === 'observe'),
+      view,
+    ),
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
   ];

@@ -3,6 +3,7 @@
 import { findScanGap } from '@rollcall/core/rotation';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
+import { formatInnerTokens } from './inner-tokens.ts';
 import { formatNames, indented, type View } from './page.ts';
 import { formatProblems } from './problems.ts';
 import { type Cell, formatTable } from './table.ts';
@@ -11,8 +12,11 @@ type Host = ScanAnswer['hosts'][number];
 type Copy = Host['copies'][number];
 
 /** Whether the operator has to replace or dismiss this copy. */
-export function isOpen({ version, dismissed }: Copy, { stayingVersion }: Pick<ScanAnswer, 'stayingVersion'>): boolean {
-  return dismissed === null && version !== stayingVersion;
+export function isOpen(
+  { version, dismissed, innerOf }: Copy,
+  { stayingVersion }: Pick<ScanAnswer, 'stayingVersion'>,
+): boolean {
+  return dismissed === null && innerOf === undefined && version !== stayingVersion;
 }
 
 export function isCompleteScan({ hosts }: ScanAnswer): boolean {
@@ -70,6 +74,7 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
           'If nothing uses a copy, dismiss it:',
           `  rollcall secret dismiss ${secret} ${quoted(`${first.host}:${first.copy.pid ?? first.copy.place}`)} --reason TEXT`,
         ]),
+    ...formatInnerTokens(secret, answer.innerTokens, view),
     ...formatGaps(answer, view),
     ...formatSkipped(answer, view),
     ...notesOn(hosts).flatMap((note) => ['', ...indented(note, view, 0)]),
@@ -113,8 +118,9 @@ function placeOf({ place, pid, ports = [] }: Copy): string {
   return `${place}, process ${pid}${listening}`;
 }
 
-function fixOf({ pid, dismissed }: Copy, mustChange: boolean, { style }: View): Cell {
+function fixOf({ pid, dismissed, innerOf }: Copy, mustChange: boolean, { style }: View): Cell {
   if (mustChange) return { text: pid === undefined ? 'replace' : 'restart', paint: style.warn };
+  if (innerOf !== undefined) return 'inner token';
   return dismissed === null ? 'none' : 'dismissed';
 }
 

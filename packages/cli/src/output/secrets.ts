@@ -6,6 +6,7 @@ import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wor
 import type { SecretRow } from '@rollcall/protocol';
 import { formatEndings } from './endings.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
+import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer } from './issuer.ts';
 import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
@@ -38,6 +39,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     ...(secret.ending?.next === 'rotate_after_leak' ? [] : formatHostsAhead(secret.name, secret, view)),
     ...formatEndings(secret.ending && [secret.ending], view),
     ...formatUnconfirmed(secret.unconfirmed, view),
+    ...formatInnerTokens(secret.name, secret.innerTokens, view),
     ...formatStores(secret, view),
     ...formatReverted(secret.reverted, view),
     ...formatOutdatedFiles(secret, view),

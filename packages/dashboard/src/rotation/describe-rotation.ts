@@ -72,6 +72,8 @@ export function stateOf(status: RotationStatus): readonly [Tone, string] {
   if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} missed the deadline`];
   if (!isRunning(rotation) && unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
   if (!isRunning(rotation) && unverified.length > 0) return ['warn', 'Ended, but unverified'];
+  if (!isRunning(rotation) && status.innerTokens?.some(({ isRetired }) => isRetired))
+    return ['warn', 'Ended, but an inner token remains'];
   if (!isRunning(rotation)) return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
   if (rotation.pausedBecause !== null) return ['warn', 'Paused'];
   if (verdict === 'blocked') return ['warn', 'Blocked'];

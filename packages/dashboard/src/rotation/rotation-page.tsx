@@ -1,3 +1,4 @@
+import { describeInnerToken, innerTokenFix } from '@rollcall/core/internal/inner-token';
 import { nameOf } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
@@ -112,6 +113,13 @@ function LeftBehind({ status }: { readonly status: RotationStatus }) {
             {listed(names.map(nameOf))}
           </Notice>
         ))}
+      {status.innerTokens?.map(({ version, services, isRetired }) => (
+        <Notice key={version} tone={isRetired ? 'warn' : 'neutral'} title={`Version ${version} is an inner token`}>
+          <Prose
+            text={`${describeInnerToken(status.rotation.secret, version, listed(services), isRetired)} ${innerTokenFix}`}
+          />
+        </Notice>
+      ))}
     </>
   );
 }

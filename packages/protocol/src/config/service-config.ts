@@ -28,6 +28,8 @@ export interface ServiceConfig {
   /** The token is in this query parameter, and not in `header`. */
   readonly queryParameter?: string;
   readonly accessLog?: string;
+  readonly proxyDirectory?: string;
+  readonly innerTokenFile?: string;
   /** Addresses and networks whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
   /** Hosts that pass the check call with their host token alone. `*` is every host. */
@@ -174,6 +176,20 @@ export const serviceTable = {
     kind: absolutePath,
     about: 'Access log of the proxy in front of the program. The agent reads it to identify callers.',
     example: '/var/log/nginx/rollcall-web.log',
+  },
+  proxyDirectory: {
+    key: 'proxy_directory',
+    kind: absolutePath,
+    about: 'Directory with only the proxy’s files for this service. A token in them is the inner token.',
+    example: '/etc/rollcall/proxy/web',
+    isAlternative: true,
+  },
+  innerTokenFile: {
+    key: 'inner_token_file',
+    kind: absolutePath,
+    about: 'File from which the program reads its inner token. The scan does not count that as a stray copy.',
+    example: '/etc/daemon.env',
+    isAlternative: true,
   },
   trustedProxies: {
     key: 'trusted_proxies',

@@ -90,7 +90,7 @@ async function findListeningProcesses(
     const report = entry && hub.scans.of(entry);
     if (report === undefined || report.covered?.processScope === 'none') return;
     scanned += 1;
-    for (const copy of report.copies) {
+    for (const copy of report.copies.filter(({ innerOf }) => innerOf === undefined)) {
       const { place: name, ports = [] } = copy;
       if (copy.secret !== secret || ports.length === 0 || findDismissed(dismissed, host, copy) !== undefined) continue;
       found.set(`${host} ${ports.join()} ${name}`, { host, name, ports });

@@ -19,6 +19,7 @@ import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Store, Using } from '../../hub.ts';
 import { readRotation, viewRegistry } from '../master-key/view.ts';
 import { showUnassigned } from '../scans/scan-hosts.ts';
+import { showInnerTokens } from '../versions/inner-tokens.ts';
 import { MASTER } from '../versions/secrets.ts';
 import { markLeaked } from '../versions/show-secret.ts';
 import { showUnconfirmed } from '../versions/unconfirmed-hosts.ts';
@@ -44,6 +45,7 @@ export async function showRotation(
     advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
     ...progress,
     ...(refusedCallers && { refusedCallers: await markLeaked(hub, hub.db, rotation.secret, refusedCallers) }),
+    ...(await showInnerTokens(hub, rotation.secret)),
     ...(await showUnconfirmed(hub, rotation.secret)),
     ...(await showReverted(hub, hub.db, rotation.secret)),
     ...(await showRestoreGap(hub, rotation.secret)),

@@ -45,7 +45,7 @@ export function findDismissed(
   );
 }
 
-/** Returns a host's scan result for one secret, without dismissed copies. */
+/** Returns a host's scan result for one secret, without dismissed copies and inner tokens. */
 export function withoutDismissed(
   report: ScanReport,
   host: string,
@@ -55,7 +55,10 @@ export function withoutDismissed(
   const { id, copies, more, moreOf, unread, skipped, isComplete } = report;
   return {
     askedAtMs: id,
-    copies: copies.filter((copy) => copy.secret === secret && findDismissed(dismissed, host, copy) === undefined),
+    copies: copies.filter(
+      (copy) =>
+        copy.secret === secret && copy.innerOf === undefined && findDismissed(dismissed, host, copy) === undefined,
+    ),
     more,
     moreOf: moreOf?.filter((cut) => cut.secret === secret).map(({ version }) => version),
     unread,

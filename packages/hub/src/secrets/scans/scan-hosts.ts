@@ -33,6 +33,7 @@ import { type Actor, appendAudit, auditChange } from '../../monitoring/audit/aud
 import { readMembership } from '../assignments/participants.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { observeParticipants } from '../shared-tokens/observe-participants.ts';
+import { showInnerTokens } from '../versions/inner-tokens.ts';
 import { listVersions, readSecret } from '../versions/secrets.ts';
 import {
   addDismissed,
@@ -82,6 +83,7 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
       const entry = hub.registry.get(id);
       return entry === undefined ? [] : [describeHost(hub, entry, fresh, secret, dismissed)];
     }),
+    ...(await showInnerTokens(hub, secret)),
     ...(await showUnassigned(hub, secret)),
   };
 }

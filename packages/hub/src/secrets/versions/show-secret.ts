@@ -23,6 +23,7 @@ import type { AheadHub } from '../assignments/hosts-ahead.ts';
 import { listParticipants, showParticipant } from '../assignments/participants.ts';
 import { findIssuer, showIssuer } from '../issuers/issuer-record.ts';
 import { findRotation, listRotationsOf } from '../rotation/rotations.ts';
+import { showInnerTokens } from './inner-tokens.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from './secrets.ts';
 import { showStores } from './show-stores.ts';
 import { showUnconfirmed } from './unconfirmed-hosts.ts';
@@ -44,6 +45,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
     ...row,
     ...(await showStores(hub, name)),
     ...showIssuer(await findIssuer(hub, db, name), hub.clock.now()),
+    ...(await showInnerTokens(hub, name)),
     ...(await showUnconfirmed(hub, name)),
     ...(await showRestoreGap(hub, name)),
     ...(await showOutdatedFiles(hub, row)),

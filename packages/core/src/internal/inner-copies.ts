@@ -1,0 +1,2 @@
+/** For the agent's scan. */
+export { type InnerToken, markInnerCopies } from '../search/inner-copies.ts';
