@@ -23,6 +23,7 @@ import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
 import { makeCertificateRequest } from './adapters/certificate-key.ts';
 import { createHostListener } from './adapters/host-listener.ts';
+import { InnerTokens } from './adapters/inner-tokens.ts';
 import { keepSockets } from './adapters/keep-sockets.ts';
 import { type LateLock, lockWhenWritable } from './adapters/late-lock.ts';
 import { serveWhenWritable } from './adapters/late-status-socket.ts';
@@ -242,7 +243,8 @@ async function serve(at: {
   const keeping = Promise.all([tokenFiles.run(ending), services.run(ending)]);
   const syncClock = createClockSync({ clock, log, processes: systemProcesses }, at.options.clockSyncCommand, ending);
   const inventory = createInventory(clock, () => state, ending);
-  const scans = createScans({ clock, log, search: searchInProcess, places: at.searchedPlaces }, ending);
+  const inner = new InnerTokens({ clock, log, directory, configured: at.configured }, () => state.durable.assignments);
+  const scans = createScans({ clock, log, search: inner.inSearch(searchInProcess), places: at.searchedPlaces }, ending);
   const issuers =
     at.options.issuers &&
     (await import('./adapters/system-issuers.ts')).startIssuers(
@@ -258,7 +260,7 @@ async function serve(at: {
       };
       const now = new Date(clock.now()).toISOString();
       const status = { ...describeAgent(state, listener.status(), around), lease: lease.read(), now };
-      const whole = withServices(withTokenFiles(status, around.tokenFiles, state), services.status());
+      const whole = withServices(withTokenFiles(status, around.tokenFiles, state), inner.inStatus(services.status()));
       return withOldFields.agentStatus(withAttributedProblems(whole));
     },
     reload,
@@ -298,7 +300,7 @@ async function serve(at: {
         persist,
         reports: joinReports(
           listener.reports,
-          services.reports,
+          inner.inReports(services.reports),
           tokenFiles.reports,
           inventory.reports,
           plainReport(() => (checksJwts() ? { revocations: 0 } : {})),

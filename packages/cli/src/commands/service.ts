@@ -3,6 +3,8 @@ import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { stateOption } from '../agent-state.ts';
 import { readInnerToken } from '../imported-value.ts';
+import { innerTokenSettings } from '../inner-token-settings.ts';
+import { formatLocalInnerTokens } from '../output/inner-tokens.ts';
 import { type View, wrap } from '../output/page.ts';
 import { formatAdditions, formatCheck } from '../output/service-checks.ts';
 import { formatTable } from '../output/table.ts';
@@ -72,7 +74,14 @@ const add = defineVerb<AddOptions>({
     const settings = readSettingFlags(options, options.set ?? []);
     const innerToken = await readInnerToken(context, options.innerTokenFile, options.innerTokenVariable);
     const setup = await readSetup(context, options);
-    const plan = planService(setup, { name, settings, proxy, innerToken, keepAuthorization });
+    const inner = innerTokenSettings(options.innerTokenFile, proxyDirectoryOf(setup, name));
+    const plan = planService(setup, {
+      name,
+      settings: { ...inner, ...settings },
+      proxy,
+      innerToken,
+      keepAuthorization,
+    });
     const changes = await addService(context, setup, plan);
     // The service cannot pass before the user has pointed it at the new files, so only those are awaited.
     const until = (one: Checked): boolean =>
@@ -143,14 +152,28 @@ const list = defineVerb<AgentChoice>({
       const service = status.services?.find((one) => one.name === name);
       const isProven = service === undefined || (service.passed === true && service.reports === true);
       const ok = isProven && state === 'reloaded' && (problem ?? service?.problem ?? null) === null;
-      return { name, secret, path, url: service?.url ?? null, ok, problem: problem ?? service?.problem ?? null };
+      return {
+        name,
+        secret,
+        path,
+        url: service?.url ?? null,
+        ok,
+        problem: problem ?? service?.problem ?? null,
+        retiredInnerVersion: service?.retiredInnerVersion,
+      };
     });
     const columns = ['NAME', 'SECRET', 'URL OR TOKEN FILE', 'STATUS'].map((title) => ({ title }));
     const rows = services.map(({ name, secret, path, url, ok, problem }) => ({
       cells: [name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
     }));
     const none = ['This agent has no services. See `rollcall service add --help`.'];
-    return { json: { services }, text: rows.length === 0 ? none : formatTable(columns, rows, context.view.width) };
+    return {
+      json: { services },
+      text:
+        rows.length === 0
+          ? none
+          : [...formatTable(columns, rows, context.view.width), ...formatLocalInnerTokens(services, context.view)],
+    };
   },
 });
 

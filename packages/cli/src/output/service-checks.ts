@@ -2,6 +2,7 @@
 import { printable } from '@rollcall/core/wording';
 import type { ProxyConfiguration } from '@rollcall/protocol';
 import type { ServiceCheck } from '../services/judge-service.ts';
+import { formatLocalInnerTokens } from './inner-tokens.ts';
 import { formatFields, indented, type View } from './page.ts';
 import type { Cell } from './table.ts';
 
@@ -23,6 +24,7 @@ export function formatCheck(check: ServiceCheck, view: View): string[] {
       view,
     ),
     ...(check.problem === null ? [] : indented(`${check.problem.text} ${check.problem.hint}`, view, 2)),
+    ...formatLocalInnerTokens([check], view),
   ];
 }
 

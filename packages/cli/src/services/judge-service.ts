@@ -14,6 +14,7 @@ export interface ServiceCheck {
   readonly acceptsToken: boolean | null;
   readonly rejectsWrongToken: boolean | null;
   readonly reportsCallers: boolean | null;
+  readonly retiredInnerVersion?: number | undefined;
   readonly problem: Problem | null;
 }
 
@@ -49,6 +50,7 @@ export function judgeService(
     path,
     url: service?.url ?? null,
     ok: problem === null,
+    retiredInnerVersion: service?.retiredInnerVersion,
     hasToken: fileProblem === null,
     acceptsToken:
       probe === undefined ? null : valid.length > 0 && valid.every((version) => probe.accepts.includes(version)),
