@@ -2,12 +2,15 @@
 import { judgePhase } from '../rotation/verdict.ts';
 import { formatInstant } from './age.ts';
 import { countOf } from './phrases.ts';
+import { printable } from './printable.ts';
 import { nameOf } from './problems.ts';
 
 interface Row {
   readonly who: string;
   readonly code: string;
   readonly until?: string;
+  readonly problem?: string;
+  readonly place?: string;
   readonly accepted?: unknown;
   readonly isWarning?: boolean;
 }
@@ -46,7 +49,12 @@ const steps: Readonly<Record<string, string>> = {
 
 /** One sentence for everything that needs only time. */
 export function describeWaiting(waiting: readonly Row[], nowMs: number): string {
-  const groups = Map.groupBy(waiting, ({ code }) => periods[code] ?? steps[code] ?? 'report');
+  const job = waiting.find(({ problem }) => problem === 'run_process_running');
+  const groups = Map.groupBy(waiting, ({ code, problem }) =>
+    job !== undefined && problem === job.problem
+      ? `end a program (${printable(job.place ?? '')}; a daemon needs \`rollcall run --restart\`)`
+      : (periods[code] ?? steps[code] ?? 'report'),
+  );
   const parts = [...groups].map(([what, rows]) => {
     if (Object.values(periods).includes(what)) {
       const end = rows.reduce((latest, { until = '' }) => (until > latest ? until : latest), '');
