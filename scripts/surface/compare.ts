@@ -37,7 +37,9 @@ class Comparison {
 
   #unions(old: readonly Shape[], now: readonly Shape[], direction: Direction): readonly string[] {
     if (direction === 'in' ? now.includes('unknown') : old.includes('unknown') || old.includes('void')) return [];
-    if ([...old, ...now].some((member) => member === 'any' || member === 'unseen')) return [];
+    if (old.includes('any') || old.includes('unseen') || now.includes('unseen')) return [];
+    // This fails for inputs too, because `any` would hide every later change.
+    if (now.includes('any')) return old.includes('unknown') ? [] : [': now any'];
     const lost = old.flatMap((member) => {
       if (direction === 'out' && (member === 'null' || member === 'undefined')) return [];
       const alike = now.filter((other) => kindOf(other) === kindOf(member));

@@ -8,16 +8,12 @@ import { readTypes } from './read-types.ts';
 import { oneOf, type Shape, type Surface, taking } from './shape.ts';
 
 type Entries = readonly (readonly [string, Shape])[];
-type Command = ReturnType<typeof createProgram>;
+export type Command = ReturnType<typeof createProgram>;
 
 /** `moreModules` are read like entry points. */
 export async function readSurface(root: string, moreModules: Readonly<Record<string, string>> = {}): Promise<Surface> {
-  const load = (file: string) => import(join(root, 'packages', file));
-  const protocol: typeof Protocol = await load(
-    `${existsSync(join(root, 'packages/wire')) ? 'wire' : 'protocol'}/src/index.ts`,
-  );
-  const { errorTable }: typeof import('@rollcall/core/errors') = await load('core/src/errors.ts');
-  const program: Command = (await load('cli/src/program.ts')).createProgram({ version: '0' });
+  const { protocol, program } = await loadTables(root);
+  const { errorTable } = await loadModule<typeof import('@rollcall/core/errors')>(root, 'core/src/errors.ts');
   const routes: readonly Protocol.Route[] = [...Object.values(protocol.routes), ...Object.values(protocol.agentRoutes)];
   const metrics: Readonly<Record<string, Protocol.MetricRow>> = {
     ...protocol.metricTable,
@@ -37,6 +33,16 @@ export async function readSurface(root: string, moreModules: Readonly<Record<str
     ]),
     ...readTypes(root, { ...entryPoints(root), ...moreModules }),
   };
+}
+
+export function loadModule<Module>(root: string, file: string): Promise<Module> {
+  return import(join(root, 'packages', file));
+}
+
+export async function loadTables(root: string): Promise<{ protocol: typeof Protocol; program: Command }> {
+  const name = existsSync(join(root, 'packages/wire')) ? 'wire' : 'protocol';
+  const cli = await loadModule<{ createProgram(io: object): Command }>(root, 'cli/src/program.ts');
+  return { protocol: await loadModule(root, `${name}/src/index.ts`), program: cli.createProgram({ version: '0' }) };
 }
 
 function readCommand(command: Command, path: string): Entries {

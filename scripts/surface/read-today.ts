@@ -11,14 +11,36 @@ import {
 import { rungOf } from '../../packages/hub/src/legacy/answers.ts';
 import { oldMetricNames } from '../../packages/hub/src/legacy/metrics.ts';
 import { oldRequests } from '../../packages/hub/src/legacy/requests.ts';
+import { readContracts } from './read-contracts.ts';
 import { readSurface } from './read-surface.ts';
 import { type Fields, oneOf, type Shape, type Structure, type Surface, union } from './shape.ts';
 
 type Names = Iterable<readonly [old: string, current: string | null]>;
 type Draft = Record<string, Shape>;
 
+const root = join(import.meta.dirname, '../..');
+
+/** The variables that hold an input with a default. Users never see these names. */
+const renamedInCode: Names = [
+  ['beatMs', 'heartbeatMs'],
+  ['verifyWindowMs', 'gracePeriodMs'],
+  ['life', 'incarnation'],
+];
+
+export async function readTodaysContracts(): Promise<Surface> {
+  const surface = { ...(await readContracts(root)) };
+  for (const [old, name] of renamedInCode) copy(surface, `default ${name}`, `default ${old}`);
+  const oldWords = new Map([...renamedSettings, ...renamedFlags].map(([old, name]) => [name, old]));
+  for (const entry of Object.keys(surface).filter((each) => each.startsWith('stated default ')))
+    copy(
+      surface,
+      entry,
+      entry.replaceAll(/\S+/g, (word) => oldWords.get(word) ?? word),
+    );
+  return surface;
+}
+
 export async function readToday(): Promise<Surface> {
-  const root = join(import.meta.dirname, '../..');
   const answers = ['hub', 'agent'].map((name) => [
     `${name}/legacy`,
     join(root, `packages/${name}/src/legacy/answers.ts`),

@@ -7,6 +7,7 @@ import {
   type Checker,
   ElementFlags,
   ObjectFlags,
+  type Project,
   type Signature,
   SignatureKind,
   SymbolFlags,
@@ -22,6 +23,22 @@ const opaque = new Set(['Hub', 'AgentState', 'Schema', 'HostEntry']);
 
 /** `modules` maps a name to a source file. The entries are `export MODULE NAME` for values, and `type MODULE NAME`. */
 export function readTypes(root: string, modules: Readonly<Record<string, string>>): Surface {
+  return withTypes(root, Object.values(modules), (project, reader) => {
+    for (const [name, file] of Object.entries(modules)) {
+      const source = project.program.getSourceFile(file);
+      const module = source && project.checker.getSymbolAtLocation(source);
+      if (module === undefined) throw new Error(`${file} is not a module`);
+      for (const symbol of project.checker.getExportsOfModule(module)) reader.addExport(name, symbol);
+    }
+  });
+}
+
+/** Returns what `read` has added to the reader's surface. */
+export function withTypes(
+  root: string,
+  files: readonly string[],
+  read: (project: Project, reader: TypeReader) => void,
+): Surface {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-surface-'));
   const config = join(dir, 'tsconfig.json');
   const compilerOptions = {
@@ -30,21 +47,13 @@ export function readTypes(root: string, modules: Readonly<Record<string, string>
     customConditions: ['rollcall-source'],
     typeRoots: [join(root, 'node_modules/@types')],
   };
-  writeFileSync(
-    config,
-    JSON.stringify({ extends: join(root, 'tsconfig.base.json'), compilerOptions, files: Object.values(modules) }),
-  );
+  writeFileSync(config, JSON.stringify({ extends: join(root, 'tsconfig.base.json'), compilerOptions, files }));
   const api = new API({ cwd: dir });
   try {
     const project = api.updateSnapshot({ openProjects: [config] }).getProject(config);
     if (project === undefined) throw new Error(`TypeScript cannot open the sources in ${root}`);
     const reader = new TypeReader(project.checker);
-    for (const [name, file] of Object.entries(modules)) {
-      const source = project.program.getSourceFile(file);
-      const module = source && project.checker.getSymbolAtLocation(source);
-      if (module === undefined) throw new Error(`${file} is not a module`);
-      for (const symbol of project.checker.getExportsOfModule(module)) reader.addExport(name, symbol);
-    }
+    read(project, reader);
     return reader.surface;
   } finally {
     api.close();
@@ -72,6 +81,10 @@ class TypeReader {
     if (symbol.flags & SymbolFlags.Type) {
       this.surface[`type ${module} ${exported.name}`] = shapeOf(this.#checker.getDeclaredTypeOfSymbol(symbol));
     }
+  }
+
+  shapeOf(type: Type | undefined): Shape {
+    return this.#shape(type);
   }
 
   #shape(type: Type | undefined): Shape {

@@ -14,8 +14,13 @@ export const releaseNames: readonly string[] = JSON.parse(
   readFileSync(join(folder, '../../releases.json'), 'utf8'),
 ).map(({ name }: { name: string }) => name);
 
-/** `declared` comes from the sources, and `observed` from running the release's script. */
-export type Part = 'declared' | 'observed';
+/** `observed` comes from running the release's script, and the others from its sources. */
+export const parts = ['declared', 'contracts', 'libraries', 'observed'] as const;
+export type Part = (typeof parts)[number];
+
+export function hasRecord(name: string, part: Part): boolean {
+  return existsSync(fileOf(name, part));
+}
 
 export function readRecord(name: string, part: Part): Surface {
   const lines = readFileSync(fileOf(name, part), 'utf8').split('\n').filter(Boolean);

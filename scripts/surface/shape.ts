@@ -51,3 +51,10 @@ export function oneOf(values: readonly unknown[]): Shape {
 export function taking(takes: Fields): Shape {
   return { calls: [{ takes, gives: 'void' }] };
 }
+
+/** A value that must stay as it is, except that an object may gain fields. */
+export function exactly(value: unknown): Shape {
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    return oneOf([typeof value === 'object' ? JSON.stringify(value) : (value ?? 'undefined')]);
+  return { fields: Object.fromEntries(Object.entries(value).map(([name, field]) => [name, exactly(field)])) };
+}

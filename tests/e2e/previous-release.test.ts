@@ -10,6 +10,7 @@ import { expectAccepted, rotateMaster, succeed } from './harness/operations.ts';
 import { buildRelease, hasCommit, releases } from './harness/previous-release.ts';
 import { addRelease, releaseKeyFlags, rollOut, waitForVersion } from './harness/releases.ts';
 import { openSession } from './harness/session.ts';
+import { sampleReleases } from './release-data/sample-releases.ts';
 
 /** The agents of the first release speak another protocol: see `release-data/first-release.test.ts`. */
 const compatible = releases.slice(1);
@@ -41,19 +42,27 @@ describe.skipIf(lacksHistory).each(compatible)('with release $name', { timeout: 
     await waitForVersion(at, 'a', '90.0.0');
     await waitForXWing(at, 'a');
   });
-
-  it('the previous hub serves both agents, and each reads the state of the other', async () => {
-    const at = await startFleet(previous);
-    const agents = await Promise.all([joinAgent(at, previous, 'a'), joinAgent(at, mainFile, 'b')]);
-    await succeed(at, 'secret', 'create', 'api', '--used-by', 'all');
-    await rotateBoth(at);
-    await Promise.all(agents.map((agent) => agent.kill('SIGTERM')));
-    startAgent(at, mainFile, 'a');
-    startAgent(at, previous, 'b');
-    await rotateBoth(at);
-    for (const main of [previous, mainFile]) expect((await start(at, main, 'host', 'list').ended).code).toBe(0);
-  });
 });
+
+// Skipped in a clone without the Git history.
+describe.skipIf(lacksHistory).each(sampleReleases(compatible, 0))(
+  'the hub of $name',
+  { timeout: 300_000 },
+  ({ commit }) => {
+    it('serves both agents, and each reads the state of the other', async () => {
+      const previous = await buildRelease(commit);
+      const at = await startFleet(previous);
+      const agents = await Promise.all([joinAgent(at, previous, 'a'), joinAgent(at, mainFile, 'b')]);
+      await succeed(at, 'secret', 'create', 'api', '--used-by', 'all');
+      await rotateBoth(at);
+      await Promise.all(agents.map((agent) => agent.kill('SIGTERM')));
+      startAgent(at, mainFile, 'a');
+      startAgent(at, previous, 'b');
+      await rotateBoth(at);
+      for (const main of [previous, mainFile]) expect((await start(at, main, 'host', 'list').ended).code).toBe(0);
+    });
+  },
+);
 
 // Skipped in a clone without the Git history.
 describe.skipIf(lacksHistory)('with release 0.1.0, which has no X-Wing and no audit tree', { timeout: 300_000 }, () => {

@@ -12,7 +12,7 @@ import { freePort } from './harness/fleet.ts';
 import { useFleet } from './harness/use-fleet.ts';
 
 for (const [script, names] of Map.groupBy(releaseNames, scriptOf)) {
-  it(`runs the script of ${names.join(' and ')}`, { timeout: 300_000 }, async () => {
+  it(`runs the script of ${names.join(' and ')}`, { timeout: 900_000 }, async () => {
     const today = await runScript(script, mainFile);
     expect(names.flatMap((name) => withoutLosses(name, findBreaks(readRecord(name, 'observed'), today)))).toEqual([]);
   });

@@ -62,8 +62,9 @@ function judgeRelative(path: string, specifier: string): string | undefined {
     (path.startsWith('bench/kubernetes/') && target.startsWith('tests/e2e/harness/')) ||
     // The agent loads issuers on demand, so its index cannot export them.
     (path.startsWith('bench/issuers/') && /^packages\/agent\/src\/.*issuers/.test(target)) ||
-    // The gate for releases reads the command tree and the aliases, which no package exports.
-    (path.startsWith('scripts/surface/') && /^tests\/e2e\/harness\/|\/src\/(?:legacy\/|program\.ts$)/.test(target)) ||
+    // The gate for releases reads the command tree, the aliases and the issuer's contract, which no package exports.
+    (path.startsWith('scripts/surface/') &&
+      /^tests\/e2e\/harness\/|\/src\/(?:legacy\/|program\.ts$|issuers\/command-issuer\.ts$)/.test(target)) ||
     (/^(?:tests|bench)\//.test(path) && target.startsWith('examples/')) ||
     (/^(?:tests|bench|examples)\//.test(path) && target.startsWith('integrations/'));
   if (isShipped(path) && isTest(target)) return 'shipped code must not import tests';

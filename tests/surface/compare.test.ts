@@ -29,6 +29,9 @@ describe('a change of an export', () => {
     ['function f(on: () => void): void', 'function f(on: (a: string) => void): void'],
     ['function f(a: string, b?: number): void', 'function f(...all: [string, number?]): void'],
     ['function f(a: string): void', 'function f(...all: [string, number]): void', ' (1): now required'],
+    ['function f(): string', 'function f(): any', ' (): now any'],
+    ['function f(a: { x: number }): void', 'function f(a: { x: any }): void', ' (0).x: now any'],
+    ['function f(): any', 'function f(): string'],
     ['class f { g(): void }', 'class f {}', ' ().g: removed'],
     ['const f: T; interface T { next: T; x: number }', 'const f: U; interface U { next: U }', ' .x: removed'],
     ['const f: T; interface T { next: T; x: number }', 'const f: U; interface U { next: U; x: number }'],
@@ -56,7 +59,15 @@ describe('a change of an export', () => {
 });
 
 describe('a change of a recorded surface', () => {
-  const released = { ...readRecord('0.2.0', 'declared'), ...readRecord('0.2.0', 'observed') };
+  const all = {
+    ...readRecord('0.2.0', 'declared'),
+    ...readRecord('0.2.0', 'observed'),
+    ...readRecord('0.2.0', 'contracts'),
+  };
+  // The cases above cover exports, which take most of the time.
+  const released = Object.fromEntries(
+    Object.entries(all).filter(([entry]) => !/^(?:export |type |#[A-Z])/.test(entry)),
+  );
   const changed = (from: string, to: string): Surface => JSON.parse(JSON.stringify(released).replaceAll(from, to));
 
   it.each([
@@ -65,6 +76,8 @@ describe('a change of a recorded surface', () => {
     ['"--ttl?"', '"--ttl"', 'command rollcall host add (--ttl): now required'],
     ['to_disable', 'most', 'command rollcall rotation start (--auto): lost "to_disable"'],
     ['"exit":"1"', '"exit":"3"', 'run host show missing .exit: lost 1'],
+    ['180000000', '3600000', 'default quietWindowMs .*: lost "180000000"'],
+    ['ticket', 'page', 'alert RollcallHostsSilent .severity: lost "ticket"'],
     ['"attacker"', '"enemy"', '.json.attacker: removed'],
     ['"reload_unit?"', '"unit?"', 'setting agent token_files (reload_unit): removed'],
     ['"maxItems":10000', '"maxItems":100', 'request operator POST /v1/host-imports (body).hosts: maxItems is 100'],
@@ -80,6 +93,7 @@ describe('a change of a recorded surface', () => {
     ['"command rollcall host add"', '"command rollcall host new":{},"command rollcall host add"'],
     ['"--ttl?"', '"--note?":"string","--ttl?"'],
     ['listener|', 'listener|proxy|'],
+    ['"hub/src/', '"hub/src/moved/'],
     ['"--reason"', '"--reason?"'],
     ['"maxItems":10000', '"maxItems":20000'],
     ['"nginx.map"', '"envoy.json":"file","nginx.map"'],

@@ -1,21 +1,58 @@
+import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { findBreaks } from '../../scripts/surface/compare.ts';
-import { readToday } from '../../scripts/surface/read-today.ts';
+import { readToday, readTodaysContracts } from '../../scripts/surface/read-today.ts';
 import { readRecord, releaseNames } from '../../scripts/surface/records.ts';
-import { losses, withoutLosses } from './losses.ts';
+import type { Surface } from '../../scripts/surface/shape.ts';
+import { losses, lost, withoutLosses } from './losses.ts';
+import { newExports } from './new-exports.ts';
 
+const newest = releaseNames.at(-1) ?? '';
+let today: Surface;
 const breaks: Record<string, readonly string[]> = {};
 
 beforeAll(async () => {
-  const today = await readToday();
-  for (const name of releaseNames) breaks[name] = findBreaks(readRecord(name, 'declared'), today);
-}, 120_000);
+  today = await readToday();
+  const contracts = await readTodaysContracts();
+  for (const name of releaseNames)
+    breaks[name] = [
+      ...findBreaks(readRecord(name, 'declared'), today),
+      ...findBreaks(readRecord(name, 'contracts'), contracts),
+    ];
+}, 240_000);
 
-it.each(releaseNames)('keeps the commands, settings, routes, metrics, errors and exports of %s', (name) => {
+it.each(releaseNames)('keeps the declarations and contracts of %s', (name) => {
   expect(Object.keys(readRecord(name, 'declared')).length).toBeGreaterThan(1000);
   expect(withoutLosses(name, breaks[name] ?? [])).toEqual([]);
+});
+
+it.each(['default', 'stated default', 'alert', 'helm', 'webhook', 'issuer'])(
+  'has recorded entries of the kind %s',
+  (kind) => {
+    expect(
+      Object.keys(readRecord(newest, 'contracts')).filter((entry) => entry.startsWith(kind)).length,
+    ).toBeGreaterThan(4);
+  },
+);
+
+it('has no new public export by accident', () => {
+  const namesIn = (surface: Surface): Set<string> =>
+    new Set(Object.keys(surface).flatMap((entry) => /^(?:export|type) (?!\w+\/legacy )(.*)/.exec(entry)?.[1] ?? []));
+  const released = namesIn(readRecord(newest, 'declared'));
+  const hint = 'Export it from src/internal/SUBJECT.ts. If it is for users, list it in tests/surface/new-exports.ts';
+  expect([...namesIn(today)].filter((name) => !released.has(name)).sort(), hint).toEqual(newExports.toSorted());
+});
+
+it('lets no row excuse a new break', () => {
+  const [old, fresh] = ['command rollcall demo: removed', 'command rollcall host add: removed'] as const;
+  const rows = releaseNames.map((release) => ({ release, what: 'Anything', why: '', lines: [/./] }));
+  expect(withoutLosses('e74c039', [old, fresh], rows)).toEqual([fresh]);
+  expect(withoutLosses(newest, [old, fresh], rows)).toEqual([old, fresh]);
+  expect(hash('sha256', [...lost].join('\n')), 'lost.txt is closed').toBe(
+    '904b74284aa6fd4780de6640eb61ec3ec7ef92485e628ef9634813587836886b',
+  );
 });
 
 it('excuses nothing that still works', () => {

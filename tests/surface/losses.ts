@@ -1,10 +1,17 @@
 /**
- * What a release had that could not come back. The upgrade page has the same rows. Each row breaks somebody's
- * program, so add an alias instead wherever one is possible.
+ * What a release had that could not come back. The reference has the same rows. A row only explains lines of
+ * `lost.txt`, which lists what 0.3.0 had already lost. So no row can excuse a new break: add an alias instead.
  */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+export const lost: ReadonlySet<string> = new Set(
+  readFileSync(join(import.meta.dirname, 'lost.txt'), 'utf8').split('\n'),
+);
 
 export interface Loss {
   readonly release: string;
+  readonly alsoEarlier?: true;
   readonly what: string;
   readonly why: string;
   /** The lines of `findBreaks` that this row excuses. Empty for a change that no type shows. */
@@ -68,7 +75,7 @@ export const losses: readonly Loss[] = [
     release: 'e74c039',
     what: 'The effect of `reach`, the sentences in `thief`, and whole lists from `GET /v1/hosts` and `GET /v1/first-use`',
     why: 'A host with an address counts as `push`. Read `act` instead of `text`. Lists come in pages: pass `next` as `after`.',
-    lines: [/^request .*host-imports .*\.reach: removed/, /^run .*\.thief\[\]\.text: removed/],
+    lines: [/^request .*host-imports .*\.reach: removed/, /^default reach:/, /^run .*\.thief\[\]\.text: removed/],
   },
   {
     release: 'e74c039',
@@ -146,6 +153,18 @@ export const losses: readonly Loss[] = [
     ],
   },
   {
+    release: 'e74c039',
+    what: 'The alerts `RollcallGenerationEndsTooSoon` and `RollcallOldGenerationInUse`',
+    why: 'A second name would page twice. Route `RollcallDeadlineCutsOffHosts` and `RollcallOldMasterVersionInUse`.',
+    lines: [/^alert Rollcall(?:GenerationEndsTooSoon|OldGenerationInUse):/],
+  },
+  {
+    release: 'e74c039',
+    what: 'A quiet window of 24 hours by default',
+    why: 'Later releases wait 50 hours. Set `quiet_window: 24h`.',
+    lines: [/^default quietWindowMs /],
+  },
+  {
     release: '0.1.0',
     what: 'X25519 as the default of `generateHostKey`',
     why: "Release 0.2.0 made it X-Wing. Pass `'x25519'` if you use the key with `restoreHostKey` or `keyObject`.",
@@ -174,13 +193,26 @@ export const losses: readonly Loss[] = [
   },
   {
     release: '0.2.0',
+    alsoEarlier: true,
+    what: 'One host at a time as the default of a rotation; also for earlier releases',
+    why: 'Batches grow since 0.3.0. Pass `--batch 1`.',
+    lines: [/^default batch /, /^stated default rollcall rotation start --batch:/],
+  },
+  {
+    release: '0.2.0',
     what: '`rotation advance` in a script while something is unverified; also for earlier releases',
     why: 'It now asks first. Add `--yes`, or accept the item once with `rollcall rotation accept`.',
     lines: [],
   },
 ];
 
-export function withoutLosses(release: string, breaks: readonly string[]): readonly string[] {
-  const excused = losses.filter((loss) => loss.release === release).flatMap(({ lines }) => lines);
-  return breaks.filter((line) => !excused.some((pattern) => pattern.test(line)));
+export function withoutLosses(
+  release: string,
+  breaks: readonly string[],
+  rows: readonly Loss[] = losses,
+): readonly string[] {
+  const excused = rows.filter((loss) => loss.release === release || loss.alsoEarlier).flatMap(({ lines }) => lines);
+  // The list leaves out the value of a bound, which may still get looser.
+  const wasLost = (line: string): boolean => lost.has(`${release} ${line.replace(/(?<=: \w+ is) .*/, '')}`);
+  return breaks.filter((line) => !(wasLost(line) && excused.some((pattern) => pattern.test(line))));
 }

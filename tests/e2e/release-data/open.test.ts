@@ -3,7 +3,9 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { startPostgres } from '../harness/postgres.ts';
 import { releases } from '../harness/previous-release.ts';
+import { sample } from '../harness/sweep.ts';
 import { agentHosts, isFirstRelease } from './archive.ts';
+import { sampleReleases } from './sample-releases.ts';
 import { Unpacked } from './unpack.ts';
 
 /** The schemas between two releases. */
@@ -51,7 +53,8 @@ it.each(schemas)('a database of $name is migrated', async ({ name, commit }) => 
   expect(existsSync(at.path(`hub/before-schema-${at.facts.schema + 1}.backup`))).toBe(true);
 });
 
-it.each(releasesWithBackups)('a backup of $name is restored', async ({ commit }) => {
+// The test on PostgreSQL reads the backup of every release.
+it.each(sampleReleases(releasesWithBackups, 0))('a backup of $name is restored', async ({ commit }) => {
   await restore(new Unpacked(commit), []);
 });
 
@@ -60,13 +63,16 @@ afterAll(() => void postgres?.process.stdin?.end());
 
 // Skipped where PostgreSQL is not installed.
 describe.skipIf(postgres === undefined)('on PostgreSQL', () => {
-  it.each([...releasesWithBackups, ...schemas])('a backup of $name is restored and migrated', async ({ commit }) => {
-    if (postgres === undefined) throw new Error('no PostgreSQL');
-    const url = new URL(postgres.url);
-    url.pathname = `/from_${commit}`;
-    await postgres.query(`create database from_${commit}`);
-    await restore(new Unpacked(commit), ['--database', url.href, '--database-password-file', postgres.passwordFile]);
-  });
+  it.each([...releasesWithBackups, ...sample(schemas, 1)])(
+    'a backup of $name is restored and migrated',
+    async ({ commit }) => {
+      if (postgres === undefined) throw new Error('no PostgreSQL');
+      const url = new URL(postgres.url);
+      url.pathname = `/from_${commit}`;
+      await postgres.query(`create database from_${commit}`);
+      await restore(new Unpacked(commit), ['--database', url.href, '--database-password-file', postgres.passwordFile]);
+    },
+  );
 });
 
 async function restore(at: Unpacked, database: readonly string[]): Promise<void> {

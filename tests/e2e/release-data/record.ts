@@ -108,7 +108,7 @@ async function rotateSecrets(): Promise<void> {
   // Host b crashes, so it misses that disable phase and the second rotation of the master key.
   // The phase waits for b only in the first release, where b has a listener.
   await agents.get('b')?.kill();
-  await advanceTo('closing', word('narrowing', 'disable'));
+  await advanceTo('closing', word('narrowing', 'done'));
   await at.waitUntil('b is offline', async () => !(await at.host('b')).fresh);
   await at.ask('POST', '/v1/rotations', { secret: 'master' });
   await switchMaster(['a'], 3);
