@@ -27,6 +27,7 @@ export const errorSources: readonly string[] = [
   'kubernetes',
   'jwt',
   'services',
+  'run',
 ].map((subject) => `packages/core/src/error-rows/${subject}.ts`);
 
 /** In `source`, a comment such as `// --- Hosts` begins a section. Text after a period is not part of the title. */

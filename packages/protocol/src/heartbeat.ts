@@ -75,6 +75,8 @@ export const heartbeatBody = Type.Object({
   tokens: Type.Optional(Type.Array(tokenReport, { maxItems: limits.namedSecrets })),
   probes: Type.Optional(Type.Array(probeReport, { maxItems: limits.namedSecrets })),
   tokenFiles: Type.Optional(Type.Array(tokenFileReport, { maxItems: limits.tokenFilesPerHost })),
+  /** Asks for the environment variables that these secrets were imported from. */
+  wantsVariables: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
   services: Type.Optional(Type.Array(serviceReport, { maxItems: limits.tokenFilesPerHost })),
   issuers: Type.Optional(issuerReports),
   scan: Type.Optional(scanReport),
@@ -170,6 +172,8 @@ export const heartbeatAnswer = Type.Object({
   restart: Type.Optional(Type.Array(name())),
   /** The part of `restart` whose programs may accept a revoked token, so they restart even if their drain fails. */
   urgentRestart: Type.Optional(Type.Array(name())),
+  /** Answers `wantsVariables`. A secret that was not imported from a variable has none. */
+  variables: Type.Optional(Type.Array(Type.Object({ secret: name(), variable: Type.Optional(word()) }))),
   /** The version that the operator wants this host to run, if it runs another one. */
   upgrade: Type.Optional(upgradeOffer),
   /** Only if the heartbeat asked for it. `proof` shows that the log extends the one that the host has. */

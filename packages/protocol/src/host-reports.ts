@@ -94,6 +94,8 @@ export const tokenFileReport = Type.Object({
   checksTokens: Type.Optional(Type.Boolean()),
   /** The program restarts when the host switches, without a turn. Older agents do not say. */
   restartsAtSwitch: Type.Optional(Type.Boolean()),
+  /** For `rollcall run`: the processes that have another version, or why a program did not start. */
+  cause: Type.Optional(sentence(limits.placeCharacters)),
   store: Type.Optional(storeReport),
   /** Readers that may not see what the agent writes. */
   gaps: Type.Optional(coverageGaps),

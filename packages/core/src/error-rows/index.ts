@@ -11,6 +11,7 @@ import { kubernetesRows } from './kubernetes.ts';
 import { poolRows } from './pools.ts';
 import { requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
+import { runRows } from './run.ts';
 import { serviceRows } from './services.ts';
 import { setupRows } from './setup.ts';
 import { storeRows } from './stores.ts';
@@ -34,6 +35,7 @@ type Rows = typeof requestRows &
   typeof storeRows &
   typeof kubernetesRows &
   typeof jwtRows &
+  typeof runRows &
   typeof serviceRows;
 
 export const rows: Rows = {
@@ -54,4 +56,5 @@ export const rows: Rows = {
   ...kubernetesRows,
   ...jwtRows,
   ...serviceRows,
+  ...runRows,
 };

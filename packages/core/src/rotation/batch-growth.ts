@@ -76,6 +76,8 @@ function judgeHost(
     const id = serviceId(host.id, name);
     // These restarts have their own queue, which admits one host at a time and stops at a failure.
     if (excluded.has(id) || problem === 'token_file_restart_waiting') return 'passed';
+    // A job may run for hours. It keeps the old version valid, and is no reason for other hosts to wait.
+    if (problem === 'run_process_running') return 'passed';
     if (!isReloaded) return IN_PROGRESS.has(problem) ? 'pending' : 'failed';
     const service = services.get(id);
     return service === undefined ? 'passed' : judgeProbe(rotation, service);

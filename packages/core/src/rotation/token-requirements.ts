@@ -40,6 +40,10 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
       if (participant.sendsOld) return { code: 'switched_back' };
       const isAssigned = participant.switched === (version === rotation.to);
       if (!isAssigned) return reasonOf(participant, { code: 'switch_pending' });
+      // A program sends the old version until its restart, and the next phase would take it for a forgotten caller.
+      const restarting = participant.tokenFiles?.find((file) => file.restartsAtSwitch && file.problem === 'unreloaded');
+      if (restarting !== undefined && rotation.phase === 'switch' && rotation.terms.deadlineMs === null)
+        return reasonOf(participant, { code: 'token_file_not_reloaded', tokenFile: restarting.name });
       return participant.provenVersion === version ? null : reasonOf(participant, { code: 'version_unused', version });
     },
     ifNoneApplies: hasCaller ? null : tokenUnassigned(rotation),

@@ -66,4 +66,9 @@ const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
 ]);
 
 /** States of a token file that the agent is still updating. */
-const inProgress: ReadonlySet<string> = new Set(['unwritten', 'unreloaded', 'rollout_unfinished']);
+const inProgress: ReadonlySet<string> = new Set([
+  'unwritten',
+  'unreloaded',
+  'rollout_unfinished',
+  'run_process_running',
+]);

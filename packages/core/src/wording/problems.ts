@@ -1,4 +1,6 @@
 /** Turns a problem into sentences, for the command line and the dashboard. */
+
+import { runRows } from '../error-rows/run.ts';
 import { VERIFIER_PREFIX } from '../keys/participant.ts';
 import type { HostProblemCode, Reason } from '../rotation/index.ts';
 import { formatAge, formatInstant } from './age.ts';
@@ -24,7 +26,12 @@ export function nameOf(participant: string): string {
 }
 
 /** The sentence and the fix, with placeholders for `fillIn`. Commands are in backticks. */
-export function templatesOf({ code, names }: Problem): readonly string[] {
+export function templatesOf({ code, names, problem = '', place }: Problem): readonly string[] {
+  if (Object.hasOwn(runRows, problem)) {
+    const [, , text, hint] = runRows[problem as keyof typeof runRows];
+    return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];
+  }
+  if (code === 'backend_exposed') return [runRows.run_backend_exposed[2], runRows.run_backend_exposed[3]];
   if (Object.hasOwn(unverifiedExplanations, code)) return unverifiedExplanations[code] ?? [];
   // A newer hub may know more codes.
   if (!Object.hasOwn(explanations, code)) return [`${code.replaceAll('_', ' ')}: see the documentation of the hub.`];

@@ -3,7 +3,7 @@
 import { isServiceIdentity } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type JwtConfig, jwtOf, jwtTable, problemsOfJwt } from './audience-config.ts';
-import { accountKind, type ConfigKind, isPlainPath } from './config-kinds.ts';
+import { accountKind, type ConfigKind, isPlainPath, oneOf } from './config-kinds.ts';
 import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
 import { problemsOfReload, reloadOf, reloadTable, type TokenFileReload } from './reload-config.ts';
 import { problemsOfService, type ServiceConfig, serviceOf, serviceTable } from './service-config.ts';
@@ -36,6 +36,8 @@ export interface TokenFileConfig extends JwtConfig {
   readonly service?: ServiceConfig;
   /** The program checks no tokens, so the directory has only the token to send. */
   readonly sendOnly?: true;
+  /** `rollcall run` starts the programs. With `proxy`, it also checks the tokens of their callers. */
+  readonly run?: 'environment' | 'proxy';
 }
 
 /** The host's own server certificate. */
@@ -154,6 +156,14 @@ const itemTable = {
     example: 'true',
     isAlternative: true,
   },
+  run: {
+    key: 'run',
+    kind: oneOf('environment', 'proxy'),
+    about:
+      'Set by `rollcall run`: proxy with --listen, and otherwise environment. The agent then tracks the processes that have each version.',
+    example: 'environment',
+    isAlternative: true,
+  },
   ...serviceTable,
   ...jwtTable,
 } as const;
@@ -175,9 +185,18 @@ const tokenOnly = [
 /** Only a program that checks tokens has a use for these. */
 const verifierOnly = ['probeUrl', 'probeCommand', 'reloadHaproxySocket'] as const;
 
+/** `rollcall run` restarts its programs, and takes the other settings as flags. */
+const withRun: ReadonlySet<string> = new Set(['name', 'path', 'secret', 'mode', 'owner', 'group', 'run', 'socket']);
+
 export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
   problemsOf: (item) => {
+    if (item.run !== undefined) {
+      const given = (Object.keys(itemTable) as (keyof typeof itemTable)[]).filter((name) => item[name] !== undefined);
+      return given
+        .filter((name) => !withRun.has(name) || (name === 'secret' && item.secret === 'master'))
+        .map((name) => ({ name, problem: 'cannot be combined with run' }));
+    }
     if (item.identity !== undefined) {
       const refused = tokenOnly.filter((name) => item[name] !== undefined);
       if (refused.length > 0) return refused.map((name) => ({ name, problem: 'cannot be combined with identity' }));
@@ -213,7 +232,7 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
     ...rest
   }) => {
     const reload = reloadOf(rest);
-    const service = serviceOf(name, rest);
+    const service = serviceOf(name, rest.run === 'proxy' ? { ...rest, probeUrl: 'rollcall run' } : rest);
     return {
       name,
       path,
@@ -227,6 +246,7 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
       ...(template === undefined ? {} : { template }),
       ...(service === undefined ? {} : { service }),
       ...jwtOf(rest),
+      ...(rest.run && { run: rest.run }),
       ...(sendOnly === true ? { sendOnly } : {}),
       ...(rest.workloads && { workloads: rest.workloads }),
       ...storeOf({ name, ...(template && { template }), ...rest }),

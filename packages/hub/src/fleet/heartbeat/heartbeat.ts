@@ -27,6 +27,7 @@ import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
 import { recordAhead, recordReport } from '../../secrets/evidence/record-report.ts';
 import { exchangeOrders } from '../../secrets/issuers/exchange-orders.ts';
 import { recordScan, requestScan } from '../../secrets/scans/scan-hosts.ts';
+import { sendVariables } from '../../secrets/versions/variables.ts';
 import { recordInventory, requestInventory } from '../inventory/inventory.ts';
 import { grantLease } from '../leases/leases.ts';
 import {
@@ -58,6 +59,7 @@ const subjects: readonly ((hub: Hub, heartbeat: RecordedHeartbeat) => Part)[] = 
   offerUpgrade,
   sendIdentities,
   sendNames,
+  sendVariables,
   sendRevocations,
   sendAuditCheckpoint,
 ];

@@ -11,6 +11,7 @@ const normalStates: ReadonlySet<string> = new Set([
   'unreloaded',
   'token_file_restart_waiting',
   'rollout_unfinished',
+  'run_process_running',
 ]);
 
 /** For codes of an agent that is newer than the hub. */
@@ -31,7 +32,7 @@ export function listTokenFileProblems(hub: Using<'evidence'>, { id, incarnation 
     if (!needsOperator(file)) return [];
     const { name, secret, problem: code } = file;
     const { text, hint } = Object.hasOwn(errorTable, code) ? errorTable[code as ErrorCode] : unknownProblem;
-    const cause = file.store?.cause;
+    const cause = file.cause ?? file.store?.cause;
     return {
       name,
       secret,

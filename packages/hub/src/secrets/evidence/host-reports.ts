@@ -57,6 +57,7 @@ export interface TokenFileReport {
   /** Absent if the agent is too old to say. */
   readonly checksTokens?: boolean;
   readonly restartsAtSwitch?: boolean;
+  readonly cause?: string;
   readonly store?: StoreReport;
   readonly gaps?: readonly CoverageGap[];
 }

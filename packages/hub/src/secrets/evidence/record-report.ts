@@ -232,7 +232,7 @@ function withSocketProblem(file: ReportedFile, { services }: HeartbeatBody): Rep
 function toFileReport(
   hub: Caches,
   sender: AuthenticatedHost,
-  { secret, name, state, problem, revision, digest, checksTokens, restartsAtSwitch, gaps, store }: ReportedFile,
+  { secret, name, state, problem, revision, digest, checksTokens, restartsAtSwitch, gaps, store, cause }: ReportedFile,
 ): TokenFileReport {
   // A file with the right version does not count before its programs have reloaded it.
   const isInForce = state === 'reloaded' && problem === undefined;
@@ -244,6 +244,7 @@ function toFileReport(
     holds: isInForce ? versionIn(hub, sender, secret, digest, hub.secrets.accepts(secret)) : null,
     ...(checksTokens !== undefined && { checksTokens }),
     ...(restartsAtSwitch !== undefined && { restartsAtSwitch }),
+    ...(cause && { cause }),
     ...(store && { store: copyStoreReport(store) }),
     ...(gaps && { gaps: gaps.map(copyGap) }),
   };

@@ -199,7 +199,7 @@ function toReleased(participant: Participant): Participant {
 }
 
 function toTokenFile(
-  { name, problem, holds, reloadedRevision, checksTokens, restartsAtSwitch, gaps, store }: TokenFileReport,
+  { name, problem, holds, reloadedRevision, checksTokens, restartsAtSwitch, gaps, store, cause }: TokenFileReport,
   revision: number | undefined,
   running: Rotation | null,
   waitsFor: string | undefined,
@@ -207,7 +207,7 @@ function toTokenFile(
   return {
     name,
     problem,
-    cause: store?.cause,
+    cause: cause ?? store?.cause,
     waitsFor,
     checksTokens,
     restartsAtSwitch,

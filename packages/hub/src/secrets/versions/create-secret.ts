@@ -10,6 +10,7 @@ import { createTokenVerifier } from '@rollcall/core/verify';
 import type { CreateSecretBody, ParticipantsBody, SecretRow } from '@rollcall/protocol';
 import { findRestoreGap } from '../../continuity/restore/restore-gap.ts';
 import { noteGrants } from '../../continuity/trust-record/removed-grants.ts';
+import { writeMeta } from '../../database/meta.ts';
 import type { Tx } from '../../database/schema.ts';
 import { commitChange } from '../../fleet/registry/refresh.ts';
 import type { Hub, Store, Using } from '../../hub.ts';
@@ -69,6 +70,7 @@ async function storeSecret(
   if (refusalAt(recorded, Number.POSITIVE_INFINITY) !== null) throw new RollcallError('secret_value_revoked');
   await writeSecret(tx, hub.vault, { name, weak, createdAtMs: now });
   await writeVersion(tx, hub.vault, version);
+  if (body.variable !== undefined) await writeMeta(tx, hub.vault, `variable ${name}`, body.variable);
   const participants = await addParticipants(hub, tx, name, body.usedBy ?? []);
   await noteParticipants(hub, tx, name, []);
   await appendAudit(tx, {

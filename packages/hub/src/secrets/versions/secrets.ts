@@ -140,6 +140,7 @@ export async function deleteSecretRows(tx: Tx, name: string): Promise<void> {
   await deleteMeta(tx, `accepted ${name}`);
   await deleteMeta(tx, `issuer ${name}`);
   await deleteMeta(tx, `owners ${name}`);
+  await deleteMeta(tx, `variable ${name}`);
   await deleteMeta(tx, `schedule ${name}`);
   await deleteMeta(tx, `rotation_schedule ${name}`);
   await deleteMeta(tx, `departures ${name}`);

@@ -1,0 +1,3 @@
+export * from '../run/claims.ts';
+export * from '../run/judge-processes.ts';
+export * from '../run/program-answers.ts';

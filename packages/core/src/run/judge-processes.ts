@@ -1,0 +1,49 @@
+/** Decides what the processes of one token file mean for a rotation. */
+import type { ErrorCode } from '../errors.ts';
+import { type Claim, NO_ANSWER } from './claims.ts';
+
+export interface ProcessVerdict {
+  /** Some process has another version than the host sends. */
+  readonly isBehind: boolean;
+  readonly problem?: ErrorCode;
+  readonly cause?: string;
+}
+
+const NAMED_PROCESSES = 3;
+
+export function judgeProcesses(
+  claims: readonly Claim[],
+  send: number | null,
+  accept: readonly number[],
+): ProcessVerdict {
+  const behind = claims.filter(({ kind, version }) => kind === 'holds' && version !== send);
+  const isBehind = behind.length > 0;
+  const failure = claims.find(({ kind, version }) => (kind === 'failed' || kind === 'refused') && version === send);
+  if (failure !== undefined) {
+    const problem = failure.kind === 'failed' ? 'run_restart_failed' : 'run_token_refused';
+    return { isBehind, problem, cause: describeStartFailure(failure) };
+  }
+  const restarting = new Set(
+    claims.filter(({ kind }) => kind === 'restarts').map(({ id, version }) => `${id} ${version}`),
+  );
+  // A restart comes first, because the next host must wait for it, but not for a job.
+  if (!isBehind || behind.some(({ id, version }) => restarting.has(`${id} ${version}`))) return { isBehind };
+  const retired = behind.filter(({ version }) => !accept.includes(version));
+  if (retired.length > 0) return { isBehind, problem: 'run_version_retired', cause: describeHolders(retired) };
+  return { isBehind, problem: 'run_process_running', cause: describeHolders(behind) };
+}
+
+export function describeStartFailure({ kind, version, detail = 0 }: Omit<Claim, 'id'>): string {
+  if (kind === 'refused') return `with version ${version}, it answered 401 or 403`;
+  return `with version ${version}, it ${detail === NO_ANSWER ? 'did not answer in time' : `exited with status ${detail}`}`;
+}
+
+function describeHolders(holders: readonly Claim[]): string {
+  const all = [
+    ...new Set(
+      holders.toSorted((a, b) => a.id - b.id).map(({ id, version }) => `process ${id} has version ${version}`),
+    ),
+  ];
+  const more = all.length > NAMED_PROCESSES ? [`and ${all.length - NAMED_PROCESSES} more`] : [];
+  return [...all.slice(0, NAMED_PROCESSES), ...more].join(', ');
+}

@@ -1,0 +1,47 @@
+/**
+ * Tells from the statuses of one run of a program whether it knows its token. One refusal proves little, because a
+ * program may have logins and permissions of its own.
+ */
+export interface ProgramAnswers {
+  /** The answer to the request that tested whether the program had started. */
+  readonly readyStatus: number;
+  readonly routes: Map<string, { passed: number; unauthorized: number; forbidden: number }>;
+  hasPassed: boolean;
+}
+
+/** `doubtful`: the program has only refused so far. `worse`: it refuses what its previous run accepted. */
+export type AnswerVerdict = 'fine' | 'doubtful' | 'worse';
+
+const MAX_ROUTES = 256;
+const ROUTE_CHARACTERS = 128;
+const REFUSALS = 3;
+
+/** Requests that differ only in ids or in the query have the same route. */
+export function routeOf(method: string, url: string): string {
+  const [path = ''] = url.slice(0, ROUTE_CHARACTERS).split('?', 1);
+  return `${method} ${path.replaceAll(/\/[^/\d]*\d[^/]*/g, '/*')}`;
+}
+
+export function noteAnswer(answers: ProgramAnswers, route: string, status: number): void {
+  if (status >= 400 && !isRefusal(status)) return;
+  answers.hasPassed ||= status < 400;
+  const counts = answers.routes.get(route) ?? { passed: 0, unauthorized: 0, forbidden: 0 };
+  if (answers.routes.size < MAX_ROUTES) answers.routes.set(route, counts);
+  if (status < 400) counts.passed += 1;
+  else counts[status === 401 ? 'unauthorized' : 'forbidden'] += 1;
+}
+
+export function judgeAnswers(now: ProgramAnswers, before: ProgramAnswers | undefined): AnswerVerdict {
+  if (before !== undefined && isRefusal(now.readyStatus) && !isRefusal(before.readyStatus) && before.readyStatus < 500)
+    return 'worse';
+  for (const [route, { passed, unauthorized, forbidden }] of now.routes) {
+    const earlier = before?.routes.get(route);
+    const wasOpen = earlier !== undefined && earlier.unauthorized + earlier.forbidden === 0;
+    if (wasOpen && passed === 0 && unauthorized + (now.hasPassed ? 0 : forbidden) >= REFUSALS) return 'worse';
+  }
+  return !now.hasPassed && (now.routes.size > 0 || now.readyStatus === 401) ? 'doubtful' : 'fine';
+}
+
+function isRefusal(status: number): boolean {
+  return status === 401 || status === 403;
+}
