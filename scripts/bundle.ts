@@ -26,7 +26,12 @@ export async function bundleClone(): Promise<(OutputChunk | OutputAsset)[]> {
   const page = await buildDashboard();
   const { output } = await build({
     ...sources,
-    input: { main: sources.input.cli, 'search-main': sources.input.search, 'challenge-main': sources.input.challenge },
+    input: {
+      main: sources.input.cli,
+      'search-main': sources.input.search,
+      'run-main': sources.input.wrapper,
+      'challenge-main': sources.input.challenge,
+    },
     plugins: [lazyHttp],
     // Upgrade tests replace the version in the bundle, so it must stay in one place.
     optimization: { inlineConst: false },

@@ -30,6 +30,7 @@ import { serveWhenWritable } from './adapters/late-status-socket.ts';
 import { readInputFile } from './adapters/read-input-file.ts';
 import { readMachine } from './adapters/read-machine.ts';
 import { readBootId } from './adapters/read-proc.ts';
+import { systemRuns } from './adapters/run/system-runs.ts';
 import { searchInProcess } from './adapters/search-process.ts';
 import { searchedPlaces } from './adapters/searched-places.ts';
 import { onHangUp, stopOnSignals } from './adapters/signals.ts';
@@ -56,6 +57,7 @@ import type { AgentState } from './loop/agent-state.ts';
 import { createHubWakeups } from './loop/hub-wakeups.ts';
 import type { AgentControl } from './loop/loop.ts';
 import { joinReports, plainReport } from './loop/reports.ts';
+import { type TokenFilesWithRuns, withRuns } from './run/watch-runs.ts';
 import { createScans } from './scan/run-scans.ts';
 import type { SearchedPlaces } from './scan/search.ts';
 import { probeAll, withServices } from './services/services.ts';
@@ -69,7 +71,6 @@ import { createPersist, type Persist } from './state/persist.ts';
 import { createDestinations } from './stores/run-destinations.ts';
 import { isStateConfirmed } from './token-files/is-current.ts';
 import { withTokenFiles } from './token-files/report-token-files.ts';
-import type { TokenFiles } from './token-files/run-token-files.ts';
 
 export interface AgentOptions extends AgentFlags {
   readonly stateDir: string;
@@ -125,7 +126,7 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
       await lock.take();
       await write(state);
     };
-    const tokenFiles = createDestinations(
+    const destinations = createDestinations(
       {
         clock: createSystemClock(),
         random: systemRandom,
@@ -141,6 +142,8 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
       options.tokenFiles ?? [],
       initial.durable.assignments,
     );
+    const runPorts = { ...systemRuns, clock: createSystemClock() };
+    const tokenFiles = withRuns(runPorts, destinations, options.tokenFiles ?? [], initial.durable.assignments);
     const servicePorts = { log, place, lock, tokenFiles: tokenFiles.states };
     const services = await createSystemServices(servicePorts, options.tokenFiles ?? [], initial);
     let live: LiveOptions = options;
@@ -178,7 +181,7 @@ async function serve(at: {
   readonly initial: AgentState;
   readonly persist: Persist;
   readonly log: Log;
-  readonly tokenFiles: TokenFiles;
+  readonly tokenFiles: TokenFilesWithRuns;
   readonly configured: () => readonly TokenFileConfig[];
   readonly searchedPlaces: () => Promise<SearchedPlaces>;
   readonly workloadApi: readonly WorkloadSocketConfig[];
@@ -325,6 +328,7 @@ async function serve(at: {
           // Update services before token files, because a program may report a version as soon as it can read it.
           services.update(next);
           tokenFiles.hold(assignmentsInUse(next));
+          tokenFiles.holdVariables(next.variables);
           if (isStateConfirmed(next)) tokenFiles.confirm();
           jwts.update();
           holdIdentities();

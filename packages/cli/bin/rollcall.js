@@ -1,11 +1,12 @@
 #!/bin/sh
-// 2>/dev/null; node=$(NODE_OPTIONS= node -- "$0" --print-node) || exit; exec "$node" -- "$0" "$@"
+// 2>/dev/null; node=$(PATH="$PATH:${0%/*}" NODE_OPTIONS= node -- "$0" --print-node) || exit; exec "$node" -- "$0" "$@"
 /**
  * The file that npm links as `rollcall`. It is committed because npm does not link a file that is missing at install
  * time, and does not make it executable after the build.
  *
  * The shell runs only line 2, which is a comment for Node. It asks this file which Node to use, and replaces itself with
  * that one. So a daemon keeps the process id that its supervisor knows, and gets every signal and open file directly.
+ * npm links this file beside `node`, so that directory is searched too: cron's PATH often lacks it.
  * Without `--`, Node would act on our `--env-file` flag: it would read the file and run its NODE_OPTIONS.
  */
 import { spawn } from 'node:child_process';

@@ -109,6 +109,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'audit archive': ['planAuditArchive', 'confirmAuditArchive'],
   'audit reset': ['resetAudit'],
   doctor: [],
+  run: [],
   completion: [],
   'hub init': [],
   'hub start': [],

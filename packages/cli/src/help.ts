@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 const everyday: Readonly<Record<string, readonly string[]>> = {
-  'Set up': ['hub init', 'secret import', 'host join-token', 'agent join', 'service add'],
+  'Set up': ['hub init', 'secret import', 'host join-token', 'agent join', 'secret scan', 'run'],
   Rotate: ['rotation plan', 'rotation start', 'rotation watch', 'rotation advance'],
   Check: ['status'],
 };

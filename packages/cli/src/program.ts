@@ -8,6 +8,7 @@ import { dashboardVerb } from './commands/dashboard.ts';
 import { disableVerb } from './commands/disable.ts';
 import { doctorVerb } from './commands/doctor.ts';
 import { nouns } from './commands/index.ts';
+import { runVerb } from './commands/run.ts';
 import { statusVerb } from './commands/status.ts';
 import { createContext } from './context.ts';
 import { describeFailure, type Failure, failureJson, formatBlocked, formatFailure } from './failure.ts';
@@ -87,6 +88,7 @@ export function createProgram(
     );
   addVerb(program, statusVerb, perform);
   addVerb(program, dashboardVerb, perform);
+  addVerb(program, runVerb, perform);
   for (const noun of nouns) {
     const parent = program.command(noun.name).summary(noun.summary).description(`${noun.summary}.`);
     for (const verb of noun.verbs) addVerb(parent, verb, perform);

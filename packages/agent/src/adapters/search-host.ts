@@ -15,6 +15,7 @@ import {
   processName,
   readMounts,
 } from './read-proc.ts';
+import { findUntracked } from './run/find-untracked.ts';
 import { listSearchedFiles } from './searched-files.ts';
 
 export interface SearchOptions {
@@ -41,7 +42,7 @@ export function searchHost(
       if (linkedDirectory !== undefined) coverage.addGap('link_unfinished', linkedDirectory);
       return findings.totals(linkedDirectory !== undefined);
     }
-    const found = findIn(source);
+    const found = source.pid === undefined ? findIn(source) : findUntracked(source.pid, () => findIn(source));
     if (found.size > 0) findings.note(found, source.describe());
   }
   return findings.totals(true);

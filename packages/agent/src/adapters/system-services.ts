@@ -17,6 +17,7 @@ import type { LateLock } from './late-lock.ts';
 import { systemLogFiles } from './log-files.ts';
 import { isPrivilegedPort } from './privileged-port.ts';
 import { probeService } from './probe-service.ts';
+import { readClaims } from './run/claim-locks.ts';
 import { openServiceSockets } from './service-server.ts';
 import { systemAccounts } from './system-accounts.ts';
 import { listConnections } from './tcp-sockets.ts';
@@ -59,6 +60,7 @@ export async function createSystemServices(
     listConnections,
     tokenFiles,
     ask: probeService,
+    readClaims,
     open: async (tokenFile: ServiceTokenFile, requests: ServiceRequests) => {
       const sockets = await openServiceSockets({ accounts: systemAccounts, clock, log }, tokenFile, requests);
       const { listen } = tokenFile.service;

@@ -3,7 +3,6 @@ import { open, readFile } from 'node:fs/promises';
 import { SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
 import type { Endpoint, ListConnections } from '../services/open-connections.ts';
-import { systemCode } from '../state/files-on-disk.ts';
 
 export interface TcpSocket extends Endpoint {
   readonly remote: Endpoint;
@@ -19,7 +18,7 @@ export async function readTcpSockets(port: number, remotePorts?: ReadonlySet<num
     readFile('/proc/net/tcp', 'latin1'),
     // A host without IPv6 has no such table.
     readFile('/proc/net/tcp6', 'latin1').catch((error: unknown) => {
-      if (systemCode(error) === 'ENOENT') return '';
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
       throw error;
     }),
   ]);

@@ -47,6 +47,7 @@ export interface ParsedHeartbeatAnswer {
   readonly restart: readonly string[];
   /** The part of `restart` that a failed drain must not prevent. */
   readonly urgentRestart: readonly string[];
+  readonly variables?: ReadonlyMap<string, string | null>;
 }
 
 /** Throws `hub_answer_unusable`, like every parser in this file. */
@@ -79,6 +80,7 @@ export function parseHeartbeatAnswer(body: Uint8Array): ParsedHeartbeatAnswer {
       ...readIdentities(readMember(answer, 'identities')),
       restart: readTokenFileNames(answer, 'restart'),
       urgentRestart: readTokenFileNames(answer, 'urgentRestart'),
+      ...readVariables(answer),
     };
   });
 }
@@ -86,6 +88,17 @@ export function parseHeartbeatAnswer(body: Uint8Array): ParsedHeartbeatAnswer {
 function readTokenFileNames(answer: JsonObject, field: string): readonly string[] {
   const names = readArray(readMember(answer, field) ?? [], field, limits.tokenFilesPerHost);
   return names.map((name) => readText(name, field, limits.tokenFileNameBytes));
+}
+
+function readVariables(answer: JsonObject): { variables?: ReadonlyMap<string, string | null> } {
+  const entries = readArray(readMember(answer, 'variables') ?? [], 'variables', limits.tokenFilesPerHost).map(
+    (item) => {
+      const { secret, variable } = readObject(item, 'variables');
+      const isName = typeof variable === 'string' && /^[A-Za-z_]\w{0,63}$/.test(variable);
+      return [readText(secret, 'secret', limits.secretNameCharacters), isName ? variable : null] as const;
+    },
+  );
+  return entries.length === 0 ? {} : { variables: new Map(entries) };
 }
 
 /** An unreadable time must not cost the host the deliveries in the same response. */

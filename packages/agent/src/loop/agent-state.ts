@@ -77,6 +77,8 @@ export interface AgentState {
   readonly restart?: readonly string[];
   /** The part of `restart` that a failed drain must not prevent. */
   readonly urgentRestart?: readonly string[];
+  /** From the last response: the environment variable that each secret was imported from. */
+  readonly variables?: ReadonlyMap<string, string | null> | undefined;
   /** Set if the last write failed. */
   readonly diskProblem?: 'disk_full' | 'state_unwritable';
   /**
@@ -207,7 +209,16 @@ export type MakeCertificateRequest = (host: string) => PendingCertificate;
 
 export type HeartbeatReports = Pick<
   HeartbeatBody,
-  'listener' | 'tokens' | 'probes' | 'tokenFiles' | 'services' | 'upgrade' | 'inventory' | 'revocations' | 'issuers'
+  | 'listener'
+  | 'tokens'
+  | 'probes'
+  | 'tokenFiles'
+  | 'services'
+  | 'upgrade'
+  | 'inventory'
+  | 'revocations'
+  | 'issuers'
+  | 'wantsVariables'
 >;
 
 export type AgentEvent =

@@ -142,6 +142,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     names: noteNames(before, parsed.names, now.monotonicMs),
     restart: parsed.restart,
     urgentRestart: parsed.urgentRestart,
+    variables: parsed.variables,
     ...(parsed.identities === undefined ? {} : { identities: parsed.identities }),
     ...(inForce === undefined ? {} : { confirmation: { ...inForce, monotonicMs: now.monotonicMs } }),
     lastAnswer: {

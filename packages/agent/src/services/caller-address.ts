@@ -1,6 +1,6 @@
 /** Finds a caller's address behind proxies. Uses only addresses that a trusted proxy forwarded. */
 import { BlockList, isIP } from 'node:net';
-import { forwardedAddresses } from '@rollcall/protocol';
+import { forwardedAddresses } from '@rollcall/protocol/internal/network';
 
 export interface CallerAddress {
   /** `connection` is the peer address of the connection. */

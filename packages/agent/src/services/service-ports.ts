@@ -1,4 +1,6 @@
 /** What a service needs from its host, and the requests that it answers there. */
+
+import type { Claim } from '@rollcall/core/internal/run';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { ServiceConfig, TokenFileConfig } from '@rollcall/protocol';
 import type { VerifyJwt } from '../identities/verify-jwt.ts';
@@ -35,6 +37,8 @@ export interface ServicePorts {
   readonly open: (tokenFile: ServiceTokenFile, requests: ServiceRequests) => Promise<ServiceSockets>;
   readonly verifyHost: VerifyHost;
   readonly verifyJwt?: VerifyJwt;
+  /** What the processes of `rollcall run` claim about this token file. */
+  readonly readClaims?: (path: string) => readonly Claim[];
   /** Absent if services have no real sockets. */
   readonly listConnections?: ListConnections;
   /** Absent if services get their tokens without token files. */

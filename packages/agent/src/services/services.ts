@@ -17,6 +17,7 @@ import type {
 } from '@rollcall/protocol';
 import type { ReportsPort } from '../loop/loop.ts';
 import { createWakeup } from '../loop/reports.ts';
+import { createProxyService } from '../run/proxy-service.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { createService, type ProbedService, type Service } from './service.ts';
 import type { ServicePorts, ServiceTokenFile } from './service-ports.ts';
@@ -66,7 +67,8 @@ export function createServices(
   let storeProblem: string | undefined;
 
   const start = (config: ServiceTokenFile, kept: JsonValue | undefined, isWhole: boolean): Service => {
-    const service = createService(ports, config, { kept, isWhole, onReport: news.notify });
+    const create = config.run === 'proxy' ? createProxyService : createService;
+    const service = create(ports, config, { kept, isWhole, onReport: news.notify });
     service.hold(assignments);
     return service;
   };

@@ -59,6 +59,8 @@ export interface TokenFileState
   readonly storeVersion?: string;
   /** The agent cannot read the store back. */
   readonly isWriteOnly?: true;
+  /** `rollcall run` starts its programs. */
+  readonly isRun?: true;
   readonly gaps?: TokenFileGap[];
   readonly problem?: ErrorCode;
   /** The underlying error, such as a system error code. */

@@ -118,12 +118,16 @@ function report(
     alsoAccepts: { version: other.version, digest: digestOf(other.value) },
   };
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
-  const program = { checksTokens, restartsAtSwitch: tokenFile.restartsAtSwitch === true };
+  const cause = tokenFile.isRun && tokenFile.cause && { cause: shorten(tokenFile.cause) };
+  const program = { checksTokens, ...cause, restartsAtSwitch: tokenFile.restartsAtSwitch === true };
   return { name, secret, version, revision, digest, ...also, state, ...program, ...findings, ...store };
 }
 
 /** The hub refuses a whole heartbeat with a text that is too long. */
+function shorten(text: string): string {
+  return text.slice(0, limits.placeCharacters).replaceAll(/[^\x20-\x7e]/g, '?');
+}
+
 function reportStore({ path: uri, storeVersion, cause }: TokenFileState): StoreReport {
-  const shorten = (text: string) => text.slice(0, limits.placeCharacters).replaceAll(/[^\x20-\x7e]/g, '?');
   return { uri, ...(storeVersion && { storeVersion: shorten(storeVersion) }), ...(cause && { cause: shorten(cause) }) };
 }

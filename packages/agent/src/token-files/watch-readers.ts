@@ -16,6 +16,7 @@ export const gapErrors = {
   path_mounted: 'token_file_mounted',
   mounts_hidden: 'token_file_mounts_hidden',
   path_shared: 'token_file_shared',
+  backend_exposed: 'run_backend_exposed',
   token_too_long: 'token_file_token_too_long',
 } as const satisfies Record<string, ErrorCode>;
 

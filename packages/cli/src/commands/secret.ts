@@ -182,7 +182,9 @@ async function readImport(context: Context, name: string, options: ImportOptions
   if (name !== 'master') {
     if (scheme !== undefined) throw usageError('--scheme applies only to the master key', 'Remove --scheme.');
     const value = encodeBase64url(await readImportedValue(context, name, options));
-    return { name, value, ...readParticipants(name, usedBy), ...(weak === true ? { weak } : {}) };
+    const { variable = '' } = options;
+    const named = /^[A-Za-z_]\w{0,63}$/.test(variable) && { variable };
+    return { name, value, ...readParticipants(name, usedBy), ...named, ...(weak === true ? { weak } : {}) };
   }
   if (weak === true)
     throw usageError('--weak applies only to shared tokens', 'A master key must be at least 32 bytes long.');

@@ -1,0 +1,22 @@
+/** Keeps the scan from listing what `rollcall run` gave to a process, as long as an agent tracks that process. */
+import { readFileSync } from 'node:fs';
+import { marksIn, verifyMark } from '../../run/marks.ts';
+import type { SearchedToken } from '../../scan/search.ts';
+import { readClaims } from './claim-locks.ts';
+import { attempt } from './usable-files.ts';
+
+/** Any other version in the process is still a stray copy. */
+export function findUntracked(pid: number, search: () => ReadonlySet<SearchedToken>): ReadonlySet<SearchedToken> {
+  const readMarks = (): readonly string[] =>
+    marksIn(attempt(() => readFileSync(`/proc/${pid}/environ`, 'latin1')) ?? '');
+  // Before and after, because the process may start its program or end meanwhile.
+  const before = readMarks();
+  const found = search();
+  if (found.size === 0) return found;
+  const marks = [...before, ...readMarks()];
+  return new Set([...found].filter(({ text }) => !marks.some((mark) => isTracked(verifyMark(mark, text)))));
+}
+
+function isTracked(path: string | undefined): boolean {
+  return path !== undefined && attempt(() => readClaims(path).some(({ kind }) => kind === 'tracks')) === true;
+}

@@ -1,0 +1,195 @@
+/**
+ * Sends one request to the program, and its response back. undici carries ordinary requests, because it is much faster.
+ * Node's client carries what undici would change: upgrades, `Expect`, trailers, and targets such as `*`.
+ */
+import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
+import type { Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
+import type { Client, Dispatcher } from 'undici';
+import type { ProxyPlan } from '../../run/plan.ts';
+import { isForged, type ReadRequest } from '../../run/request-token.ts';
+
+export const HEADER_BYTES = 131_072;
+
+export interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly read: ReadRequest;
+  /** For an upgrade: what the caller has sent after its headers. */
+  readonly head: Buffer | undefined;
+  isStream: boolean;
+  /** Ends the request to the program. */
+  abort: (() => void) | undefined;
+  onStatus(status: number): void;
+}
+
+export class PlainForward implements Dispatcher.DispatchHandler {
+  readonly #exchange: Exchange;
+  readonly #client: Client;
+  #mayRepeat: boolean;
+  #hasTrailers = false;
+  #hasWritten = false;
+
+  constructor(exchange: Exchange, client: Client) {
+    const { request, read } = exchange;
+    this.#exchange = exchange;
+    this.#client = client;
+    this.#mayRepeat = !read.hasBody && (request.method === 'GET' || request.method === 'HEAD');
+  }
+
+  start(): void {
+    const { request, read } = this.#exchange;
+    // undici destroys the body after an early response, which must not close the caller's connection.
+    const body = read.hasBody ? request.pipe(new PassThrough()).once('close', () => request.resume()) : null;
+    this.#client.dispatch({ method: request.method as string, path: read.url, headers: read.headers, body }, this);
+  }
+
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    this.#exchange.abort = () => controller.abort(new Error('the caller has gone'));
+    if (this.#exchange.request.socket.destroyed) this.#exchange.abort();
+  }
+
+  onResponseStart(
+    controller: Dispatcher.DispatchController,
+    status: number,
+    headers: IncomingMessage['headers'],
+    message?: string,
+  ): void {
+    if (status < 200) return;
+    const raw = (controller.rawHeaders as Buffer[]).map((part) => part.toString('latin1'));
+    // undici decodes the reason as UTF-8.
+    writeHead(this.#exchange, status, message && /^[ -~]*$/.test(message) ? message : undefined, raw);
+    this.#hasTrailers = headers['content-length'] === undefined;
+    // A stream may send nothing for a long time.
+    if (this.#hasTrailers) queueMicrotask(() => this.#hasWritten || this.#exchange.response.flushHeaders());
+  }
+
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+    const { response } = this.#exchange;
+    this.#hasWritten = true;
+    if (response.write(chunk)) return;
+    controller.pause();
+    response.once('drain', () => controller.resume());
+  }
+
+  onResponseEnd(_controller: Dispatcher.DispatchController, trailers: IncomingMessage['headers']): void {
+    const { response } = this.#exchange;
+    this.#hasWritten = true;
+    this.#exchange.abort = undefined;
+    if (this.#hasTrailers) response.addTrailers(trailers);
+    response.end();
+  }
+
+  onResponseError(_controller: Dispatcher.DispatchController, { code }: NodeJS.ErrnoException): void {
+    const { response } = this.#exchange;
+    // The program may have closed an idle connection just as the request left.
+    if (this.#mayRepeat && !response.headersSent && ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'].includes(code ?? '')) {
+      this.#mayRepeat = false;
+      setImmediate(() => this.start());
+    } else fail(response, code === 'UND_ERR_INVALID_ARG' ? 400 : 502);
+  }
+}
+
+export function forwardExactly(exchange: Exchange, { to: { host, port }, header }: ProxyPlan): void {
+  const { request, response, read, head } = exchange;
+  const sent = send({
+    host,
+    port,
+    method: request.method,
+    path: read.url,
+    headers: read.headers,
+    agent: false,
+    maxHeaderSize: HEADER_BYTES,
+  });
+  exchange.abort = () => sent.destroy();
+  sent.on('error', () => response.headersSent || fail(response, 502));
+  sent.on('continue', () => response.writeContinue());
+  sent.on('response', (answer) => {
+    answer.on('error', () => response.destroy());
+    try {
+      writeHead(exchange, answer.statusCode ?? 502, answer.statusMessage, answer.rawHeaders);
+    } catch {
+      response.destroy();
+      return;
+    }
+    response.flushHeaders();
+    answer.once('end', () => response.addTrailers(pairsOf(answer.rawTrailers))).pipe(response);
+  });
+  sent.on('upgrade', (answer, backend, early) => {
+    if (head !== undefined) return tunnel(exchange, answer, backend, early);
+    backend.destroy();
+    fail(response, 502);
+  });
+  sent.once('close', () => request.resume());
+  if (read.hasBody) sent.flushHeaders();
+  request
+    .once('end', () =>
+      sent.addTrailers(pairsOf(request.rawTrailers).filter(([name]) => !isForged(name.toLowerCase(), header))),
+    )
+    .pipe(sent);
+}
+
+function tunnel(
+  exchange: Exchange,
+  { statusMessage, rawHeaders }: IncomingMessage,
+  backend: Socket,
+  early: Buffer,
+): void {
+  const { socket } = exchange.request;
+  exchange.isStream = true;
+  exchange.abort = () => backend.destroySoon();
+  exchange.onStatus(101);
+  const lines = pairsOf(rawHeaders).map(([name, value]) => `${name}: ${value}\r\n`);
+  socket.write(`HTTP/1.1 101 ${statusMessage}\r\n${lines.join('')}\r\n`, 'latin1');
+  socket.write(early);
+  backend.write(exchange.head ?? '');
+  backend
+    .setNoDelay()
+    .on('error', () => socket.destroy())
+    .on('close', () => socket.destroySoon());
+  socket.pipe(backend).pipe(socket);
+}
+
+function writeHead(exchange: Exchange, status: number, message: string | undefined, raw: readonly string[]): void {
+  const { request, response } = exchange;
+  const headers: string[] = [];
+  for (let at = 0; at < raw.length; at += 2) {
+    const name = (raw[at] as string).toLowerCase();
+    const value = raw[at + 1] as string;
+    if (name === 'connection' || name === 'keep-alive') continue;
+    if (request.httpVersionMinor === 0 && (name === 'transfer-encoding' || name === 'trailer')) continue;
+    if (name === 'content-type') exchange.isStream = value.startsWith('text/event-stream');
+    headers.push(raw[at] as string, value);
+  }
+  exchange.onStatus(status);
+  response.sendDate = false;
+  response.writeHead(status, message, headers);
+}
+
+const failures = {
+  400: '{"error":"the request is invalid"}',
+  401: '{"error":"node token invalid"}',
+  502: '{"error":"the program did not answer"}',
+  503: '{"error":"the program is restarting"}',
+} as const;
+
+/** Breaks off a response that has begun, so that the caller cannot take it for complete. */
+export function fail(
+  response: ServerResponse,
+  status: keyof typeof failures,
+  headers: Record<string, string> = {},
+): void {
+  if (response.headersSent) {
+    response.destroy();
+    return;
+  }
+  const body = failures[status];
+  response.statusMessage = '';
+  response
+    .writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': body.length, ...headers })
+    .end(body);
+}
+
+function pairsOf(raw: readonly string[]): [string, string][] {
+  return raw.flatMap((name, at): [string, string][] => (at % 2 === 0 ? [[name, raw[at + 1] as string]] : []));
+}

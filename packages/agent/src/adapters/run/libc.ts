@@ -1,0 +1,56 @@
+/** The system calls that Node lacks. Numbers and layouts are those of Linux on x64 and arm64. */
+import { RollcallError } from '@rollcall/core/errors';
+
+interface Libc {
+  fcntl(fd: number, command: number, argument: bigint | Buffer): number;
+  prctl(option: number, argument: bigint): number;
+  signal(signal: number, handler: bigint): bigint;
+  waitid(type: number, id: number, info: Buffer, options: number): number;
+  sigprocmask(how: number, set: Buffer, before: bigint): number;
+  execvp(program: string, argv: Buffer): number;
+  addressOf(bytes: Buffer): bigint;
+}
+
+let loaded: Libc | undefined;
+
+/** Throws `run_unsupported`. */
+export function libc(): Libc {
+  if (loaded !== undefined) return loaded;
+  const ffi = process.platform === 'linux' ? loadQuietly() : undefined;
+  if (ffi === undefined) throw new RollcallError('run_unsupported');
+  const { functions } = ffi.dlopen(null, {
+    fcntl: { arguments: ['int32', 'int32', 'pointer'], return: 'int32' },
+    prctl: { arguments: ['int32', 'uint64'], return: 'int32' },
+    signal: { arguments: ['int32', 'pointer'], return: 'pointer' },
+    waitid: { arguments: ['int32', 'int32', 'pointer', 'int32'], return: 'int32' },
+    sigprocmask: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
+    execvp: { arguments: ['string', 'pointer'], return: 'int32' },
+  });
+  loaded = { ...functions, addressOf: ffi.getRawPointer };
+  return loaded;
+}
+
+/** With `--disable-sigusr1`, Node blocks that signal, also for a program that takes its place. */
+export function unblockSignals(): void {
+  libc().sigprocmask(SIG_SETMASK, Buffer.alloc(128), 0n);
+}
+
+/** Node warns that the module is experimental, and cron would mail that warning after each run. */
+function loadQuietly(): typeof import('node:ffi') | undefined {
+  const emitWarning = process.emitWarning.bind(process);
+  process.emitWarning = () => undefined;
+  try {
+    return process.getBuiltinModule('node:ffi') as typeof import('node:ffi') | undefined;
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
+const SIG_SETMASK = 2;
+export const F_DUPFD = 0;
+export const F_SETFD = 2;
+export const F_GETFL = 3;
+export const F_SETFL = 4;
+export const F_OFD_GETLK = 36;
+export const F_OFD_SETLK = 37;
+export const SIG_DFL = 0n;

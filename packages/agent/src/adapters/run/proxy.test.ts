@@ -1,0 +1,179 @@
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { expect, it, onTestFinished } from 'vitest';
+import type { ProxyPlan } from '../../run/plan.ts';
+import { TokenProxy } from './proxy.ts';
+
+const both = {
+  accept: [
+    { version: 2, token: 'new' },
+    { version: 1, token: 'old' },
+  ],
+  disabled: [],
+};
+const WAIT = { timeout: 20_000 };
+const head = (line: string, ...headers: string[]): string =>
+  [`${line} HTTP/1.1`, 'Host: api.example', ...headers, '', ''].join('\r\n');
+const valid = (line: string, ...headers: string[]): string => head(line, 'X-Node-Token: new', ...headers);
+
+/** A proxy in front of a program that has the token `old`. Responses below /wait stay open. */
+async function start(settings: Partial<ProxyPlan> = {}) {
+  const seen: { url: unknown; headers: string[]; body: string; trailers: string[] }[] = [];
+  const waiting: ServerResponse[] = [];
+  const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const { url, rawHeaders } = request;
+    if (url === '/early') return void response.writeHead(413).end('done');
+    if (url === '/crash') return void response.destroy();
+    const headers = rawHeaders.flatMap((name, at) =>
+      at % 2 === 1 || /^connection$/i.test(name) ? [] : `${name.toLowerCase()}: ${rawHeaders[at + 1]}`,
+    );
+    seen.push({ url, headers, body: await text(request), trailers: request.rawTrailers });
+    if (url?.startsWith('/wait')) return void waiting.push(response);
+    response.writeHead(200, 'Fine', ['Set-Cookie', 'a', 'Set-Cookie', 'b', 'Trailer', 'sum']).addTrailers({ sum: '7' });
+    response.end('done');
+  };
+  const program = createServer((request, response) => void answer(request, response).catch(() => undefined));
+  program.on('upgrade', (request, socket) => {
+    if (request.url === '/no') return void socket.end('HTTP/1.1 404 No\r\nContent-Length: 0\r\n\r\n');
+    socket.write(
+      `HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n${String(request.headers['x-node-token'])}`,
+    );
+    socket.on('error', () => undefined).pipe(socket);
+  });
+  // Both use the number of a port that stays reserved, each at its own address.
+  const reserved = createServer().listen(0, '127.0.0.1');
+  await once(reserved, 'listening');
+  const { port } = reserved.address() as AddressInfo;
+  const [listen, to] = [
+    { host: '127.0.9.1', port },
+    { host: '127.0.9.2', port, text: `127.0.9.2:${port}` },
+  ];
+  const proxy = new TokenProxy({
+    listen,
+    to,
+    header: 'X-Node-Token',
+    exemptPaths: ['/healthz'],
+    readyPath: '/',
+    trustedProxies: [],
+    holdLimit: 9,
+    holdTimeoutMs: 60_000,
+    ...settings,
+  });
+  await proxy.listen();
+  await once(program.listen(to), 'listening');
+  proxy.update(both);
+  proxy.connect('old', 200);
+  proxy.open();
+  onTestFinished(async () => {
+    program.close().closeAllConnections();
+    reserved.close();
+    await proxy.close(true);
+  });
+  const send = (bytes: string, address = listen) => {
+    let received = '';
+    const socket = connect(address)
+      .on('error', () => undefined)
+      .on('data', (part) => {
+        received += part.toString();
+      });
+    socket.write(bytes);
+    onTestFinished(() => void socket.destroy());
+    return { socket, gets: (expected: string | RegExp) => expect.poll(() => received, WAIT).toMatch(expected) };
+  };
+  return { proxy, seen, waiting, send, to };
+}
+
+it.each([
+  valid('GET //a/../%2e%2f?x=%zz&y=+', 'Accept: a', 'Accept: b', 'X-Forwarded-For: 192.0.2.1', 'X-Name: é'),
+  valid('OPTIONS *'),
+  valid('DELETE /', 'Content-Length: 0'),
+  `${valid('GET /', 'Content-Length: 2')}ab`,
+  `${valid('PUT /', 'Content-Length: 2')}ab`,
+  `${valid('POST /', 'Transfer-Encoding: chunked')}2\r\nab\r\n0\r\nSum: 1\r\n\r\n`,
+])('changes only the token of %j', async (request) => {
+  const { send, seen, to } = await start();
+  const response = /200 Fine\r\nSet-Cookie: a\r\nSet-Cookie: b.*done.*sum: 7/s;
+  await send(request.replace('new', 'old'), to).gets(response);
+  await send(request).gets(response);
+  expect(seen[1]).toEqual(seen[0]);
+});
+
+it.each<[Partial<ProxyPlan>, (token: string) => string]>([
+  [{ header: 'Authorization' }, (token) => head('GET /', `Authorization: bearer ${token}`)],
+  [
+    { header: 'Authorization', basicUser: 'ops' },
+    (token) => head('GET /', `Authorization: Basic ${btoa(`ops:${token}`)}`),
+  ],
+  [{ queryParameter: 'key' }, (token) => head(`GET /?a=%20+&key=${token}&monkey=new`)],
+])('replaces a token placed as %j', async (placement, request) => {
+  const { send, seen, to } = await start(placement);
+  await send(request('old'), to).gets('done');
+  await send(request('new')).gets('done');
+  await send(request('bad')).gets(' 401 ');
+  expect(seen).toEqual([seen[0], seen[0]]);
+});
+
+it('exempts only the exact path, and passes on no forged header', async () => {
+  const { send, seen } = await start();
+  for (const path of ['/healthz/', '/healthz/../a', '/Healthz', '/a?/healthz'])
+    await send(head(`GET ${path}`)).gets(' 401 ');
+  await send(valid('GET /', 'X-Node-Token: old')).gets(' 401 ');
+  await send(head('GET /healthz?a', 'X-Rollcall-Host: a', 'X_Rollcall_Host: a', 'X_Node_Token: a')).gets('done');
+  expect(seen).toMatchObject([{ headers: ['host: api.example'] }]);
+});
+
+it('lets the program answer Expect, answer early, and fail, all on one connection', async () => {
+  const { send } = await start();
+  const { socket, gets } = send(valid('POST /', 'Expect: 100-continue', 'Content-Length: 2'));
+  await gets('100 Continue');
+  socket.write('ab');
+  await gets('done');
+  socket.write(`${valid('POST /early', 'Content-Length: 500001')}a`);
+  await gets(' 413 ');
+  socket.write('a'.repeat(500_000) + valid('GET /crash'));
+  await gets(' 502 ');
+  await send('GET / HTTP/1.0\r\nX-Node-Token: new\r\n\r\n').gets(/\r\n\r\ndone$/);
+});
+
+it('carries a WebSocket until its version ends, and no refused upgrade', async () => {
+  const { send, proxy } = await start();
+  const upgrade = ['Connection: Upgrade', 'Upgrade: websocket'];
+  await send(head('GET /', ...upgrade)).gets(' 401 ');
+  await send(valid('GET /no', ...upgrade)).gets(/ 404 .*Connection: close/s);
+  await send(valid('GET /', 'Connection: Upgrade', 'Upgrade: h2c')).gets('done');
+  const { socket, gets } = send(valid('GET /', ...upgrade));
+  await gets(/ 101 .*old$/s);
+  socket.write('ping');
+  await gets('oldping');
+  await expect
+    .poll(() => {
+      proxy.update({ ...both, accept: both.accept.slice(1) });
+      return socket.destroyed;
+    }, WAIT)
+    .toBe(true);
+});
+
+it('sends the headers of a stream at once, and ends it when the caller leaves', async () => {
+  const { send, waiting } = await start();
+  const { socket, gets } = send(valid('GET /wait'));
+  await expect.poll(() => waiting.length, WAIT).toBe(1);
+  waiting[0]?.flushHeaders();
+  await gets(' 200 ');
+  socket.destroy();
+  await expect.poll(() => waiting[0]?.destroyed, WAIT).toBe(true);
+});
+
+it('gives a held request the token of the restarted program, and answers 503 beyond the limit', async () => {
+  const { send, proxy, seen } = await start({ holdLimit: 1 });
+  await proxy.drain(() => 1_000);
+  proxy.disconnect();
+  const calls = [1, 2].map(() => send(head('GET /', 'X-Node-Token: old')));
+  const first = await Promise.race(calls.map(({ socket }, at) => once(socket, 'data').then(() => at)));
+  await calls[first]?.gets(' 503 ');
+  proxy.connect('new', 200);
+  proxy.open();
+  await calls[1 - first]?.gets('done');
+  expect(seen).toMatchObject([{ headers: ['host: api.example', 'x-node-token: new'] }]);
+});

@@ -1,0 +1,228 @@
+/** Stands in front of the program: accepts every current version, and passes on the one that the program has. */
+import { hash, randomInt } from 'node:crypto';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { RollcallError } from '@rollcall/core/errors';
+import { CLAIM_IDS, noteAnswer, type ProgramAnswers, routeOf } from '@rollcall/core/internal/run';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import { Client } from 'undici';
+import { Gate, type Passage } from '../../run/gate.ts';
+import type { ProxyPlan, Tokens } from '../../run/plan.ts';
+import { readRequest, replaceToken } from '../../run/request-token.ts';
+import { type CallerAddress, createCallerAddress, plainAddress } from '../../services/caller-address.ts';
+import { isListening } from './backend.ts';
+import { type Exchange, fail, forwardExactly, HEADER_BYTES, PlainForward } from './forward.ts';
+import { serveProxy } from './proxy-server.ts';
+import { UseReports } from './report-uses.ts';
+
+interface Call extends Exchange, Passage {
+  isStream: boolean;
+  /** `undefined` at an exempt path without an accepted token. */
+  readonly version: number | undefined;
+  readonly source: string;
+  /** Whether it was running at the previous report. */
+  isLasting: boolean;
+}
+
+/** Each caller has its own connection to the program, as without a proxy. A pool would starve a program with one thread. */
+interface Connection {
+  readonly address: string;
+  readonly calls: Set<Call>;
+  client?: Client | undefined;
+}
+
+const REPORT_MS = 1_000;
+const LAST_RESPONSES_MS = 5_000;
+
+const clientOptions: Client.Options = {
+  headersTimeout: 0,
+  bodyTimeout: 0,
+  // A program with a short backlog accepts the held requests slowly.
+  connectTimeout: 0,
+  maxHeaderSize: HEADER_BYTES,
+  // Shorter than the idle time of common servers, so that no request meets a connection that is closing.
+  keepAliveTimeout: 900,
+  keepAliveMaxTimeout: 900,
+};
+
+export class TokenProxy {
+  readonly id: number = randomInt(CLAIM_IDS);
+  /** Of the current run of the program, once it has answered. */
+  answers: ProgramAnswers | undefined;
+  readonly #plan: ProxyPlan;
+  readonly #clock = createSystemClock();
+  readonly #gate: Gate<Call>;
+  readonly #uses = new UseReports();
+  readonly #connections = new Map<Socket, Connection>();
+  readonly #callerAddress: CallerAddress;
+  #server: Server | undefined;
+  #socketPath: string | undefined;
+  /** By digest, so that the time of a lookup reveals nothing about a token. Includes disabled versions. */
+  #versions: ReadonlyMap<string, number> = new Map();
+  #accepts: readonly number[] = [];
+  #programToken: string | undefined;
+  #hasStarted = false;
+  #reportAtMs = 0;
+  #reporting: Promise<void> | undefined;
+
+  constructor(plan: ProxyPlan) {
+    this.#plan = { ...plan, header: plan.header.toLowerCase() };
+    this.#gate = new Gate(this.#clock, plan);
+    this.#callerAddress = createCallerAddress(plan.trustedProxies);
+  }
+
+  /** Requests are held until `open`. */
+  async listen(): Promise<void> {
+    if (await isListening(this.#plan.to)) throw new RollcallError('run_backend_taken');
+    this.#server = await serveProxy(this.#plan, (request, response, head) => this.#handle(request, response, head));
+  }
+
+  /** Call this several times a second. It also keeps the time limits, and reports to the agent. */
+  update({ accept, disabled, socket }: Tokens): void {
+    const nowMs = this.#clock.monotonic();
+    const accepts = accept.map(({ version }) => version);
+    const isDue = accepts.join() !== this.#accepts.join() || nowMs >= this.#reportAtMs;
+    this.#accepts = accepts;
+    this.#versions = new Map([
+      ...disabled.map(({ sha256, version }) => [sha256, version] as const),
+      ...accept.map(({ token, version }) => [hash('sha256', token), version] as const),
+    ]);
+    this.#socketPath = socket ?? this.#socketPath;
+    this.#gate.expire(nowMs);
+    if (!isDue) return;
+    this.#reportAtMs = nowMs + REPORT_MS;
+    for (const call of this.#gate.running) {
+      if (call.version === undefined) continue;
+      if (call.isLasting) this.#uses.count(call.version, call.source, call.userAgent);
+      if (call.isLasting && !accepts.includes(call.version)) call.request.socket.destroy();
+      call.isLasting = true;
+    }
+    // A program that has never answered must not look like a working service.
+    if (!this.#hasStarted) return;
+    this.#reporting ??= this.#report(false).finally(() => {
+      this.#reporting = undefined;
+    });
+  }
+
+  connect(programToken: string, readyStatus: number): void {
+    this.#programToken = programToken;
+    this.#hasStarted = true;
+    this.#reportAtMs = 0;
+    this.answers = { readyStatus, routes: new Map(), hasPassed: false };
+  }
+
+  open(): void {
+    if (this.#programToken !== undefined) this.#gate.open();
+  }
+
+  async drain(timeoutMs: () => number): Promise<void> {
+    if (this.#programToken !== undefined) await this.#gate.drain(timeoutMs);
+  }
+
+  /** Ends the streams and idle connections, which would keep the program from stopping. */
+  disconnect(): void {
+    this.answers = undefined;
+    this.#programToken = undefined;
+    for (const call of this.#gate.running) if (call.isStream) call.request.socket.destroy();
+    for (const connection of this.#connections.values()) {
+      connection.client?.close(() => undefined);
+      connection.client = undefined;
+    }
+  }
+
+  async close(isOrderly: boolean): Promise<void> {
+    this.#server?.close();
+    this.#gate.expire(Number.POSITIVE_INFINITY);
+    const untilMs = this.#clock.monotonic() + LAST_RESPONSES_MS;
+    do await this.#clock.sleep(10);
+    while (this.#gate.running.size > 0 && this.#clock.monotonic() < untilMs);
+    for (const socket of this.#connections.keys()) socket.destroy();
+    await this.#reporting;
+    await this.#report(isOrderly);
+  }
+
+  async #report(isStopped: boolean): Promise<void> {
+    if (this.#socketPath !== undefined)
+      await this.#uses.send(this.#socketPath, { id: this.id, accepts: this.#accepts, isStopped });
+  }
+
+  #handle(request: IncomingMessage, response: ServerResponse, head: Buffer | undefined): void {
+    const { method = '', url = '', socket } = request;
+    const read = readRequest(this.#plan, url, request.rawHeaders, head !== undefined);
+    const { userAgent, forwardedFor, presented } = read;
+    const connection = this.#connections.get(socket) ?? this.#admit(socket);
+    const source = forwardedFor === '' ? connection.address : this.#callerAddress.of(connection.address, forwardedFor);
+    const known = presented === undefined ? undefined : this.#versions.get(hash('sha256', presented));
+    if (known !== undefined) this.#uses.count(known, source, userAgent);
+    const version = known !== undefined && this.#accepts.includes(known) ? known : undefined;
+    const isExempt = this.#plan.exemptPaths.some((path) => url === path || url.startsWith(`${path}?`));
+    if (version === undefined && !isExempt) {
+      this.#refuse(response, read.hasBody);
+      return;
+    }
+    const call: Call = {
+      request,
+      response,
+      read,
+      head,
+      method,
+      url,
+      userAgent,
+      version,
+      source,
+      isStream: false,
+      isLasting: false,
+      abort: undefined,
+      pass: () => this.#pass(call, connection),
+      turnAway: () => fail(response, 503, { 'Retry-After': '1' }),
+      onStatus: (status) => {
+        if (!isExempt && this.answers !== undefined) noteAnswer(this.answers, routeOf(method, url), status);
+      },
+    };
+    connection.calls.add(call);
+    response.on('close', () => this.#end(call, connection));
+    this.#gate.enter(call);
+  }
+
+  #pass(call: Call, connection: Connection): void {
+    const { version, read, response } = call;
+    // The version may have ended while the request was held.
+    if (version !== undefined && !this.#accepts.includes(version)) {
+      this.#refuse(response, read.hasBody);
+      return;
+    }
+    if (version !== undefined) replaceToken(this.#plan, read, this.#programToken ?? '');
+    try {
+      if (read.isPlain) {
+        connection.client ??= new Client(`http://${this.#plan.to.text}`, clientOptions);
+        new PlainForward(call, connection.client).start();
+      } else forwardExactly(call, this.#plan);
+    } catch {
+      fail(response, 400);
+    }
+  }
+
+  #refuse(response: ServerResponse, hasBody: boolean): void {
+    // Otherwise anyone could keep the proxy reading an endless body.
+    if (hasBody) response.shouldKeepAlive = false;
+    fail(response, 401, this.#plan.basicUser === undefined ? {} : { 'WWW-Authenticate': 'Basic realm="service"' });
+  }
+
+  #end(call: Call, { calls }: Connection): void {
+    if (!calls.delete(call)) return;
+    this.#gate.leave(call);
+    call.abort?.();
+  }
+
+  #admit(socket: Socket): Connection {
+    const connection: Connection = { address: plainAddress(socket.remoteAddress ?? 'unknown'), calls: new Set() };
+    this.#connections.set(socket, connection);
+    socket.once('close', () => {
+      this.#connections.delete(socket);
+      // A response that waits behind another one gets no event of its own.
+      for (const call of connection.calls) this.#end(call, connection);
+      connection.client?.destroy(() => undefined);
+    });
+    return connection;
+  }
+}

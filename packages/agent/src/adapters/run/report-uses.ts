@@ -1,0 +1,63 @@
+/** Counts the proxy's callers, and reports them on the service's socket. They wait in memory while the agent is down. */
+import { request } from 'node:http';
+import { limits } from '@rollcall/core/limits';
+
+interface Use {
+  readonly version: number;
+  readonly source: string;
+  readonly userAgent: string;
+  count: number;
+}
+
+export interface WrapperState {
+  readonly id: number;
+  readonly accepts: readonly number[];
+  readonly isStopped: boolean;
+}
+
+/** Further callers are counted without a name. */
+const MAX_WAITING = 10_000;
+const USES_PER_REPORT = 200;
+const TIMEOUT_MS = 3_000;
+
+export class UseReports {
+  readonly #uses = new Map<string, Use>();
+
+  count(version: number, source: string, agent: string): void {
+    const userAgent = agent.slice(0, limits.userAgentCharacters);
+    const key = `${version} ${source} ${userAgent}`;
+    const known = this.#uses.get(key);
+    if (known !== undefined) known.count += 1;
+    else if (this.#uses.size >= MAX_WAITING && key !== `${version} unknown `) this.count(version, 'unknown', '');
+    else this.#uses.set(key, { version, source, userAgent, count: 1 });
+  }
+
+  /** Calls must not overlap. Only the last report has the state, because the agent then takes the counts as complete. */
+  async send(socketPath: string, wrapper: WrapperState): Promise<void> {
+    const waiting = [...this.#uses];
+    do {
+      const batch = waiting.splice(0, USES_PER_REPORT).map(([key, use]) => ({ key, use, sent: { ...use } }));
+      if (!(await post(socketPath, { uses: batch.map(({ sent }) => sent), ...(waiting.length === 0 && { wrapper }) })))
+        return;
+      for (const { key, use, sent } of batch) {
+        use.count -= sent.count;
+        if (use.count === 0) this.#uses.delete(key);
+      }
+    } while (waiting.length > 0);
+  }
+}
+
+/** A refused report counts as done: the agent tells the hub of the loss, and would refuse it again. */
+function post(socketPath: string, body: object): Promise<boolean> {
+  return new Promise((resolve) => {
+    const sent = request(
+      { socketPath, method: 'POST', path: '/v1/usage', agent: false, timeout: TIMEOUT_MS },
+      (answer) => {
+        resolve([204, 400, 413].includes(answer.statusCode ?? 0));
+        answer.on('error', () => undefined).resume();
+      },
+    );
+    sent.on('timeout', () => sent.destroy()).on('error', () => resolve(false));
+    sent.end(JSON.stringify(body));
+  });
+}

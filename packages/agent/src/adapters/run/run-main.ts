@@ -1,0 +1,44 @@
+/** The entry point of the wrapper, which `launch.ts` starts for a daemon. */
+import { setFlagsFromString } from 'node:v8';
+import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import type { RunPlan } from '../../run/plan.ts';
+import { PLAN_VARIABLE, passOnFiles } from './launch.ts';
+import { unblockSignals } from './libc.ts';
+import { adoptOrphans, exitAs } from './process-tree.ts';
+import { Supervisor, warn } from './supervisor.ts';
+
+const FORWARDED = [
+  'SIGHUP',
+  'SIGINT',
+  'SIGQUIT',
+  'SIGTERM',
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGALRM',
+  'SIGWINCH',
+  'SIGPWR',
+] as const;
+
+async function main(): Promise<void> {
+  const plan = JSON.parse(process.env[PLAN_VARIABLE] ?? '') as RunPlan;
+  delete process.env[PLAN_VARIABLE];
+  // Optimizing undici's parser would cost about 30 MB.
+  setFlagsFromString('--liftoff-only');
+  adoptOrphans();
+  passOnFiles();
+  const proxy = plan.proxy && new (await import('./proxy.ts')).TokenProxy(plan.proxy);
+  const supervisor = new Supervisor(plan, proxy);
+  for (const signal of FORWARDED) process.on(signal, () => supervisor.forward(signal));
+  unblockSignals();
+  exitAs(await supervisor.run());
+}
+
+// No top-level await, because the single executable is bundled as CommonJS.
+main().catch((thrown: unknown) => {
+  // The message of another error could contain a token.
+  const { code, details } = isRollcallError(thrown)
+    ? thrown
+    : new RollcallError('internal', { cause: (thrown as NodeJS.ErrnoException).code ?? (thrown as Error).name });
+  warn(code, Object.values(details).join(', '));
+  process.exit(errorTable[code].exit);
+});

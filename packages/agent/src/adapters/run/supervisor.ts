@@ -1,0 +1,286 @@
+/** Keeps a program on the current versions: restarts it at a switch, and goes back if it does not start. */
+import { writeSync } from 'node:fs';
+import { constants } from 'node:os';
+import { type ErrorCode, errorTable, RollcallError } from '@rollcall/core/errors';
+import {
+  type Claim,
+  describeStartFailure,
+  judgeAnswers,
+  NO_ANSWER,
+  type ProgramAnswers,
+} from '@rollcall/core/internal/run';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import { createWakeup } from '../../loop/reports.ts';
+import type { Credential } from '../../run/environment.ts';
+import type { RunPlan, Tokens } from '../../run/plan.ts';
+import { askBackend, inspectBackend } from './backend.ts';
+import { Claims } from './claim-locks.ts';
+import { type Ending, isInForeground, reapOrphans } from './process-tree.ts';
+import { Program } from './program.ts';
+import type { TokenProxy } from './proxy.ts';
+import { takeCredential } from './take-credential.ts';
+import { attempt, readTokens } from './usable-files.ts';
+
+type Failure = Pick<Claim, 'kind' | 'detail'>;
+
+const LOOK_MS = 200;
+const ASK_MS = 25;
+/** Without a proxy, a program has started once it has lived this long. */
+const SETTLE_MS = 3_000;
+/** For each wait, while the program has a version that is no longer accepted. */
+const URGENT_MS = 2_000;
+const RETRY_MS = 60_000;
+const MAX_RETRY_MS = 3_600_000;
+
+export class Supervisor {
+  readonly #plan: RunPlan;
+  readonly #proxy: TokenProxy | undefined;
+  readonly #clock = createSystemClock();
+  readonly #wakeup = createWakeup();
+  /** For each secret. The program does not inherit these. */
+  readonly #claims: readonly Claims[];
+  #tokens: readonly (Tokens | undefined)[] = [];
+  #program: Program | undefined;
+  /** The run before the last switch. */
+  #previous: { readonly credentials: readonly Credential[]; readonly answers: ProgramAnswers | undefined } | undefined;
+  #failed:
+    | (Failure & { readonly versions: readonly number[]; readonly count: number; readonly retryAtMs: number })
+    | undefined;
+  #isExposed = false;
+  #hasWarned = false;
+  /** The program has not answered in time, and there is no other version to try. */
+  #isSilent = false;
+  #isRestarting = false;
+  #stopSignal: NodeJS.Signals | undefined;
+  #stopSignalAtMs = 0;
+
+  constructor(plan: RunPlan, proxy: TokenProxy | undefined) {
+    this.#plan = plan;
+    this.#proxy = proxy;
+    this.#claims = plan.secrets.map(({ path }) => new Claims(path));
+  }
+
+  /** Resolves when the program has ended for good. */
+  async run(): Promise<Ending> {
+    await this.#proxy?.listen();
+    this.#claim();
+    this.#look();
+    const looking = setInterval(() => this.#look(), LOOK_MS);
+    let isOrderly = false;
+    try {
+      const ending = await this.#supervise();
+      isOrderly = ending.status === 0 || this.#stopSignal !== undefined || ending.signal === 'SIGTERM';
+      return ending;
+    } finally {
+      if (this.#plan.restarts) await this.#program?.stop(this.#timeoutMs);
+      clearInterval(looking);
+      await this.#proxy?.close(isOrderly);
+    }
+  }
+
+  forward(signal: NodeJS.Signals): void {
+    const pid = this.#program?.pid;
+    if (signal === 'SIGTERM' || signal === 'SIGINT' || signal === 'SIGQUIT')
+      [this.#stopSignal, this.#stopSignalAtMs] = [signal, this.#clock.monotonic()];
+    const isFromTerminal =
+      ['SIGINT', 'SIGQUIT', 'SIGWINCH'].includes(signal) && pid !== undefined && isInForeground(pid);
+    if (!isFromTerminal) this.#program?.signal(signal);
+  }
+
+  async #supervise(): Promise<Ending> {
+    await this.#start([], Number.POSITIVE_INFINITY);
+    for (;;) {
+      const program = this.#program as Program;
+      if (program.ending !== undefined) return program.ending;
+      if (this.#plan.restarts) await this.#step(program);
+      await this.#pause(LOOK_MS);
+    }
+  }
+
+  async #step({ credentials }: Program): Promise<void> {
+    const withdrawn = credentials.find((_, at) => this.#tokens[at]?.accept.length === 0);
+    if (withdrawn !== undefined) throw new RollcallError('run_secret_withdrawn', { secret: withdrawn.secret });
+    // Some programs survive the other signals: Java prints its threads on SIGQUIT.
+    if (this.#stopSignal !== 'SIGTERM' && this.#clock.monotonic() - this.#stopSignalAtMs > this.#plan.drainTimeoutMs)
+      this.#stopSignal = undefined;
+    // A program that is shutting down must not be started again.
+    if (this.#stopSignal !== undefined) return;
+    if (this.#failed?.versions.some((version, at) => version !== this.#tokens[at]?.send)) this.#failed = undefined;
+    const isDue = this.#isBehind() && this.#clock.monotonic() >= (this.#failed?.retryAtMs ?? 0);
+    const isWorse = this.#judge() === 'worse' && this.#canGoBack();
+    if (!isDue && !isWorse && this.#isAccepted(credentials)) return;
+    // Without its files, the program could be stopped but not started.
+    if (this.#plan.secrets.some((secret) => readTokens(secret) === undefined)) return;
+    this.#isRestarting = true;
+    await this.#proxy?.drain(isWorse ? () => URGENT_MS : this.#timeoutMs);
+    if (this.#program?.ending === undefined && this.#stopSignal === undefined) {
+      if (isWorse) await this.#goBack({ kind: 'refused' });
+      else await this.#switch(credentials);
+    }
+    this.#isRestarting = false;
+    if (this.#program?.ending === undefined) this.#proxy?.open();
+  }
+
+  async #switch(credentials: readonly Credential[]): Promise<void> {
+    // The old versions stay claimed until the new run answers, so that the rotation cannot end them before a way back.
+    this.#previous = { credentials, answers: this.#proxy?.answers };
+    this.#claim();
+    const failure = await this.#start([], this.#plan.startTimeoutMs);
+    if (this.#stopSignal !== undefined) return;
+    if (failure === undefined) {
+      this.#failed = undefined;
+      const versions = this.#program?.credentials.map(({ secret, version }) => `version ${version} of ${secret}`);
+      if (!this.#plan.isQuiet) say(`restarted the program with ${versions?.join(' and ')}`);
+    } else if (this.#canGoBack()) await this.#goBack(failure);
+    else if (failure.detail === NO_ANSWER) await this.#awaitAnswer(Number.POSITIVE_INFINITY);
+  }
+
+  async #goBack(failure: Failure): Promise<void> {
+    const versions = this.#program?.credentials.map(({ version }) => version) ?? [];
+    const count = (this.#failed?.count ?? 0) + 1;
+    // A refusal may show only in real requests, so another attempt would lose some again.
+    const waitMs =
+      failure.kind === 'refused' ? Number.POSITIVE_INFINITY : Math.min(MAX_RETRY_MS, RETRY_MS * 4 ** (count - 1));
+    this.#failed = { ...failure, versions, count, retryAtMs: this.#clock.monotonic() + waitMs };
+    const previous = this.#previous?.credentials.map(({ version }) => version) ?? [];
+    const version = versions.find((one, at) => one !== previous[at]) ?? 0;
+    warn(
+      failure.kind === 'refused' ? 'run_token_refused' : 'run_restart_failed',
+      describeStartFailure({ ...failure, version }),
+    );
+    await this.#start(previous, Number.POSITIVE_INFINITY);
+    this.#previous = undefined;
+  }
+
+  /** Replaces the running program, if any. */
+  async #start(preferred: readonly number[], timeoutMs: number): Promise<Failure | undefined> {
+    const before = this.#program;
+    this.#proxy?.disconnect();
+    await before?.stop(this.#timeoutMs);
+    if (this.#stopSignal !== undefined) {
+      if (before === undefined) process.exit(128 + constants.signals[this.#stopSignal]);
+      return undefined;
+    }
+    const credentials = this.#plan.secrets.map((secret, at) => takeCredential(secret, preferred[at]));
+    this.#program = new Program(this.#plan.command, credentials, this.#wakeup.notify);
+    this.#look();
+    for (const { claims } of before?.credentials ?? []) claims.close();
+    const failure = await this.#awaitAnswer(timeoutMs);
+    if (before === undefined && failure === undefined) this.#proxy?.open();
+    return failure;
+  }
+
+  async #awaitAnswer(timeoutMs: number): Promise<Failure | undefined> {
+    const program = this.#program as Program;
+    const startMs = this.#clock.monotonic();
+    for (;;) {
+      const elapsedMs = this.#clock.monotonic() - startMs;
+      if (program.ending !== undefined) return { kind: 'failed', detail: program.ending.status };
+      if (this.#proxy === undefined && (elapsedMs >= SETTLE_MS || !Number.isFinite(timeoutMs))) return undefined;
+      if (this.#proxy !== undefined && elapsedMs >= timeoutMs) return { kind: 'failed', detail: NO_ANSWER };
+      if (await this.#connect(program, elapsedMs)) return this.#judge() === 'worse' ? { kind: 'refused' } : undefined;
+      if (elapsedMs >= this.#plan.startTimeoutMs && this.#proxy !== undefined) {
+        if (!this.#isSilent)
+          say(`the program does not answer at ${this.#plan.proxy?.to.text}; check --to and --ready-path`);
+        this.#isSilent = true;
+        if (!this.#isAccepted(program.credentials)) return { kind: 'failed', detail: NO_ANSWER };
+      }
+      await this.#pause(Math.min(1_000, ASK_MS + elapsedMs / 20));
+    }
+  }
+
+  /** Resolves to whether the program answers. */
+  async #connect({ credentials: [checked] }: Program, elapsedMs: number): Promise<boolean> {
+    const { proxy: plan, startTimeoutMs } = this.#plan;
+    if (plan === undefined || checked === undefined) return false;
+    const listener = await inspectBackend(plan.to);
+    if (listener === 'foreign') throw new RollcallError('run_backend_taken');
+    if (listener === 'none') return false;
+    const status = await askBackend(plan, checked.token, startTimeoutMs);
+    // 503 usually means that the program is still loading. Some always answer so at this path.
+    const isLoading = status === 503 && this.#previous?.answers?.readyStatus !== 503 && elapsedMs < startTimeoutMs;
+    if (status === undefined || isLoading) return false;
+    if (listener === 'exposed' && !this.#isExposed) warn('run_backend_exposed');
+    this.#isExposed = listener === 'exposed';
+    this.#isSilent = false;
+    this.#proxy?.connect(checked.token, status);
+    return true;
+  }
+
+  #look(): void {
+    // An unreadable file leaves the last tokens valid.
+    this.#tokens = this.#plan.secrets.map((secret, at) => readTokens(secret) ?? this.#tokens[at]);
+    if (this.#tokens[0] !== undefined) this.#proxy?.update(this.#tokens[0]);
+    reapOrphans(this.#program?.pid);
+    if (this.#judge() === 'doubtful' && !this.#hasWarned) {
+      this.#hasWarned = true;
+      warn('run_token_refused');
+    }
+    this.#claim();
+  }
+
+  #claim(): void {
+    const id = process.pid;
+    for (const [at, claims] of this.#claims.entries()) {
+      const version = this.#program?.credentials[at]?.version ?? 0;
+      const previous = this.#isRestarting ? this.#previous?.credentials[at]?.version : undefined;
+      const failed = this.#failed && { ...this.#failed, version: this.#failed.versions[at] ?? 0, id };
+      const all: Claim[] = at === 0 ? this.#proxyClaims(version) : [];
+      if (this.#plan.restarts && this.#stopSignal === undefined) all.push({ kind: 'restarts', version, id });
+      if (previous !== undefined)
+        all.push({ kind: 'holds', version: previous, id }, { kind: 'restarts', version: previous, id });
+      if (failed !== undefined && failed.version !== (previous ?? version)) all.push(failed);
+      claims.set(all);
+    }
+  }
+
+  #proxyClaims(version: number): Claim[] {
+    if (this.#proxy === undefined) return [];
+    const all: Claim[] = [{ kind: 'proxies', version: 0, id: this.#proxy.id }];
+    if (this.#isExposed) all.push({ kind: 'exposed', version: 0, id: this.#plan.proxy?.to.port ?? 0 });
+    if (this.#judge() !== 'fine') all.push({ kind: 'refused', version, id: process.pid });
+    if (this.#isSilent)
+      all.push({ kind: 'failed', version: this.#tokens[0]?.send ?? version, id: process.pid, detail: NO_ANSWER });
+    return all;
+  }
+
+  #judge(): ReturnType<typeof judgeAnswers> {
+    const answers = this.#proxy?.answers;
+    // Once there is no way back, a route that begins to refuse says nothing about the switch.
+    return answers === undefined
+      ? 'fine'
+      : judgeAnswers(answers, this.#canGoBack() ? this.#previous?.answers : undefined);
+  }
+
+  #canGoBack(): boolean {
+    return this.#previous !== undefined && this.#isAccepted(this.#previous.credentials);
+  }
+
+  #isBehind(): boolean {
+    return this.#program?.credentials.some(({ version }, at) => version !== this.#tokens[at]?.send) === true;
+  }
+
+  #isAccepted(credentials: readonly Credential[]): boolean {
+    return credentials.every(({ token }, at) => this.#tokens[at]?.accept.some((one) => one.token === token));
+  }
+
+  readonly #timeoutMs = (): number => {
+    const { drainTimeoutMs } = this.#plan;
+    return this.#isAccepted(this.#program?.credentials ?? []) ? drainTimeoutMs : Math.min(drainTimeoutMs, URGENT_MS);
+  };
+
+  async #pause(ms: number): Promise<void> {
+    await this.#clock.sleep(ms, this.#wakeup.wait());
+    this.#wakeup.wake();
+  }
+}
+
+export function warn(code: ErrorCode, cause?: string): void {
+  const { text, hint } = errorTable[code];
+  say(`${code}: ${text}${cause ? ` (${cause})` : ''}\n  hint  ${hint}`);
+}
+
+/** `process.stderr` would make a pipe non-blocking, also for the program. */
+function say(text: string): void {
+  attempt(() => writeSync(2, `rollcall: ${text}\n`));
+}

@@ -1,0 +1,70 @@
+/** The agent's side of run files, and its search for marked processes. */
+import { constants } from 'node:fs';
+import { chmod, open, readFile } from 'node:fs/promises';
+import type { Claim } from '@rollcall/core/internal/run';
+import type { TokenFileConfig } from '@rollcall/protocol';
+import { marksIn } from '../../run/marks.ts';
+import { RUN_FILE_SUFFIX, type RunFile } from '../../run/plan.ts';
+import type { RunPorts } from '../../run/watch-runs.ts';
+import { idOf } from '../../token-files/desired-token-file.ts';
+import { listProcesses } from '../read-proc.ts';
+import { systemAccounts } from '../system-accounts.ts';
+import { Claims, readClaims } from './claim-locks.ts';
+
+const RUN_FILE_BYTES = 4_096;
+
+/** By token file. The scan of any agent on this machine reads these claims. */
+const tracking = new Map<string, Claims>();
+
+export const systemRuns: Omit<RunPorts, 'clock'> = {
+  prepare,
+  // The file stays, so that its claims count again if the token file returns.
+  async revoke(path) {
+    tracking.get(path)?.close();
+    tracking.delete(path);
+    await chmod(path + RUN_FILE_SUFFIX, 0o200).catch(() => undefined);
+  },
+  readClaims,
+  findMarked,
+};
+
+/** Writes in place, because the locks belong to the file. The token file's write has shown that the directory is safe. */
+async function prepare(
+  { path, secret, run, mode, owner, group }: TokenFileConfig,
+  variable: RunFile['variable'],
+): Promise<void> {
+  const uid = owner === undefined ? (process.geteuid?.() ?? 0) : await idOf(owner, systemAccounts.userId);
+  const gid = group === undefined ? (process.getegid?.() ?? 0) : await idOf(group, systemAccounts.groupId);
+  const flags = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const file = await open(path + RUN_FILE_SUFFIX, flags | constants.O_WRONLY | constants.O_CREAT, 0o600);
+  try {
+    await file.chown(uid, gid);
+    await file.chmod(mode | 0o200);
+    const claims = new Claims(path);
+    claims.set([{ kind: 'tracks', version: 0, id: 0 }]);
+    tracking.get(path)?.close();
+    tracking.set(path, claims);
+    const reader = await open(path + RUN_FILE_SUFFIX, flags);
+    const { buffer } = await reader.read(Buffer.alloc(RUN_FILE_BYTES)).finally(() => reader.close());
+    const content: RunFile = { secret, agentPath: path, hasProxy: run === 'proxy', variable };
+    const [text, before] = [JSON.stringify(content), buffer.toString()];
+    // Without its closing brace, a text with no variable also matches a file that has one.
+    if (before.startsWith(text.slice(0, -1))) return;
+    await file.write(`${text.padEnd(RUN_FILE_BYTES - 1)}\n`, 0);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+async function findMarked(marks: ReadonlyMap<string, number>): Promise<readonly Claim[]> {
+  const found: Claim[] = [];
+  for (const id of listProcesses()) {
+    // The scan reports the processes that the agent cannot read.
+    for (const mark of marksIn(await readFile(`/proc/${id}/environ`, 'latin1').catch(() => ''))) {
+      const version = marks.get(mark);
+      if (version !== undefined) found.push({ kind: 'holds', version, id });
+    }
+  }
+  return found;
+}

@@ -1,0 +1,181 @@
+/** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
+import { type Claim, judgeProcesses } from '@rollcall/core/internal/run';
+import { secretOf } from '@rollcall/core/issuers';
+import type { Clock } from '@rollcall/core/ports';
+import type { TokenFileConfig } from '@rollcall/protocol';
+import { readTokens } from '../listener/acceptance.ts';
+import { createWakeup, joinReports, plainReport, wakingReport } from '../loop/reports.ts';
+import { causeOf } from '../state/files-on-disk.ts';
+import type { TokenFileState } from '../token-files/destination.ts';
+import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
+import { markOf } from './marks.ts';
+
+export interface RunPorts {
+  readonly clock: Clock;
+  /** Creates or updates the run file. `undefined` keeps the variable that it has. */
+  readonly prepare: (config: TokenFileConfig, variable: string | null | undefined) => Promise<void>;
+  /** Keeps further programs from starting with a token file that is no longer updated. */
+  readonly revoke: (path: string) => Promise<void>;
+  readonly readClaims: (path: string) => readonly Claim[];
+  /** The processes with one of these marks in their environment. The map gives the version of each mark. */
+  readonly findMarked: (marks: ReadonlyMap<string, number>) => Promise<readonly Claim[]>;
+}
+
+export interface TokenFilesWithRuns extends TokenFiles {
+  readonly holdVariables: (variables: ReadonlyMap<string, string | null> | undefined) => void;
+}
+
+interface Watched {
+  readonly config: TokenFileConfig;
+  prepared?: string | undefined;
+  /** The revision for which no process was behind, according to both claims and marks. */
+  clearAt?: number | null | undefined;
+  marked?: { readonly found: readonly Claim[]; readonly revision: number | null; readonly untilMs: number };
+  seen?: Pick<TokenFileState, 'revision'> & Partial<TokenFileState>;
+}
+
+const LOOK_MS = 250;
+const MARKS_MAX_AGE_MS = 2_000;
+const IDLE_MS = 3_600_000;
+
+export function withRuns(
+  ports: RunPorts,
+  files: TokenFiles,
+  configured: readonly TokenFileConfig[],
+  initial: HeldAssignments,
+): TokenFilesWithRuns {
+  const { clock } = ports;
+  const [changed, reconfigured] = [createWakeup(), createWakeup()];
+  const variables = new Map<string, string | null>();
+  const removed = new Set<string>();
+  let held = initial;
+  let watched: readonly Watched[] = [];
+
+  function configure(configs: readonly TokenFileConfig[]): void {
+    for (const { config } of watched) removed.add(config.path);
+    watched = configs
+      .filter(({ run }) => run !== undefined)
+      .map((config) => watched.find((one) => JSON.stringify(one.config) === JSON.stringify(config)) ?? { config });
+    for (const { config } of watched) removed.delete(config.path);
+    reconfigured.notify();
+  }
+
+  /** Finds programs that have closed their inherited files, and names the children that a job has left behind. */
+  async function findMarked(
+    one: Watched,
+    { secret, path, version, revision }: TokenFileState,
+    mayBeOld: boolean,
+  ): Promise<readonly Claim[]> {
+    const { marked } = one;
+    if (marked?.revision === revision && clock.monotonic() < marked.untilMs && (mayBeOld || marked.found.length > 0))
+      return marked.found;
+    const assignment = held.get(secret);
+    const known =
+      assignment === undefined ? [] : readTokens(assignment, [...assignment.accept, ...(assignment.refuse ?? [])]);
+    const marks = known
+      .filter(([, token]) => token.version !== version)
+      .map(([text, token]) => [markOf(path, secretOf(text)), token.version] as const);
+    const found = marks.length === 0 ? [] : await ports.findMarked(new Map(marks));
+    one.marked = { found, revision, untilMs: clock.monotonic() + MARKS_MAX_AGE_MS };
+    return found;
+  }
+
+  /** `file` is already on disk. A process claims a version before it reads the file again, so none can slip through. */
+  async function look(one: Watched, file: TokenFileState): Promise<Partial<TokenFileState>> {
+    const variable = variables.get(file.secret);
+    if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
+    one.prepared = JSON.stringify({ variable });
+    const claims = ports.readClaims(file.path);
+    const accept = held.get(file.secret)?.accept.map(({ version }) => version) ?? [];
+    let verdict = judgeProcesses(claims, file.version, accept);
+    if (verdict.isBehind ? verdict.problem !== undefined : one.clearAt !== file.revision) {
+      const marked = await findMarked(one, file, verdict.isBehind);
+      const others = claims.filter(
+        ({ kind, version }) => kind !== 'holds' || !marked.some((found) => found.version === version),
+      );
+      verdict = judgeProcesses([...others, ...marked], file.version, accept);
+    }
+    const { isBehind, ...problem } = verdict;
+    one.clearAt = isBehind ? undefined : file.revision;
+    const exposed = claims.find(({ kind }) => kind === 'exposed');
+    return {
+      state: isBehind ? 'unreloaded' : 'reloaded',
+      restartsAtSwitch: claims.some(({ kind }) => kind === 'restarts'),
+      ...problem,
+      ...(exposed && {
+        gaps: [{ code: 'backend_exposed', place: `port ${exposed.id}` }, ...(file.gaps?.slice(0, 1) ?? [])],
+      }),
+    };
+  }
+
+  async function pass(): Promise<void> {
+    for (const path of removed) {
+      removed.delete(path);
+      await ports.revoke(path);
+    }
+    for (const one of watched) {
+      const file = files.states().find(({ name }) => name === one.config.name);
+      if (file === undefined || !isWritten(file)) continue;
+      const found = await look(one, file).catch((error: unknown): Partial<TokenFileState> => {
+        one.prepared = undefined;
+        return { state: 'unreloaded', problem: 'run_processes_unknown', cause: causeOf(error) };
+      });
+      const before = one.seen;
+      const seen = { ...found, revision: file.revision };
+      one.seen = seen;
+      if ((['state', 'revision', 'problem', 'restartsAtSwitch'] as const).some((key) => before?.[key] !== seen[key]))
+        changed.notify();
+    }
+  }
+
+  async function watch(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', reconfigured.notify, { once: true });
+    while (!signal.aborted) {
+      await pass();
+      await clock.sleep(watched.length === 0 ? IDLE_MS : LOOK_MS, reconfigured.wait());
+      reconfigured.wake();
+    }
+  }
+
+  function withProcesses(file: TokenFileState): TokenFileState {
+    const one = watched.find(({ config }) => config.name === file.name);
+    if (one === undefined) return file;
+    const known = { ...file, isRun: true as const, restartsAtSwitch: one.seen?.restartsAtSwitch ?? true };
+    if (!isWritten(file)) return known;
+    return one.seen?.revision === file.revision
+      ? { ...known, ...one.seen, ...(file.problem && { problem: file.problem }) }
+      : { ...known, state: 'unreloaded' };
+  }
+
+  const askForVariables = (): { wantsVariables?: string[] } => {
+    const secrets = watched.map(({ config }) => config.secret).filter((secret) => !variables.has(secret));
+    return secrets.length === 0 ? {} : { wantsVariables: secrets };
+  };
+
+  configure(configured);
+  return {
+    ...files,
+    configure(next) {
+      files.configure(next);
+      configure(next);
+    },
+    hold(next) {
+      held = next;
+      // The secret may return from another import.
+      for (const secret of variables.keys()) if (!next.get(secret)?.accept.length) variables.delete(secret);
+      files.hold(next);
+    },
+    holdVariables(next) {
+      for (const [secret, variable] of next ?? []) variables.set(secret, variable);
+    },
+    states: () => files.states().map(withProcesses),
+    reports: joinReports(files.reports, wakingReport(changed), plainReport(askForVariables)),
+    async run(signal) {
+      await Promise.all([files.run(signal), watch(signal)]);
+    },
+  };
+}
+
+function isWritten({ state, version }: TokenFileState): boolean {
+  return state === 'reloaded' && version !== null;
+}

@@ -1,0 +1,87 @@
+/** Finds the token file for one secret of `rollcall run`. Only a first run needs the agent. */
+import { dirname } from 'node:path';
+import type { RunSecret, UsableRunFile } from '@rollcall/agent/internal/run';
+import { RollcallError } from '@rollcall/core/errors';
+import { shellWord } from '@rollcall/protocol';
+import { dropInDirectoryOf } from '../agent-config.ts';
+import { agentConfigFileOf, DEFAULT_AGENT_CONFIG, stateDirOf } from '../agent-state.ts';
+import { type AgentSetup, choiceFlags, findStateDir, readSetup } from '../services/local-agent.ts';
+import type { Context } from '../verb.ts';
+import type { RunOptions, WantedSecret } from './read-options.ts';
+import { isRegistered, register, tokenFileNameOf, tokenFilesOf } from './register.ts';
+
+type ListRunFiles = (directory: string) => readonly UsableRunFile[];
+
+/** For an agent that starts later. */
+const FILE_WAIT_MS = 30_000;
+const VARIABLE_WAIT_MS = 10_000;
+
+export async function findSecret(
+  context: Context,
+  options: RunOptions,
+  wanted: WantedSecret,
+  listRunFiles: ListRunFiles,
+): Promise<RunSecret> {
+  const { clock } = context.io;
+  const { secret, service } = wanted;
+  const name = tokenFileNameOf(wanted);
+  const setup = await readOwnSetup(context, options);
+  const homes = setup ? [setup.home] : homesOf(agentConfigFileOf(context.io, options));
+  const list = (): UsableRunFile[] =>
+    homes.flatMap((home) => listRunFiles(`${home}/tokens`)).filter((file) => file.secret === secret);
+  const isOwn = (file: UsableRunFile): boolean => file.name === name && file.hasProxy === (service !== undefined);
+  const isReady =
+    setup === undefined || (isRegistered(setup, wanted) && list().some((file) => isOwn(file) && !file.isWithdrawn));
+  const isComing = !isReady && (await register(context, setup, wanted));
+  const configured = setup && tokenFilesOf(setup).map((file) => file.name);
+  // Any token file of the secret serves a program that only sends it, also while the agent cannot write a new one.
+  const mayBorrow = (file: UsableRunFile): boolean =>
+    !service && !isComing && configured?.includes(file.name) !== false;
+
+  for (const startMs = clock.monotonic(); ; await clock.sleep(100)) {
+    const waitedMs = clock.monotonic() - startMs;
+    const all = list();
+    const files = all.filter((one) => !one.isWithdrawn).sort((a, b) => Number(a.hasProxy) - Number(b.hasProxy));
+    const file = files.find(isOwn) ?? files.find(mayBorrow);
+    if (file === undefined) {
+      if (!isComing && all.length > files.length) throw new RollcallError('run_secret_withdrawn', { secret });
+      if (setup === undefined) throw notGranted(context, options, wanted);
+      if (waitedMs >= FILE_WAIT_MS) throw new RollcallError('run_secret_missing', { secret });
+      continue;
+    }
+    const variable = [wanted, file, ...files].map((one) => one.variable).find((one) => one !== undefined);
+    if (variable === undefined && waitedMs < VARIABLE_WAIT_MS) continue;
+    if (variable === undefined)
+      context.progress(
+        `note: the hub has not named the variable of ${secret}, so the default applies; use --secret VARIABLE=${secret}`,
+      );
+    return { secret, path: file.path, agentPath: file.agentPath, variable: variable ?? undefined };
+  }
+}
+
+/** `undefined` for another user than the agent's, and in a container that has only the token files. */
+async function readOwnSetup(context: Context, options: RunOptions): Promise<AgentSetup | undefined> {
+  const { io } = context;
+  const stateDir = await findStateDir(context, options).catch(() => stateDirOf(io, options));
+  const state = await io.files.stat(stateDir).catch(() => undefined);
+  return state?.uid === io.configFiles.uid ? readSetup(context, options) : undefined;
+}
+
+function notGranted({ io }: Context, options: RunOptions, { secret, service }: WantedSecret): RollcallError {
+  const flags = Object.entries({
+    secret,
+    ...(service && { listen: options.listen, name: options.name, 'tls-identity': service.identity }),
+    grant: io.user,
+  }).flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${shellWord(value)}`));
+  const command = `\`rollcall run ${flags.join(' ')}${choiceFlags(options)}\``;
+  const hint =
+    io.configFiles.uid === 0
+      ? `Run \`rollcall agent join\` first, or name the agent with --state DIR. For a container, run ${command} on its host, and mount the token files.`
+      : `Run this once as root: ${command}.`;
+  return new RollcallError('run_not_granted', { secret, hint });
+}
+
+/** An agent with the default configuration file uses the first one if it runs as root. */
+function homesOf(config: string): string[] {
+  return [...(config === DEFAULT_AGENT_CONFIG ? [dirname(config)] : []), dropInDirectoryOf(config)];
+}
