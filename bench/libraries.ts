@@ -98,7 +98,7 @@ async function startServer([program = '', ...args]: readonly string[]): Promise<
 }
 
 /** All threads. `/proc/PID/stat` has this too, but only in steps of 10 ms. */
-function cpuSeconds(pid: number): number {
+export function cpuSeconds(pid: number): number {
   let nanoseconds = 0;
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     try {

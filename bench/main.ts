@@ -24,6 +24,7 @@ import { benchProxies } from './proxies.ts';
 import { benchReads } from './reads.ts';
 import { benchReconnect } from './reconnect.ts';
 import { benchReissue } from './reissue.ts';
+import { benchRun } from './run.ts';
 import { fromSource } from './sandbox-cloud.ts';
 import { benchReplicas } from './scale/replicas.ts';
 import { benchRotation } from './scale/rotation.ts';
@@ -68,6 +69,7 @@ const benches: Readonly<Record<string, () => Promise<BenchResult[]>>> = {
   dashboard: benchDashboard,
   'slow-senders': benchSlowSenders,
   proxies: benchProxies,
+  run: benchRun,
   'issuer-log': fromSource('log', 'issuers'),
   placement: fromSource('placement'),
   exec: fromSource('exec'),

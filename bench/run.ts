@@ -1,0 +1,161 @@
+/**
+ * `rollcall run --listen` against the plain proxies of Caddy and nginx, each on one core, in front of the same nginx. The
+ * backend and the load share another core, so rates are per second of the proxy's processor time.
+ */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { RotationStatus } from '@rollcall/protocol';
+import { type RealFleet, startFleet } from './fleet/real-fleet.ts';
+import { freePort } from './free-port.ts';
+import { startProcess, usableCores } from './heartbeat/process.ts';
+import type { HttpLoadAnswers } from './http-load.ts';
+import { cpuSeconds } from './libraries.ts';
+import { atLeast, atMost, type BenchResult, figure, median } from './measure.ts';
+import { command } from './scale/seed.ts';
+import { waitFor } from './wait-for.ts';
+import { inWorkspace, type Workspace } from './workspace.ts';
+
+const [WARM_UP_ROUNDS, ROUNDS, ROUND_MS] = [12, 20, 250];
+const ROTATIONS = 10;
+const CALLERS = 16;
+/** V8 returns the memory of a busy period only after a while. */
+const REST_MS = 60_000;
+const names = ['run', 'caddy', 'nginx'] as const;
+
+type Proxies = Readonly<Record<(typeof names)[number], { readonly port: number; readonly pid: number }>>;
+
+export function benchRun(): Promise<BenchResult[]> {
+  return inWorkspace(async (workspace) => {
+    const settings = { heartbeatMs: 200, quietWindowMs: 2_000 };
+    const fleet = await startFleet(workspace, settings);
+    workspace.write('searched/notes', 'none');
+    await fleet.startAgent('web');
+    const proxies = await startProxies(workspace);
+    const token = fleet.read('web', 'send');
+    for (const name of names) await waitFor(`${name} serves`, () => isServed(proxies[name].port, token), 100);
+    await sleep(5_000);
+    const idle = atMost('run.idle_private', privateMb(proxies.run.pid), 'MB', 60);
+    const results = [...(await compare(workspace, proxies, token)), ...(await rotate(fleet, proxies.run.port))];
+    await sleep(REST_MS);
+    return [...results, idle, atMost('run.idle_private_after_load', privateMb(proxies.run.pid), 'MB', 60)];
+  });
+}
+
+async function startProxies({ dir, write, start, atEnd }: Workspace): Promise<Proxies> {
+  const [backend, run, caddy, nginx] = [await freePort(), await freePort(), await freePort(), await freePort()];
+  const [own = [], other = []] = usableCores().map((core) => ['taskset', '-c', String(core)]);
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+    .map((kind) => `${kind}_temp_path temp;`)
+    .join(' ');
+  const configOf = (name: string, http: string): string =>
+    write(
+      `${name}.conf`,
+      `daemon off; master_process off; pid ${name}.pid; events {} http { access_log off; keepalive_requests 1000000000; ${temporary} ${http} }`,
+    );
+  // Like a daemon, the backend takes one token from its environment when it starts.
+  const template = configOf(
+    'backend',
+    `server { listen 127.0.0.1:${backend}; if ($http_x_node_token != "TOKEN") { return 401; } return 200 ok; }`,
+  );
+  const script = `sed "s/TOKEN/$NODE_TOKEN/" ${template} > ${dir}/live.conf; exec nginx -p ${dir} -e errors -c live.conf`;
+  const flags = [
+    '--config',
+    `${dir}/web.yaml`,
+    '--secret',
+    'api',
+    '--listen',
+    `127.0.0.1:${run}`,
+    '--to',
+    `:${backend}`,
+  ];
+  const wrapper = start([...own, process.execPath, command, 'run', ...flags, '--', ...other, 'sh', '-c', script]);
+  // SIGKILL would leave the backend running.
+  atEnd(() => wrapper.kill() && once(wrapper, 'exit'));
+  const caddyfile = write(
+    'Caddyfile',
+    `{\nadmin off\n}\nhttp://:${caddy} {\nbind 127.0.0.1\nreverse_proxy 127.0.0.1:${backend}\n}\n`,
+  );
+  const pass = 'proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection "";';
+  const site = `upstream backend { server 127.0.0.1:${backend}; keepalive 32; } server { listen 127.0.0.1:${nginx}; location / { ${pass} } }`;
+  return {
+    run: { port: run, pid: wrapper.pid ?? 0 },
+    caddy: {
+      port: caddy,
+      pid: start([...own, 'caddy', 'run', '--config', caddyfile, '--adapter', 'caddyfile']).pid ?? 0,
+    },
+    nginx: {
+      port: nginx,
+      pid: start([...own, 'nginx', '-p', dir, '-e', 'errors', '-c', configOf('proxy', site)]).pid ?? 0,
+    },
+  };
+}
+
+async function compare({ atEnd }: Workspace, proxies: Proxies, token: string): Promise<BenchResult[]> {
+  const load = startProcess<HttpLoadAnswers>('../http-load.js', [], usableCores()[1]);
+  atEnd(() => load.end());
+  const headers = [`X-Node-Token: ${token}`, 'User-Agent: bench/1'];
+  for (const name of names)
+    await load.ask('open', { name, port: proxies[name].port, path: '/', headers, end: '\r\n\r\nok' });
+  const rounds: Record<keyof Proxies, number>[] = [];
+  for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round += 1) {
+    const rates = { run: 0, caddy: 0, nginx: 0 };
+    for (const name of round % 2 === 0 ? names : names.toReversed()) {
+      const before = cpuSeconds(proxies[name].pid);
+      const { count } = await load.ask('run', { name, ms: ROUND_MS });
+      rates[name] = count / (cpuSeconds(proxies[name].pid) - before);
+    }
+    if (round >= 0) rounds.push(rates);
+  }
+  return [
+    ...names.map((name) =>
+      figure(`run.rate_of_${name}`, median(rounds.map((rates) => rates[name])), 'requests/s on one core'),
+    ),
+    atLeast('run.of_caddy', median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy', 1),
+  ];
+}
+
+async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
+  let [sent, failed, longestMs, isOver] = [0, 0, 0, false];
+  const callers = Array.from({ length: CALLERS }, async () => {
+    while (!isOver) {
+      const startMs = performance.now();
+      if (!(await isServed(port, fleet.read('web', 'send')).catch(() => false))) failed += 1;
+      longestMs = Math.max(longestMs, performance.now() - startMs);
+      sent += 1;
+    }
+  });
+  const advance = async (): Promise<boolean> =>
+    ((await fleet.ask('/v1/rotations/api/advance', { from: 'observe' })) as RotationStatus).rotation.phase ===
+    'disable';
+  try {
+    for (let count = 1; count <= ROTATIONS; count += 1) {
+      const old = fleet.read('web', 'send');
+      await waitFor(
+        `rotation ${count} starts`,
+        () => fleet.ask('/v1/rotations', { secret: 'api', auto: 'to_disable' }),
+        200,
+      );
+      await waitFor(`rotation ${count} disables the old token`, advance, 200);
+      await waitFor('the old token is refused', async () => !(await isServed(port, old)), 200);
+    }
+  } finally {
+    isOver = true;
+    await Promise.all(callers);
+  }
+  return [
+    atMost('run.failed_requests', failed, `of ${sent} in ${ROTATIONS} rotations`, 0),
+    figure('run.longest_request', longestMs, 'ms'),
+  ];
+}
+
+/** A POST, which neither `fetch` nor the proxy repeats. `fetch` keeps its connections alive. */
+async function isServed(port: number, token: string): Promise<boolean> {
+  const headers = { 'X-Node-Token': token, 'User-Agent': 'bench/1' };
+  return (await (await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: '{}', headers })).text()) === 'ok';
+}
+
+function privateMb(pid: number): number {
+  const lines = readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1').matchAll(/^Private_\w+:\s+(\d+)/gm);
+  return [...lines].reduce((sum, [, kibibytes]) => sum + (Number(kibibytes) * 1_024) / 1e6, 0);
+}
