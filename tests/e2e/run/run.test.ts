@@ -73,8 +73,8 @@ function startDaemon(host: Host, variable = 'FLEET_KEY'): Child {
   return daemons[host];
 }
 
-function get(port: number, token: string, path = '/nodes'): Promise<Response> {
-  return fetch(`http://127.0.0.1:${port}${path}`, { headers: { 'X-Node-Token': token, 'User-Agent': 'test/1' } });
+function get(port: number, token: string, path = '/nodes', userAgent = 'test/1'): Promise<Response> {
+  return fetch(`http://127.0.0.1:${port}${path}`, { headers: { 'X-Node-Token': token, 'User-Agent': userAgent } });
 }
 
 async function call(port: number, token: string, path?: string): Promise<number> {
@@ -242,8 +242,11 @@ describe('a rotation', { timeout: 240_000 }, () => {
     startAgent('b');
     await expect.poll(() => problemsOn('b'), WAIT).toContain('run_stopped');
     await rollcall('rotation start fleet --reason leak --deadline 10m --yes');
-    await prints(daemons.a, 'with version 4');
+    await expect.poll(() => call(ports.a.back, leaked), WAIT).toBe(401);
     await serves('a');
+    // The last requests of the previous test may have been reported during this rotation, so their callers must switch.
+    for (const caller of ['control/1', 'node-daemon/1'])
+      await (await get(ports.a.front, tokenOn('a'), '/nodes', caller)).text();
     await reaches('done');
     for (const port of Object.values(ports.a)) expect(await call(port, leaked)).toBe(401);
   });
