@@ -10,6 +10,7 @@ import { expectAccepted, rotateMaster, succeed } from './harness/operations.ts';
 import { buildRelease, hasCommit, releases } from './harness/previous-release.ts';
 import { addRelease, releaseKeyFlags, rollOut, waitForVersion } from './harness/releases.ts';
 import { openSession } from './harness/session.ts';
+import { whileAdvancing } from './release-data/archive.ts';
 import { sampleReleases } from './release-data/sample-releases.ts';
 
 /** The agents of the first release speak another protocol: see `release-data/first-release.test.ts`. */
@@ -156,6 +157,6 @@ async function rotateBoth(at: Fleet): Promise<void> {
     if (phase !== 'done') await at.ask('POST', '/v1/rotations/api/advance', { from: phase });
     return phase === 'done';
   };
-  await at.waitUntil('the token is rotated', isDone, { withinMs: 120_000, everyMs: 200 });
+  await at.waitUntil('the token is rotated', isDone, whileAdvancing);
   await expectAccepted(at, hosts);
 }

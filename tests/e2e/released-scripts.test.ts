@@ -10,6 +10,7 @@ import { mainFile } from './harness/child.ts';
 import { exchange } from './harness/exchange.ts';
 import { freePort } from './harness/fleet.ts';
 import { useFleet } from './harness/use-fleet.ts';
+import { whileAdvancing } from './release-data/archive.ts';
 
 for (const [script, names] of Map.groupBy(releaseNames, scriptOf)) {
   it(`runs the script of ${names.join(' and ')}`, { timeout: 900_000 }, async () => {
@@ -57,7 +58,11 @@ describe('the operator API of e74c039', () => {
       rotation: { left: ['late'] },
     });
     const next = await fleet().waitUntil('the next token is written', () => read('next'));
-    await fleet().waitUntil('the phase can end', () => post('rotations/fleet/advance', { from: 'widening' }));
+    await fleet().waitUntil(
+      'the phase can end',
+      () => post('rotations/fleet/advance', { from: 'widening' }),
+      whileAdvancing,
+    );
     expect(await fleet().waitUntil('the host has switched', () => read('retiring'))).toBe(old);
     expect([read('present'), read('current')]).toEqual([next, next]);
     expect(await post('rotations/fleet/leave', { leave: ['web'], reason: 'test' })).toMatchObject({

@@ -50,3 +50,10 @@ ${tokenFiles}:
     path: ${dir}/tokens/${host}
 `;
 }
+
+/** For a wait that tries to advance a rotation. The hub may also end a phase by itself. */
+export const whileAdvancing = {
+  withinMs: 120_000,
+  everyMs: 200,
+  refusals: ['phase_blocked', 'rotation_moved_on'],
+} as const;

@@ -22,6 +22,7 @@ import {
   placeholders,
   recordOf,
   shiftedClock,
+  whileAdvancing,
 } from './archive.ts';
 
 const commit = execFileSync('git', ['rev-parse', '--verify', process.argv[2] ?? ''], { encoding: 'utf8' }).trim();
@@ -77,7 +78,7 @@ async function advanceTo(secret: string, goal: string): Promise<void> {
     if (phase !== goal) await at.ask('POST', `/v1/rotations/${secret}/advance`, { from: phase });
     return phase === goal;
   };
-  await at.waitUntil(`${secret} is in the phase ${goal}`, advance, { withinMs: 60_000, everyMs: 200 });
+  await at.waitUntil(`${secret} is in the phase ${goal}`, advance, whileAdvancing);
 }
 
 async function switchMaster(hosts: readonly string[], version: number): Promise<void> {
@@ -89,11 +90,17 @@ async function switchMaster(hosts: readonly string[], version: number): Promise<
 async function rotateSecrets(): Promise<void> {
   await at.ask('POST', '/v1/rotations', { secret: 'master' });
   await switchMaster(agentHosts, 2);
-  await at.waitUntil('version 1 is retired', () => run('rotation', 'retire', 'master', '--now', '--yes'));
+  await at.waitUntil(
+    'version 1 is retired',
+    async () => (await at.rollcall('rotation', 'retire', 'master', '--now', '--yes')).code === 0,
+  );
   await advanceTo('master', 'done');
   for (const secret of ['api', 'closing', 'finished', 'paused', 'undone']) {
     await run('secret', 'create', secret, word('--holders', '--used-by'), ...agentHosts);
-    await at.waitUntil(`${secret} is rotating`, () => at.ask('POST', '/v1/rotations', { secret }));
+    await at.waitUntil(
+      `${secret} is rotating`,
+      async () => (await at.askRaw('POST', '/v1/rotations', { secret })).status === 200,
+    );
   }
   await at.ask('POST', '/v1/rotations/paused/pause', { reason: 'change freeze' });
   await at.ask('POST', '/v1/rotations/undone/rollback', { reason: 'wrong day' });

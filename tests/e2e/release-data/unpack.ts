@@ -10,7 +10,7 @@ import { type Child, type StartChild, startChild } from '../harness/child.ts';
 import { type Answered, exchange } from '../harness/exchange.ts';
 import { freePort } from '../harness/fleet.ts';
 import { createRecorder } from '../harness/recorder.ts';
-import { waitUntil } from '../harness/wait-until.ts';
+import { type WaitOptions, waitUntil } from '../harness/wait-until.ts';
 import {
   agentConfig,
   agentHosts,
@@ -21,6 +21,7 @@ import {
   placeholders,
   recordOf,
   shiftedClock,
+  whileAdvancing,
 } from './archive.ts';
 
 type Launch = Pick<StartChild, 'main' | 'under' | 'env'>;
@@ -28,18 +29,20 @@ type Launch = Pick<StartChild, 'main' | 'under' | 'env'>;
 export class Unpacked {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'rc-'));
   readonly facts: Facts;
+  /** For every process. */
+  readonly env: Record<string, string> = {};
   readonly #commit: string;
   readonly #recorder = createRecorder();
   readonly #children: Child[] = [];
   readonly #ports = { fleet: 0, operators: 0 };
 
-  constructor(commit: string) {
+  constructor(commit: string, archive: string = archiveOf(commit)) {
     this.#commit = commit;
     onTestFinished(async () => {
       await Promise.all(this.#children.map((child) => child.kill()));
       rmSync(this.dir, { recursive: true, force: true });
     });
-    execFileSync('tar', ['-xzmpf', archiveOf(commit), '--no-same-owner', '-C', this.dir]);
+    execFileSync('tar', ['-xzmpf', archive, '--no-same-owner', '-C', this.dir]);
     this.facts = JSON.parse(this.read('facts.json'));
     this.write('shift', String(this.facts.stoppedAtMs + 10_000 - Date.now()));
     mkdirSync(this.path('searched'));
@@ -47,6 +50,10 @@ export class Unpacked {
       const text = readFileSync(file, 'utf8');
       writeFileSync(file, text.replaceAll(placeholders.dir, this.dir).replaceAll(placeholders.owner, owner));
     }
+  }
+
+  get hubUrl(): string {
+    return `https://127.0.0.1:${this.#ports.fleet}`;
   }
 
   path(name: string): string {
@@ -63,7 +70,7 @@ export class Unpacked {
   }
 
   start(args: readonly string[], launch: Launch = {}): Child {
-    const env = { HOME: this.dir, ...shiftedClock(this.path('shift')), ...launch.env };
+    const env = { HOME: this.dir, ...shiftedClock(this.path('shift')), ...this.env, ...launch.env };
     const child = startChild({ ...launch, name: args.join(' '), args, env, recorder: this.#recorder });
     this.#children.push(child);
     return child;
@@ -106,8 +113,7 @@ export class Unpacked {
     const config = this.write(`${host}.yaml`, agentConfig(this.#commit, this.dir, host));
     const listen = host === 'a' || isFirstRelease(this.#commit) ? ['--listen', `127.0.0.1:${await freePort()}`] : [];
     const scan = launch.main === undefined ? ['--scan-paths', this.path('searched')] : [];
-    const hub = ['--hub', `https://127.0.0.1:${this.#ports.fleet}`];
-    return this.start(['agent', 'start', '--config', config, ...hub, ...listen, ...scan], launch);
+    return this.start(['agent', 'start', '--config', config, '--hub', this.hubUrl, ...listen, ...scan], launch);
   }
 
   /** Sends a GET, or a POST if there is a body. */
@@ -136,18 +142,27 @@ export class Unpacked {
   }
 
   async finishRotation(secret: string): Promise<void> {
-    await this.waitUntil(`${secret} is rotated`, async () => {
-      const { phase } = await this.rotation(secret);
-      if (phase !== 'done') await this.ask(`/v1/rotations/${secret}/advance`, { from: phase });
-      return phase === 'done';
-    });
+    await this.waitUntil(
+      `${secret} is rotated`,
+      async () => {
+        const { phase } = await this.rotation(secret);
+        if (phase !== 'done') await this.ask(`/v1/rotations/${secret}/advance`, { from: phase });
+        return phase === 'done';
+      },
+      whileAdvancing,
+    );
   }
 
-  waitUntil<T>(what: string, probe: () => T | undefined | false | Promise<T | undefined | false>): Promise<T> {
+  waitUntil<T>(
+    what: string,
+    probe: () => T | undefined | false | Promise<T | undefined | false>,
+    options: WaitOptions = {},
+  ): Promise<T> {
     return waitUntil(what, probe, {
       withinMs: 60_000,
       everyMs: 150,
       story: () => this.#children.map(logTail).join('\n'),
+      ...options,
     });
   }
 
