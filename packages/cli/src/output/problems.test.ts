@@ -39,7 +39,8 @@ describe('a problem', () => {
       '    The hub is waiting for a heartbeat from this host. Last seen: never.',
       '    Check `rollcall hub status` first: the hub needs its database to record',
       '    heartbeats. Then start the agent, or continue without the host:',
-      '    `rollcall rotation exclude master HOST --reason TEXT`.',
+      '    `rollcall rotation exclude master HOST --reason TEXT`. Requests to and from',
+      '    programs that still run there can then fail.',
     ]);
   });
 

@@ -31,7 +31,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   host_offline: [
     'The hub is waiting for a heartbeat from this host. Last seen: {at}.',
-    'Check `rollcall hub status` first: the hub needs its database to record heartbeats. Then start the agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
+    'Check `rollcall hub status` first: the hub needs its database to record heartbeats. Then start the agent, or continue without the host: `rollcall rotation exclude SECRET HOST --reason TEXT`. Requests to and from programs that still run there can then fail.',
   ],
   certificate_not_presented: [
     'The host has used mTLS, but its heartbeats now have no certificate. The hub ignores their reports.',
@@ -103,7 +103,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   scan_pending: ['The host is still scanning for copies of the old version.', wait],
   scan_timed_out: [
     'The search for copies of the old version timed out.',
-    'Narrow `scan_paths` in the agent configuration, then run `rollcall secret scan SECRET`.',
+    'Narrow `scan_paths` in the agent configuration, run `rollcall agent reload` on the host, then run `rollcall secret scan SECRET`.',
   ],
   path_unreadable: [
     'The agent could not search for copies of the old version in {place}{more}.',
@@ -111,15 +111,15 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   many_paths_unreadable: [
     'The agent could not read many of the paths that it searches for copies of the old version.',
-    'Run the agent as root or narrow its `scan_paths`, then run `rollcall secret scan SECRET`.',
+    'Run the agent as root or narrow its `scan_paths`, restart it, then run `rollcall secret scan SECRET`.',
   ],
   many_copies: [
     'The host has more copies of tokens than it can list, and some may be of {version}.',
-    'Make programs read token files or narrow `scan_paths`, then run `rollcall secret scan SECRET`. If the agent is older than the hub, upgrade it first.',
+    'Fix the listed copies, or narrow `scan_paths` and run `rollcall agent reload`. Then run `rollcall secret scan SECRET`. If the agent is older than the hub, upgrade it first.',
   ],
   copy_found: [
     'There is a copy of {version} in {place}{more}. Programs that use it will be rejected.',
-    'Make them read a token file, then run `rollcall secret scan SECRET`. If the copy is unused or only the inner token of a proxy, dismiss it: `rollcall secret dismiss SECRET HOST:PLACE --reason TEXT`.',
+    'See the fix for each copy, or how to dismiss an unused one: `rollcall secret scan SECRET`. Repeat that after each change.',
   ],
 
   issuer_silent: [

@@ -3,6 +3,7 @@
 const connect =
   'Run `rollcall service add NAME --secret SECRET --url URL` on its host: see docs/guides/connect-a-service.md.';
 const scanAgain = 'then run `rollcall secret scan SECRET`.';
+const reloadAndScan = `run \`rollcall agent reload\` on the host, ${scanAgain}`;
 
 /** In the form of `explanations`. */
 export const unverifiedExplanations: Readonly<Record<string, readonly [sentence: string, fix: string]>> = {
@@ -106,10 +107,10 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'Check that every instance reports every request, without sampling or long buffering.',
   ],
 
-  path_missing: ['{place} is in `scan_paths`, but does not exist.', `Correct \`scan_paths\`, ${scanAgain}`],
+  path_missing: ['{place} is in `scan_paths`, but does not exist.', `Correct \`scan_paths\`, ${reloadAndScan}`],
   nothing_searched: [
     'The agent searched no files{inPlace}.',
-    `Set \`scan_paths\` to the directories that configure programs and jobs, ${scanAgain}`,
+    `Set \`scan_paths\` to the directories that configure programs and jobs, ${reloadAndScan}`,
   ],
   processes_hidden: [
     'The agent cannot see the processes of other users.',
@@ -117,20 +118,23 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   process_missing: [
     'Process {place} is in `scan_processes`, but does not exist, or the kernel does not list its children.',
-    `Correct \`scan_processes\`, ${scanAgain}`,
+    `Correct \`scan_processes\`, ${reloadAndScan}`,
   ],
   mount_skipped: [
     'The agent did not search the network or FUSE mount {place}.',
-    `Add the mount to \`scan_paths\`, ${scanAgain}`,
+    `Add the mount to \`scan_paths\`, ${reloadAndScan}`,
   ],
   path_hidden: [
     'systemd hides {place} from the agent.',
     `Use \`ProtectHome=read-only\` and remove the path from \`InaccessiblePaths=\`, ${scanAgain}`,
   ],
-  namespace_empty: ['The namespace {place} is empty or does not exist.', `Correct \`scan_namespaces\`, ${scanAgain}`],
+  namespace_empty: [
+    'The namespace {place} is empty or does not exist.',
+    `Correct \`scan_namespaces\`, ${reloadAndScan}`,
+  ],
   link_unfinished: [
     'The search ran out of time in {place}, the target of a symbolic link.',
-    `Narrow \`scan_paths\`, ${scanAgain}`,
+    `Narrow \`scan_paths\`, ${reloadAndScan}`,
   ],
   token_not_held: [
     'The agent did not have the token when it searched.',
