@@ -34,10 +34,13 @@ it.skipIf(nginx === undefined)(
     ROLLCALL_SCAN_PATHS=$PWD/spare.yaml ROLLCALL_SCAN_PROCESSES=none rollcall agent join spare.token --state spare
     rollcall secret import fleet --env-file token.env --variable NODE_TOKEN --used-by web caller:ci`);
 
+    const port = await wrapPrograms();
     const proxy = await startProxiedDaemon();
-    const callers = [startCaller(proxy.port, 'app/1')];
+    const callers = [startCaller(proxy.port, 'app/1'), startCaller(port, 'app/1')];
     await followScan();
-    await followRotation(proxy.port);
+    await followRotation(port);
+    expect(read('worker-token')).toBe(currentToken());
+    await run('sh etc/cron');
 
     for (const report of [
       'secret scan fleet',
@@ -56,6 +59,43 @@ it.skipIf(nginx === undefined)(
     for (const stop of callers) expect(await stop()).toEqual([200]);
   },
 );
+
+/** Converts a cron line, a worker and a daemon. Resolves with the daemon's port. */
+async function wrapPrograms(): Promise<number> {
+  const { run } = shell;
+  const { port, child } = await startDaemon(OLD);
+  const stopCaller = startCaller(port, 'app/1', () => OLD);
+  write('job', `curl -fsS -A "\${1-job/1}" -H "X-Node-Token: $NODE_TOKEN" http://127.0.0.1:${port}/`);
+  write('etc/cron', `NODE_TOKEN=${OLD} sh job`);
+  write('worker', 'printf %s "$NODE_TOKEN" > worker-token; exec sleep 600');
+  const worker = start('sh worker', { NODE_TOKEN: OLD });
+  await until('web has the token', async () => (await run('rollcall agent status --json')).includes('"fleet"'));
+  const printed = await run('rollcall secret scan fleet', 3);
+
+  write('etc/cron', commandIn(printed, 'run --secret fleet -- ', { PROGRAM: 'sh job' }));
+  await run('sh etc/cron');
+  await stop(worker);
+  start(commandIn(printed, 'run .*--restart', { PROGRAM: 'sh worker' }));
+  await until('no service is known', async () =>
+    JSON.stringify(await ask('/v1/secrets/fleet/plan')).includes('no_service'),
+  );
+  expect(commandIn(await run('rollcall rotation plan fleet || test $? = 3'), 'run')).toBe(
+    commandIn(printed, 'run .*--listen'),
+  );
+  const moved = await freePort();
+  await stop(child);
+  start(
+    commandIn(printed, 'run .*--listen', {
+      ADDRESS: `127.0.0.1:${port}`,
+      NEW_PORT: moved,
+      PROGRAM: `${DAEMON} ${moved}`,
+    }),
+  );
+  await until('the daemon is back', async () => (await call(port, OLD, 'app/1')) === 200);
+  // As the advice says, the port is closed during this restart.
+  expect((await stopCaller()).filter((status) => status !== 0)).toEqual([200]);
+  return port;
+}
 
 async function followScan(): Promise<void> {
   const { run } = shell;
@@ -90,7 +130,7 @@ async function followRotation(port: number): Promise<void> {
   const observed = await blockedBy('old_version_used');
   expect(observed).toContain('forgotten/1');
   expect(await stopForgotten()).toEqual([200]);
-  expect(await call(port, currentToken(), 'forgotten/1')).toBe(200);
+  await run(commandIn(observed, 'run', { PROGRAM: 'sh job forgotten/1' }));
   const scanned = await run(commandIn(await blockedBy('copy_found'), 'secret scan'), 3);
   await run(commandIn(scanned, 'secret dismiss'));
   await run(commandIn(observed, 'rotation accept'));

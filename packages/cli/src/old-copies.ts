@@ -28,7 +28,7 @@ export function createCopyList({ hub, view }: Context): (status: RotationStatus)
       [...places].sort(([, a], [, b]) => a.length - b.length),
       ([place, same]) => indented(`${place} on ${formatNames([...new Set(same.map(({ host }) => host))])}`, view, 4),
     );
-    const fix = `Make these programs read a token file. To search again, or to see how to dismiss a copy, run \`rollcall secret scan ${secret}\`.`;
+    const fix = `Start these programs with \`rollcall run\`. To search again, and to see the fix for each copy, run \`rollcall secret scan ${secret}\`.`;
     const heading = view.style.bold(`  Copies of version ${found[0]?.version}`);
     last = { key, lines: places.size === 0 ? [] : [heading, ...listed, ...indented(fix, view, 4)] };
     return last.lines;

@@ -44,7 +44,7 @@ function formatSuggestions({ secret, listeningProcesses: found }: PlanAnswer, vi
   const groups = [...Map.groupBy(found, ({ name, ports }) => `${name} (port ${ports.join(', ')})`)];
   return [
     ...wrap(
-      'The last scan found the token in these listening processes. If one checks the token and is not connected yet, run this on its host:',
+      `The last scan found the token in these listening processes. If one checks the token and is not connected yet, start it with \`rollcall run --secret ${secret} --listen ADDRESS --to NEW_PORT -- PROGRAM\`. If it can read a token file, run this on its host instead:`,
       view.width,
     ),
     ...firstOf(groups, ([title, same]) => {

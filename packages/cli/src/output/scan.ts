@@ -33,7 +33,7 @@ function hasTimedOut({ isTimedOut, isComplete }: Host): boolean {
 }
 
 export function formatScan(answer: ScanAnswer, view: View): string[] {
-  const { secret, stayingVersion, hosts } = answer;
+  const { secret, hosts } = answer;
   const found = hosts.flatMap(({ host, copies }) =>
     copies.map((copy) => ({ host, copy, isOpen: isOpen(copy, answer) })),
   );
@@ -54,15 +54,6 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     { title: 'LOCATION' },
   ];
   const open = sorted.filter((one) => one.isOpen);
-  const target = stayingVersion === null ? '' : `, or change it to version ${stayingVersion}`;
-  const advice = [
-    ...(open.some(({ copy }) => copy.pid === undefined)
-      ? [`replace: make the program read the token from a token file${target}.`]
-      : []),
-    ...(open.some(({ copy }) => copy.pid !== undefined)
-      ? ['restart: the process got the token when it started. Change its configuration, then restart it.']
-      : []),
-  ];
   const [first] = open;
   return [
     ...(rows.length === 0 ? indented(verdict, view, 0) : formatTable(columns, rows, view.width)),
@@ -70,7 +61,11 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
       ? []
       : [
           '',
-          ...advice.flatMap((line) => indented(line, view, 0)),
+          ...formatFixes(
+            secret,
+            open.map(({ copy }) => copy),
+            view,
+          ),
           'If nothing uses a copy, dismiss it:',
           `  rollcall secret dismiss ${secret} ${quoted(`${first.host}:${first.copy.pid ?? first.copy.place}`)} --reason TEXT`,
         ]),
@@ -80,6 +75,27 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     ...notesOn(hosts).flatMap((note) => ['', ...indented(note, view, 0)]),
     ...formatUnassigned(secret, answer.unassignedHosts, view),
     ...formatCovered(hosts, view),
+  ];
+}
+
+/** Never suggests pasting the new version: services may not accept it yet, and a daemon would refuse the old one. */
+function formatFixes(secret: string, copies: readonly Copy[], view: View): string[] {
+  const fix = (applies: (copy: Copy) => boolean, text: string, flags: string): string[] =>
+    copies.some(applies)
+      ? [...indented(text, view, 0), `  rollcall run --secret ${printable(secret)} ${flags}-- PROGRAM`]
+      : [];
+  return [
+    ...fix(({ pid }) => pid === undefined, 'replace: start the job or cron line like this, then remove the copy:', ''),
+    ...fix(
+      ({ pid, ports }) => pid !== undefined && !ports?.length,
+      'restart: the process got the token when it started. Start it like this:',
+      '--restart ',
+    ),
+    ...fix(
+      ({ ports }) => Boolean(ports?.length),
+      'restart: if a listening process checks the token, move it to NEW_PORT on loopback, and start it like this. Its ADDRESS closes for this one restart. If it only sends the token, use --restart instead of --listen and --to.',
+      '--listen ADDRESS --to NEW_PORT ',
+    ),
   ];
 }
 

@@ -9,7 +9,7 @@ const reloadAndScan = `run \`rollcall agent reload\` on the host, ${scanAgain}`;
 export const unverifiedExplanations: Readonly<Record<string, readonly [sentence: string, fix: string]>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    `Connect each program that checks the token. ${connect}`,
+    'Start each program that checks the token with `rollcall run --secret SECRET --listen ADDRESS --to NEW_PORT -- PROGRAM`. For a proxy or a library, use `rollcall service add`: see docs/guides/connect-a-service.md.',
   ],
   probe_missing: [
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',
@@ -21,7 +21,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_not_switched: [
     'The last request from {program} used {version}, {at}. If it still has that version, it will be rejected.',
-    'Make it read a token file, and run it once.',
+    'Change it to `rollcall run --secret SECRET -- PROGRAM`, and run it once.',
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
