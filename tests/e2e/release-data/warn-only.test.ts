@@ -1,5 +1,6 @@
 /** Unverified items only warn for the secrets of releases before 0.3.0. The recorded secret `api` has no probed service. */
 import { rmSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import type { HubStatusAnswer, RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { releases } from '../harness/previous-release.ts';
@@ -65,4 +66,24 @@ it('the secrets of a backup warn on a new machine', async () => {
   await at.run('hub', 'restore', at.path('hub.backup'), '--dir', at.path('hub'));
   await at.startHub();
   expect(await warned(at)).toContain('api');
+});
+
+it('a database of 0.3.0 stays strict, even if it is edited to look older', async () => {
+  const untouched = unpack('0.3.0');
+  await untouched.startHub();
+  expect(await warned(untouched)).toEqual([]);
+
+  const at = unpack('0.3.0');
+  const old = new DatabaseSync(unpack('0.2.0').path('hub/hub.db'));
+  const db = new DatabaseSync(at.path('hub/hub.db'));
+  const objects = (of: DatabaseSync) =>
+    of
+      .prepare("select type || ' if exists ' || name as object from sqlite_master where sql is not null")
+      .all()
+      .map(({ object }) => String(object));
+  for (const object of objects(db).filter((one) => !objects(old).includes(one))) db.exec(`drop ${object}`);
+  db.exec('update schema_version set version = 6');
+  for (const one of [db, old]) one.close();
+  expect((await at.startHub()).stderr()).toContain('no checkpoint confirms');
+  expect(await warned(at)).toEqual([]);
 });
