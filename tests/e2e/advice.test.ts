@@ -19,6 +19,7 @@ const DAEMON = `python3 ${join(import.meta.dirname, 'services/one-token.py')}`;
 const { program: nginx } = await findNginx();
 let shell: Shell;
 
+// Skipped where nginx is not installed.
 it.skipIf(nginx === undefined)(
   'the advice finishes a rotation, and refuses no request',
   { timeout: 600_000 },

@@ -10,6 +10,7 @@ const TOKEN = 'own-processes-0123456789-abcdefgh';
 const commit = releases.find(({ name }) => name === '0.2.0')?.commit ?? '';
 const fleet = useFleet();
 
+// Skipped in a shallow clone or a source archive.
 it.skipIf(!hasCommit(commit))('finds a child of the test, but no other process with the token', async () => {
   const at = fleet();
   const env = { TOKEN };

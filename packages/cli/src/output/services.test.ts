@@ -86,7 +86,8 @@ describe('the status of a rotation with services', () => {
       '  api on web-1 (caller_not_switched)',
       '    The last request from nightly-report/1 at 10.0.4.7 used version 1, 3 d ago.',
       '    If it still has that version, it will be rejected.',
-      '    Change it to `rollcall run --secret fleet -- PROGRAM`, and run it once.',
+      '    Change it to `rollcall run --secret fleet-token -- PROGRAM`, and run it',
+      '    once.',
       'To continue without proof:',
       '  rollcall rotation advance fleet-token --from observe',
     ]);
