@@ -39,6 +39,8 @@ const serviceStatus = Type.Object({
   passed: nullable(Type.Boolean()),
   /** Whether the agent learns who calls it; `null`: not known yet. */
   reports: nullable(Type.Boolean()),
+  /** Whether it has reported every accepted request of the latest probe. */
+  reportedLastProbe: Type.Optional(Type.Boolean()),
   problem: nullable(word()),
   /** What a failed probe sent and got, without the token. */
   detail: Type.Optional(sentence(3 * limits.probeUrlCharacters)),

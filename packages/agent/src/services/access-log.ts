@@ -22,6 +22,8 @@ export interface AccessLog {
 interface AccessLogOptions {
   readonly service: string;
   readonly path: string;
+  /** The file is HAProxy's standard output, where the site may write its own log too. */
+  readonly isShared?: boolean;
   readonly before: KeptService | undefined;
   readonly usage: Pick<ServiceUsage, 'lose' | 'interrupt'>;
   readonly onRequest: (request: LoggedRequest) => void;
@@ -29,7 +31,7 @@ interface AccessLogOptions {
 
 export function createAccessLog(
   { clock, log, logFiles }: { readonly clock: Clock; readonly log: Log; readonly logFiles: LogFiles },
-  { service, path, before, usage, onRequest }: AccessLogOptions,
+  { service, path, isShared = false, before, usage, onRequest }: AccessLogOptions,
 ): AccessLog {
   const place = path.slice(-limits.placeCharacters);
   let isUnreadable = false;
@@ -48,7 +50,7 @@ export function createAccessLog(
       if (logged !== undefined) {
         isMalformed &&= false;
         if ((logged.service ?? service) === service) onRequest(logged);
-      } else if (!isProxyNotice(line)) {
+      } else if (!isProxyNotice(line) && !(isShared && isOfSite(line))) {
         if (isMalformed === undefined) log.warn(...problemLine('service_log_malformed', { service }));
         isMalformed = true;
         usage.lose({ code: 'log_malformed', place });
@@ -116,9 +118,13 @@ export interface LoggedRequest {
   readonly connection: RequestConnection | undefined;
 }
 
+const HAPROXY_EVENT = /^\[debug\] rollcall: type=str <(.*)>$/;
+/** Marks the entries of a Caddy log that gets the requests of all sites, and Caddy's notices. */
+const ALL_SITES = 'rollcallAllSites';
+
 /** Returns `undefined` for a line in neither format. */
 export function parseLogLine(line: string): LoggedRequest | undefined {
-  const logged = parseObject(line);
+  const logged = parseObject(HAPROXY_EVENT.exec(line)?.[1] ?? line);
   if (logged === undefined) return undefined;
   const fields = isObject(logged['request']) ? ofCaddy(logged['request'], logged) : logged;
   const { version, address, userAgent, forwardedFor } = fields;
@@ -128,7 +134,10 @@ export function parseLogLine(line: string): LoggedRequest | undefined {
     address,
     userAgent: textOf(userAgent),
     forwardedFor: textOf(forwardedFor),
-    service: textOf(fields['rollcallService']) || undefined,
+    service:
+      ALL_SITES in logged
+        ? textOf(headerOf(logged['resp_headers'], 'X-Rollcall-Service')).split(',')[0]
+        : textOf(fields['rollcallService']) || undefined,
     connection: parseConnection(plainAddress(address), fields['connection'], fields !== logged),
   };
 }
@@ -137,7 +146,12 @@ export function parseLogLine(line: string): LoggedRequest | undefined {
 export function isProxyNotice(line: string): boolean {
   const notice =
     /^(?:Proxy |(?:Backup )?Server |backend |Stopping |Health check |\[[A-Z]+\] |\S+:\d+ \[[^\]]+\] \S+: )/;
-  return notice.test(line) && !line.includes('"version"');
+  return (notice.test(line) && !line.includes('"version"')) || ALL_SITES in (parseObject(line) ?? {});
+}
+
+/** A line that is no piece of a request line for the agent. */
+function isOfSite(line: string): boolean {
+  return !/\[debug\] rollcall|"(?:rollcallService|version|forwardedFor)"/.test(line);
 }
 
 interface Fields extends Readonly<Record<string, unknown>> {

@@ -14,6 +14,8 @@ export interface ReportingProof {
   isIncomplete(): boolean;
   /** Returns `undefined` while it is too early to tell. */
   isReporting(): boolean | undefined;
+  /** Unlike `isReporting`, relies on no earlier probe. */
+  hasSeenLastProbe(): boolean;
 }
 
 /** Allows for a library that retries a report, and for a log that the proxy has just rotated. */
@@ -42,6 +44,7 @@ export function createReportingProof(now: () => number): ReportingProof {
       judge();
     },
     isIncomplete: () => missingSinceMs !== undefined && now() - missingSinceMs > OVERDUE_MS,
+    hasSeenLastProbe: () => accepted > 0 && seen >= accepted,
     isReporting: () => {
       if (now() - (provenAtMs ?? startedAtMs) > limits.usageProofMs) return false;
       return provenAtMs === undefined ? undefined : true;

@@ -146,8 +146,11 @@ export function createService(
     note(token, { address, userAgent: logged.userAgent, route: '', declaredHost: null });
   };
   const { accessLog: path } = service;
+  const isShared = config.reload?.by === 'haproxy' || path?.endsWith('/haproxy.log') === true;
   const accessLog =
-    path === undefined ? undefined : createAccessLog(ports, { service: name, path, before, usage, onRequest });
+    path === undefined
+      ? undefined
+      : createAccessLog(ports, { service: name, path, isShared, before, usage, onRequest });
   const readLog = () => accessLog?.read((held.get(secret)?.accept.length ?? 0) > 1);
 
   // No load balancer is in the way if each request goes to every endpoint.
@@ -225,6 +228,7 @@ export function createService(
       ...where,
       passed: probe?.passed ?? null,
       reports: isReporting,
+      reportedLastProbe: proof.hasSeenLastProbe(),
       problem,
       ...(detail && { detail }),
     };
