@@ -144,7 +144,7 @@ defaults
     timeout server 60s
 frontend checked
     bind 127.0.0.1:${haproxy}
-${block('haproxy-frontend.cfg')}
+${block('haproxy-backend.cfg')}
     default_backend service
 frontend plain
     bind 127.0.0.1:${haproxyPlain}

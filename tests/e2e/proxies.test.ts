@@ -22,7 +22,9 @@ const allNames = [...names, ...bearerNames];
 /** Characters that mean something to a shell, to a regular expression or in a configuration file. */
 const OLD = `an-old"token$1;{}\\x.#'\`~!^|(*)+?[a],<%>&=@/:`;
 const BEARER = 'a-bearer.token_of~the+fleet/0123456789==';
-const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '2s'] });
+/** In one rotation: to accept the new token, to switch, and to disable the old one. */
+const RELOADS = 3;
+const fleet = useFleet({ hubFlags: ['--heartbeat', '500ms', '--quiet-window', '2s'] });
 const proxies = new Map<Name, PreparedProxy>();
 const running: ChildProcess[] = [];
 const kept = new Agent({ keepAlive: true });
@@ -112,7 +114,7 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
       .split('\n')
       .find((text) => text.includes('nightly')) as string;
     expect(line).toMatch(/"(?:version":"1"|X-Rollcall-Version":\["1"\])/);
-    expect(JSON.stringify(JSON.parse(line))).toContain(' nightly \\"report\\"/1"');
+    expect(JSON.stringify(JSON.parse(/\{.*\}/.exec(line)?.[0] ?? ''))).toContain(' nightly \\"report\\"/1"');
     // Equal lines would hide from the agent that the log was rotated.
     expect(line).toMatch(/"(?:time|ts)":"?\d+\.\d+/);
     expect(line).toContain('"127.0.0.1"');
@@ -141,7 +143,7 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
         ask: async (token: string) => (await ask(name, { 'X-Node-Token': token }, kept)).status,
       },
     ]);
-    const callers = startCallers({ program: () => sendOf(names[0] as ProxyName) }, targets, 5);
+    const callers = startCallers({ program: () => sendOf(names[0] as ProxyName) }, targets, 15);
     const phase = async () => (await fleet().ask<RotationStatus>('GET', '/v1/rotations/fleet-token')).rotation.phase;
     expect((await fleet().rollcall('rotation', 'start', 'fleet-token', '--auto')).code).toBe(0);
     // Kept connections whose callers have switched are no gap. Only the caller of an earlier test never switches.
@@ -163,12 +165,14 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
     }
     const calls = await callers.stop();
     expect(refusedOf(calls)).toEqual([]);
-    // nginx and Caddy may close a kept connection while the next request arrives. HAProxy needs no reload.
-    const mayClose = ['nginx, kept', 'caddy, kept'];
-    const lost = calls.filter(({ status, to }) => status === undefined && !mayClose.includes(to));
-    // Without the kernel setting from the guide, each of Caddy's three reloads can reset the connection that waits.
-    const reset = migratesConnections() ? [] : lost.filter(({ to }) => to === 'caddy').slice(0, 3);
-    expect(lost).toEqual(reset);
+    // Each reload can close the one kept connection while a request arrives. HAProxy needs no reload.
+    // Without the kernel setting from the guide, a reload of Caddy can also reset the connection that waits.
+    const reset = migratesConnections() ? 0 : RELOADS;
+    const mayLose: Record<string, number> = { 'nginx, kept': RELOADS, 'caddy, kept': RELOADS + reset, caddy: reset };
+    for (const { name } of targets) {
+      const lost = calls.filter(({ status, to }) => status === undefined && to === name);
+      expect(lost.length, name).toBeLessThanOrEqual(mayLose[name] ?? 0);
+    }
     for (const { name } of targets) expect(acceptedBy(calls, name)).toBeGreaterThan(50);
   });
 

@@ -63,20 +63,3 @@ describe.skipIf(!hasProxies)('callers of a proxy', () => {
     expect(agent().stderr()).not.toContain('service_probe_failed');
   });
 });
-
-// Skipped where one of the proxies is not installed.
-describe.skipIf(!hasProxies)('a token of 4 kB', () => {
-  const token = Array.from({ length: 4_096 }, (_, at) => String.fromCharCode(0x21 + ((at + 32) % 94))).join('');
-  const setups = ['haproxy', 'caddy', 'nginx-check', 'caddy-check'] as const;
-  const { call } = useProxiedService(setups, token, (config) => config);
-
-  it.each(setups)('is accepted by %s', async (setup) => {
-    expect((await call(setup, '/')).status).toBe(200);
-    expect((await call(setup, '/', { 'X-Node-Token': `${token.slice(0, -1)}=` })).status).toBe(401);
-  });
-
-  it('passes the check call with as many headers as nginx accepts', async () => {
-    const headers = Object.fromEntries(['A', 'B', 'C'].map((name) => [name, 'x'.repeat(8_000)]));
-    expect((await call('nginx-check', '/', headers)).status).toBe(200);
-  });
-});

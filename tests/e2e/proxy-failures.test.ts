@@ -20,21 +20,27 @@ const setups = proxyNames
       proxy,
       kind,
       header,
+      // A map of nginx has no room for the long token.
+      secret: at === 2 && `${proxy}-${kind}` !== 'nginx-map' ? ('long' as const) : ('short' as const),
     })),
   );
 type Setup = (typeof setups)[number];
 
 const TOKEN = 'planted-shared-token-0123456789abcdef';
-const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms'] });
-const service = createServer((incoming, answer) => answer.end(JSON.stringify(incoming.headers)));
+const everyCharacter = Array.from({ length: 94 }, (_, at) => String.fromCharCode(0x21 + at)).join('');
+const tokens = { short: TOKEN, long: TOKEN.padEnd(4_096, everyCharacter) };
+const fleet = useFleet({ hubFlags: ['--heartbeat', '500ms'] });
+const service = createServer({ maxHeaderSize: 100_000 }, (incoming, answer) =>
+  answer.end(JSON.stringify(incoming.headers)),
+);
 const proxies = new Map<string, PreparedProxy>();
 const running = new Map<string, ChildProcess>();
 let agent: Child;
 let hostToken: string;
 
 const proxyOf = ({ name }: Setup) => proxies.get(name) as PreparedProxy;
-const shared = ({ header }: Setup) => ({
-  [header.toUpperCase()]: header === 'Authorization' ? `Bearer ${TOKEN}` : TOKEN,
+const shared = ({ header, secret }: Setup) => ({
+  [header.toUpperCase()]: header === 'Authorization' ? `Bearer ${TOKEN}` : tokens[secret],
 });
 const asHost = () => ({ 'X-Rollcall-Host': 'web-7', AUTHORIZATION: `Bearer ${hostToken}` });
 const ask = (setup: Setup, headers: Record<string, string>, path = '/nodes') =>
@@ -46,20 +52,20 @@ describe.skipIf(setups.length === 0)('a documented proxy setup', () => {
     await once(service.listen(0, '127.0.0.1'), 'listening');
     const { port: servicePort } = service.address() as { port: number };
     const tokenFiles = [];
-    for (const { name, proxy, kind, header } of setups) {
+    for (const { name, proxy, kind, header, secret } of setups) {
       const [dir, port, socket] = [join(fleet().dir, name), await freePort(), join(fleet().dir, `${name}.sock`)];
       const place = { dir, port, servicePort, header, ...(kind === 'check' ? { checkSocket: socket } : {}) };
       const prepared = prepareProxy(proxy, found[proxy].program as string, place);
       proxies.set(name, prepared);
       const checks = { header, socket, probe_url: `http://127.0.0.1:${port}/`, allowed_hosts: ['web-7'] };
-      tokenFiles.push({ name, path: prepared.tokenFile, secret: 'fleet-token', ...checks });
+      tokenFiles.push({ name, path: prepared.tokenFile, secret, ...checks });
     }
     const config = { join: fleet().write('agent-1.token', await fleet().addHost('agent-1')), token_files: tokenFiles };
     agent = fleet().startAgent('agent-1', '--config', fleet().write('agent-1.yaml', JSON.stringify(config)));
-    const file = fleet().write('fleet-token', TOKEN);
-    expect((await fleet().rollcall('secret', 'import', 'fleet-token', '--file', file, '--used-by', 'all')).code).toBe(
-      0,
-    );
+    for (const [secret, token] of Object.entries(tokens)) {
+      const file = fleet().write(secret, token);
+      expect((await fleet().rollcall('secret', 'import', secret, '--file', file, '--used-by', 'all')).code).toBe(0);
+    }
     hostToken = (await fleet().rollcall('host', 'add', 'web-7', '--token', '--json')).json<{ token: string }>().token;
     for (const setup of setups) {
       await fleet().waitUntil(`${setup.name} has a token`, async () => existsSync(proxyOf(setup).tokenFile));
@@ -92,6 +98,15 @@ describe.skipIf(setups.length === 0)('a documented proxy setup', () => {
     const asItself = await (await ask(setup, { ...forged, ...asHost() })).text();
     expect(JSON.parse(asItself)).toMatchObject({ 'x-rollcall-host': 'web-7' });
     expect(asItself).not.toContain('forged');
+  });
+
+  it.each(setups.filter(({ secret }) => secret === 'long'))('$name checks all of a token of 4 kB', async (setup) => {
+    // As many headers as nginx accepts.
+    const padding = setup.kind === 'check' ? ['A', 'B', 'C'].map((name) => [name, 'x'.repeat(8_000)]) : [];
+    expect((await ask(setup, { ...shared(setup), ...Object.fromEntries(padding) })).status).toBe(200);
+    expect((await ask(setup, { [setup.header]: `${tokens.long.slice(0, -1)}=` })).status).toBe(401);
+    const probed = async () => (await fleet().agentStatus('agent-1')).services?.find(({ name }) => name === setup.name);
+    await expect.poll(probed, { timeout: 90_000, interval: 500 }).toMatchObject({ passed: true });
   });
 
   it('prints no token while the service or the agent is down, or a reload fails', async () => {

@@ -18,6 +18,7 @@ export interface ConfigFiles {
   put(file: ConfigFile): Promise<boolean>;
   /** Creates an empty file that other users cannot read, unless the path exists. */
   touch(path: string): Promise<void>;
+  realPath(path: string): Promise<string>;
   makeDirectory(path: string): Promise<void>;
   remove(path: string): Promise<void>;
 }

@@ -45,9 +45,9 @@ export * from './pins.ts';
 export * from './plan.ts';
 export * from './pools.ts';
 export * from './problem.ts';
-export * from './proxies/caddy.ts';
-export * from './proxies/haproxy.ts';
-export * from './proxies/nginx.ts';
+export { configureCaddy } from './proxies/caddy.ts';
+export { configureHaproxy } from './proxies/haproxy.ts';
+export { configureNginx } from './proxies/nginx.ts';
 export {
   GENERATED,
   generatedText,

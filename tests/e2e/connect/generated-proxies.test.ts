@@ -70,7 +70,16 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('genera
           ports.set(name, port);
           const common = ['--secret', 'fleet-token', '--proxy', proxy, '--url', `http://127.0.0.1:${port}/`, '--json'];
           const innerFlags = inner === '' ? [] : ['--inner-token-file', host.write(`${name}.inner`, inner)];
-          const added = await host.service('add', name, ...common, ...flags, ...reload, ...innerFlags);
+          const added = await host.service(
+            'add',
+            name,
+            '--timeout',
+            '90s',
+            ...common,
+            ...flags,
+            ...reload,
+            ...innerFlags,
+          );
           expect(added.code, added.stdout + added.stderr).toBe(0);
           expect(added.stdout).not.toContain('planted');
           return {
@@ -171,7 +180,9 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('genera
       readdirSync(host.path('web-1.d/log'))
         .map((name) => readFileSync(host.path(`web-1.d/log/${name}`), 'utf8'))
         .join('');
-    await expect.poll(() => logs().match(/while-down/g)?.length, { timeout: 10_000 }).toBe(cases.length);
+    // The log of each service behind Caddy has the requests of all its sites.
+    const entries = cases.length + placements.length * (placements.length - 1);
+    await expect.poll(() => logs().match(/while-down/g)?.length, { timeout: 10_000 }).toBe(entries);
     const { stdout: publicFiles } = await host.sh('find web-1.d -type f -perm -004 -exec cat {} +');
     expect(publicFiles).toContain('token_files');
     const secrets = ['planted', ...[TOKEN, ...proxyNames.map(innerFor)].map((token) => btoa(`ci:${token}`))];

@@ -38,7 +38,7 @@ export function useProxiedService(
   token: string,
   edit: (config: string) => string,
 ): ProxiedService {
-  const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '3s'] });
+  const fleet = useFleet({ hubFlags: ['--heartbeat', '500ms', '--quiet-window', '3s'] });
   const service = createServer({ maxHeaderSize: 1_000_000 }, answer).on('upgrade', ({ headers }, socket) => {
     const accept = hash('sha1', `${headers['sec-websocket-key']}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`, 'base64');
     const upgrade = `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${accept}`;

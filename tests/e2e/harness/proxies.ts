@@ -53,10 +53,14 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
     header: place.header,
     tokenFile: join(dir, 'token'),
     accessLog: join(dir, 'access.log'),
-    directory: dir,
+    directory: join(dir, 'generated'),
     adminDirectory: dir,
   });
-  for (const { path, text } of files) blocks.set(basename(path), text);
+  mkdirSync(join(dir, 'generated'));
+  for (const { path, text } of files) {
+    blocks.set(basename(path), text);
+    writeFileSync(path, text);
+  }
   const block = (file: string) => {
     const text = blocks.get(file);
     if (text === undefined) throw new Error(`there is no ${file}`);
@@ -145,14 +149,14 @@ defaults
     timeout server 30s
 frontend api
     bind 127.0.0.1:${port}
-${block('haproxy-frontend.cfg')}
     default_backend api
 backend api
+${block('haproxy-backend.cfg')}
     server api 127.0.0.1:${servicePort}
 `,
   caddy: ({ dir, port, servicePort, checkSocket }, block) => `
 {
-  ${checkSocket === undefined ? block('caddy-global.conf') : `admin unix/${dir}/admin.sock\n${block('caddy-log.conf')}`}
+  ${checkSocket === undefined ? block('caddy-global.conf').replace(/import .*/, block('caddy-usage.conf')) : `admin unix/${dir}/admin.sock\n${block('caddy-log.conf')}`}
   auto_https off
 }
 http://127.0.0.1:${port} {

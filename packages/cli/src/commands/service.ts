@@ -6,10 +6,13 @@ import { readInnerToken } from '../imported-value.ts';
 import { innerTokenSettings } from '../inner-token-settings.ts';
 import { formatLocalInnerTokens } from '../output/inner-tokens.ts';
 import { type View, wrap } from '../output/page.ts';
-import { formatAdditions, formatCheck } from '../output/service-checks.ts';
+import { conflictsOf, editsOf, formatProxySteps } from '../output/proxy-steps.ts';
+import { formatCheck } from '../output/service-checks.ts';
 import { formatTable } from '../output/table.ts';
 import { addService, removeService } from '../services/change-service.ts';
 import { type Checked, checkServices, sharedTokenFiles } from '../services/check-services.ts';
+import { checkSites } from '../services/check-sites.ts';
+import { type FittedPlan, fitService } from '../services/fit-service.ts';
 import {
   type AgentChoice,
   type AgentSetup,
@@ -18,8 +21,8 @@ import {
   readSetup,
   readStatus,
 } from '../services/local-agent.ts';
-import { planService, proxyDirectoryOf, type ServicePlan } from '../services/plan-service.ts';
-import { type ProxyName, proxies, proxyNames } from '../services/proxies.ts';
+import { proxyDirectoryOf } from '../services/plan-service.ts';
+import { type ProxyName, proxyNames } from '../services/proxies.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../services/settings.ts';
 import { durationOption } from '../time-option.ts';
 import { defineVerb, type Noun, type VerbOptions } from '../verb.ts';
@@ -37,6 +40,8 @@ const timeoutOption: VerbOptions = {
 
 interface AddOptions extends AgentChoice {
   readonly proxy?: ProxyName;
+  readonly proxyConfig?: readonly string[];
+  readonly exemptPath?: readonly string[];
   readonly innerTokenFile?: string;
   readonly innerTokenVariable?: string;
   readonly keepAuthorization?: boolean;
@@ -57,31 +62,31 @@ const add = defineVerb<AddOptions>({
   ],
   options: [
     { flags: '--proxy <name>', description: 'let this proxy check the token', choices: proxyNames },
+    {
+      flags: '--proxy-config <file...>',
+      description: 'its configuration; fail if the site would change (default: find it)',
+    },
+    { flags: '--exempt-path <path...>', description: 'exact path that needs no token, such as /healthz' },
     ...Object.values(settingFlags),
     {
       flags: '--inner-token-file <file>',
       description: 'fixed token that the proxy sends to the service; - for standard input',
     },
     { flags: '--inner-token-variable <name>', description: 'its variable, if that is an environment file' },
-    { flags: '--keep-authorization', description: 'let the proxy pass the Authorization header to the service' },
+    { flags: '--keep-authorization', description: 'always pass Authorization on, even with a host token' },
     { flags: '--set <key=value...>', description: 'any other setting of a token file' },
     timeoutOption,
     ...agentOptions,
   ],
   run: async (context, [name = ''], options) => {
-    const { proxy, keepAuthorization } = options;
+    const { proxy, proxyConfig, keepAuthorization, exemptPath: exemptPaths } = options;
     const timeoutMs = durationOption('--timeout', options.timeout ?? DEFAULT_TIMEOUT);
     const settings = readSettingFlags(options, options.set ?? []);
     const innerToken = await readInnerToken(context, options.innerTokenFile, options.innerTokenVariable);
     const setup = await readSetup(context, options);
     const inner = innerTokenSettings(options.innerTokenFile, proxyDirectoryOf(setup, name));
-    const plan = planService(setup, {
-      name,
-      settings: { ...inner, ...settings },
-      proxy,
-      innerToken,
-      keepAuthorization,
-    });
+    const wanted = { name, proxy, proxyConfig, innerToken, keepAuthorization, exemptPaths };
+    const plan = await fitService(context.io, setup, { ...wanted, settings: { ...inner, ...settings } });
     const changes = await addService(context, setup, plan);
     // The service cannot pass before the user has pointed it at the new files, so only those are awaited.
     const until = (one: Checked): boolean =>
@@ -92,7 +97,11 @@ const add = defineVerb<AddOptions>({
       Checked,
     ];
     const { path, owner, group } = plan.tokenFile;
-    const json = { name, ...changes, file: plan.dropIn.path, path, additions: plan.additions, check };
+    const [edits, conflicts] = [editsOf(plan, proxy), conflictsOf(plan.site)];
+    const hasSteps =
+      conflicts.length > 0 ||
+      (plan.site?.unread === undefined && plan.site?.edits.some(({ state }) => state === 'missing') === true);
+    const json = { name, ...changes, file: plan.dropIn.path, path, additions: plan.additions, edits, conflicts, check };
     const headline = changes.changed
       ? `Configured ${name} in ${printable(plan.dropIn.path)}.`
       : `${name} is unchanged.`;
@@ -112,33 +121,20 @@ const add = defineVerb<AddOptions>({
         : []),
       // The probe says nothing about files that the proxy has not loaded.
       ...(changes.proxyChanged || (check.ok && check.url === null) ? [] : ['', ...formatCheck(check, view)]),
-      ...(check.ok && !changes.proxyChanged ? [] : formatNextSteps(setup, plan, options, view)),
+      ...(check.ok && !changes.proxyChanged && !hasSteps ? [] : formatNextSteps(setup, plan, options, view)),
     ];
     return { json, text };
   },
 });
 
-function formatNextSteps(
-  setup: AgentSetup,
-  { tokenFile, additions }: ServicePlan,
-  options: AddOptions,
-  view: View,
-): string[] {
+function formatNextSteps(setup: AgentSetup, plan: FittedPlan, options: AddOptions, view: View): string[] {
   const { proxy } = options;
-  const check = `Check the result: rollcall service check ${tokenFile.name}${choiceFlags(options)}`;
-  if (proxy === undefined) return ['', `Point the program at ${printable(tokenFile.path)}`, check];
-  const removal =
-    'The proxy removes the token from each request. If the service still checks a token, first repeat this command with --inner-token-file.';
-  const bypass = 'The service’s own port still accepts the inner token, so let it listen only on loopback.';
-  return [
-    '',
-    ...wrap(options.innerTokenFile === undefined ? removal : bypass, view.width),
-    '',
-    `The configuration of ${proxy} needs these lines:`,
-    ...formatAdditions(additions, view),
-    ...wrap(proxies[proxy].activate(tokenFile.service?.accessLog ?? '', setup.hasSystemd), view.width),
-    check,
-  ];
+  const { name, path } = plan.tokenFile;
+  const check = `Check the result: rollcall service check ${name}${choiceFlags(options)}`;
+  if (proxy === undefined) return ['', `Point the program at ${printable(path)}`, check];
+  const undo = `To go without the proxy, first run: rollcall service remove ${name}${choiceFlags(options)}`;
+  const isRefused = editsOf(plan, proxy).length === 0 && plan.site?.uses === 'none';
+  return ['', ...formatProxySteps(plan, proxy, setup.hasSystemd, view), isRefused ? undo : check];
 }
 
 const list = defineVerb<AgentChoice>({
@@ -180,14 +176,21 @@ const list = defineVerb<AgentChoice>({
 const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
   usage: 'check [name]',
   summary: 'Test whether services are ready for a rotation',
-  details: 'Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers.',
+  details:
+    'Exits 3 unless each service accepts the token, rejects a wrong one, and reports its callers. Also compares the lines for a proxy with its site.',
   examples: ['rollcall service check', 'rollcall service check api'],
   options: [timeoutOption, ...agentOptions],
   run: async (context, [name], options) => {
     const timeoutMs = durationOption('--timeout', options.timeout ?? DEFAULT_TIMEOUT);
     const stateDir = await findStateDir(context, options);
-    const checked = await checkServices(context, stateDir, { name, timeoutMs, until: (one) => one.check.ok });
-    const services = checked.map((one) => one.check);
+    const siteOf = await checkSites(context, options, name);
+    const until = (one: Checked): boolean => one.check.ok || siteOf(one.check.name).problem !== null;
+    const checked = await checkServices(context, stateDir, { name, timeoutMs, until });
+    const services = checked.map(({ check: probed }) => {
+      if (probed.url === null) return probed;
+      const { problem, warnings } = siteOf(probed.name);
+      return { ...probed, ok: probed.ok && problem === null, problem: problem ?? probed.problem, warnings };
+    });
     const ok = services.every((one) => one.ok);
     return {
       json: { ok, services },
@@ -214,7 +217,11 @@ const remove = defineVerb<AgentChoice>({
       changed
         ? `Removed ${name}. Its token file gets no new tokens, and rotations no longer wait for it.`
         : `There is no service ${name}.`,
-      ...(hasProxy ? [`Remove its lines from the proxy before the next rotation. Then delete ${directory}.`] : []),
+      ...(hasProxy
+        ? [
+            `Remove its lines from the proxy before the next rotation. Then delete ${directory}. Without them, only the service’s own check protects it: see docs/guides/leave-rollcall.md.`,
+          ]
+        : []),
     ];
     return { json: { name, changed }, text: wrap(sentences.join(' '), context.view.width) };
   },

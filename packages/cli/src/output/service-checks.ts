@@ -1,6 +1,5 @@
 /** Formats the results of `rollcall service`. */
 import { printable } from '@rollcall/core/wording';
-import type { ProxyConfiguration } from '@rollcall/protocol';
 import type { ServiceCheck } from '../services/judge-service.ts';
 import { formatLocalInnerTokens } from './inner-tokens.ts';
 import { formatFields, indented, type View } from './page.ts';
@@ -25,10 +24,6 @@ export function formatCheck(check: ServiceCheck, view: View): string[] {
     ),
     ...(check.problem === null ? [] : indented(`${check.problem.text} ${check.problem.hint}`, view, 2)),
     ...formatLocalInnerTokens([check], view),
+    ...check.warnings.flatMap((text) => indented(`Warning: ${text}`, view, 2)),
   ];
-}
-
-/** The lines are not wrapped, so that they can be copied. */
-export function formatAdditions(additions: ProxyConfiguration['additions'], { style }: View): string[] {
-  return additions.flatMap(({ where, lines }) => [style.dim(`  # ${where}`), ...lines.map((line) => `  ${line}`)]);
 }

@@ -5,10 +5,10 @@ import { RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
 import { dropInDirectoryOf } from '../agent-config.ts';
 import { agentConfigFileOf, DEFAULT_AGENT_CONFIG, stateDirOf } from '../agent-state.ts';
-import { type AgentSetup, choiceFlags, findStateDir, readSetup } from '../services/local-agent.ts';
+import { type AgentSetup, choiceFlags, findStateDir, readSetup, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import type { RunOptions, WantedSecret } from './read-options.ts';
-import { isRegistered, register, tokenFileNameOf, tokenFilesOf } from './register.ts';
+import { isRegistered, register, tokenFileNameOf } from './register.ts';
 
 type ListRunFiles = (directory: string) => readonly UsableRunFile[];
 

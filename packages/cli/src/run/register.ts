@@ -1,9 +1,9 @@
 /** Adds the token file that `rollcall run` needs to the agent's configuration. Only the agent's own user can do that. */
 import { hash } from 'node:crypto';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { generatedText, readAgentConfig, type TokenFileConfig } from '@rollcall/protocol';
+import { generatedText } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
-import { type AgentSetup, findDropIn } from '../services/local-agent.ts';
+import { type AgentSetup, findDropIn, tokenFilesOf } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import type { Grant, WantedSecret } from './read-options.ts';
@@ -18,10 +18,6 @@ export function tokenFileNameOf({ secret, service }: WantedSecret, { owner, grou
   const name = `run-${secret}${owner === undefined ? '' : `--${owner}`}${group === undefined ? '' : `--group-${group}`}`;
   const plain = name.replaceAll(/[^a-z0-9-]/g, '-').slice(0, NAME_CHARACTERS);
   return plain === name ? name : `${plain}-${hash('sha256', name).slice(0, 6)}`;
-}
-
-export function tokenFilesOf({ main, stateDir, dropIns }: AgentSetup): readonly TokenFileConfig[] {
-  return readAgentConfig(main, {}, { state: stateDir }, dropIns).tokenFiles ?? [];
 }
 
 /** Throws if the name belongs to another program, whose token file must stay as it is. */

@@ -4,8 +4,8 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { ConfigFile } from '../config-files.ts';
 import { loadAgent } from '../optional-package.ts';
 import type { Context } from '../verb.ts';
+import type { FittedPlan } from './fit-service.ts';
 import { type AgentSetup, findDropIn, readStatus } from './local-agent.ts';
-import type { ServicePlan } from './plan-service.ts';
 
 export interface Changes {
   readonly changed: boolean;
@@ -13,16 +13,17 @@ export interface Changes {
   readonly proxyChanged: boolean;
 }
 
-export async function addService(context: Context, setup: AgentSetup, plan: ServicePlan): Promise<Changes> {
+export async function addService(context: Context, setup: AgentSetup, plan: FittedPlan): Promise<Changes> {
   const { configFiles } = context.io;
   const { name, path, service, owner, group } = plan.tokenFile;
   const agent = await loadAgent(context.io);
   // Fails before any change if the agent is not running.
   await readStatus(context, setup.stateDir);
   const replaced: Replaced[] = [];
+  const isReplaced = (file: ConfigFile): boolean => replaced.some((one) => one.path === file.path);
   try {
     // The proxy's files come first, because the agent reloads the proxy as soon as it has written the token file.
-    for (const file of [...plan.proxyFiles, plan.dropIn]) {
+    for (const file of [...plan.spareFiles, ...plan.proxyFiles, plan.dropIn]) {
       const former = await configFiles.read(file.path);
       if (await configFiles.put(file)) replaced.push({ path: file.path, former });
     }
@@ -38,8 +39,8 @@ export async function addService(context: Context, setup: AgentSetup, plan: Serv
     if (!tokenFiles.some((one) => one.name === name && one.path === path))
       throw new RollcallError('drop_in_ignored', { file: plan.dropIn.path });
     return {
-      changed: replaced.length > 0 || changed.length > 0,
-      proxyChanged: replaced.some((file) => file.path !== plan.dropIn.path),
+      changed: [...plan.proxyFiles, plan.dropIn].some(isReplaced) || changed.length > 0,
+      proxyChanged: plan.proxyFiles.some(isReplaced),
     };
   } catch (error) {
     for (const file of replaced)

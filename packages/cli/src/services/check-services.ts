@@ -49,8 +49,13 @@ export async function checkServices(
     const due = checked.filter((one) => one.check.url !== null && isDue(one));
     // One at a time, because many probes at once delay the agent's work on token files.
     for (const { check } of due) answers.set(check.name, await agent.probeAgent(stateDir, check.name));
+    // Even a short timeout leaves a service that has been reporting the time to report this probe.
+    const isReportDue = checked.some(
+      ({ check }) =>
+        check.reportsCallers === false && status.services?.some(({ name, reports }) => name === check.name && reports),
+    );
     if (due.length > 0) probeAtMs = io.clock.monotonic() + PROBE_AGAIN_MS;
-    else if (checked.every(wanted.until) || nowMs >= endMs) return checked;
+    else if ((checked.every(wanted.until) || nowMs >= endMs) && !(isReportDue && nowMs < probeAtMs)) return checked;
     else await io.clock.sleep(POLL_MS);
   }
 }

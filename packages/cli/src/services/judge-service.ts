@@ -16,6 +16,8 @@ export interface ServiceCheck {
   readonly reportsCallers: boolean | null;
   readonly retiredInnerVersion?: number | undefined;
   readonly problem: Problem | null;
+  /** Risks that do not stop a rotation. */
+  readonly warnings: readonly string[];
 }
 
 interface Problem {
@@ -34,6 +36,8 @@ export function judgeService(
   const probed = answer?.services?.find((one) => one.name === name);
   const probe = probed?.probes[0];
   const valid = status.tokens?.find((one) => one.secret === secret)?.accepts ?? [];
+  // An earlier agent does not tell which probe its answer rests on.
+  const reports = service?.reports === true && service.reportedLastProbe !== false;
   const fileProblem = problemOfFile(file, status);
   const problemOfService = (): Problem | null => {
     if (service === undefined) return null;
@@ -41,7 +45,7 @@ export function judgeService(
     if (!probe.passed) return problemOf('service_probe_failed', probed?.detail);
     // The status is what the hub sees, and follows the agent's own probes.
     if (service.problem !== null) return problemOf(service.problem, service.detail);
-    return service.reports === true ? null : problemOf('service_not_reporting');
+    return reports ? null : problemOf('service_not_reporting');
   };
   const problem = fileProblem ?? problemOfService();
   return {
@@ -57,8 +61,9 @@ export function judgeService(
     rejectsWrongToken:
       probe === undefined ? null : probe.randomRefused && probe.accepts.every((version) => valid.includes(version)),
     // Only an accepted request can show up in a report.
-    reportsCallers: probe === undefined || probe.accepts.length === 0 ? null : service?.reports === true,
+    reportsCallers: probe === undefined || probe.accepts.length === 0 ? null : reports,
     problem,
+    warnings: [],
   };
 }
 

@@ -1,7 +1,14 @@
 /** Finds the agent that `rollcall service` configures, and the places for its files. */
 import { dirname, resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { type AgentStatusAnswer, type ConfigSource, GENERATED, readAgentConfig, shellWord } from '@rollcall/protocol';
+import {
+  type AgentStatusAnswer,
+  type ConfigSource,
+  GENERATED,
+  readAgentConfig,
+  shellWord,
+  type TokenFileConfig,
+} from '@rollcall/protocol';
 import { dropInDirectoryOf, readDropIns } from '../agent-config.ts';
 import {
   agentConfigFileOf,
@@ -70,6 +77,10 @@ export async function readSetup(context: Context, choice: AgentChoice): Promise<
     isPackaged,
     hasSystemd: isPackaged && (await statOf('/run/systemd/system')) !== undefined,
   };
+}
+
+export function tokenFilesOf({ main, stateDir, dropIns }: AgentSetup): readonly TokenFileConfig[] {
+  return readAgentConfig(main, {}, { state: stateDir }, dropIns).tokenFiles ?? [];
 }
 
 export interface OwnDropIn {

@@ -77,6 +77,14 @@ it.each<[string, string, Given, Given]>([
     { proxy: 'caddy', set: ['group=app'] },
     { proxy: 'caddy', set: ['group=app', 'owner=caddy'] },
   ],
+  ...['up', '/up*', '/a/../up', '/up?a', '/%75p', '//up', '/up"', '/', `/${'a'.repeat(1_000)}`].map(
+    (path): [string, string, Given, Given] => [
+      `the exempt path ${path.slice(0, 10)}`,
+      'usage',
+      { exemptPaths: [path] },
+      { exemptPaths: ['/up'] },
+    ],
+  ),
   ['a taken name', 'service_configured_elsewhere', withOther('api', '/a'), withOther('web', '/a')],
   ['a taken path', 'config_invalid', withOther('web', '/etc/rollcall/tokens'), withOther('web', '/a')],
   ['other keys in a drop-in file', 'config_invalid', withDropIn({ log_level: 'info' }), withDropIn({})],

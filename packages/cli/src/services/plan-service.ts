@@ -4,6 +4,7 @@ import {
   type ConfigSource,
   generatedText,
   isAuthorization,
+  type ProxiedService,
   type ProxyConfiguration,
   readAgentConfig,
   type TokenFileConfig,
@@ -15,30 +16,34 @@ import { type AgentSetup, findDropIn } from './local-agent.ts';
 import { configureProxy, type ProxyName, proxies } from './proxies.ts';
 import { flagOf, parseSetting, type Settings } from './settings.ts';
 
-export interface WantedService {
+type ProxyFlags = Pick<ProxiedService, 'innerToken' | 'keepAuthorization' | 'exemptPaths' | 'hasFormerLines'>;
+
+export interface WantedService extends ProxyFlags {
   readonly name: string;
   readonly settings: Settings;
   readonly proxy?: ProxyName | undefined;
-  readonly innerToken?: string | undefined;
-  readonly keepAuthorization?: boolean | undefined;
+  readonly proxyConfig?: readonly string[] | undefined;
 }
 
 export interface ServicePlan {
   readonly tokenFile: TokenFileConfig;
   readonly dropIn: ConfigFile;
+  readonly proxied?: ProxiedService;
   readonly proxyFiles: readonly ConfigFile[];
   readonly additions: ProxyConfiguration['additions'];
 }
 
 export function planService(setup: AgentSetup, wanted: WantedService): ServicePlan {
   assertComplete(wanted);
-  const { name, proxy, innerToken, keepAuthorization } = wanted;
+  const { name, proxy, keepAuthorization } = wanted;
   const { file, others } = findDropIn(setup, name);
   const text = formatDropIn({ ...defaultsOf(setup, wanted), ...wanted.settings, name });
   const tokenFile = validate(setup, others, { file, text });
   const plan = { tokenFile, dropIn: { path: file, text } };
   const { service, owner, group, reload } = tokenFile;
-  if (proxy === undefined || service?.accessLog === undefined) return { ...plan, proxyFiles: [], additions: [] };
+  const proxied = proxiedServiceOf(setup, tokenFile, wanted);
+  if (proxy === undefined || service === undefined || proxied === undefined)
+    return { ...plan, proxyFiles: [], additions: [] };
   if (reload === undefined)
     throw usageError(
       `the agent must reload ${proxy} when the token changes`,
@@ -51,27 +56,60 @@ export function planService(setup: AgentSetup, wanted: WantedService): ServicePl
   }
   if (keepAuthorization === true && isAuthorization(service.header))
     throw usageError('--keep-authorization would pass the shared token to the service', 'Use --inner-token-file.');
-  const { files, additions } = configureProxy(proxy, {
+  for (const path of wanted.exemptPaths ?? []) assertExemptable(path, service.probeUrl);
+  if ((wanted.exemptPaths ?? []).join().length > EXEMPT_CHARACTERS)
+    throw usageError(`the exempt paths have more than ${EXEMPT_CHARACTERS} characters together`);
+  const { files, additions } = configureProxy(proxy, proxied);
+  return { ...plan, proxied, proxyFiles: withReaders(files, tokenFile), additions };
+}
+
+export function proxiedServiceOf(
+  setup: AgentSetup,
+  { name, path, service }: TokenFileConfig,
+  { innerToken, keepAuthorization, exemptPaths, hasFormerLines }: ProxyFlags,
+): ProxiedService | undefined {
+  if (service?.accessLog === undefined) return undefined;
+  return {
     ...service,
     name,
-    tokenFile: tokenFile.path,
+    tokenFile: path,
     accessLog: service.accessLog,
     directory: proxyDirectoryOf(setup, name),
     adminDirectory: setup.hasSystemd ? '/var/lib/caddy' : `${setup.home}/proxy`,
     innerToken,
     keepAuthorization,
-  });
-  const proxyFiles = files.map(({ isSecret, ...rest }) =>
-    isSecret === true ? { ...rest, readers: { owner, group } } : rest,
-  );
-  return { ...plan, proxyFiles, additions };
+    exemptPaths: [...new Set(exemptPaths)].sort(),
+    hasFormerLines,
+  };
+}
+
+export function withReaders(files: ProxyConfiguration['files'], { owner, group }: TokenFileConfig): ConfigFile[] {
+  return files.map(({ path, text, isSecret }) => ({
+    path,
+    text,
+    ...(isSecret === true ? { readers: { owner, group } } : {}),
+  }));
+}
+
+/** They form one pattern, and nginx refuses a parameter above 4,096 bytes. */
+const EXEMPT_CHARACTERS = 1_000;
+
+function assertExemptable(path: string, probeUrl: string): void {
+  if (!/^\/[\w./~+:@=-]*$/.test(path) || /\/\/|\/\.\.?(?:\/|$)/.test(path))
+    throw usageError(
+      '--exempt-path takes one exact path, such as /healthz',
+      'Use letters, digits and / . _ - ~ + : @ =, without a query, a wildcard or a dot segment.',
+    );
+  if (path === new URL(probeUrl).pathname)
+    throw usageError('--url must require the token, but its path is exempt', 'Choose another page for --url.');
 }
 
 export function proxyDirectoryOf({ home }: AgentSetup, name: string): string {
   return `${home}/proxy/${name}`;
 }
 
-function assertComplete({ name, settings, proxy, innerToken, keepAuthorization }: WantedService): void {
+function assertComplete(wanted: WantedService): void {
+  const { name, settings, proxy, innerToken, keepAuthorization, exemptPaths, proxyConfig } = wanted;
   parseSetting('name', name);
   if (['probe_url', 'probe_command', 'send_only'].filter((key) => Boolean(settings[key])).length !== 1) {
     const hint = 'Use --url for a service that checks the token, and --send-only for a program that only sends it.';
@@ -80,6 +118,10 @@ function assertComplete({ name, settings, proxy, innerToken, keepAuthorization }
   if (proxy !== undefined && settings['probe_url'] === undefined) throw usageError('--proxy requires --url');
   if (proxy === undefined && innerToken !== undefined) throw usageError('--inner-token-file requires --proxy');
   if (proxy === undefined && keepAuthorization === true) throw usageError('--keep-authorization requires --proxy');
+  if (proxy === undefined && (exemptPaths ?? proxyConfig) !== undefined)
+    throw usageError('--exempt-path and --proxy-config require --proxy');
+  if (proxy !== 'haproxy' && (proxyConfig ?? []).length > 1)
+    throw usageError('--proxy-config takes only the main file');
 }
 
 function defaultsOf({ home, isPackaged, hasSystemd }: AgentSetup, { name, settings, proxy }: WantedService): Settings {

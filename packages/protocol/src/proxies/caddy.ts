@@ -1,9 +1,12 @@
-/** Generates the two files with which Caddy checks the token and logs its version. */
+/** Generates the files with which Caddy checks the token and logs its version. */
 import { dirname } from 'node:path';
 import {
   BASIC_CHALLENGE,
   dropsOtherAuthorization,
+  exemptPattern,
   generatedText,
+  HOST_TOKEN_PATTERN,
+  identifierOf,
   innerValue,
   type ProxiedService,
   type ProxyConfiguration,
@@ -12,86 +15,150 @@ import {
 } from './proxy.ts';
 
 export function configureCaddy(service: ProxiedService): ProxyConfiguration {
-  const global = `${dirname(service.directory)}/caddy-global.conf`;
-  const site = `${service.directory}/caddy-site.conf`;
+  const { directory } = service;
+  const shared = dirname(directory);
+  const [global, site] = [`${shared}/caddy-global.conf`, `${directory}/caddy-site.conf`];
+  const isSecret = service.innerToken !== undefined;
+  const defaultLog = logFilter(['request>headers delete', WITHOUT_QUERY]);
   return {
     files: [
-      { path: global, text: inGlobalBlock(service) },
-      { path: site, text: inSite(service), isSecret: service.innerToken !== undefined },
+      { path: global, text: generatedText(...Object.values(globalOptions(service, defaultLog))) },
+      { path: site, text: generatedText(SILENT_LOG, check(service, 'rollcall', '')), isSecret },
+      {
+        path: `${directory}/caddy-token.conf`,
+        text: generatedText(check(service, identifierOf(service.name), HOST_TOKEN_PATTERN)),
+        isSecret,
+      },
+      { path: `${directory}/caddy-usage.conf`, text: usageLog(service) },
+      {
+        path: `${shared}/caddy-format.conf`,
+        text: generatedText(logFilter([importOf(`${shared}/caddy-hide-*.conf`)])),
+      },
+      ...hidingFiles(shared, [service, { header: 'X-Node-Token' }]),
     ],
     additions: [
-      { where: 'in the global block, once for all services', lines: [`import ${quote(global)}`] },
-      { where: 'in the site of the service', lines: [`import ${quote(site)}`] },
+      { where: 'in the global block, once for all services', lines: [importOf(global)] },
+      { where: 'in the site of the service', lines: [importOf(site)] },
     ],
   };
 }
 
 const WITHOUT_QUERY = 'request>uri regexp [?].* ""';
 
-function inGlobalBlock({ adminDirectory }: ProxiedService): string {
+/** Without a `log`, a site produces no entries for the global logs. */
+export const SILENT_LOG: readonly string[] = ['log {', '    output discard', '}'];
+
+/** By the option that Caddy allows only once. */
+export function globalOptions(
+  { adminDirectory, directory }: ProxiedService,
+  defaultLog: readonly string[],
+): Record<string, string[]> {
+  return {
+    admin: [
+      '# On its TCP port, the admin endpoint would show the tokens to every local user.',
+      `admin ${quote(`unix/${adminDirectory}/admin.sock`)}`,
+    ],
+    grace_period: ['# Otherwise a stopping Caddy waits for every event stream.', 'grace_period 3s'],
+    log: ['# Caddy logs each failed request here.', 'log default {', ...defaultLog, '}'],
+    usage: [importOf(`${dirname(directory)}/*/caddy-usage.conf`)],
+  };
+}
+
+/** Logs are shared, so each hides the tokens of all services. A field has one file, because Caddy refuses a second filter. */
+export function hidingFiles(
+  shared: string,
+  placements: readonly Pick<ProxiedService, 'header' | 'queryParameter'>[],
+): ProxyConfiguration['files'] {
+  const filters = placements.flatMap(({ header, queryParameter }): [string, string][] => {
+    const name = queryParameter === undefined ? canonical(header) : 'Referer';
+    const ofHeader: [string, string] = [`header-${name}`, `request>headers>${name} delete`];
+    return queryParameter === undefined ? [ofHeader] : [ofHeader, ['query', WITHOUT_QUERY]];
+  });
+  return [...new Map(filters)].map(([name, line]) => ({
+    path: `${shared}/caddy-hide-${name}.conf`,
+    text: generatedText(line),
+  }));
+}
+
+/** Log filters match only this spelling. */
+export function canonical(header: string): string {
+  return header.toLowerCase().replaceAll(/\b[a-z]/g, (letter) => letter.toUpperCase());
+}
+
+function usageLog({ name, accessLog, directory }: ProxiedService): string {
+  const fields = [
+    importOf(`${dirname(directory)}/caddy-hide-header-*.conf`),
+    'request>uri delete',
+    'resp_headers>Location delete',
+  ];
   return generatedText(
-    '# On its TCP port, the admin endpoint would show the tokens to every local user.',
-    `admin ${quote(`unix/${adminDirectory}/admin.sock`)}`,
-    '# Otherwise a stopping Caddy waits for every event stream.',
-    'grace_period 3s',
-    '# Caddy logs each failed request here.',
-    'log default {',
-    logFilter(['request>headers delete', WITHOUT_QUERY]),
+    '# Caddy picks the log of a site by the exact Host header, so only a global log gets every request.',
+    `log ${identifierOf(name)} {`,
+    `    output file ${quote(accessLog)}`,
+    '    # An include would take these entries out of the default log.',
+    '    exclude admin tls http.handlers http.log.error',
+    logFilter(fields, ['wrap json {', '    message_key rollcallAllSites', '}']),
     '}',
   );
 }
 
-function inSite(service: ProxiedService): string {
-  const { basicUser, queryParameter, tokenFile, accessLog } = service;
-  // Log filters match only this spelling.
-  const header = service.header.toLowerCase().replaceAll(/\b[a-z]/g, (letter) => letter.toUpperCase());
-  const isQuery = queryParameter !== undefined;
-  const hidden = [...new Set([isQuery ? 'Referer' : header, 'Authorization', 'X-Node-Token'])];
+/** Removes an `Authorization` header that matches `droppedLogin`. */
+function check(service: ProxiedService, id: string, droppedLogin: string): string[] {
+  const { name, basicUser, queryParameter, tokenFile } = service;
+  const header = canonical(service.header);
+  const exempt = exemptPattern(service);
   const inner = innerValue(service);
-  return generatedText(
-    `map {http.request.${isQuery ? `uri.query.${queryParameter}` : `header.${header}`}} {rollcall_version} {`,
-    `    import ${quote(`${tokenFile}/caddy.map`)}`,
+  const version = `{http.vars.${id}_version}`;
+  const isValid = `expression ${version}.matches("^[0-9]+$")`;
+  const marks = [`    X-Rollcall-Service ${name}`, `    X-Rollcall-Version ${version}`];
+  const replace = (matcher: string, value: string | undefined): string[] => [
+    `request_header ${matcher} -*Rollcall*`,
+    queryParameter === undefined
+      ? `request_header ${matcher} ${value === undefined ? `-${header}` : `${header} ${quote(value)}`}`
+      : `uri ${matcher} replace ${queryParameter}={${id}_token} ${quote(`${queryParameter}=${value ?? ''}`)}`,
+  ];
+  return [
+    `map {http.request.${queryParameter === undefined ? `header.${header}` : `uri.query.${queryParameter}`}} {${id}_version} {`,
+    `    ${importOf(`${tokenFile}/caddy.map`)}`,
     '    default ""',
     '}',
+    when(
+      queryParameter !== undefined,
+      `map {http.request.uri.query} {${id}_token} {`,
+      `    ~(?:^|&)${parameterPattern(queryParameter ?? '')}([^&]*) $1`,
+      '}',
+    ),
     '# Caddy evaluates a map at each use, even after the token was removed.',
-    'vars rollcall_version {rollcall_version}',
-    'log {',
-    `    output file ${quote(accessLog)}`,
-    logFilter([...hidden.map((name) => `request>headers>${name} delete`), ...when(isQuery, WITHOUT_QUERY)]),
+    `vars ${id}_version {${id}_version}`,
+    '# For the log. An error skips deferred headers, and 100 Continue clears the others.',
+    ['header {', ...marks, '}'],
+    ['header {', ...marks, '    defer', '}'],
+    `@${id}_valid ${isValid}`,
+    `@${id}_refused {`,
+    `    not ${isValid}`,
+    when(exempt !== undefined, `    not expression {http.request.orig_uri}.matches("${exempt}")`),
     '}',
-    'header X-Rollcall-Version {rollcall_version}',
-    '@rollcall_refused not expression {rollcall_version}.matches("^[0-9]+$")',
-    when(basicUser !== undefined, `header @rollcall_refused WWW-Authenticate ${quote(BASIC_CHALLENGE)}`),
+    when(basicUser !== undefined, `header @${id}_refused WWW-Authenticate ${quote(BASIC_CHALLENGE)}`),
     '# Unlike respond, redir runs before the handle and route blocks of the site.',
-    'redir @rollcall_refused / 401',
-    'request_header -*Rollcall*',
-    'request_header X-Rollcall-Version {http.vars.rollcall_version}',
-    when(dropsOtherAuthorization(service), 'request_header -Authorization'),
-    isQuery
-      ? replaceParameter(queryParameter, inner ?? '')
-      : `request_header ${inner === undefined ? `-${header}` : `${header} ${quote(inner)}`}`,
-  );
+    `redir @${id}_refused / 401`,
+    when(
+      dropsOtherAuthorization(service),
+      `@${id}_login header_regexp Authorization ${quote(`(?i)${droppedLogin}`)}`,
+      `request_header @${id}_login -Authorization`,
+    ),
+    replace(`@${id}_valid`, inner),
+    `request_header @${id}_valid X-Rollcall-Version ${version}`,
+    when(exempt !== undefined, `@${id}_exempt not ${isValid}`, ...replace(`@${id}_exempt`, undefined)),
+  ].flat();
 }
 
-function replaceParameter(name: string, value: string): string[] {
-  return [
-    'map {http.request.uri.query} {rollcall_token} {',
-    `    ~(?:^|&)${parameterPattern(name)}([^&]*) $1`,
-    '}',
-    `uri replace ${name}={rollcall_token} ${quote(`${name}=${value}`)}`,
-  ];
+function logFilter(fields: readonly string[], wrap: readonly string[] = ['wrap json']): string[] {
+  const indent = (lines: readonly string[]): string[] => lines.map((line) => `    ${line}`);
+  return indent(['format filter {', ...indent([...wrap, 'fields {', ...indent(fields), '}']), '}']);
 }
 
-function logFilter(fields: readonly string[]): string[] {
-  const lines = [
-    'format filter {',
-    '    wrap json',
-    '    fields {',
-    ...fields.map((field) => `        ${field}`),
-    '    }',
-    '}',
-  ];
-  return lines.map((line) => `    ${line}`);
+export function importOf(path: string): string {
+  return `import ${quote(path)}`;
 }
 
 function quote(text: string): string {

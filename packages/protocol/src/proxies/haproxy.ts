@@ -1,8 +1,11 @@
-/** Generates the block with which HAProxy checks the token and logs its version. HAProxy cannot include files. */
+/** Generates the blocks with which HAProxy checks the token and logs its version. HAProxy cannot include files. */
 import {
   BASIC_CHALLENGE,
   dropsOtherAuthorization,
+  exemptPattern,
   generatedText,
+  HOST_TOKEN_PATTERN,
+  identifierOf,
   innerValue,
   isAuthorization,
   type ProxiedService,
@@ -12,45 +15,97 @@ import {
 } from './proxy.ts';
 
 export function configureHaproxy(service: ProxiedService): ProxyConfiguration {
-  const { name, directory, header, basicUser, queryParameter } = service;
+  const { directory } = service;
   const inner = innerValue(service);
-  // The block is printed, and haproxy.cfg is usually readable by all, so the inner token has its own file.
-  const innerMap = `${directory}/haproxy-inner.map`;
-  const replacement = inner === undefined ? '' : `%[str(inner),map_str(${innerMap})]`;
-  const challenge =
-    basicUser === undefined
-      ? ''
-      : ` content-type text/plain string Unauthorized hdr WWW-Authenticate '${BASIC_CHALLENGE}'`;
-  const lines = [
-    lookUpVersion(service),
+  const lines = inFrontend(service);
+  return {
+    files: [
+      { path: `${directory}/haproxy-frontend.cfg`, text: generatedText(lines) },
+      { path: innerMapOf(service), text: generatedText(when(inner !== undefined, `inner ${inner}`)), isSecret: true },
+      { path: `${directory}/haproxy-backend.cfg`, text: generatedText(inBackend(service)) },
+    ],
+    additions: [{ where: 'in the frontend of the service, above every other http-request rule', lines }],
+  };
+}
+
+/** Runs after routing, so it affects no other backend. */
+export function inBackend(service: ProxiedService): string[] {
+  const id = `txn.${identifierOf(service.name)}`;
+  const entry = logEntry(
+    service,
+    id,
+    'HTTP/%[req.ver]',
+    'req.fhdr(User-Agent),bytes(0,2048)',
+    'req.fhdr(X-Forwarded-For)',
+  );
+  return [
+    lookUpVersion(service, id),
+    `http-request set-var-fmt(${id}.log) ${entry}`,
+    // A frontend has one log format, which belongs to the site. This converter writes a line without it.
+    `http-request set-var(${id}.log) var(${id}.log),debug(rollcall,stdout)`,
+    ...enforce(service, id, ` if { req.fhdr(Authorization) -i -m reg '${HOST_TOKEN_PATTERN}' }`),
+  ];
+}
+
+/** Takes over the whole frontend and its log. */
+function inFrontend(service: ProxiedService): string[] {
+  return [
+    // A failed lookup would keep the version that the block of another service has found.
+    ...when(service.hasFormerLines !== true, 'http-request unset-var(txn.version)'),
+    lookUpVersion(service, 'txn.version'),
     'http-request set-var(txn.agent) req.fhdr(User-Agent)',
     'http-request set-var(txn.forwarded) req.fhdr(X-Forwarded-For)',
     // Logs a stream when it opens.
     'option logasap',
     // The agent cannot count a caller in a line that was truncated at the default length of 1,024.
     'log stdout len 65535 format raw local0',
-    // All frontends share standard output, so each line names its service.
-    `log-format '{"rollcallService":"${name}","time":"%Ts.%ms","version":"%[var(txn.version)]","address":"%ci","connection":"%cp %HV","userAgent":"%[var(txn.agent),json(utf8ps)]","forwardedFor":"%[var(txn.forwarded),json(utf8ps)]"}'`,
-    `http-request return status 401${challenge} unless { var(txn.version) -m int ge 1 }`,
-    ...when(dropsOtherAuthorization(service), 'http-request del-header Authorization'),
-    'http-request del-header rollcall -m sub',
-    queryParameter === undefined
-      ? `http-request ${inner === undefined ? `del-header ${header}` : `set-header ${header} ${replacement}`}`
-      : `http-request replace-pathq '^([^?]*[?](.*&)?${parameterPattern(queryParameter)})[^&]*(.*)$' '\\1${replacement}\\3'`,
-    'http-request add-header X-Rollcall-Version %[var(txn.version)]',
+    `log-format ${logEntry(service, 'txn.version', '%HV', 'var(txn.agent)', 'var(txn.forwarded)')}`,
+    ...enforce(service, 'txn.version', ''),
   ];
-  return {
-    files: [
-      { path: `${directory}/haproxy-frontend.cfg`, text: generatedText(lines) },
-      { path: innerMap, text: generatedText(when(inner !== undefined, `inner ${inner}`)), isSecret: true },
-    ],
-    additions: [{ where: 'in the frontend of the service, above every other http-request rule', lines }],
-  };
 }
 
-function lookUpVersion({ tokenFile, header, basicUser, queryParameter }: ProxiedService): string {
+/** All sections share standard output, so each line names its service. */
+function logEntry(
+  { name }: ProxiedService,
+  variable: string,
+  protocol: string,
+  agent: string,
+  forwarded: string,
+): string {
+  return `'{"rollcallService":"${name}","time":"%Ts.%ms","version":"%[var(${variable})]","address":"%ci","connection":"%cp ${protocol}","userAgent":"%[${agent},json(utf8ps)]","forwardedFor":"%[${forwarded},json(utf8ps)]"}'`;
+}
+
+function enforce(service: ProxiedService, variable: string, ifLoginIsDropped: string): string[] {
+  const { header, basicUser, queryParameter, innerToken } = service;
+  const exempt = exemptPattern(service);
+  const isValid = `{ var(${variable}) -m int ge 1 }`;
+  const [orExempt, ifValid] = exempt === undefined ? ['', ''] : [` || { pathq -m reg '${exempt}' }`, ` if ${isValid}`];
+  const challenge =
+    basicUser === undefined
+      ? ''
+      : ` content-type text/plain string Unauthorized hdr WWW-Authenticate '${BASIC_CHALLENGE}'`;
+  const replace = (value: string): string =>
+    queryParameter === undefined
+      ? `http-request ${value === '' ? `del-header ${header}` : `set-header ${header} ${value}`}`
+      : `http-request replace-pathq '^([^?]*[?](.*&)?${parameterPattern(queryParameter)})[^&]*(.*)$' '\\1${value}\\3'`;
+  return [
+    `http-request return status 401${challenge} unless ${isValid}${orExempt}`,
+    ...when(dropsOtherAuthorization(service), `http-request del-header Authorization${ifLoginIsDropped}`),
+    'http-request del-header rollcall -m sub',
+    ...when(innerToken === undefined || exempt !== undefined, replace('')),
+    ...when(innerToken !== undefined, replace(`%[str(inner),map_str(${innerMapOf(service)})]`) + ifValid),
+    `http-request add-header X-Rollcall-Version %[var(${variable})]${ifValid}`,
+  ];
+}
+
+/** The block is printed, and haproxy.cfg is usually readable by all, so the inner token has its own file. */
+function innerMapOf({ directory }: ProxiedService): string {
+  return `${directory}/haproxy-inner.map`;
+}
+
+function lookUpVersion({ tokenFile, header, basicUser, queryParameter }: ProxiedService, variable: string): string {
   const from = (sample: string): string =>
-    `http-request set-var(txn.version) ${sample},sha2(256),hex,map_str(${tokenFile}/haproxy.map)`;
+    `http-request set-var(${variable}) ${sample},sha2(256),hex,map_str(${tokenFile}/haproxy.map)`;
   if (queryParameter !== undefined) {
     const parameter = parameterPattern(queryParameter);
     return `${from(`url_param(${queryParameter}),url_dec`)} unless { query -m reg '(^|&)${parameter}.*&${parameter}' }`;

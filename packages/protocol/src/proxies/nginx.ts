@@ -1,9 +1,11 @@
 /** Generates the three files with which nginx checks the token and logs its version. */
-import { hash } from 'node:crypto';
 import {
   BASIC_CHALLENGE,
   dropsOtherAuthorization,
+  exemptPattern,
   generatedText,
+  HOST_TOKEN_PATTERN,
+  identifierOf,
   innerValue,
   type ProxiedService,
   type ProxyConfiguration,
@@ -29,28 +31,26 @@ export function configureNginx(service: ProxiedService): ProxyConfiguration {
   };
 }
 
-/** Variables are global in nginx, and a name above 46 characters does not fit its default hash bucket. */
-function identifierOf(name: string): string {
-  const short = name.length <= 24 ? name : `${name.slice(0, 16)}_${hash('sha256', name, 'hex').slice(0, 8)}`;
-  return `rollcall_${short.replaceAll('-', '_')}`;
-}
-
 function inHttp(service: ProxiedService, id: string): string {
   const { header, queryParameter, tokenFile } = service;
   const inner = innerValue(service);
-  const token = queryParameter === undefined ? `$http_${header.toLowerCase().replaceAll('-', '_')}` : `$${id}_token`;
+  const exempt = exemptPattern(service);
+  const token = queryParameter === undefined ? headerVariable(header) : `$${id}_token`;
   return generatedText(
-    when(
-      inner !== undefined,
-      '# Unlike set and map, geo expands no variables in its value.',
-      `geo $${id}_inner { default ${quote(inner ?? '')}; }`,
-      `map $${id}_version $${id}_pass { "~^[0-9]+$" $${id}_inner; }`,
-    ),
+    '# Unlike set and map, geo expands no variables in its value.',
+    `geo $${id}_inner { default ${quote(inner ?? '')}; }`,
+    `map $${id}_accepted $${id}_pass { "" ""; default $${id}_inner; }`,
     queryParameter === undefined ? [] : queryMaps(queryParameter, id, inner === undefined ? '' : `$${id}_pass`),
     `map ${token} $${id}_version {`,
     '    default "";',
     `    include ${quote(`${tokenFile}/nginx.map`)};`,
     '}',
+    `map $${id}_version $${id}_accepted { "~^[0-9]+$" $${id}_version; }`,
+    when(exempt !== undefined, `map $request_uri $${id}_required { "~${exempt}" 0; default 1; }`),
+    `map $${id}_accepted $${id}_refused { "" ${exempt === undefined ? 1 : `$${id}_required`}; default 0; }`,
+    `map $http_authorization $${id}_login { "~*${HOST_TOKEN_PATTERN}" ""; default $http_authorization; }`,
+    `map $${id}_refused $${id}_realm { 0 off; default service; }`,
+    `map "" $${id}_unlogged { default 0; }`,
     `log_format ${id} escape=json`,
     `    '{"time":"$msec","version":"$${id}_version","address":"$remote_addr",'`,
     `    '"connection":"$remote_port $server_protocol",'`,
@@ -77,6 +77,8 @@ function inServer({ accessLog }: ProxiedService, id: string): string {
   return generatedText(
     '# Exempts the check from the rewrites of the server.',
     `if ($uri = /${id}_check) { break; }`,
+    '# Evaluates the maps now. In a location, their patterns would reset captures such as $1.',
+    ['refused', 'login'].map((name) => `if ($${id}_${name}) { }`),
     '# Also logs a request when it starts, so that the agent sees open streams and internal redirects.',
     `location = /${id}_check {`,
     '    internal;',
@@ -84,37 +86,86 @@ function inServer({ accessLog }: ProxiedService, id: string): string {
     '    client_max_body_size 0;',
     `    access_log ${quote(accessLog)} ${id};`,
     `    set $${id}_unlogged 0;`,
-    `    if ($${id}_version !~ "^[0-9]+$") { return 401 "Unauthorized"; }`,
+    `    if ($${id}_refused) { return 401 "Unauthorized"; }`,
     '    return 204;',
     '}',
   );
 }
 
+/** For any location. Its lists replace those that the location inherits; `fitNginx` writes files that do not. */
 function inLocation(service: ProxiedService, id: string): string {
-  const { header, basicUser, queryParameter, accessLog, innerToken } = service;
+  const headers = changedHeaders(service, '""');
   return generatedText(
-    `set $${id}_unlogged 1;`,
-    `if ($${id}_version !~ "^[0-9]+$") {`,
-    when(basicUser !== undefined, `    add_header WWW-Authenticate '${BASIC_CHALLENGE}' always;`),
-    '    return 401 "Unauthorized\\n";',
-    '}',
+    refusal(service),
     '# nginx skips the lines above after a break, in limit_except and in nested locations. A return skips the next two.',
     'satisfy all;',
     `auth_request /${id}_check;`,
-    `access_log ${quote(accessLog)} ${id} if=$${id}_unlogged;`,
-    queryParameter === undefined
-      ? `proxy_set_header ${header} ${innerToken === undefined ? '""' : `$${id}_pass`};`
-      : [
-          `auth_request_set $args $${id}_args;`,
-          '# Each error message would quote the URL with the token.',
-          'error_log stderr emerg;',
-        ],
-    when(dropsOtherAuthorization(service), 'proxy_set_header Authorization "";'),
-    'proxy_set_header X-Rollcall-Host "";',
-    `proxy_set_header X-Rollcall-Version $${id}_version;`,
+    logOfUnchecked(service),
+    when(
+      service.queryParameter !== undefined,
+      `auth_request_set $args $${id}_args;`,
+      '# Each error message would quote the URL with the token.',
+      'error_log stderr emerg;',
+    ),
+    generalSetters(service).flatMap((setter) => headers.map((header) => setHeader(setter, ...header))),
   );
 }
 
-function quote(text: string): string {
+/** For each directive that passes a request on, the one that sets its headers. */
+export const headerSetters: ReadonlyMap<string, string> = new Map([
+  ['proxy_pass', 'proxy_set_header'],
+  ['grpc_pass', 'grpc_set_header'],
+  ['uwsgi_pass', 'uwsgi_param'],
+  ['scgi_pass', 'scgi_param'],
+  ['fastcgi_pass', 'fastcgi_param'],
+]);
+
+/** FastCGI locations often inherit their parameters, and fail without them. nginx without HTTP/2 lacks gRPC. */
+export function generalSetters({ hasFormerLines }: ProxiedService): readonly string[] {
+  return ['proxy_set_header', ...when(hasFormerLines !== true, 'uwsgi_param')];
+}
+
+export function refusal({ name, basicUser }: ProxiedService): string[] {
+  const id = identifierOf(name);
+  return [
+    `set $${id}_unlogged 1;`,
+    `if ($${id}_refused) {`,
+    ...when(basicUser !== undefined, `    add_header WWW-Authenticate '${BASIC_CHALLENGE}' always;`),
+    '    return 401 "Unauthorized\\n";',
+    '}',
+  ];
+}
+
+export function logOfUnchecked({ name, accessLog }: ProxiedService): string {
+  const id = identifierOf(name);
+  return `access_log ${quote(accessLog)} ${id} if=$${id}_unlogged;`;
+}
+
+/** `login` is the value for an `Authorization` header that does not carry the shared token. */
+export function changedHeaders(service: ProxiedService, login: string): (readonly [name: string, value: string])[] {
+  const { name, header, queryParameter } = service;
+  const id = identifierOf(name);
+  return [
+    ...(queryParameter === undefined ? [[header, `$${id}_pass`] as const] : []),
+    ...(dropsOtherAuthorization(service) ? [['Authorization', login] as const] : []),
+    ['X-Rollcall-Host', '""'],
+    ['X-Rollcall-Identity', '""'],
+    ['X-Rollcall-Version', `$${id}_accepted`],
+  ];
+}
+
+export function setHeader(setter: string, name: string, value: string): string {
+  return `${setter} ${headerKey(setter, name)} ${value}${setter.endsWith('_param') ? ' if_not_empty' : ''};`;
+}
+
+export function headerKey(setter: string, name: string): string {
+  return setter.endsWith('_param') ? headerVariable(name).slice(1).toUpperCase() : name;
+}
+
+export function headerVariable(name: string): string {
+  return `$http_${name.toLowerCase().replaceAll('-', '_')}`;
+}
+
+export function quote(text: string): string {
   return /^[\w./-]+$/.test(text) ? text : `"${text.replaceAll(/["\\]/g, '\\$&')}"`;
 }

@@ -1,4 +1,5 @@
 /** What the generators of proxy configuration have in common. */
+import { hash } from 'node:crypto';
 import type { ServiceConfig } from '../config/service-config.ts';
 
 /** Names and paths are validated, so they need no escaping beyond quotes. The inner token is any visible ASCII. */
@@ -13,6 +14,10 @@ export interface ProxiedService extends Pick<ServiceConfig, 'header' | 'basicUse
   /** Replaces the caller's token on the way to the service. */
   readonly innerToken?: string | undefined;
   readonly keepAuthorization?: boolean | undefined;
+  /** Pass without a token, if the caller spells them exactly so. */
+  readonly exemptPaths?: readonly string[] | undefined;
+  /** The proxy may already use the general lines of 0.3.0, so they must keep their effect on requests. */
+  readonly hasFormerLines?: boolean | undefined;
 }
 
 export interface ProxyConfiguration {
@@ -52,4 +57,19 @@ export function dropsOtherAuthorization({ header, keepAuthorization }: ProxiedSe
 /** `NAME=` as a regular expression without backslashes, which each proxy would unescape differently. */
 export function parameterPattern(name: string): string {
   return `${name.replaceAll('.', '[.]')}=`;
+}
+
+/** Matches the start of an `Authorization` value that holds a host token, in any case. */
+export const HOST_TOKEN_PATTERN = '^bearer +rc[bh]_';
+
+/** Matches the request target before any decoding, so that the proxy and the service cannot read it differently. */
+export function exemptPattern({ exemptPaths = [] }: ProxiedService): string | undefined {
+  if (exemptPaths.length === 0) return undefined;
+  return `^(?:${exemptPaths.map((path) => path.replaceAll(/[.+]/g, '[$&]')).join('|')})(?:[?]|$)`;
+}
+
+/** A prefix for variables. In nginx, a name above 46 characters does not fit the default hash bucket. */
+export function identifierOf(name: string): string {
+  const short = name.length <= 24 ? name : `${name.slice(0, 16)}_${hash('sha256', name, 'hex').slice(0, 8)}`;
+  return `rollcall_${short.replaceAll('-', '_')}`;
 }

@@ -1,0 +1,179 @@
+/** Finds the site of a service in a Caddyfile, and adds only the options that the file does not set itself. */
+import { dirname } from 'node:path';
+import { globalOptions, hidingFiles, importOf, SILENT_LOG } from '../caddy.ts';
+import { generatedText, type ProxiedService } from '../proxy.ts';
+import { filterFor, hiddenHeaders } from './caddy-logs.ts';
+import {
+  type Directive,
+  descendants,
+  type Edit,
+  edit,
+  type Finding,
+  finding,
+  lineage,
+  NO_SITE,
+  named,
+  portOf,
+  type SiteFit,
+} from './site.ts';
+
+export function fitCaddy(service: ProxiedService, url: URL, root: Directive): SiteFit {
+  const shared = dirname(service.directory);
+  const [options, token] = [`${shared}/caddy-options.conf`, `${service.directory}/caddy-token.conf`];
+  const importsOf = (path: string): Directive[] =>
+    descendants(root).filter(({ name, args }) => name === 'import' && args[0] === path);
+  const [global] = named(root, '');
+  const general = importsOf(`${service.directory}/caddy-site.conf`);
+  const imports = [...general, ...importsOf(token)];
+  const onPort = root.children.filter((site) => site !== global && hostsOf(site, url).length > 0);
+  const blocks = imports.length > 0 ? imports.map(({ parent }) => parent ?? root) : findBlock(onPort, url);
+  if (blocks.length === 0) return NO_SITE;
+  const sites = root.children.filter((site) => blocks.some((block) => lineage(block).includes(site)));
+
+  const logsCredentials = descendants(root).some(({ name }) => name === 'log_credentials');
+  // Caddy gives an unusual Host header the log settings of a site with a wildcard or without a name.
+  const logging = [
+    ...new Set([...sites, ...onPort.filter((site) => hostsOf(site, url).some((host) => /^(?:$|\*)/.test(host)))]),
+  ];
+  const filters = [global, ...logging]
+    .flatMap((block) => named(block, 'log'))
+    .flatMap((log) => filterFor(service, log, logsCredentials) ?? []);
+  const unlogged = logging.filter((site) => named(site, 'log').length === 0);
+  const [formerGlobal] = importsOf(`${shared}/caddy-global.conf`);
+  const hasOptions = importsOf(options).length > 0;
+  const present = [
+    ...filters.map(({ place = root }) => finding('fault', place, 'This log shows the token.')),
+    ...unlogged
+      .filter((site) => !hasGeneralImport(site))
+      .map((site) => finding('fault', site, 'Without a log in this site, the agent misses callers.')),
+    ...general
+      .flatMap(({ parent }) => named(parent, 'log'))
+      .map((log) => finding('risk', log, 'Before Caddy 2.8, a general import below this log replaces it.')),
+    ...(formerGlobal === undefined
+      ? []
+      : [finding('risk', formerGlobal, 'This import removes all headers and queries from the default log.')]),
+    ...imports.flatMap(findingsOfOrder),
+  ];
+  const add = (
+    path: string,
+    where: string,
+    block: Directive,
+    former: Directive | undefined,
+    isPresent: boolean,
+  ): Edit =>
+    edit(former === undefined ? where : 'instead of this import', former ?? block, [importOf(path)], isPresent);
+  return {
+    files: [
+      { path: options, text: optionsText(service, global), isInUse: hasOptions },
+      ...hidingFiles(
+        shared,
+        hiddenHeaders(root).map((header) => ({ header })),
+      ).map((file) => ({ ...file, isInUse: false })),
+    ],
+    edits: [
+      global === undefined
+        ? edit('above this line, as the global block', root, ['{', `    ${importOf(options)}`, '}'], false)
+        : add(options, 'in the global block', global, formerGlobal, hasOptions),
+      ...blocks.map((block, at) =>
+        add(token, `at the top of ${block.text}`, block, general[at], at >= general.length && at < imports.length),
+      ),
+      ...unlogged
+        .filter((site) => sites.includes(site) || !hasGeneralImport(site))
+        .map((site) => edit(`in ${site.text}`, site, SILENT_LOG, false)),
+      ...filters,
+    ],
+    findings: [...(imports.length > 0 ? present : []), ...conflictsOf(service, global, blocks)],
+    uses: general.length > 0 ? 'general' : imports.length > 0 ? 'fitted' : 'none',
+    backends: blocks
+      .flatMap(descendants)
+      .filter(({ name }) => ['reverse_proxy', 'php_fastcgi', 'to'].includes(name))
+      .flatMap(({ file, line, args }) => args.map((word) => ({ file, line, address: word.replace(/^\w+:\/\//, '') }))),
+  };
+}
+
+function optionsText(service: ProxiedService, global: Directive | undefined): string {
+  const isOwn = (option: string): boolean =>
+    named(global, option).some(({ args }) => option !== 'log' || (args[0] ?? 'default') === 'default');
+  const all = globalOptions(service, [`    ${importOf(`${dirname(service.directory)}/caddy-format.conf`)}`]);
+  return generatedText(...Object.entries(all).flatMap(([option, lines]) => (isOwn(option) ? [] : lines)));
+}
+
+const ORDERED =
+  /^(?:map|vars|redir|request_header|handle|handle_path|route|respond|reverse_proxy|php_fastcgi|file_server)$/;
+const EARLY =
+  /^(?:first|tracing|map|vars|fs|root|header|request_body|redir|method|rewrite|uri|try_files|basic_?auth|forward_auth|request_header)$/;
+
+function conflictsOf(service: ProxiedService, global: Directive | undefined, blocks: readonly Directive[]): Finding[] {
+  const around = [
+    ...new Set(
+      blocks.flatMap((block) => [...descendants(block), ...lineage(block).flatMap(({ children }) => children)]),
+    ),
+  ];
+  const conflicts = (lines: readonly Directive[], text: string): Finding[] =>
+    lines.map((line) => finding('conflict', line, text));
+  return [
+    ...conflicts(
+      named(global, 'admin').filter(({ args: [address = ''] }) => address !== 'off' && !address.startsWith('unix/')),
+      'On a TCP port, the admin endpoint shows the tokens to every local user. Use a Unix socket.',
+    ),
+    ...conflicts(
+      named(global, 'order').filter(({ args }) => ORDERED.test(args[0] ?? '') && args.some((word) => EARLY.test(word))),
+      'With this order, Caddy could answer before it checks the token.',
+    ),
+    ...conflicts(
+      around.filter(
+        ({ name, args }) => ['skip_log', 'log_skip'].includes(name) && !service.exemptPaths?.includes(args[0] ?? ''),
+      ),
+      'The agent would miss the callers whose requests are not logged. Skip only exempt paths.',
+    ),
+    ...conflicts(
+      around.filter(
+        ({ name, args: [path = ''] }) =>
+          name === 'import' && /\/caddy-(?:site|token)\.conf$/.test(path) && dirname(path) !== service.directory,
+      ),
+      'Another service checks the same requests. Give each service its own handle block.',
+    ),
+  ];
+}
+
+/** Only in a route does Caddy keep the written order. */
+function findingsOfOrder(line: Directive): Finding[] {
+  const above = line.parent?.name === 'route' ? line.parent.children.slice(0, line.parent.children.indexOf(line)) : [];
+  return above
+    .filter(({ name }) => /^(?:handle|route|reverse_proxy|php_fastcgi|file_server)/.test(name))
+    .map((one) => finding('fault', one, `This ${one.name} skips the token check. Move the import above it.`));
+}
+
+function hasGeneralImport(site: Directive): boolean {
+  return named(site, 'import').some(({ args }) => args[0]?.endsWith('/caddy-site.conf'));
+}
+
+/** The site of the URL. If that is split into `handle` blocks, the one for the path. */
+function findBlock(sites: readonly Directive[], url: URL): Directive[] {
+  const hosts = [url.hostname, url.hostname.replace(/^[^.]*/, '*'), ''];
+  const [site] = hosts.flatMap((host) => sites.filter((one) => hostsOf(one, url).includes(host)));
+  if (site === undefined) return [];
+  const patternsOf = ({ args: [matcher = '*'] }: Directive): readonly string[] =>
+    matcher.startsWith('@')
+      ? named(site, matcher).flatMap((one) =>
+          one.args[0] === 'path' ? one.args.slice(1) : named(one, 'path').flatMap(({ args }) => args),
+        )
+      : [matcher];
+  const [best] = named(site, 'handle', 'handle_path')
+    .flatMap((block) => patternsOf(block).map((pattern) => ({ block, pattern })))
+    .filter(({ pattern }) =>
+      pattern.endsWith('*') ? url.pathname.startsWith(pattern.slice(0, -1)) : pattern === url.pathname,
+    )
+    .sort((a, b) => b.pattern.length - a.pattern.length);
+  return [best?.block ?? site];
+}
+
+/** The names of a site on the port of the URL. The empty name matches every host. */
+function hostsOf({ name, args }: Directive, url: URL): string[] {
+  return [name, ...args].flatMap((address) => {
+    const [all, scheme, host = '', port] = /^(?:(https?):\/\/)?([\w.*-]*|\[.*\])(?::(\d+))?,?$/.exec(address) ?? [];
+    return all !== undefined && (port ?? (scheme === 'http' ? '80' : '443')) === portOf(url)
+      ? [host.toLowerCase()]
+      : [];
+  });
+}

@@ -1,0 +1,119 @@
+/** Finds the backends of a service in HAProxy's configuration, and judges the blocks that were pasted there. */
+import { inBackend } from '../haproxy.ts';
+import type { ProxiedService } from '../proxy.ts';
+import {
+  type Directive,
+  type Edit,
+  edit,
+  type Finding,
+  finding,
+  NO_SITE,
+  named,
+  portOf,
+  QUERY_IN_LOG,
+  type SiteFit,
+} from './site.ts';
+
+const ABOVE = 'above every other http-request rule';
+
+export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): SiteFit {
+  const sections = named(root, 'frontend', 'backend', 'listen');
+  const lookups = sections.flatMap(lookupsOf).filter(({ text }) => text.includes(`(${service.tokenFile}/haproxy.map)`));
+  const connected = sections.filter((section) => lookups.some(({ parent }) => parent === section));
+  const bound = sections.filter((section) =>
+    named(section, 'bind').some(({ args: [addresses = ''] }) => `${addresses},`.includes(`:${portOf(url)},`)),
+  );
+  const starts = connected.length > 0 ? connected : bound;
+  const backends = [...new Set(starts.flatMap((section) => backendsOf(sections, section)))];
+  const lines = inBackend(service);
+  const uses = lookups.some(isGeneral) ? 'general' : lookups.length > 0 ? 'fitted' : 'none';
+  const isPresent = backends.length > 0 && backends.every((section) => hasBlock(section, lines));
+  const where = `${ABOVE}${uses === 'none' || isPresent ? '' : '; remove the former block'}`;
+  const [only] = backends.length === 1 ? backends : [];
+  const choice = backends.length === 0 ? '' : ` (one of ${backends.map(({ args }) => args[0]).join(', ')})`;
+  const paste: Edit =
+    only === undefined
+      ? { where: `in the backend of the service${choice}, ${where}`, lines, state: isPresent ? 'present' : 'missing' }
+      : edit(`in ${only.text}, ${where}`, only, lines, isPresent);
+  const isTcp = (section: Directive): boolean => modeOf(root, section) !== 'http';
+  return {
+    ...NO_SITE,
+    edits: [paste],
+    uses,
+    findings: [
+      ...(backends.every(isTcp) ? backends : connected.filter(isTcp)).map((section) =>
+        finding('conflict', section, 'This section has mode tcp, in which HAProxy cannot read the token.'),
+      ),
+      ...lookups.flatMap((lookup) => findingsOf(lookup, lookup.parent ?? root, sections, lines)),
+      ...(service.queryParameter === undefined || uses === 'general' ? [] : bound).map((one) =>
+        finding('risk', one, QUERY_IN_LOG),
+      ),
+      ...(uses === 'none' && only === undefined ? [] : [...new Set([...bound, ...backends])]).flatMap((one) =>
+        readersOfToken(service, one),
+      ),
+    ],
+    backends: backends
+      .flatMap((section) => named(section, 'server'))
+      .map(({ file, line, args }) => ({ file, line, address: args[1] ?? '' })),
+  };
+}
+
+function findingsOf(
+  lookup: Directive,
+  section: Directive,
+  sections: readonly Directive[],
+  lines: readonly string[],
+): Finding[] {
+  const found = section.children
+    .slice(0, section.children.indexOf(lookup))
+    .filter(({ name, args }) => name === 'http-request' && args[0] === 'allow')
+    .map((rule) => finding('risk', rule, 'Requests that this rule allows skip the token check.'));
+  if (lookupsOf(section).length > 1)
+    found.push(finding('fault', lookup, 'Several services share this section, so a token opens all of them or none.'));
+  else if (backendsOf(sections, section).length > 1)
+    found.push(finding('risk', lookup, 'Every backend of this frontend needs the token.'));
+  if (isGeneral(lookup))
+    found.push(finding('risk', lookup, 'The frontend block replaces the format of the site’s log.'));
+  else if (!hasBlock(section, lines)) found.push(finding('fault', lookup, 'This block differs from the current one.'));
+  return found;
+}
+
+function readersOfToken({ header, queryParameter }: ProxiedService, section: Directive): Finding[] {
+  const mention = new RegExp(`^(?:balance|stick|capture|http-request capture) .*[( ]${header}[) ]`, 'i');
+  return section.children
+    .filter(({ text }) => queryParameter === undefined && mention.test(text))
+    .map((line) => finding('conflict', line, 'This line logs the token, or picks a server by it.'));
+}
+
+function lookupsOf(section: Directive): Directive[] {
+  return named(section, 'http-request').filter(({ text }) => /sha2\(256\),hex,map_str\(.*\/haproxy\.map\)/.test(text));
+}
+
+function isGeneral({ args }: Directive): boolean {
+  return args[0] === 'set-var(txn.version)';
+}
+
+function hasBlock(section: Directive, lines: readonly string[]): boolean {
+  return named(section, 'http-request')
+    .map(({ text }) => `${text}\n`)
+    .join('')
+    .includes(`${lines.join('\n')}\n`);
+}
+
+function backendsOf(sections: readonly Directive[], section: Directive): Directive[] {
+  const names = named(section, 'use_backend', 'default_backend').map(({ args: [name = ''] }) => name);
+  const isDynamic = names.some((name) => name.includes('%['));
+  return sections.filter(
+    (one) => one.name !== 'frontend' && (one === section || isDynamic || names.includes(one.args[0] ?? '')),
+  );
+}
+
+function modeOf(root: Directive, section: Directive): string {
+  const from = section.args.at(-2) === 'from' ? section.args.at(-1) : undefined;
+  const defaults = root.children
+    .slice(0, root.children.indexOf(section))
+    .findLast(
+      ({ name, args }) => name === 'defaults' && (from === undefined ? section.name !== name : args[0] === from),
+    );
+  return named(section, 'mode').at(-1)?.args[0] ?? (defaults === undefined ? 'tcp' : modeOf(root, defaults));
+}

@@ -1,0 +1,187 @@
+/** Finds the locations of a service in nginx's configuration, and gives each an include that keeps its behavior. */
+import { hash } from 'node:crypto';
+import { basename, dirname } from 'node:path';
+import { quote } from '../nginx.ts';
+import type { ProxiedService } from '../proxy.ts';
+import { findingsOfGeneral, findingsOfLogs, findingsOfMissing, findingsOfOrder } from './nginx-findings.ts';
+import { checkingText, conflictsOf, hasSecondCheck, relayingText, secondCheckOf } from './nginx-location.ts';
+import {
+  backendsOf,
+  findLocation,
+  findServer,
+  isInternal,
+  locationsIn,
+  passesOf,
+  serverOf,
+  targetsOf,
+} from './nginx-tree.ts';
+import {
+  type Directive,
+  type Edit,
+  edit,
+  type Finding,
+  finding,
+  lineage,
+  NO_SITE,
+  named,
+  type SiteFit,
+} from './site.ts';
+
+const GENERAL = 'nginx-location.conf';
+const IN_QUERY =
+  'With a token in the query, this location has no error log, the service gets the normalized path, and a rewrite cannot change the query.';
+
+export function fitNginx(service: ProxiedService, url: URL, root: Directive): SiteFit {
+  const [http = root] = named(root, 'http');
+  const connected = locationsIn(http).filter((location) => includeOf(service, location) !== undefined);
+  const server = findServer(http, url);
+  const probed = server && findLocation(server, url.pathname);
+  const starts = connected.length > 0 || probed === undefined ? connected : [probed];
+  if (starts.length === 0) return NO_SITE;
+
+  const reached = reachedFrom(service, starts);
+  const backends = reached.flatMap((location) => backendsOf(http, location));
+  const hasGeneral = connected.some((location) => isGeneral(includeOf(service, location)));
+  const uses = hasGeneral ? 'general' : connected.length > 0 ? 'fitted' : 'none';
+  const present = uses === 'none' ? [] : reached.flatMap((location) => findingsOf(service, location));
+  if (service.queryParameter !== undefined) {
+    const findings = starts.map((location) => finding('conflict', location, IN_QUERY));
+    return { ...NO_SITE, uses, backends, findings: [...present, ...findings] };
+  }
+
+  const servers = [...new Set(reached.map(serverOf))];
+  const others = servers
+    .flatMap(locationsIn)
+    .filter((one) => !reached.includes(one) && !isInternal(one) && !isTaken(service, one))
+    .filter((one) => passesOf(one).length > 0 && conflictsOf(service, one).length === 0);
+  const fitted = fitLocations(service, reached, others);
+  const add = (where: string, context: string, block: Directive): Edit => {
+    const path = `${service.directory}/nginx-${context}.conf`;
+    const isPresent = named(context === 'http' ? http : block, 'include').some(({ args }) => args[0] === path);
+    return edit(where, block, [`include ${quote(path)};`], isPresent);
+  };
+  const first = named(http, 'server').find((one) => servers.includes(one)) ?? http;
+  return {
+    files: fitted.files,
+    edits: [
+      add('above the server block', 'http', first),
+      ...servers.map((one) => add('at the top of the server block', 'server', one)),
+      ...fitted.edits,
+    ],
+    findings: [
+      ...present,
+      ...fitted.findings,
+      ...reached.flatMap((one) => [...conflictsOf(service, one), ...findingsOfLogs(service, http, one)]),
+      ...sharedLocations(service, reached, starts),
+    ],
+    uses,
+    backends,
+  };
+}
+
+function fitLocations(
+  service: ProxiedService,
+  reached: readonly Directive[],
+  others: readonly Directive[],
+): Pick<SiteFit, 'files' | 'edits' | 'findings'> {
+  const files = new Map<string, SiteFit['files'][number]>();
+  const findings: Finding[] = [];
+  const isLogged = reached.every(
+    (one) => secondCheckOf(one) === 'auth_request' && named(one, 'rewrite', 'if', 'return').length === 0,
+  );
+  const relays = new Set(reached.flatMap(targetsOf).filter(isInternal));
+  const editFor = (location: Directive): Edit => {
+    const include = includeOf(service, location);
+    // A location with the general include checks the token today, and must go on doing so.
+    const isRelay = include?.args[0]?.endsWith('.relay.conf') ?? relays.has(location);
+    const text = isRelay ? relayingText(service, location, isLogged) : checkingText(service, location);
+    const current = isGeneral(include) ? undefined : include?.args[0];
+    let path = current ?? pathOf(service, location, isRelay, 0);
+    for (let attempt = 0; (files.get(path)?.text ?? text) !== text; attempt += 1)
+      path = pathOf(service, location, isRelay, attempt);
+    // The site's lines may hold a password.
+    if (!files.has(path)) files.set(path, { path, text, isSecret: true, isInUse: path === current });
+    if (include !== undefined && current !== undefined && path !== current)
+      findings.push(finding('fault', include, 'This file was written for a location with other settings.'));
+    if (isRelay && !isInternal(location))
+      findings.push(finding('fault', location, 'A relay file checks no token, so this location must be internal.'));
+    return edit(
+      ...placeIn(location, path === current ? undefined : include),
+      [`include ${quote(path)};`],
+      path === current,
+    );
+  };
+  const edits: Edit[] = [
+    ...reached.map(editFor),
+    ...others.map((one): Edit => ({ ...editFor(one), state: 'optional' })),
+  ];
+  return { files: [...files.values()], edits, findings };
+}
+
+/** Browsers send a CORS preflight without the token, so the site's answer to it stays above the check. */
+function placeIn(location: Directive, replaced: Directive | undefined): [string, Directive] {
+  if (replaced !== undefined) return [`in ${location.text}, instead of this include`, replaced];
+  const [first] = named(location, 'if', 'rewrite', 'break', 'return');
+  const isPreflight =
+    /^if \( ?\$request_method = ["']?OPTIONS\b/.test(first?.text ?? '') && named(first, 'return').length > 0;
+  return first !== undefined && isPreflight
+    ? [`in ${location.text}, below this if block`, first]
+    : [`at the top of ${location.text}`, location];
+}
+
+/** The name depends on no line number or address, so one template serves many hosts. */
+function pathOf({ directory }: ProxiedService, location: Directive, isRelay: boolean, attempt: number): string {
+  const digest = hash('sha256', `${location.args.join('')} ${attempt}`, 'hex').slice(0, 6);
+  return `${directory}/nginx-location-${digest}${isRelay ? '.relay' : ''}.conf`;
+}
+
+/** Adds nested locations, and those that pass a redirected request on. */
+function reachedFrom(service: ProxiedService, starts: readonly Directive[]): Directive[] {
+  const reached = new Set(starts);
+  for (const location of reached) {
+    const targets = targetsOf(location).filter(
+      (one) => passesOf(one).length + named(one, 'try_files', 'rewrite').length > 0,
+    );
+    for (const next of [...named(location, 'location'), ...targets])
+      if (isInternal(next) || !isTaken(service, next)) reached.add(next);
+  }
+  return [...reached];
+}
+
+function sharedLocations(
+  service: ProxiedService,
+  reached: readonly Directive[],
+  starts: readonly Directive[],
+): Finding[] {
+  const outside = [...new Set(reached.map(serverOf))].flatMap(locationsIn).filter((one) => !reached.includes(one));
+  const wouldBeLocked = outside.flatMap(targetsOf).filter((one) => !isInternal(one) && !starts.includes(one));
+  return reached
+    .filter((one) => isTaken(service, one) || wouldBeLocked.includes(one))
+    .map((one) => finding('conflict', one, 'Another service uses this location too. Give each service its own.'));
+}
+
+function findingsOf(service: ProxiedService, location: Directive): Finding[] {
+  const around = lineage(location).find((one) => includeOf(service, one) !== undefined);
+  const include = around && includeOf(service, around);
+  if (around !== location || include === undefined) return findingsOfMissing(location, around, isGeneral(include));
+  return [
+    ...(isGeneral(include) ? findingsOfGeneral(service, location) : []),
+    ...findingsOfOrder(location, include, isGeneral(include) || hasSecondCheck(location)),
+  ];
+}
+
+function includesOf(location: Directive): Directive[] {
+  return named(location, 'include').filter(({ args: [path = ''] }) => basename(path).startsWith('nginx-location'));
+}
+
+function includeOf({ directory }: ProxiedService, location: Directive): Directive | undefined {
+  return includesOf(location).find(({ args: [path = ''] }) => dirname(path) === directory);
+}
+
+function isTaken(service: ProxiedService, location: Directive): boolean {
+  return includesOf(location).some((include) => include !== includeOf(service, location));
+}
+
+function isGeneral(include: Directive | undefined): boolean {
+  return basename(include?.args[0] ?? '') === GENERAL;
+}

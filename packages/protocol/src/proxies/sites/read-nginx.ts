@@ -1,0 +1,51 @@
+/** Reads nginx.conf with the files that it includes. */
+import { dirname, resolve } from 'node:path';
+import {
+  assertShallow,
+  type Directive,
+  directiveOf,
+  isGenerated,
+  type ReadFiles,
+  rootOf,
+  type SourceFile,
+  unreadable,
+  type Word,
+  wordsOf,
+} from './site.ts';
+
+const WORD = /#[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[;{}]|(?:\\.|\$\{|[^\s;{\\])+/gs;
+/** These hold data, and may include files with tokens. */
+const TABLES = ['map', 'geo', 'types'];
+
+export async function readNginx([main = '']: readonly string[], read: ReadFiles, shared: string): Promise<Directive> {
+  const include = async (pattern: string, into: Directive, depth: number): Promise<void> => {
+    for (const file of await read(pattern)) await parse(file, into, depth);
+  };
+  const parse = async (file: SourceFile, into: Directive, depth: number): Promise<void> => {
+    const open: Directive[] = [];
+    const words: Word[] = [];
+    for (const word of wordsOf(file, WORD)) {
+      if (word.raw === '}') {
+        if (words.length > 0 || open.pop() === undefined) throw unreadable(word, 'unexpected }');
+      } else if (word.raw === ';' || word.raw === '{') {
+        assertShallow(word, depth + open.length);
+        const block = open.at(-1) ?? into;
+        const directive = directiveOf(words.splice(0), word, block);
+        if (word.raw === '{') open.push(directive);
+        await add(directive, block, depth + open.length);
+      } else words.push(word);
+    }
+    const unfinished = words[0] ?? open.at(-1);
+    if (unfinished !== undefined) throw unreadable(unfinished, 'this directive has no end');
+  };
+  const add = async (directive: Directive, block: Directive, depth: number): Promise<void> => {
+    if (TABLES.includes(block.name)) return;
+    const path = resolve(dirname(main), directive.args[0] ?? '');
+    if (directive.name !== 'include') block.children.push(directive);
+    else if (isGenerated(path, shared)) block.children.push({ ...directive, args: [path] });
+    else await include(path, block, depth + 1);
+  };
+  const root = rootOf(main);
+  await include(main, root, 0);
+  return root;
+}
