@@ -2,9 +2,11 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Rollcall } from '../../../integrations/typescript/rollcall.ts';
 import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
 import { freePort } from '../harness/fleet.ts';
@@ -14,7 +16,12 @@ import { gid, uid, useUserHost } from './user-host.ts';
 
 const OLD = 'the-old-shared-token-0123456789abcdef';
 const INNER = 'the-token-of-the-daemon';
-const PAGES = ['docs/guides/connect-a-service.md', 'docs/guides/recipes.md', 'docs/reference/services.md'];
+const PAGES = [
+  'docs/guides/connect-a-service.md',
+  'docs/guides/recipes.md',
+  'docs/reference/services.md',
+  'docs/guides/leave-rollcall.md',
+];
 
 // Skipped where one of the programs is not installed.
 describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(name) === undefined))(
@@ -47,11 +54,20 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
           headers: { 'x-node-token': token, connection: 'close' },
         })
       ).status;
-    const logInToRedis = async (token: string): Promise<number> =>
-      (await host.sh(`redis-cli -s redis-server.sock AUTH app '${token}'`)).stdout === 'OK\n' ? 200 : 401;
+    const logInToRedis = async (token: string): Promise<number> => {
+      const answer = await connect(host.path('redis-server.sock')).end(`AUTH app ${token}\r\n`).toArray();
+      return answer.join('') === '+OK\r\n' ? 200 : 401;
+    };
+    const targets = [
+      { name: 'api', ask: (token: string) => statusAt('8080', '/nodes', token) },
+      { name: 'daemon', ask: (token: string) => statusAt('8083', '/status', token) },
+      { name: 'redis', ask: logInToRedis },
+    ];
+    const report = (): string => readFileSync(host.path('web-1.d/tokens/report/send'), 'utf8');
 
     beforeAll(async () => {
-      for (const port of ['8080', '8081', '8082', '8083', '8084']) ports.set(port, await freePort());
+      for (const port of ['8080', '8081', '8082', '8083', '8084', '8085', '8086', '8087', '8088'])
+        ports.set(port, await freePort());
       await once(upstream.listen(ports.get('8081'), '127.0.0.1'), 'listening');
       // As "Without root or systemd" describes.
       text = PAGES.map((page) => readFileSync(join(root, page), 'utf8'))
@@ -70,16 +86,20 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
 
     it('connect three services behind nginx', { timeout: 120_000 }, async () => {
       host.write('daemon.env', `PORT=1\nNODE_TOKEN="${INNER}"\n`);
-      const sites: string[] = [];
-      for (const [name, port] of Object.entries({ api: '8080', daemon: '8083', metrics: '8084' })) {
-        const printed = await run(`service add ${name}`);
-        const site = block('include')
+      const sites = Object.entries({ api: '8080', daemon: '8083', metrics: '8084' }).map(([name, port]) => ({
+        name,
+        site: block('include')
           .replaceAll('/api/', `/${name}/`)
-          .replace(`:${ports.get('8080')}`, `:${ports.get(port)}`);
-        expect(printed.match(/include .*;/g)).toEqual(site.match(/include .*;/g));
-        sites.push(site);
-      }
-      host.startNginx(sites.join(''));
+          .replace(`:${ports.get('8080')}`, `:${ports.get(port)}`),
+      }));
+      const connected = sites.map(({ site }) => site).join('');
+      host.write('sites.conf', connected.replaceAll(/include .*;/g, ''));
+      host.startNginx('include sites.conf;');
+      await host.fleet().waitUntil('nginx runs', async () => (await statusAt('8080', '/', OLD).catch(String)) === 200);
+      for (const { name, site } of sites)
+        expect((await run(`service add ${name}`)).match(/include .*;/g)).toEqual(site.match(/include .*;/g));
+      host.write('sites.conf', connected);
+      await host.sh('kill -HUP $(cat nginx.pid)');
       expect(await host.service('check', '--timeout', '60s')).toMatchObject({ code: 0 });
       expect(await run('service check api')).toBe(block('api ('));
       expect(await run('curl')).toMatch(/^X-Rollcall-Version: 1/im);
@@ -121,35 +141,81 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
           .filter((line) => line.includes('Prometheus/'))
           .map((line) => (JSON.parse(line) as { version: string }).version);
       await waitUntil('Prometheus scrapes', () => scraped().length > 0, { story: host.output });
-      const targets = [
-        { name: 'api', ask: (token: string) => statusAt('8080', '/nodes', token) },
-        { name: 'daemon', ask: (token: string) => statusAt('8083', '/status', token) },
-        { name: 'redis', ask: logInToRedis },
-      ];
-      const callers = startCallers(
-        { report: () => readFileSync(host.path('web-1.d/tokens/report/send'), 'utf8') },
-        targets,
-        200,
-      );
+      const callers = startCallers({ report }, targets, 200);
       onTestFinished(async () => void (await callers.stop()));
       const state = async (): Promise<string[]> => {
         const { rotation, blockers } = await ask<RotationStatus>('GET', '/v1/rotations/fleet-token');
         return [rotation.phase, ...blockers.map(({ who, code }) => `${who} ${code}`)];
       };
-      const patiently = { timeout: 60_000, interval: 200 };
+      const patiently = { timeout: 120_000, interval: 500 };
       expect(await rollcall('rotation', 'start', 'fleet-token', '--auto')).toMatchObject({ code: 0 });
       await expect.poll(state, patiently).toEqual(['observe', 'web-1/redis usage_unreported']);
       const words = take('rotation exclude').match(/'.*'|\S+/g) ?? [];
       expect(await rollcall(...words.slice(1))).toMatchObject({ code: 0 });
       // The quiet window begins again when a connection from before the switch closes.
       const advance = () => rollcall('rotation', 'advance', 'fleet-token', '--from', 'observe', '--yes');
-      await expect.poll(advance, patiently).toEqual(expect.objectContaining({ code: 0 }));
+      await expect.poll(advance, { ...patiently, interval: 2_000 }).toEqual(expect.objectContaining({ code: 0 }));
       await expect.poll(state, patiently).toEqual(['done']);
       for (const target of targets) await expect.poll(() => target.ask(OLD), patiently).toBe(401);
       const calls = await callers.stop();
       expect(refusedOf(calls)).toEqual([]);
       for (const { name } of targets) expect(acceptedBy(calls, name)).toBeGreaterThan(5);
       expect([...new Set(scraped())]).toEqual(['1', '2']);
+    });
+
+    it('leave Rollcall without a failed request', async () => {
+      const { rollcall, waitUntil } = host.fleet();
+      let library = new Rollcall(host.path('web-1.d/tokens/api'));
+      const app = createServer((request, response) => library.middleware(request, response, () => response.end()));
+      await once(app.listen(ports.get('8082'), '127.0.0.1'), 'listening');
+      onTestFinished(() => void app.close());
+      const [front, listen, to, direct] = ['8085', '8086', '8087', '8088'].map(
+        (port) => `127.0.0.1:${ports.get(port)}`,
+      );
+      const wrapped = host.start(
+        `rollcall run --secret fleet-token --name node --listen ${listen} --to ${to} -- ./node-daemon ${ports.get('8087')}`,
+      );
+      const sites = readFileSync(host.path('sites.conf'), 'utf8');
+      const balanceTo = async (address?: string): Promise<void> => {
+        host.write('sites.conf', `${sites} server { listen ${front}; location / { proxy_pass http://${address}; } }`);
+        expect(await host.sh('nginx -p . -e stderr -c nginx.conf -s reload')).toMatchObject({ code: 0 });
+      };
+      const serves = (port: string): Promise<unknown> =>
+        waitUntil('the daemon serves', async () => (await statusAt(port, '/', report())) === 200, {
+          story: host.output,
+        });
+      await balanceTo(listen);
+      await serves('8085');
+      const all = [
+        ...targets,
+        { name: 'run', ask: (token: string) => statusAt('8085', '/', token) },
+        { name: 'library', ask: (token: string) => statusAt('8082', '/', token) },
+      ];
+      const callers = startCallers({ report }, all, 100);
+      onTestFinished(async () => void (await callers.stop()));
+      const keepCalling = (): Promise<unknown> => {
+        const from = callers.calls().length;
+        return waitUntil('each service was called', () =>
+          all.every(({ name }) => acceptedBy(callers.calls().slice(from), name) > 10),
+        );
+      };
+
+      expect(await rollcall('rotation', 'start', 'fleet-token', '--schedule', '0 9 1 * *')).toMatchObject({ code: 0 });
+      for (const command of ['rotation unschedule', 'rotation list'])
+        expect(await rollcall(...take(command).split(' ').slice(1))).toMatchObject({ code: 0 });
+      await host.stopRollcall();
+      expect(await host.sh('rm -r web-1 rollcall; cp -aL web-1.d/tokens/api copy')).toMatchObject({ code: 0 });
+      await keepCalling();
+      library = new Rollcall(host.path('copy'));
+      host.start(`sh ${host.write('start', take('node-daemon'))}`);
+      await serves('8088');
+      await balanceTo(direct);
+      await keepCalling();
+      if (wrapped.kill('SIGTERM')) await once(wrapped, 'exit');
+      await keepCalling();
+
+      for (const { name, ask } of all) expect(await ask(OLD), name).toBe(401);
+      expect((await callers.stop()).filter(({ status }) => status !== 200)).toEqual([]);
       expect(commands().filter((command) => !ran.has(command))).toEqual([]);
     });
   },

@@ -19,7 +19,9 @@ export interface UserHost {
   /** Runs `rollcall service`. */
   readonly service: (...args: readonly string[]) => Promise<Ran>;
   /** Runs a command until the tests end. Its output goes to the file `output`. */
-  readonly start: (command: string) => void;
+  readonly start: (command: string) => ChildProcess;
+  /** Ends the agent and the hub. */
+  readonly stopRollcall: () => Promise<void>;
   readonly startNginx: (sites: string) => void;
   readonly output: () => string;
 }
@@ -30,9 +32,17 @@ export const uid: number = isRoot ? NOBODY : (process.getuid?.() ?? 0);
 export const gid: number = isRoot ? NOBODY : (process.getgid?.() ?? 0);
 const asUser = isRoot ? ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups'] : [];
 
+/** Reads one token at its start, and listens on the port in its argument. */
+const DAEMON = `#!/usr/bin/env node
+process.getBuiltinModule('http')
+  .createServer(({ headers }, response) => response.writeHead(headers['x-node-token'] === process.env.NODE_TOKEN ? 200 : 401).end())
+  .listen(process.argv[2], '127.0.0.1');
+`;
+
 export function useUserHost(token: string): UserHost {
-  const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '2s'] });
+  const fleet = useFleet({ hubFlags: ['--heartbeat', '500ms', '--quiet-window', '2s'] });
   const running: ChildProcess[] = [];
+  let agent: ChildProcess;
   let home = '';
   const path = (name: string): string => join(home, name);
   const place = () => ({
@@ -60,9 +70,14 @@ export function useUserHost(token: string): UserHost {
     },
     service: (...args) => host.sh(`rollcall service ${args.map((word) => shellWord(word)).join(' ')}`),
     start(command) {
-      running.push(
-        spawn('env', [...asUser, 'sh', '-c', `exec >> output 2>&1; exec ${command}`], { ...place(), stdio: 'ignore' }),
-      );
+      const script = `exec >> output 2>&1; exec ${command}`;
+      const child = spawn('env', [...asUser, 'sh', '-c', script], { ...place(), stdio: 'ignore' });
+      running.push(child);
+      return child;
+    },
+    async stopRollcall() {
+      if (agent.kill('SIGTERM')) await once(agent, 'exit');
+      await fleet().hub().kill('SIGTERM');
     },
     startNginx(sites) {
       const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path temp;`);
@@ -83,9 +98,10 @@ export function useUserHost(token: string): UserHost {
     cpSync(dirname(mainFile), path('dist/bundle'), { recursive: true });
     copyFileSync(join(root, 'packages/cli/package.json'), path('package.json'));
     host.write('rollcall', `#!/bin/sh\nexec node -- ${path('dist/bundle/main.js')} "$@"\n`, 0o700);
+    host.write('node-daemon', DAEMON, 0o700);
     host.write('join-token', await fleet().addHost('web-1'));
     host.write('web-1.yaml', `scan_paths: [${path('package.json')}]\n`);
-    host.start('rollcall agent start --config web-1.yaml --join join-token');
+    agent = host.start('rollcall agent start --config web-1.yaml --join join-token');
     const file = fleet().write('token', token);
     expect(await fleet().rollcall('secret', 'import', 'fleet-token', '--file', file, '--used-by', 'all')).toMatchObject(
       { code: 0 },
