@@ -51,8 +51,8 @@ export async function readIssuerContract(root: string): Promise<Surface> {
       inputs.push(JSON.parse(input));
       return { status, output: Buffer.from(JSON.stringify(answer)) };
     });
-    const result = await step(issuer)?.catch((error: Error) => ({
-      failsWithItsText: error.message.includes('over quota'),
+    const result = await step(issuer)?.catch((error: unknown) => ({
+      failsWithItsText: String(error).includes('over quota'),
     }));
     surface[`issuer ${name}`] = exactly({
       actions: inputs.map(({ action }) => action),
