@@ -12,10 +12,12 @@ import { enableVersion, endEnabledVersion } from '../../secrets/versions/disable
 import { showSecret } from '../../secrets/versions/show-secret.ts';
 import { acceptRestore } from './accept-restore.ts';
 
+const QUIET_WINDOW_MS = 30_000;
+
 let hub: TestHub;
 let host: TestHost;
 beforeEach(async () => {
-  hub = await createTestHub();
+  hub = await createTestHub({ settings: { quietWindowMs: QUIET_WINDOW_MS } });
   host = await joinNew(hub, 'web-1');
   await importToken(hub, ['all']);
   await heartbeats();
@@ -110,6 +112,27 @@ it('gives no host the current version if a lost rotation has disabled it', async
   await heartbeats();
   await joined.heartbeat(hub);
   expect([accepted(), accepted(joined)]).toEqual([[to], [to]]);
+});
+
+it.each([
+  ['needs no count of an old version that hosts may not get', true, 'done'],
+  ['waits for the count of any other old version', false, 'observe'],
+])('%s', async (_name, isRevoked, reached) => {
+  backUp();
+  await rotateUntil('done');
+  if (isRevoked) await restore();
+  const { from, to } = await start(true);
+  await runUntil('observe');
+  for (let round = 0; round < 8; round += 1) {
+    const { revision = 0 } = host.tokens.get('fleet') ?? {};
+    const at = new Date(hub.clock.now()).toISOString();
+    const probes = [{ secret: 'fleet', revision, accepts: [to], refuses: [from], randomRefused: true, at }];
+    const tokens = [{ secret: 'fleet', counter: 'A'.repeat(22), uses: [{ version: to, count: 0 }], samples: [] }];
+    await host.heartbeat(hub, { body: { listener: { address: '127.0.0.1:1', open: true }, probes, tokens } });
+    await codeOf(advanceRotation(hub, 'fleet', undefined, operator));
+    await hub.wall.advance(QUIET_WINDOW_MS / 2);
+  }
+  expect(await phase()).toBe(reached);
 });
 
 it('gives no host an enabled version that was disabled since, until it is enabled again', async () => {
