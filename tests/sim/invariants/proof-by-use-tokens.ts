@@ -92,23 +92,25 @@ const provenAssignmentWasApplied: Check = {
   },
 };
 
-/** A restored database may rotate away from such a version again. Verifiers then keep refusing it. */
-const everDisabled = new WeakMap<World, Set<string>>();
+/** A restored database may rotate away from a value that was disabled since. The trust record makes the hub refuse that value. */
+function startsFromRevoked(ledger: TokenLedger, snapshot: StoreSnapshot, rotation: RotationRow): boolean {
+  const { secret, from_version } = rotation;
+  return (
+    ledger.revoked.has(snapshot.tokenVersions.get(`${secret} ${from_version}`)?.text ?? '') &&
+    ledger.wasAnswered(snapshot, rotation, HUB, { what: from_version, isAccepted: false })
+  );
+}
 
 /** Callers switch only after every verifier has accepted both versions and refused a random token. */
 const callersSwitchAfterEveryVerifier: Check = {
   onCommit: (world, before, after) => {
-    const disabled = everDisabled.get(world) ?? new Set<string>();
-    everDisabled.set(world, disabled);
-    for (const { secret, from_version, phase } of after.tokenRotations.values()) {
-      if (phase === 'disable') disabled.add(`${secret} ${from_version}`);
-    }
     for (const [rotation, ledger] of advancedRotations(world, before, after, 'accept', ['switch'])) {
       const { secret, from_version, to_version } = rotation;
+      const isRevoked = startsFromRevoked(ledger, before, rotation);
+      if (isRevoked) world.coverage.note('callers switched from a revoked version');
       for (const participant of [HUB, ...verifiers(world, after, rotation)]) {
         const old =
-          disabled.has(`${secret} ${from_version}`) ||
-          ledger.wasAnswered(before, rotation, participant, { what: from_version, isAccepted: true });
+          isRevoked || ledger.wasAnswered(before, rotation, participant, { what: from_version, isAccepted: true });
         const next = ledger.wasAnswered(before, rotation, participant, { what: to_version, isAccepted: true });
         const random = ledger.wasAnswered(before, rotation, participant, { what: 'random', isAccepted: false });
         assertThat(
