@@ -3,6 +3,7 @@ import { equalBytes } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import { masterOf } from '@rollcall/hub/parts';
 import { Violation } from './engine/scheduler.ts';
+import { applies } from './exemptions.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import type { MasterVersionRow } from './machines/store-snapshot.ts';
 import { referenceHeartbeatKey } from './reference-derivation.ts';
@@ -114,9 +115,21 @@ export function assertConverged(world: World, expected: readonly AgentMachine[])
     if (missing !== undefined) throw new Violation('liveness', `${machine.name} ${missing}`);
   }
   if (isStuckWithoutBlockers(world)) throw new Violation('liveness', 'a rotation is stuck without blockers');
+  for (const machine of world.agents.values()) {
+    if (machine.name !== machine.host || world.snapshot.hosts.get(machine.host)?.status !== 'active') continue;
+    const isExpected = expected.includes(machine) && !isCutOff(world, machine);
+    applies(world, 'convergence', isExpected ? undefined : whyUnexpected(world, machine));
+  }
   if (expected.length > 0) world.coverage.note('a fleet converged');
   const wrong = findCacheMismatch(world);
   if (wrong !== undefined) throw new Violation('no cached refusals', wrong);
+}
+
+function whyUnexpected(world: World, machine: AgentMachine): string {
+  if (machine.state === undefined) return 'not running';
+  if (!hasPinnedKey(world, machine)) return 'key not pinned';
+  if (isAheadOfHub(world, machine)) return 'ahead of the hub';
+  return canConverge(world, machine) ? 'able only later' : 'no lasting bearer';
 }
 
 /** Compares the hub's cache with its database. They must match once the fleet is idle. */

@@ -1,6 +1,5 @@
 /** Hosts whose state the hub cannot know for a while, so that some checks do not apply to them. */
 import type { HeartbeatBody } from '@rollcall/protocol';
-import type { Coverage } from './engine/coverage.ts';
 import type { Check } from './invariants/invariant.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import { readJson } from './machines/exchange.ts';
@@ -85,20 +84,4 @@ export function applies({ coverage }: World, check: string, cause: string | unde
   return cause === undefined;
 }
 
-const APPLIED = 'applied';
-
-/** One line for each check that has exemptions. */
-export function describeExemptShares({ counts }: Coverage): string[] {
-  const rows = [...counts].flatMap(([name, count]) => {
-    const [kind, check = '', cause] = name.split(': ');
-    return kind === 'check' ? [{ check, cause, count }] : [];
-  });
-  const sum = (some: typeof rows): number => some.reduce((total, { count }) => total + count, 0);
-  return [...new Set(rows.map(({ check }) => check))].sort().map((check) => {
-    const all = rows.filter((row) => row.check === check);
-    const exempt = all.filter(({ cause }) => cause !== APPLIED).sort((a, b) => b.count - a.count);
-    const share = (count: number): string => `${((100 * count) / sum(all)).toFixed(1)}%`;
-    const causes = exempt.map(({ cause, count }) => `; ${cause} ${share(count)}`).join('');
-    return `${check}: ${share(sum(exempt))} of ${sum(all)} checks exempt${causes}`;
-  });
-}
+export const APPLIED = 'applied';

@@ -1,9 +1,11 @@
-/** From 300 seeds on, the simulator also fails if an event of `must-occur.ts` never occurs. */
 import { it } from 'vitest';
-import { expectSeedsToPass } from './fleet.fixture.ts';
+import { expectScenarioToPass, expectToPass, TIMEOUT } from './simulate.fixture.ts';
 
-const SEEDS = 400;
+it('keeps every guarantee, replays exactly, and covers every fault', TIMEOUT, () => {
+  expectScenarioToPass('fleet', { sweep: 400 });
+});
 
-it(`keeps every guarantee over ${SEEDS} seeds, replays exactly, and covers every fault`, { timeout: 3_000_000 }, () => {
-  expectSeedsToPass(0, SEEDS);
+// The scenario `lost-leak` repeats the steps that made this seed fail, whatever the seed does after a change.
+it('passes a seed that once failed', TIMEOUT, () => {
+  expectToPass('--first', '863005026', '--seeds', '1');
 });

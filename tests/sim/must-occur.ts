@@ -1,5 +1,4 @@
-/** Events that must occur in a large batch of seeds. A missing event means that the simulator has lost coverage. */
-import type { Coverage } from './engine/coverage.ts';
+/** Events that must occur in the chosen seeds, and in any large batch. A fault that never occurs tests nothing. */
 import { integrations } from './machines/service.ts';
 
 export interface MustOccur {
@@ -152,9 +151,9 @@ const fleetEvents: readonly string[] = [
   '/v1/join 401',
 ];
 
-export const inFleet: MustOccur = { minSeeds: 300, events: fleetEvents };
+const inFleet: MustOccur = { minSeeds: 300, events: fleetEvents };
 
-export const withHiddenCallers: MustOccur = {
+const withHiddenCallers: MustOccur = {
   minSeeds: 15,
   events: [
     ...integrations.map((integration) => `a hidden caller was fixed: ${integration}`),
@@ -163,11 +162,12 @@ export const withHiddenCallers: MustOccur = {
       `fault: ${what} is killed`,
     ]),
     'fault: a link fails',
+    'a rotation finished',
     'maintenance ran during a call',
   ],
 };
 
-export const withRevertedHosts: MustOccur = {
+const withRevertedHosts: MustOccur = {
   minSeeds: 10,
   events: [
     'a host reverted during a rotation',
@@ -177,7 +177,7 @@ export const withRevertedHosts: MustOccur = {
   ],
 };
 
-export const withCertificates: MustOccur = {
+const withCertificates: MustOccur = {
   minSeeds: 100,
   events: [
     ...['client', 'listener', 'service/api'].map((use) => `a certificate was issued: ${use}`),
@@ -194,7 +194,7 @@ export const withCertificates: MustOccur = {
   ],
 };
 
-export const withLeases: MustOccur = {
+const withLeases: MustOccur = {
   minSeeds: 50,
   events: [
     'a sandbox lost its host',
@@ -204,7 +204,7 @@ export const withLeases: MustOccur = {
   ],
 };
 
-export const withReplicas: MustOccur = {
+const withReplicas: MustOccur = {
   minSeeds: 100,
   events: [
     ...['killed', 'upgraded', 'paused', 'cut off'].map((what) => `fault: a replica is ${what}`),
@@ -214,6 +214,7 @@ export const withReplicas: MustOccur = {
     ...['accept', 'switch', 'observe', 'disable'].map((phase) => `a fault hit the phase ${phase}`),
     ...['addresses', 'balancer'].map((routing) => `a host changed its replica: ${routing}`),
     ...[200, 503].map((status) => `a replica without a database answered ${status}`),
+    ...['master', 'tokens', 'leases', 'failover', 'certificates'].map((subject) => `replicas ran with ${subject}`),
     'the job lease moved',
     'clocks were two minutes apart',
     'all hosts reconnected at once',
@@ -222,6 +223,53 @@ export const withReplicas: MustOccur = {
   ],
 };
 
-export function missingFrom({ counts }: Coverage, seeds: number, { minSeeds, events }: MustOccur): readonly string[] {
-  return seeds < minSeeds ? [] : events.filter((name) => !counts.has(name));
-}
+const withWakeups: MustOccur = {
+  minSeeds: 4,
+  events: [
+    ...['lost', 'repeated', 'forged'].map((fault) => `a wake-up was ${fault}`),
+    ...['arrived', 'were repeated and forged', 'were all lost', 'met every fault'].map(
+      (fate) => `hosts switched while wake-ups ${fate}`,
+    ),
+  ],
+};
+
+const withTurnover: MustOccur = {
+  minSeeds: 4,
+  events: [
+    'a host left',
+    'a host vanished',
+    'a partition paused expiry',
+    'the hub was down for longer than the expiry',
+    'an expired host returned',
+  ],
+};
+
+const withRestores: MustOccur = {
+  minSeeds: 12,
+  events: [
+    ...['with', 'without'].map((how) => `fault: a restore ${how} the trust record`),
+    'a row was replayed',
+    'a restored hub adopted tokens',
+    'the tokens of a fleet converged',
+  ],
+};
+
+/** Every scenario but the controls. */
+export const mustOccur: Readonly<Record<string, MustOccur>> = {
+  fleet: inFleet,
+  certificates: withCertificates,
+  replicas: withReplicas,
+  'audit-log': {
+    minSeeds: 3,
+    events: ['rewritten', 'truncated', 'withheld'].map((attack) => `the audit log was ${attack}`),
+  },
+  leases: withLeases,
+  'reverted-hosts': withRevertedHosts,
+  'hidden-callers': withHiddenCallers,
+  'worst-case-callers': { minSeeds: 4, events: ['a rotation finished'] },
+  wakeups: withWakeups,
+  turnover: withTurnover,
+  restores: withRestores,
+  'lost-leak': { minSeeds: 4, events: ['callers switched from a revoked version', 'the tokens of a fleet converged'] },
+  rehearsals: { minSeeds: 6, events: ['a rehearsal ended: completed'] },
+};

@@ -1,9 +1,10 @@
-/** Runs the built simulator with as many seeds as `npm test` has time for. For more: `npm run sim -- --seeds 5000`. */
+/** A short run for `npm test`. It needs no chosen seeds, so it also passes before they are chosen again. */
 import { it } from 'vitest';
-import { expectSeedsToPass } from './fleet.fixture.ts';
+import { sweepsAll } from '../e2e/harness/sweep.ts';
+import { expectToPass } from './simulate.fixture.ts';
 
-const SEEDS = 40;
+const SEEDS = sweepsAll ? 40 : 4;
 
 it(`keeps every guarantee over ${SEEDS} seeds, and replays exactly`, () => {
-  expectSeedsToPass(0, SEEDS);
+  expectToPass('--seeds', String(SEEDS));
 });

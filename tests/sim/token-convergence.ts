@@ -5,6 +5,7 @@ import { supervise } from './acts/faults.ts';
 import { repairListener } from './acts/token-operator.ts';
 import { isCutOff } from './convergence.ts';
 import { Violation } from './engine/scheduler.ts';
+import { applies } from './exemptions.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
 import { runningOf, sidesOf } from './reference-phases.ts';
 import { hasPinnedKey } from './reference-recovery.ts';
@@ -129,5 +130,9 @@ export function findUnconvergedToken(
 export function assertTokensEnded(world: World, ends: readonly string[], expected: readonly AgentMachine[]): void {
   const lack = findUnconvergedToken(world, ends, expected);
   if (lack !== undefined) throw new Violation('liveness', lack);
+  for (const secret of world.snapshot.currentTokens.keys()) {
+    const hasEnded = ends.includes(secret) && runningOf(world.snapshot, secret) === undefined;
+    applies(world, 'token convergence', hasEnded ? undefined : 'a host cannot follow');
+  }
   if (ends.length > 0) world.coverage.note('the tokens of a fleet converged');
 }

@@ -84,6 +84,7 @@ export function runAuditLog(seed: string, initialHub: InitialHub): Promise<RunRe
     await expectWithin(5 * MINUTE_MS, allAreCurrent, 'a host does not follow the log');
 
     world.record(`the audit log is ${attack}`);
+    world.coverage.note(`the audit log was ${attack}`);
     world.restore(attack === 'truncated' ? backup : Uint8Array.from(world.hub.sqlite.serialize()));
     if (attack === 'rewritten') world.hub.sqlite.exec("update audit set actor_id = 'eve' where seq = 2");
     if (attack !== 'truncated') world.hub.sqlite.exec("delete from meta where key = 'audit_tree'");

@@ -1,8 +1,9 @@
 /** Every deliberate bug still applies to the build, and a sample is caught. To run all: `node tests/sim/dist/deliberate-bugs.js`. */
-import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { sample } from '../../e2e/harness/sweep.ts';
+import { expectBugToBeCaught } from '../simulate.fixture.ts';
 import type { Bug } from './bug.ts';
 import { bugs } from './table.ts';
 
@@ -33,11 +34,14 @@ it.each([
   expect(isStale({ file, from })).toBe(true);
 });
 
-it.each(['accept-latest-key', 'token-not-spent', 'pinned-is-proven', 'no-sync-of-the-directory', 'lost-promise'])(
-  'catches %s within ten seeds',
-  (name) => {
-    const args = [join(sim, 'dist/deliberate-bugs.js'), '--bug', name, '--seeds', '10', '--workers', '1'];
-    const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
-    expect(`${stdout}${stderr}`).toContain('1 bugs, 0 missed');
-  },
-);
+const quickBugs = [
+  'accept-latest-key',
+  'token-not-spent',
+  'pinned-is-proven',
+  'no-sync-of-the-directory',
+  'lost-promise',
+];
+
+it.each(sample(quickBugs, 2))('catches %s within ten seeds', (name) => {
+  expectBugToBeCaught(name, 10);
+});

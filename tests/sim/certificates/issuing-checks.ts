@@ -1,7 +1,9 @@
 /** Which hosts get certificates, when an authority may sign, and when hosts may stop trusting it. */
+
 import { decodeBase64url, encodeHex, equalBytes } from '@rollcall/core/bytes';
 import type { HostKeyPair } from '@rollcall/core/seal';
 import { verifyCertificateRequest } from '@rollcall/x509';
+import { applies } from '../exemptions.ts';
 import { assertThat, type Check } from '../invariants/invariant.ts';
 import { readJson } from '../machines/exchange.ts';
 import { pinOf } from '../reference-recovery.ts';
@@ -112,6 +114,8 @@ function mustWaitFor(world: World, ledger: CertificateLedger, host: string): boo
     not_after > ledger.latestHubMs &&
     ledger.holds(`${issuer.version} is trusted`) &&
     ledger.holds(`${host} is active as ${incarnation}`);
-  if (world.exemptions.causeOf(host) !== undefined && !ledger.certificatesOf(host).some(isValid)) return false;
+  const cause = world.exemptions.causeOf(host);
+  const isKnown = cause === undefined || ledger.certificatesOf(host).some(isValid);
+  if (!applies(world, 'trust before signing', isKnown ? undefined : cause)) return false;
   return ledger.holds(`${host} is a service`) || rotation.started_at - (heard.get(host)?.hubMs ?? 0) < DAY_MS;
 }

@@ -1,21 +1,10 @@
-/** For more seeds: `npm run sim -- --scenario certificates --seeds 200`. */
-import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { it } from 'vitest';
+import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
-function run(program: string, ...args: string[]): string {
-  const { stdout, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, '../dist', program), ...args], {
-    encoding: 'utf8',
-  });
-  return stdout + stderr;
-}
-
-it('keeps the guarantees of certificates, and every healthy host returns', () => {
-  expect(run('main.js', '--scenario', 'certificates', '--seeds', '6')).toContain('; 0 failed');
+it('keeps the guarantees of certificates, and every healthy host returns', TIMEOUT, () => {
+  expectScenarioToPass('certificates', { sweep: 100 });
 });
 
-it('fails if a new authority signs too early', () => {
-  expect(run('deliberate-bugs.js', '--bug', 'sign-with-newest-authority', '--seeds', '10')).toContain(
-    '1 bugs, 0 missed',
-  );
+it('fails if a new authority signs too early', TIMEOUT, () => {
+  expectBugToBeCaught('sign-with-newest-authority', 10);
 });

@@ -1,38 +1,20 @@
-/** For 1,000 rotations: `npm run sim -- --scenario hidden-callers --seeds 500 --counts`. */
-import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { sweepsAll } from '../../e2e/harness/sweep.ts';
+import { expectControlToFail, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
-function simulate(scenario: string, seeds: number) {
-  const args = [
-    join(import.meta.dirname, '../dist/main.js'),
-    '--scenario',
-    scenario,
-    '--seeds',
-    String(seeds),
-    '--counts',
-  ];
-  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
-  return { status, output: stdout + stderr };
+function expectTwoRotationsPerSeed(outputs: readonly string[]): void {
+  for (const output of outputs)
+    expect(output).toContain(` ${2 * Number(/^(\d+) seeds,/m.exec(output)?.[1])} a rotation finished`);
 }
 
-it('finishes 30 rotations without cutting off a hidden caller unannounced', () => {
-  expect(simulate('hidden-callers', 15)).toEqual({
-    status: 0,
-    output: expect.stringContaining(' 30 a rotation finished'),
-  });
+it('finishes rotations without cutting off a hidden caller unannounced', TIMEOUT, () => {
+  expectTwoRotationsPerSeed(expectScenarioToPass('hidden-callers', { sweep: 15 }));
 });
 
-it('finds callers although every fault is timed to hide them', () => {
-  expect(simulate('worst-case-callers', 4)).toEqual({
-    status: 0,
-    output: expect.stringContaining(' 8 a rotation finished'),
-  });
+it('finds callers although every fault is timed to hide them', TIMEOUT, () => {
+  expectTwoRotationsPerSeed(expectScenarioToPass('worst-case-callers', { sweep: 4 }));
 });
 
-it('fails if callers pause for longer than the quiet window', () => {
-  expect(simulate('rare-callers', 6)).toEqual({
-    status: 1,
-    output: expect.stringContaining('was cut off unannounced'),
-  });
+it('fails if callers pause for longer than the quiet window', TIMEOUT, () => {
+  expectControlToFail('rare-callers', sweepsAll ? 6 : 3, /was cut off unannounced/);
 });

@@ -1,4 +1,5 @@
 /** Containment for shared tokens: every verifier always accepts the versions that callers are assigned to send. */
+import type { Call } from '../acts/callers.ts';
 import { ADOPT } from '../acts/restores.ts';
 import { applies } from '../exemptions.ts';
 import type { StoreSnapshot } from '../machines/store-snapshot.ts';
@@ -30,10 +31,10 @@ function assertContainment(world: World): void {
     const verifiers = [{ name: HUB, accepts: atHub }, ...hosts.filter(({ listens }) => listens)];
     const numberOf = (text: string): number => ledger.values.get(text)?.version ?? 0;
     for (const { name: caller, sends } of hosts) {
-      if (ledger.hasEnded({ secret, version: numberOf(sends) })) continue;
-      for (const { name, accepts } of verifiers) {
-        if (name === caller || !applies(world, 'containment', whyExempt(world, ledger, secret, [caller, name])))
-          continue;
+      const hasEnded = ledger.hasEnded({ secret, version: numberOf(sends) });
+      for (const { name, accepts } of verifiers.filter((verifier) => verifier.name !== caller)) {
+        const cause = hasEnded ? 'expired version' : whyExempt(world, ledger, secret, [caller, name]);
+        if (!applies(world, 'containment', cause)) continue;
         assertThat(
           accepts.includes(sends),
           'containment',
@@ -64,20 +65,29 @@ function whyExempt(
 
 /** No verifier refuses a caller that sends the current token of its host. */
 const noCallerIsRefused: Check = {
-  onCalled: (world, { caller: { name, tokenHost, secret }, text, verifier }, status) => {
+  onCalled: (world, call, status) => {
     const ledger = world.tokens?.ledger;
-    const known = ledger?.values.get(text);
-    if (ledger === undefined || known === undefined || ledger.hasEnded(known)) return;
-    if (tokenHost === undefined || tokenToSend(world.agents.get(tokenHost), secret) !== text) return;
-    if (verifier === HUB && !acceptedByHub(ledger, world.snapshot, secret).includes(known.version)) return;
-    if (!applies(world, 'calls', whyExempt(world, ledger, secret, [tokenHost, verifier]))) return;
+    if (ledger === undefined || !applies(world, 'calls', whyCallIsExempt(world, ledger, call))) return;
+    const { caller, text, verifier } = call;
     assertThat(
       status !== 401,
       'containment',
-      () => `${verifier} refused ${name} with version ${known.version} of ${secret}`,
+      () => `${verifier} refused ${caller.name} with version ${ledger.values.get(text)?.version} of ${caller.secret}`,
     );
   },
 };
+
+function whyCallIsExempt(world: World, ledger: TokenLedger, { caller, text, verifier }: Call): string | undefined {
+  const { tokenHost, secret } = caller;
+  const known = ledger.values.get(text);
+  if (known === undefined) return 'unknown token';
+  if (ledger.hasEnded(known)) return 'expired version';
+  if (tokenHost === undefined) return 'copied token';
+  if (tokenToSend(world.agents.get(tokenHost), secret) !== text) return 'replaced in flight';
+  if (verifier === HUB && !acceptedByHub(ledger, world.snapshot, secret).includes(known.version))
+    return 'not in the phase';
+  return whyExempt(world, ledger, secret, [tokenHost, verifier]);
+}
 
 /** An adoption keeps the hosts that agreed before the restore. Others may have got the version of the backup since. */
 const noteAdoption: Check = {

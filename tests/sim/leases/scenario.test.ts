@@ -1,18 +1,10 @@
-/** For more seeds: `npm run sim -- --scenario leases --seeds 300`. */
-import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { it } from 'vitest';
+import { expectControlToFail, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
-function run(scenario: string): string {
-  const args = [join(import.meta.dirname, '../dist/main.js'), '--scenario', scenario, '--seeds', '3', '--workers', '1'];
-  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
-  return stdout + stderr;
-}
-
-it('never lets two hosts own one sandbox', () => {
-  expect(run('leases')).toContain('; 0 failed');
+it('never lets two hosts own one sandbox', TIMEOUT, () => {
+  expectScenarioToPass('leases', { sweep: 50 });
 });
 
-it('finds two owners if hosts ignore the fencing number', () => {
-  expect(run('leases-without-fencing')).toMatch(/\S+ and \S+ own sandbox/);
+it('finds two owners if hosts ignore the fencing number', TIMEOUT, () => {
+  expectControlToFail('leases-without-fencing', 3, /\S+ and \S+ own sandbox/);
 });

@@ -58,6 +58,7 @@ export function runReplicas(seed: string, initialHub: InitialHub): Promise<RunRe
   return runIn(world, seed, async () => {
     await begin(world);
     addSecondReplica(world);
+    world.coverage.note(`replicas ran with ${subject}`);
     await runFor(5_000);
     world.checks = [injecting(faults), ...world.checks, ...replicaChecks(faults)];
     keepSupervising(world);

@@ -17,6 +17,7 @@ import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
 
 const SECRET = 'api';
+const LEAK_MS = 48_000;
 const CALM = { lost: 0, late: 0, slow: 0, attackerEveryMs: 0, hubTimerLateMs: 3_000, wrongClocks: false } as const;
 
 const nextStep: Act = {
@@ -28,9 +29,52 @@ const nextStep: Act = {
       : rotations.advance(hub, SECRET, undefined, operator),
 };
 
+const startAfterLeak: Act = {
+  name: 'token rotation start',
+  weight: () => 1,
+  perform: (_world, hub) =>
+    rotations.start(
+      hub,
+      { secret: SECRET, reason: 'leak', exclude: [], deadlineMs: hub.clock.now() + LEAK_MS },
+      operator,
+    ),
+};
+
 export function runRestores(seed: string, initialHub: InitialHub): Promise<RunResult> {
+  return runHealthyFleet(seed, initialHub, { hasFiles: true }, async (world, tokens) => {
+    await rotate(world, tokens, world.dice.pick([0, 0, 1, 2, 4, 5]));
+    if (world.dice.chance(0.2)) await replayAssignment(world, tokens);
+    else await loseSteps(world, tokens);
+  });
+}
+
+/**
+ * A leak supersedes the rotation in the backup before any host has its new version. The restored hub then has only revoked
+ * versions, and must rotate away from one that no listener has ever counted.
+ */
+export function runLostLeak(seed: string, initialHub: InitialHub): Promise<RunResult> {
+  return runHealthyFleet(seed, initialHub, { hasFiles: false }, async (world, tokens) => {
+    for (const machine of world.agents.values()) machine.isGone = true;
+    for (const machine of world.agents.values()) machine.crash();
+    await rotate(world, tokens, 1);
+    backUp(world);
+    perform(world, startAfterLeak);
+    await runFor(world, 1_000);
+    for (const machine of world.agents.values()) machine.isGone = false;
+    await runFor(world, LEAK_MS - 3_000);
+    restore(world);
+    await runFor(world, 5_000);
+  });
+}
+
+function runHealthyFleet(
+  seed: string,
+  initialHub: InitialHub,
+  { hasFiles }: { readonly hasFiles: boolean },
+  script: (world: World, tokens: TokenWorld) => Promise<void>,
+): Promise<RunResult> {
   const dice = createDice(`${seed} restores`);
-  const tokens = new TokenWorld(dice, { ...drawTokenKnobs(dice, true), secrets: [SECRET], quietWindowMs: 8_000 });
+  const tokens = new TokenWorld(dice, { ...drawTokenKnobs(dice, hasFiles), secrets: [SECRET], quietWindowMs: 8_000 });
   const world = new World(dice, { ...withRestore(drawKnobs(dice)), ...CALM, hosts: 3 }, initialHub, tokens);
   return runIn(world, seed, async () => {
     await begin(world);
@@ -42,9 +86,7 @@ export function runRestores(seed: string, initialHub: InitialHub): Promise<RunRe
       () => supervise(world),
     );
     await runFor(world, 15_000);
-    await rotate(world, tokens, dice.pick([0, 0, 1, 2, 4, 5]));
-    if (dice.chance(0.2)) await replayAssignment(world, tokens);
-    else await loseSteps(world, tokens);
+    await script(world, tokens);
     await converge(world);
   });
 }
@@ -55,7 +97,9 @@ async function loseSteps(world: World, tokens: TokenWorld): Promise<void> {
   for (let restores = dice.pick([1, 1, 1, 2]); restores > 0; restores -= 1) {
     await rotate(world, tokens, dice.pick([1, 2, 2, 3, 3, 5, 7]));
     const losesRecord = dice.chance(0.5);
-    world.record(`fault: a restore ${losesRecord ? 'without' : 'with'} the trust record`);
+    const fault = `fault: a restore ${losesRecord ? 'without' : 'with'} the trust record`;
+    world.record(fault);
+    world.coverage.note(fault);
     if (losesRecord) world.hub.trustRecord = undefined;
     restore(world);
     for (const name of world.agents.keys()) {

@@ -1,7 +1,6 @@
-/** For more seeds: `npm run sim -- --scenario turnover --seeds 100 --counts`. */
 import { it } from 'vitest';
-import { expectSeedsToPass } from '../fleet.fixture.ts';
+import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
-it('rotates under turnover, and expires no host in a partition', () => {
-  expectSeedsToPass(0, 4, '--scenario', 'turnover', '--workers', '1');
+it('rotates under turnover, and expires no host in a partition', TIMEOUT, () => {
+  expectScenarioToPass('turnover', { sweep: 4 });
 });

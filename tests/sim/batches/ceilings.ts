@@ -1,0 +1,36 @@
+/**
+ * The highest exempt share of each check, in percent, by scenario. A check without an entry may never be exempt. Before you raise
+ * a ceiling, find out why the share rose: an exemption also lasts longer if the product fails to repair a host.
+ */
+export type Ceilings = Readonly<Record<string, number>>;
+
+const withoutExemptions: Ceilings = { containment: 0 };
+
+export const ceilings: Readonly<Record<string, Ceilings>> = {
+  fleet: {
+    calls: 50,
+    containment: 28,
+    convergence: 60,
+    'master key lockout': 50,
+    'proof by use': 12,
+    'token convergence': 65,
+    'unverified items': 25,
+  },
+  certificates: { 'master key lockout': 35, 'trust before signing': 10 },
+  replicas: {
+    calls: 60,
+    containment: 40,
+    convergence: 45,
+    'master key lockout': 50,
+    'proof by use': 35,
+    'token convergence': 70,
+    'trust before signing': 10,
+  },
+  restores: { calls: 45, containment: 15, convergence: 0, 'proof by use': 10, 'token convergence': 35 },
+  'lost-leak': { calls: 55, containment: 15, convergence: 0, 'proof by use': 0, 'token convergence': 0 },
+  'reverted-hosts': withoutExemptions,
+  'hidden-callers': withoutExemptions,
+  'worst-case-callers': withoutExemptions,
+  wakeups: withoutExemptions,
+  rehearsals: withoutExemptions,
+};
