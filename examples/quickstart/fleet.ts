@@ -7,19 +7,21 @@ import type { Terminal } from './terminal.ts';
 
 const machines = ['control', 'web-1', 'web-2', 'web-3'];
 const NIGHTLY_EVERY_MS = 500;
+const OK = 'answer 200\n';
 
 export interface Fleet {
   readonly oldToken: string;
   readonly hubAddress: string;
   startHub(): Promise<void>;
-  /** Starts an agent and a service on each machine. */
-  startMachines(): Promise<void>;
-  /** Points both jobs at the token file. */
-  repairJobs(): void;
+  startAgents(): Promise<void>;
+  /** Starts each machine's daemon with `rollcall run`, and takes the token out of its environment file. */
+  startDaemons(): Promise<void>;
+  /** Takes the token out of the quarterly job, and runs the nightly one with `rollcall run`. */
+  repairJobs(): Promise<void>;
   /** Sends the token to every service and returns the HTTP statuses. */
   ask(token: string, userAgent: string): Promise<readonly number[]>;
   /** Counts the requests that the services sent with their current token. */
-  countRequests(): Promise<{ readonly accepted: number; readonly refused: number }>;
+  countRequests(): { readonly accepted: number; readonly refused: number };
 }
 
 export async function createFleet(dir: string, terminal: Terminal): Promise<Fleet> {
@@ -30,20 +32,23 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
   for (const machine of machines) ports.set(machine, await freePort());
   const urls = [...ports.values()].map((port) => `http://127.0.0.1:${port}`);
 
-  const quarterlyJob = join(dir, 'web-3/jobs/quarterly-audit.sh');
-  let nightlyToken = oldToken;
+  const quarterlyJob = join(dir, 'web-3/etc/quarterly-audit.sh');
+  let nightly: NodeJS.Timeout | undefined;
   const ask = async (url: string, token: string, userAgent: string): Promise<number> => {
     const response = await fetch(`${url}/nodes`, { headers: { 'X-Node-Token': token, 'User-Agent': userAgent } });
     await response.text();
     return response.status;
   };
-  const countRequests = async () => {
-    const counts = await Promise.all(
-      urls.map(async (url) => (await (await fetch(`${url}/counts`)).json()) as { accepted: number; refused: number }),
-    );
-    const sum = (key: 'accepted' | 'refused') => counts.reduce((total, count) => total + count[key], 0);
-    return { accepted: sum('accepted'), refused: sum('refused') };
+  const readAnswers = (machine: string): string[] =>
+    readFileSync(join(dir, `logs/daemon-${machine}.log`), 'utf8').match(/^answer \w+\n/gm) ?? [];
+  /** How many answers each daemon had logged before all of its peers were up. */
+  let early: readonly number[] = [];
+  const countRequests: Fleet['countRequests'] = () => {
+    const answers = machines.flatMap((machine, at) => readAnswers(machine).slice(early[at]));
+    const accepted = answers.filter((line) => line === OK).length;
+    return { accepted, refused: answers.length - accepted };
   };
+  const runOn = (machine: string): string[] => ['run', '--secret', 'fleet-token', '--config', `${machine}.yaml`];
 
   return {
     oldToken,
@@ -59,14 +64,14 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
       await terminal.until('the hub answers', async () => (await terminal.run('hub', 'status')).exit === 0);
     },
 
-    async startMachines() {
+    async startAgents() {
       terminal.say('$ rollcall agent start --config agent.yaml --join join-token &  # each machine');
       for (const machine of machines) {
-        mkdirSync(join(dir, machine, 'jobs'), { recursive: true });
-        writeFileSync(join(dir, machine, 'jobs/clean-up.sh'), 'find /var/tmp -mtime +7 -print\n');
+        mkdirSync(join(dir, machine, 'etc'), { recursive: true });
+        writeFileSync(join(dir, machine, 'etc/node.env'), `NODE_ENV=production\nNODE_TOKEN=${oldToken}\n`);
         writeFileSync(
           join(dir, `${machine}.yaml`),
-          `host: ${machine}\nstate: ${dir}/${machine}/state\nscan_paths: [${dir}/${machine}/jobs]\n`,
+          `host: ${machine}\nstate: ${dir}/${machine}/state\nscan_paths: [${dir}/${machine}/etc]\n`,
         );
         terminal.startRollcall(
           `agent-${machine}`,
@@ -78,36 +83,44 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
           'join-token',
         );
       }
-      terminal.show('$ rollcall service add api --secret fleet-token --url URL        # each machine');
-      for (const [machine, port] of ports) {
-        const add = `service add api --secret fleet-token --url http://127.0.0.1:${port}/nodes --config ${machine}.yaml`;
-        await terminal.until(
-          `${machine} has the token`,
-          async () => (await terminal.run(...add.split(' '))).exit === 0,
-        );
-      }
-      for (const [machine, port] of ports) {
-        const others = [...ports.values()].filter((other) => other !== port).map(String);
-        const program = join(import.meta.dirname, 'service.ts');
-        terminal.start(`service-${machine}`, [
-          program,
-          machine,
-          String(port),
-          join(dir, `${machine}.d/tokens/api`),
-          ...others,
-        ]);
-      }
-      const hasStarted = async () => (await countRequests().catch(() => ({ accepted: 0 }))).accepted > 50;
-      await terminal.until('the programs of the fleet call each other', hasStarted);
       writeFileSync(quarterlyJob, `curl -H "X-Node-Token: ${oldToken}" https://control/nodes\n`);
-      const report = () => void ask(urls[0] ?? '', nightlyToken, 'nightly-report/1').catch(() => undefined);
-      setInterval(report, NIGHTLY_EVERY_MS).unref();
+      for (const machine of machines) {
+        const hasToken = async (): Promise<boolean> =>
+          (await terminal.run('agent', 'status', '--state', `${machine}/state`)).stdout.includes('fleet-token');
+        await terminal.until(`${machine} has the token`, hasToken);
+      }
     },
 
-    repairJobs() {
-      const token = join(dir, 'web-3.d/tokens/api/send');
-      nightlyToken = readFileSync(token, 'utf8');
-      writeFileSync(quarterlyJob, `curl -H "X-Node-Token: $(cat ${token})" https://control/nodes\n`);
+    async startDaemons() {
+      terminal.say(
+        '$ rollcall run --secret fleet-token --name api --listen :PORT --to :INNER_PORT \\',
+        '    -- node daemon.mjs &  # each machine',
+      );
+      for (const [machine, port] of ports) {
+        const inner = String(await freePort());
+        const peers = [...ports.values()].filter((other) => other !== port).map(String);
+        const flags = ['--name', 'api', '--listen', `127.0.0.1:${port}`, '--to', `:${inner}`];
+        const daemon = [process.execPath, join(import.meta.dirname, 'daemon.mjs'), machine, inner, ...peers];
+        terminal.startRollcall(`daemon-${machine}`, ...runOn(machine), ...flags, '--', ...daemon);
+        writeFileSync(join(dir, machine, 'etc/node.env'), 'NODE_ENV=production\n');
+      }
+      for (const url of urls)
+        await terminal.until(`${url} answers`, async () => (await ask(url, '', 'check/1').catch(() => 0)) === 401);
+      await terminal.until('the daemons call each other', async () =>
+        machines.every((machine) => readAnswers(machine).slice(-6).join('') === OK.repeat(6)),
+      );
+      early = machines.map((machine) => readAnswers(machine).length);
+      const report = (): void => void ask(urls[0] ?? '', oldToken, 'nightly-report/1').catch(() => undefined);
+      nightly = setInterval(report, NIGHTLY_EVERY_MS).unref();
+    },
+
+    async repairJobs() {
+      clearInterval(nightly);
+      writeFileSync(quarterlyJob, 'curl -H "X-Node-Token: $NODE_TOKEN" https://control/nodes\n');
+      terminal.say('$ rollcall run --secret fleet-token -- node nightly-report.mjs');
+      const job = [process.execPath, join(import.meta.dirname, 'nightly-report.mjs'), `${urls[0]}/nodes`];
+      const { exit, text } = await terminal.run(...runOn('web-3'), '--', ...job);
+      if (exit !== 0) throw new Error(`the nightly job failed: ${text}`);
     },
   };
 }

@@ -45,12 +45,16 @@ async function rotateToken(): Promise<void> {
   await fleet.startHub();
   await type('secret', 'import', 'fleet-token', '--env-file', 'node.env', '--variable', 'NODE_TOKEN');
   await type('host', 'join-token', '--hosts', 'control,web-[1-3]', '>', 'join-token');
-  await fleet.startMachines();
+  await fleet.startAgents();
+  say('The scan shows where the token is:');
+  await type('secret', 'scan', 'fleet-token');
+  say('Each daemon now gets the token from `rollcall run`. Its code stays the same.');
+  await fleet.startDaemons();
 
   await until('all services report their callers', async () => {
     return (await terminal.run('rotation', 'plan', 'fleet-token')).stdout.includes('can start');
   });
-  await type('rotation', 'plan', 'fleet-token');
+
   await type('rotation', 'start', 'fleet-token', '--auto');
   await until('all programs send the new token', async () => (await terminal.phase('fleet-token')) === 'observe');
   say('Every host now sends the new token. But two copies of the old one', 'are left, in two forgotten jobs:');
@@ -63,10 +67,10 @@ async function rotateToken(): Promise<void> {
   await type('rotation', 'status', 'fleet-token');
 
   say(
-    'Both jobs now read the file that the agent keeps up to date. The old token',
+    'Both jobs now get the token from `rollcall run` too. The old token',
     'must be unused for the quiet window, which is 4 s here and 50 h by default:',
   );
-  fleet.repairJobs();
+  await fleet.repairJobs();
   await type('secret', 'scan', 'fleet-token');
   await until('nothing blocks the rotation', async () => {
     const { exit } = await terminal.run('rotation', 'advance', 'fleet-token', '--from', 'observe');
@@ -77,7 +81,7 @@ async function rotateToken(): Promise<void> {
   const answers = await fleet.ask(fleet.oldToken, 'check/1');
   if (answers.some((status) => status !== 401)) throw new Error(`the old token got ${answers.join(', ')}`);
 
-  const { accepted, refused } = await fleet.countRequests();
+  const { accepted, refused } = fleet.countRequests();
   if (refused > 0) throw new Error(`${refused} valid requests were refused`);
   say(
     'Done. All services refuse the old token.',

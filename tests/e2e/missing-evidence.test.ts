@@ -59,7 +59,7 @@ async function setUp(secret: string, settings: object = {}, callers: readonly st
 /** Starts the service of the quick start, and returns a function that calls it with curl. */
 async function startService(port: number, path: string) {
   children.push(
-    spawn(process.execPath, [join(root, 'examples/quickstart/service.ts'), 'api', String(port), path], {
+    spawn(process.execPath, [join(root, 'tests/e2e/services/with-library.ts'), 'api', String(port), path], {
       stdio: 'ignore',
     }),
   );

@@ -1,28 +1,28 @@
 /**
  * Follows README.md and docs/quickstart.md with an existing fleet under constant traffic: a Python control plane and Perl
- * daemons that know one token, each behind nginx, and two forgotten jobs. All share this machine, without systemd.
+ * daemons that know one token, and a forgotten cron job. All share this machine, without systemd.
  * package/debian.test.ts runs the commands unchanged.
  */
-import { spawn } from 'node:child_process';
+
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
-import { type ScanAnswer, version } from '@rollcall/protocol';
+import { version } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { root } from './harness/child.ts';
-import { findNginx } from './harness/debian-tools.ts';
+
 import { readFirstSteps } from './harness/first-steps.ts';
 import { freePort } from './harness/fleet.ts';
 import { openShell, type Shell } from './harness/shell.ts';
-import { findTool, runTool } from './harness/tool.ts';
-import { sleep, waitUntil } from './harness/wait-until.ts';
+import { runTool } from './harness/tool.ts';
+import { sleep } from './harness/wait-until.ts';
 
 const machines = ['control', 'web-1', 'web-2', 'web-3'];
 const OLD_TOKEN = randomBytes(24).toString('hex');
 const INTERNAL_TERMS = /\b(?:master|pin(?:s|ned)?|incarnations?|revisions?|leases?)\b/i;
 const { step, unused } = readFirstSteps();
-const ports = new Map<string, { readonly proxy: number; readonly service: number }>();
+const ports = new Map<string, { readonly outer: number; readonly inner: number }>();
 let shell: Shell;
 
 it('installs this version, and runs the demo', { timeout: 300_000 }, async () => {
@@ -35,33 +35,36 @@ it('installs this version, and runs the demo', { timeout: 300_000 }, async () =>
   expect(code).toBe(0);
 });
 
-it('rotates the token of a fleet in Python and Perl, and finds the forgotten jobs', { timeout: 400_000 }, async (t) => {
-  const { program: nginx } = await findNginx();
-  // Skipped where a program is missing.
-  if (nginx === undefined || !['python3', 'perl'].every(findTool)) return t.skip('needs nginx, python3 and perl');
+it('rotates the token of daemons in Python and Perl, and finds the forgotten job', { timeout: 400_000 }, async () => {
   shell = openShell({ ROLLCALL_QUIET_WINDOW: '8s' });
   const { run, dir } = shell;
   writeFileSync(join(dir, 'node.env'), `NODE_ENV=production\nexport NODE_TOKEN="${OLD_TOKEN}"\n`, { mode: 0o600 });
-  for (const machine of machines) await startMachine(machine, nginx);
-  const quarterly = join(dir, 'web-3.home/jobs/quarterly-audit');
-  writeFileSync(quarterly, `curl -H 'X-Node-Token: ${OLD_TOKEN}' http://control/nodes\n`);
-  const nightly = startJob('nightly-report/1');
+  for (const machine of machines) ports.set(machine, { outer: await freePort(), inner: await freePort() });
+  await Promise.all(machines.map(startMachine));
+  const cronFile = join(dir, 'web-3.home/cron.d/nightly-report');
+  const curl = `curl -sf -A nightly-report/1 --interface 127.0.0.23 http://127.0.0.1:${ports.get('control')?.outer}/nodes`;
+  writeFileSync(
+    join(dir, 'nightly-report'),
+    `#!/bin/sh\necho "X-Node-Token: $NODE_TOKEN" | ${curl} -H @- -o /dev/null\n`,
+    { mode: 0o755 },
+  );
+  writeFileSync(cronFile, `NODE_TOKEN=${OLD_TOKEN} ./nightly-report\n`);
 
   await run(step('hub init').replace('7443', String(await freePort())));
   await run(step('secret import'));
   await run(step('host join-token'));
   for (const machine of machines)
     await run(
-      `ROLLCALL_SCAN_PATHS=${dir}/${machine}.home/jobs ${step('agent join')} --host ${machine} --state ${machine}`,
+      `ROLLCALL_SCAN_PATHS=${dir}/${machine}.home/cron.d ${step('agent join')} --host ${machine} --state ${machine}`,
     );
   expect(await run(step('rotation plan'))).toContain('rollcall secret scan');
-  await run(step('secret scan'), 3);
-  const suggested = [...(await run(step('rotation plan'))).matchAll(/service add .* http:\S+:(\d+)/g)];
-  expect(new Set(suggested.map(([, port]) => Number(port)))).toEqual(
-    new Set([...ports.values()].map(({ service }) => service)),
-  );
-  await Promise.all(machines.map(connectService));
-  await run(`${step('service add jobs').replace('www-data', '$(id -g)')} --state web-3`);
+  const found = await run(step('secret scan'), 3);
+  for (const place of ['python3', 'perl', 'nightly-report']) expect(found).toContain(place);
+  const plan = await run(step('rotation plan'));
+  for (const { outer } of ports.values()) expect(plan).toContain(String(outer));
+  await Promise.all(machines.map(wrapDaemon));
+  await run(`${step('service check')} --state control`);
+  await run(`${step('run --secret fleet-token --grant').replace('www-data', '$(id -u)')} --state web-2`);
   const traffic = startTraffic();
 
   await run(step('rotation start'));
@@ -69,24 +72,22 @@ it('rotates the token of a fleet in Python and Perl, and finds the forgotten job
     `${step('rotation watch')} --hub unix:${dir}/hub/operator.sock > watched 2>&1 & echo $! > control.home/watch.pid`,
   );
   const watched = (): string => readFileSync(join(dir, 'watched'), 'utf8');
-  for (const job of [/nightly-report\/1\s+at\s+127\.0\.0\.23/, /quarterly-audit/])
-    await expect.poll(watched, { timeout: 120_000 }).toMatch(job);
+  for (const job of [/cron\.d\/nightly-report/, /nightly-report\/1\s+at\s+127\.0\.0\.23/])
+    await expect.poll(() => run(`sh ${cronFile}`).then(watched), { timeout: 120_000, interval: 1_000 }).toMatch(job);
   expect([...shell.printed, watched()].filter((output) => /verifier|blocker/i.test(output))).toEqual([]);
   await run(step('rotation status'));
   await run(step('rotation advance'), 3);
 
-  nightly.repair();
-  writeFileSync(quarterly, 'curl -H "X-Node-Token: $(cat send)" http://control/nodes\n');
-  await dismissServices();
-  await waitUntil('nothing blocks the rotation', () => run(step('rotation advance')), {
-    withinMs: 60_000,
-    everyMs: 1_000,
-  });
+  writeFileSync(cronFile, `ROLLCALL_STATE=web-3 ${step('run --secret fleet-token -- ')}\n`);
+  expect(await run(`sh ${cronFile}`)).toBe('');
+  await run(step('secret scan'));
+  await expect.poll(() => run(step('rotation advance')), { timeout: 60_000, interval: 3_000 }).toContain('disable');
   await expect.poll(watched, { timeout: 60_000 }).toContain('fleet-token 1 → 2: done');
-  for (const machine of machines) expect(await call(machine, OLD_TOKEN, 'check/1')).toBe(401);
+  for (const { outer, inner } of ports.values())
+    expect([await call(outer, OLD_TOKEN), await call(inner, OLD_TOKEN)]).toEqual([401, 401]);
   const { accepted, refusals } = await traffic.stop();
   expect(refusals).toEqual([]);
-  expect(accepted).toBeGreaterThan(500);
+  expect(accepted).toBeGreaterThan(100);
   expect(unused()).toEqual([]);
 
   const looks = ['host list', 'host show web-1', 'secret list', 'agent status --state web-1'];
@@ -97,67 +98,47 @@ it('rotates the token of a fleet in Python and Perl, and finds the forgotten job
 });
 
 /** The machine as it is before Rollcall. */
-async function startMachine(machine: string, nginx: string): Promise<void> {
+async function startMachine(machine: string): Promise<void> {
   const home = join(shell.dir, `${machine}.home`);
-  mkdirSync(join(home, 'jobs'), { recursive: true });
-  writeFileSync(join(home, 'jobs/clean-up'), 'find /var/tmp -mtime +7 -print\n');
-  const service = await freePort();
-  ports.set(machine, { service, proxy: await freePort() });
-  const [program, file] = machine === 'control' ? ['python3', 'one-token.py'] : ['perl', 'one-token.pl'];
-  const child = spawn(program, [join(import.meta.dirname, 'services', file), String(service)], {
-    env: { ...process.env, NODE_TOKEN: OLD_TOKEN },
-    stdio: 'ignore',
-  });
-  onTestFinished(() => void child.kill());
-  configureNginx(machine, []);
-  await shell.run(`${nginx} -p ${home} -e errors -c nginx.conf > /dev/null 2>&1`);
-  await waitUntil(`${machine} serves`, async () => (await call(machine, OLD_TOKEN, 'check/1')) === 200);
+  mkdirSync(join(home, 'cron.d'), { recursive: true });
+  writeFileSync(join(home, 'cron.d/clean-up'), 'find /var/tmp -mtime +7 -print\n');
+  const [program, file, peer] =
+    machine === 'control' ? ['python3', 'daemon.py', 'web-1'] : ['perl', 'daemon.pl', 'control'];
+  copyFileSync(join(import.meta.dirname, 'run', file), join(home, file));
+  writeFileSync(
+    join(home, 'node-daemon'),
+    `#!/bin/sh\nexec ${program} ${home}/${file} NODE_TOKEN "$2" ${ports.get(peer)?.outer}\n`,
+    { mode: 0o755 },
+  );
+  await startDaemon(machine, `./node-daemon --port ${ports.get(machine)?.outer}`);
 }
 
-function configureNginx(machine: string, [http = '', server = '', location = '']: readonly string[]): void {
-  const { proxy, service } = ports.get(machine) ?? {};
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path temp;`);
-  const site = `server { listen 127.0.0.1:${proxy}; ${server} location / { ${location} proxy_pass http://127.0.0.1:${service}; } }`;
-  const config = `pid nginx.pid; error_log errors; events {} http { access_log off; ${temporary.join(' ')} ${http} ${site} }`;
-  writeFileSync(join(shell.dir, `${machine}.home/nginx.conf`), config);
+async function wrapDaemon(machine: string): Promise<void> {
+  const { outer, inner } = ports.get(machine) ?? {};
+  await shell.stop(`${machine}.home/daemon.pid`);
+  const command = step('run --secret fleet-token --listen').replaceAll(/:8080|8081/g, (port) =>
+    port === '8081' ? String(inner) : `127.0.0.1:${outer} --state ${shell.dir}/${machine}`,
+  );
+  await startDaemon(machine, command);
 }
 
-/** Adds only the lines that the command prints. */
-async function connectService(machine: string): Promise<void> {
-  const pidFile = join(shell.dir, `${machine}.home/nginx.pid`);
-  const add = step('service add api').replace('8080', String(ports.get(machine)?.proxy));
-  const printed = await shell.run(`${add} --state ${machine} --reload-pid-file ${pidFile}`);
-  configureNginx(machine, printed.match(/include \S+;/g) ?? []);
-  await shell.run(`kill -HUP $(cat ${pidFile})`);
-  await waitUntil(`${machine} is connected`, () => shell.run(`${step('service check')} --state ${machine}`));
+async function startDaemon(machine: string, command: string): Promise<void> {
+  await shell.run(`. ./node.env; cd ${machine}.home; ${command} > log 2>&1 & echo $! > daemon.pid`);
+  await expect.poll(() => call(ports.get(machine)?.outer, OLD_TOKEN), { timeout: 60_000 }).toBe(200);
 }
 
-/** The services keep the old token as their inner token. On one machine, each agent sees all of them. */
-async function dismissServices(): Promise<void> {
-  const { hosts } = JSON.parse(await shell.run(`${step('secret scan')} --json 2> /dev/null`, 3)) as ScanAnswer;
-  for (const { host, copies } of hosts) {
-    expect(copies).toHaveLength(machines.length);
-    for (const { pid } of copies) await shell.run(`rollcall secret dismiss fleet-token ${host}:${pid} --reason inner`);
-  }
-}
-
-/** Every machine calls the control plane, and the control plane every machine, with the token of its token file. */
+/** Each request makes a daemon call its peer, with the token that the daemon was started with. */
 function startTraffic() {
   const refusals: string[] = [];
   let accepted = 0;
   let isStopping = false;
   const loop = async () => {
     while (!isStopping) {
-      for (const machine of machines.slice(1)) {
-        for (const [from, to] of [
-          [machine, 'control'],
-          ['control', machine],
-        ] as const) {
-          const token = readFileSync(join(shell.dir, `${from}.d/tokens/api/send`), 'utf8');
-          const status = await call(to, token, `${from}/1`);
-          if (status === 200) accepted += 1;
-          else refusals.push(`${from} to ${to}: ${status}`);
-        }
+      for (const [machine, { outer }] of ports) {
+        const token = readFileSync(join(shell.dir, `${machine}.d/tokens/port-${outer}/send`), 'utf8');
+        const status = await call(outer, token, '/relay', `${machine}-user/1`).catch(String);
+        if (status === 200) accepted += 1;
+        else refusals.push(`${machine}: ${status}`);
       }
       await sleep(50);
     }
@@ -172,22 +153,10 @@ function startTraffic() {
   return { stop };
 }
 
-function startJob(userAgent: string) {
-  let token = () => OLD_TOKEN;
-  const timer = setInterval(() => void call('control', token(), userAgent, '127.0.0.23').catch(() => undefined), 500);
-  onTestFinished(() => clearInterval(timer));
-  return {
-    repair: () => {
-      token = () => readFileSync(join(shell.dir, 'web-3.d/tokens/jobs/send'), 'utf8');
-    },
-  };
-}
-
-function call(machine: string, token: string, userAgent: string, localAddress = '127.0.0.1'): Promise<number> {
-  const port = ports.get(machine)?.proxy;
+function call(port: number | undefined, token: string, path = '/nodes', userAgent = 'check/1'): Promise<number> {
   const headers = { 'X-Node-Token': token, 'User-Agent': userAgent };
   return new Promise((resolve, reject) => {
-    const options = { port, host: '127.0.0.1', localAddress, path: '/nodes', headers, agent: false };
+    const options = { port, host: '127.0.0.1', path, headers, agent: false };
     request(options, (response) => {
       response.resume();
       resolve(response.statusCode ?? 0);

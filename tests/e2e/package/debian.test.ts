@@ -18,6 +18,10 @@ import { copyReleaseFiles } from './release-files.ts';
 const OLD_TOKEN = 'the-token-that-the-fleet-has-had-for-years';
 const CURRENT_TOKEN = '$(cat /etc/rollcall/tokens/*/send)';
 const CHECK_CALL = '--unix-socket /run/rollcall/verifiers/api.sock http://agent/v1/check';
+const ADD_JOBS = 'rollcall service add jobs --secret fleet-token --send-only --group www-data';
+const ADD_API =
+  'rollcall service add api --secret fleet-token --proxy nginx --url http://127.0.0.1:8080/nodes --inner-token-file ./node.env --inner-token-variable NODE_TOKEN --group www-data';
+const DAEMON = 'http://127.0.0.1:8090/nodes';
 const suites = sweepsAll ? ['bookworm', 'trixie'] : ['bookworm'];
 
 // Skipped without root, debootstrap and systemd-nspawn.
@@ -100,13 +104,32 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
       expect(await machine.run(`${step('agent join')} --json`)).toContain('"changed":false');
       await machine.run('rm join-token; systemctl is-enabled rollcall-agent');
       if (machine === control) continue;
-      await machine.run(step('service add jobs'));
+      await machine.run(ADD_JOBS);
       expect(await machine.run('runuser -u www-data cat /etc/rollcall/tokens/jobs/send')).toBe(OLD_TOKEN);
     }
-    await connectNginx(control, `${step('service add api')} --group www-data`);
+    await connectNginx(control, ADD_API);
     await eventually(control, step('service check'));
     const ask = request(OLD_TOKEN, CHECK_CALL);
     expect(await eventually(control, `runuser -u www-data -- ${ask}`)).toBe('200');
+  });
+
+  it('runs a job and a sandboxed daemon as another user, once root has granted the token', async () => {
+    web3.write('/opt/daemon.pl', readFileSync(join(root, 'tests/e2e/run/daemon.pl')));
+    web3.write('/opt/node-daemon', '#!/bin/sh\nexec perl /opt/daemon.pl NODE_TOKEN "$2"\n');
+    web3.write('/opt/nightly-report', `#!/bin/sh\n${request('$NODE_TOKEN', DAEMON)}\n`);
+    await web3.run('chmod a+rx /opt/*');
+    const job = (user: string): Promise<string> =>
+      web3.run(`cd /opt; runuser -u ${user} -- env -i PATH=/usr/bin:/bin ${step('run --secret fleet-token -- ')} 2>&1`);
+    await expect(job('www-data')).rejects.toThrow('run_not_granted');
+    const grant = step('run --secret fleet-token --grant');
+    const daemon = step('run --secret fleet-token --listen').replace('8080', '8090');
+    await web3.run(`${grant}; ${grant} --listen :8090`);
+    await web3.run(
+      `systemd-run --uid=www-data -p ProtectSystem=strict -p KillMode=mixed --working-directory=/opt ${daemon}`,
+    );
+    await eventually(web3, step('service check'));
+    expect(await job('www-data')).toBe('200');
+    await expect(job('nobody')).rejects.toThrow('run_not_granted');
   });
 
   it('gives the proxy of the joining shell to the unit, in a private file', async () => {
@@ -123,7 +146,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
 
   it('rotates the token without a refused request, and finds copies that other users own', async () => {
     await startCaller(web1);
-    await web1.run(`${step('service add jobs')} --owner www-data --reload-pid-file /run/caller/pid`);
+    await web1.run(`${ADD_JOBS} --owner www-data --reload-pid-file /run/caller/pid`);
     await web2.run(`
       echo "    reload_command: [/bin/sh, -c, 'sleep infinity & echo \\$! > /run/daemon.pid']" >> /etc/rollcall/agent.d/jobs.yaml
       systemctl reload rollcall-agent`);
@@ -145,6 +168,8 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await eventually(control, step('rotation advance'));
     await eventually(control, `test "$(${request(OLD_TOKEN)})" = 401`);
     expect(await web1.run('sort -u /run/caller/statuses')).toBe('200');
+    expect(await control.run(request(CURRENT_TOKEN, DAEMON))).toBe('200');
+    expect(await control.run(request(OLD_TOKEN, 'http://127.0.0.1:8081/nodes'))).toBe('401');
     expect(unused()).toEqual([]);
   });
 

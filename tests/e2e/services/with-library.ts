@@ -1,11 +1,11 @@
 /**
- * A stand-in for your control plane or host daemon. It checks the shared token on incoming requests and sends it to
+ * A service with the TypeScript library. It checks the shared token on incoming requests and sends it to
  * its peers. Comments mark the lines that add the Rollcall check.
  *
- *     node service.ts NAME PORT TOKEN_DIRECTORY PEER_PORT…
+ *     node with-library.ts NAME PORT TOKEN_DIRECTORY PEER_PORT…
  */
 import { createServer } from 'node:http';
-import { Rollcall } from '../../integrations/typescript/rollcall.ts'; // Rollcall
+import { Rollcall } from '../../../integrations/typescript/rollcall.ts'; // Rollcall
 
 const [name = '', port, tokenDirectory = '', ...peers] = process.argv.slice(2);
 const CALL_EVERY_MS = 250;
