@@ -16,7 +16,9 @@ import { command } from './scale/seed.ts';
 import { waitFor } from './wait-for.ts';
 import { inWorkspace, type Workspace } from './workspace.ts';
 
-const [WARM_UP_ROUNDS, ROUNDS, ROUND_MS] = [12, 20, 250];
+const [ROUNDS, ROUND_MS] = [20, 250];
+/** A count instead of a time, because V8 optimizes by the number of calls. */
+const WARM_UP_REQUESTS = 30_000;
 const ROTATIONS = 10;
 const CALLERS = 16;
 /** V8 returns the memory of a busy period only after a while. */
@@ -97,15 +99,17 @@ async function compare({ atEnd }: Workspace, proxies: Proxies, token: string): P
   const headers = [`X-Node-Token: ${token}`, 'User-Agent: bench/1'];
   for (const name of names)
     await load.ask('open', { name, port: proxies[name].port, path: '/', headers, end: '\r\n\r\nok' });
+  for (const name of names)
+    for (let sent = 0; sent < WARM_UP_REQUESTS; ) sent += (await load.ask('run', { name, ms: ROUND_MS })).count;
   const rounds: Record<keyof Proxies, number>[] = [];
-  for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round += 1) {
+  for (let round = 0; round < ROUNDS; round += 1) {
     const rates = { run: 0, caddy: 0, nginx: 0 };
     for (const name of round % 2 === 0 ? names : names.toReversed()) {
       const before = cpuSeconds(proxies[name].pid);
       const { count } = await load.ask('run', { name, ms: ROUND_MS });
       rates[name] = count / (cpuSeconds(proxies[name].pid) - before);
     }
-    if (round >= 0) rounds.push(rates);
+    rounds.push(rates);
   }
   return [
     ...names.map((name) =>

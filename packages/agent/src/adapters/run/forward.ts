@@ -2,7 +2,7 @@
  * Sends one request to the program, and its response back. undici carries ordinary requests, because it is much faster.
  * Node's client carries what undici would change: upgrades, `Expect`, trailers, and targets such as `*`.
  */
-import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
+import { type IncomingMessage, type OutgoingMessage, type ServerResponse, request as send } from 'node:http';
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import type { Client, Dispatcher } from 'undici';
@@ -29,6 +29,7 @@ export class PlainForward implements Dispatcher.DispatchHandler {
   #mayRepeat: boolean;
   #hasTrailers = false;
   #hasWritten = false;
+  #length = Number.NaN;
 
   constructor(exchange: Exchange, client: Client) {
     const { request, read } = exchange;
@@ -60,13 +61,19 @@ export class PlainForward implements Dispatcher.DispatchHandler {
     // undici decodes the reason as UTF-8.
     writeHead(this.#exchange, status, message && /^[ -~]*$/.test(message) ? message : undefined, raw);
     this.#hasTrailers = headers['content-length'] === undefined;
+    this.#length = Number(headers['content-length']);
     // A stream may send nothing for a long time.
-    if (this.#hasTrailers) queueMicrotask(() => this.#hasWritten || this.#exchange.response.flushHeaders());
+    if (this.#hasTrailers) queueMicrotask(() => this.#hasWritten || sendHeaders(this.#exchange.response));
   }
 
   onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
     const { response } = this.#exchange;
     this.#hasWritten = true;
+    // Most responses arrive whole, and then need only one write.
+    if (chunk.length === this.#length) {
+      response.end(chunk);
+      return;
+    }
     if (response.write(chunk)) return;
     controller.pause();
     response.once('drain', () => controller.resume());
@@ -77,7 +84,7 @@ export class PlainForward implements Dispatcher.DispatchHandler {
     this.#hasWritten = true;
     this.#exchange.abort = undefined;
     if (this.#hasTrailers) response.addTrailers(trailers);
-    response.end();
+    if (!response.writableEnded) response.end();
   }
 
   onResponseError(_controller: Dispatcher.DispatchController, { code }: NodeJS.ErrnoException): void {
@@ -112,7 +119,7 @@ export function forwardExactly(exchange: Exchange, { to: { host, port }, header 
       response.destroy();
       return;
     }
-    response.flushHeaders();
+    sendHeaders(response);
     answer.once('end', () => response.addTrailers(pairsOf(answer.rawTrailers))).pipe(response);
   });
   sent.on('upgrade', (answer, backend, early) => {
@@ -121,7 +128,7 @@ export function forwardExactly(exchange: Exchange, { to: { host, port }, header 
     fail(response, 502);
   });
   sent.once('close', () => request.resume());
-  if (read.hasBody) sent.flushHeaders();
+  if (read.hasBody) sendHeaders(sent);
   request
     .once('end', () =>
       sent.addTrailers(pairsOf(request.rawTrailers).filter(([name]) => !isForged(name.toLowerCase(), header))),
@@ -150,6 +157,11 @@ function tunnel(
   socket.pipe(backend).pipe(socket);
 }
 
+/** `flushHeaders` would encode bytes beyond ASCII a second time. */
+function sendHeaders(message: OutgoingMessage): void {
+  message.write('', 'latin1');
+}
+
 function writeHead(exchange: Exchange, status: number, message: string | undefined, raw: readonly string[]): void {
   const { request, response } = exchange;
   const headers: string[] = [];
@@ -159,7 +171,8 @@ function writeHead(exchange: Exchange, status: number, message: string | undefin
     if (name === 'connection' || name === 'keep-alive') continue;
     if (request.httpVersionMinor === 0 && (name === 'transfer-encoding' || name === 'trailer')) continue;
     if (name === 'content-type') exchange.isStream = value.startsWith('text/event-stream');
-    headers.push(raw[at] as string, value);
+    // After a Content-Length, Node would recode the file name.
+    headers[name === 'content-disposition' ? 'unshift' : 'push'](raw[at] as string, value);
   }
   exchange.onStatus(status);
   response.sendDate = false;

@@ -165,6 +165,18 @@ it('sends the headers of a stream at once, and ends it when the caller leaves', 
   await expect.poll(() => waiting[0]?.destroyed, WAIT).toBe(true);
 });
 
+it.each(['Content-Length: 2', 'Transfer-Encoding: chunked'])(
+  'keeps the bytes of a file name after %s',
+  async (framing) => {
+    const { send, waiting } = await start();
+    const { gets } = send(valid('GET /wait'));
+    await expect.poll(() => waiting.length, WAIT).toBe(1);
+    const disposition = 'Content-Disposition: attachment; filename="é€"';
+    waiting[0]?.socket?.write(`HTTP/1.1 200 OK\r\n${framing}\r\n${disposition}\r\n\r\na`);
+    await gets(disposition);
+  },
+);
+
 it('gives a held request the token of the restarted program, and answers 503 beyond the limit', async () => {
   const { send, proxy, seen } = await start({ holdLimit: 1 });
   await proxy.drain(() => 1_000);
