@@ -4,6 +4,7 @@
  * package/debian.test.ts runs the commands unchanged.
  */
 
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
@@ -11,7 +12,6 @@ import { join } from 'node:path';
 import { version } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { root } from './harness/child.ts';
-
 import { readFirstSteps } from './harness/first-steps.ts';
 import { freePort } from './harness/fleet.ts';
 import { openShell, type Shell } from './harness/shell.ts';
@@ -123,7 +123,13 @@ async function wrapDaemon(machine: string): Promise<void> {
 }
 
 async function startDaemon(machine: string, command: string): Promise<void> {
-  await shell.run(`. ./node.env; cd ${machine}.home; ${command} > log 2>&1 & echo $! > daemon.pid`);
+  // The shell waits, so that the daemon stays in the process tree that the agents scan.
+  const script = `. ./node.env; cd ${machine}.home; ${command} > log 2>&1 & echo $! > daemon.pid; wait`;
+  spawn('sh', ['-c', script], {
+    cwd: shell.dir,
+    env: { PATH: `${shell.dir}:${process.env['PATH']}` },
+    stdio: 'ignore',
+  });
   await expect.poll(() => call(ports.get(machine)?.outer, OLD_TOKEN), { timeout: 60_000 }).toBe(200);
 }
 
