@@ -33,14 +33,16 @@ export function launch(plan: RunPlan): void {
   // A unit may still load the old token, which would stay in the wrapper as a stray copy.
   for (const name of Object.keys(variables)) if (name !== MARK_VARIABLE) delete process.env[name];
   process.env[PLAN_VARIABLE] = JSON.stringify(plan);
+  // The arguments are only for `ps`.
+  execute(process.execPath, [WRAPPER_NAME, ...wrapperScript(), ...process.argv.slice(2)]);
+  throw new RollcallError('run_unsupported');
+}
+
+function wrapperScript(): string[] {
+  if (isSea()) return [];
   const extension = extname(import.meta.url);
   const flags = extension === '.ts' ? ['--conditions=rollcall-source'] : [];
-  const script = isSea()
-    ? []
-    : [...flags, '--disable-sigusr1', '--', fileURLToPath(new URL(`run-main${extension}`, import.meta.url))];
-  // The arguments are only for `ps`.
-  execute(process.execPath, [WRAPPER_NAME, ...script, ...process.argv.slice(2)]);
-  throw new RollcallError('run_unsupported');
+  return [...flags, '--disable-sigusr1', '--', fileURLToPath(new URL(`run-main${extension}`, import.meta.url))];
 }
 
 /** The kernel gives the first process of a container only the signals that it handles. */
