@@ -62,6 +62,8 @@ function judgeRelative(path: string, specifier: string): string | undefined {
     (path.startsWith('bench/kubernetes/') && target.startsWith('tests/e2e/harness/')) ||
     // The agent loads issuers on demand, so its index cannot export them.
     (path.startsWith('bench/issuers/') && /^packages\/agent\/src\/.*issuers/.test(target)) ||
+    // This test does the work of `service add` and of the agent for dozens of sites, without a process for each.
+    (path === 'tests/e2e/connect/unchanged-sites.test.ts' && /^packages\/(?:cli|agent)\/src\//.test(target)) ||
     // The gate for releases reads the command tree, the aliases and the issuer's contract, which no package exports.
     (path.startsWith('scripts/surface/') &&
       /^tests\/e2e\/harness\/|\/src\/(?:legacy\/|program\.ts$|issuers\/command-issuer\.ts$)/.test(target)) ||
