@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { Agent, createServer, request, type Server } from 'node:http';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from './harness/fleet.ts';
 import { findProxies, type PreparedProxy, type ProxyName, prepareProxy, proxyNames } from './harness/proxies.ts';
 import { acceptedBy, refusedOf, startCallers } from './harness/token-callers.ts';
@@ -27,7 +27,6 @@ const RELOADS = 3;
 const fleet = useFleet({ hubFlags: ['--heartbeat', '500ms', '--quiet-window', '2s'] });
 const proxies = new Map<Name, PreparedProxy>();
 const running: ChildProcess[] = [];
-const kept = new Agent({ keepAlive: true });
 let service: Server;
 
 const proxyOf = (name: Name) => proxies.get(name) as PreparedProxy;
@@ -81,7 +80,6 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
   }, 180_000);
 
   afterAll(async () => {
-    kept.destroy();
     const alive = running.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
     const ended = alive.map((child) => new Promise((resolve) => child.once('close', resolve)));
     for (const child of alive) child.kill('SIGTERM');
@@ -136,13 +134,19 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
   });
 
   it('refuses no request during a rotation', { timeout: 240_000 }, async () => {
-    const targets = names.flatMap((name) => [
-      { name, ask: async (token: string) => (await ask(name, { 'X-Node-Token': token })).status },
-      {
-        name: `${name}, kept`,
-        ask: async (token: string) => (await ask(name, { 'X-Node-Token': token }, kept)).status,
-      },
+    // The agent knows a connection by the caller's address and port. With one address, a reused port would mix two up.
+    const agents = names.flatMap((proxy, at) => [
+      { proxy, name: proxy, agent: new Agent({ localAddress: `127.0.1.${at + 1}` }) },
+      { proxy, name: `${proxy}, kept`, agent: new Agent({ localAddress: `127.0.2.${at + 1}`, keepAlive: true }) },
     ]);
+    const targets = agents.map(({ proxy, name, agent }) => {
+      onTestFinished(() => agent.destroy());
+      return {
+        name,
+        ask: async (token: string) =>
+          (await ask(proxy, { 'X-Node-Token': token, 'User-Agent': 'program/1' }, agent)).status,
+      };
+    });
     const callers = startCallers({ program: () => sendOf(names[0] as ProxyName) }, targets, 15);
     const phase = async () => (await fleet().ask<RotationStatus>('GET', '/v1/rotations/fleet-token')).rotation.phase;
     expect((await fleet().rollcall('rotation', 'start', 'fleet-token', '--auto')).code).toBe(0);

@@ -136,8 +136,8 @@ export function createService(
   };
 
   const onRequest = (logged: LoggedRequest): void => {
-    // The connection of a finished probe is closed, and another local program may get its port.
-    const isClosedProbe = logged.connection?.isLate === true && marks.proberOf(0, logged.userAgent) !== undefined;
+    // The connection of a probe closes at once, and another local program may get its port.
+    const isClosedProbe = marks.proberOf(0, logged.userAgent) !== undefined;
     if (logged.connection !== undefined && !isClosedProbe)
       proxy?.note(logged.connection, logged.version, logged.forwardedFor !== '');
     const token = logged.version === undefined ? undefined : tokens.byVersion.get(logged.version);
