@@ -91,7 +91,7 @@ async function underTraffic(act: () => Promise<void>): Promise<void> {
   let isOver = false;
   const loops = [1, 2, 3].map(async () => {
     for (; !isOver; await sleep(100))
-      results.add(await call(ports.a.front, tokenOn('a'), '/circle').catch((error: Error) => error.cause));
+      results.add(await call(ports.a.front, tokenOn('a'), '/circle').catch((error: unknown) => (error as Error).cause));
   });
   await act().finally(() => {
     isOver = true;
@@ -211,6 +211,7 @@ describe('a rotation', { timeout: 240_000 }, () => {
       expect(worker.stdout()).toBe(`${FIRST}\n${tokenOn('b')}\n`);
       await expect.poll(blockers, WAIT).toContain(`process ${job.pid} has version 1`);
 
+      expect(await rollcall('rotation status fleet')).toMatch(/process \d+ has version 1/);
       await Promise.all([job.kill(), worker.kill('SIGTERM'), agents.a.kill('SIGKILL')]);
       startAgent('a');
       await during(4_000, async () => expect(await blockers()).toContain('"tokenFile":"run-fleet"'), 150);

@@ -49,8 +49,8 @@ export async function serveProxy({ listen, tls }: ProxyPlan, handle: Handler): P
       head,
     );
   });
-  await once(server.listen({ ...listen, backlog: 4_096 }), 'listening').catch(({ code }: NodeJS.ErrnoException) => {
-    throw new RollcallError('run_listen_failed', { cause: code ?? 'unknown' });
+  await once(server.listen({ ...listen, backlog: 4_096 }), 'listening').catch((error: unknown) => {
+    throw new RollcallError('run_listen_failed', { cause: (error as NodeJS.ErrnoException).code ?? 'unknown' });
   });
   return server.on('error', () => undefined);
 }

@@ -44,14 +44,23 @@ async function prepare(
     claims.set([{ kind: 'tracks', version: 0, id: 0 }]);
     tracking.get(path)?.close();
     tracking.set(path, claims);
-    const reader = await open(path + RUN_FILE_SUFFIX, flags);
-    const { buffer } = await reader.read(Buffer.alloc(RUN_FILE_BYTES)).finally(() => reader.close());
+
     const content: RunFile = { secret, agentPath: path, hasProxy: run === 'proxy', variable };
-    const [text, before] = [JSON.stringify(content), buffer.toString()];
+    const [text, before] = [JSON.stringify(content), await readStart(path + RUN_FILE_SUFFIX, flags)];
     // Without its closing brace, a text with no variable also matches a file that has one.
     if (before.startsWith(text.slice(0, -1))) return;
     await file.write(`${text.padEnd(RUN_FILE_BYTES - 1)}\n`, 0);
     await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** The owner of the file can make it any size. */
+async function readStart(path: string, flags: number): Promise<string> {
+  const file = await open(path, flags);
+  try {
+    return (await file.read(Buffer.alloc(RUN_FILE_BYTES))).buffer.toString();
   } finally {
     await file.close();
   }
