@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { limits } from '@rollcall/core/limits';
 import { FakeClock } from '@rollcall/core/testing';
 import { createLog } from '@rollcall/protocol/adapters/log';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { ServiceRequests, ServiceSockets, ServiceTokenFile } from '../services/service-ports.ts';
 import { CHECK_HEADER_BYTES, openServiceSockets } from './service-server.ts';
 
@@ -16,6 +16,8 @@ const accounts = {
   userId: async (name: string) => (name === 'web' ? 33 : undefined),
   groupId: async (name: string) => (name === 'web' ? 34 : undefined),
 };
+
+const log = createLog('silent');
 
 let dir: string;
 let socket: string;
@@ -38,11 +40,7 @@ async function open(changes: Partial<ServiceTokenFile> = {}, listen?: string): P
     service: { ...service, ...(listen && { listen }) },
   };
   opened.push(
-    await openServiceSockets(
-      { accounts, clock: new FakeClock(), log: createLog('silent') },
-      { ...tokenFile, ...changes },
-      requests,
-    ),
+    await openServiceSockets({ accounts, clock: new FakeClock(), log }, { ...tokenFile, ...changes }, requests),
   );
 }
 
@@ -184,4 +182,17 @@ it('survives garbage and floods', async () => {
   expect(await ask('/v1/usage', 'POST', 'x'.repeat(limits.usageBodyBytes + 1)).catch(() => '413')).toMatch(/^413/);
   expect(reported).toEqual([]);
   expect(await ask('/v1/check')).toBe('200 checked');
+});
+
+it('logs an internal error without its message', async () => {
+  const error = vi.spyOn(log, 'error');
+  vi.spyOn(requests, 'reportUsage').mockImplementationOnce(() => {
+    throw new TypeError('hunter2');
+  });
+  await open();
+  expect(await ask('/v1/usage', 'POST', '{}')).toMatch(/^500 /);
+  expect(await ask('/v1/usage', 'POST', '{}')).toBe('204 ');
+  expect(error.mock.calls).toEqual([
+    ['a request to the agent failed', { code: 'internal', route: '/v1/usage', cause: 'TypeError' }],
+  ]);
 });

@@ -4,11 +4,13 @@ import { unlink } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import type { Log } from '@rollcall/core/ports';
 import { type ConnectionLimit, parseListenAddress } from '@rollcall/protocol';
 import type { CheckAnswer } from '../services/check-caller.ts';
 import type { ServiceRequests, ServiceSockets, ServiceTokenFile } from '../services/service-ports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { Accounts } from '../token-files/ports.ts';
+import { reportFailure } from './failure-code.ts';
 import { harden, httpOptions, type ServerPorts } from './host-server.ts';
 import { listenPrivately } from './listen-privately.ts';
 import { readBody } from './read-body.ts';
@@ -27,7 +29,7 @@ export async function openServiceSockets(
   let isLinked = false;
   const serve = async (name: string, answered: AnsweredRequests, bind: (server: Server) => Promise<unknown>) => {
     const server = createServer({ ...httpOptions, maxHeaderSize: CHECK_HEADER_BYTES }).on('error', () => undefined);
-    server.on('request', createServiceHandler(answered, harden(server, name, ports)));
+    server.on('request', createServiceHandler(answered, harden(server, name, ports), ports.log));
     servers.push(server);
     await bind(server);
   };
@@ -71,6 +73,7 @@ type AnsweredRequests = Pick<ServiceRequests, 'check'> & Partial<ServiceRequests
 function createServiceHandler(
   { check, reportUsage, refuseUsage }: AnsweredRequests,
   limit: ConnectionLimit,
+  log: Log,
 ): RequestListener {
   return (request, response) => {
     const { url = '', method, socket, rawHeaders } = request;
@@ -89,7 +92,7 @@ function createServiceHandler(
       return;
     }
     readBody(request, limits.usageBodyBytes).then(
-      (body) => reply(usageAnswer(reportUsage, body)),
+      (body) => reply(usageAnswer(reportUsage, body, log)),
       (error: unknown) => {
         if (isRollcallError(error, 'too_large')) refuseUsage?.();
         send(response, problem(isRollcallError(error) ? error.code : 'malformed_request'));
@@ -98,12 +101,12 @@ function createServiceHandler(
   };
 }
 
-function usageAnswer(reportUsage: ServiceRequests['reportUsage'], body: Uint8Array): CheckAnswer {
+function usageAnswer(reportUsage: ServiceRequests['reportUsage'], body: Uint8Array, log: Log): CheckAnswer {
   try {
     reportUsage(body);
     return { status: 204, headers: [], body: '' };
   } catch (error) {
-    return problem(isRollcallError(error) ? error.code : 'internal');
+    return problem(reportFailure(log, USAGE, error));
   }
 }
 

@@ -1,12 +1,14 @@
+import { once } from 'node:events';
 import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { FakeClock } from '@rollcall/core/testing';
-import type { AgentStatusAnswer } from '@rollcall/protocol';
+import { type AgentStatusAnswer, agentRoutes } from '@rollcall/protocol';
 import { createLog } from '@rollcall/protocol/adapters/log';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { describeAgent } from '../doctor/agent-status.ts';
 import { durableState, random } from '../fleet.fixture.ts';
 import { watchLease } from '../hub/lease.ts';
@@ -119,4 +121,18 @@ describe('the status socket', () => {
     await expect(serveStatus(long, agent, ports)).rejects.toMatchObject({ code: 'socket_path_too_long' });
     await expect(askStatus(long)).rejects.toMatchObject({ code: 'socket_path_too_long' });
   });
+});
+
+it('logs an internal error without its message, but no refusal or dropped request', async () => {
+  const error = vi.fn();
+  const reload = () => Promise.reject(new TypeError('hunter2'));
+  socket = await serveStatus(directory, { ...agent, reload }, { clock, log: { ...ports.log, error } });
+  const { method, path } = agentRoutes.setInventory;
+  const partial = `${method} ${path} HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{`;
+  await once(connect(join(directory, 'agent.sock')).end(partial).resume(), 'close');
+  await expect(askProbe(directory)).rejects.toMatchObject({ code: 'listener_not_configured' });
+  await expect(askReload(directory)).rejects.toMatchObject({ code: 'internal' });
+  expect(error.mock.calls).toEqual([
+    ['a request to the agent failed', { code: 'internal', route: '/v1/reload', cause: 'TypeError' }],
+  ]);
 });

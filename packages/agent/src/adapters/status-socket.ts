@@ -5,6 +5,7 @@ import type { Server as NetServer } from 'node:net';
 import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type JsonValue, parseJson, readMember, readObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
+import type { Log } from '@rollcall/core/ports';
 import {
   type AgentProbeAnswer,
   type AgentReloadAnswer,
@@ -17,6 +18,7 @@ import {
 import { keepSocketFile } from '@rollcall/protocol/adapters/file-info';
 import type { LeaseWatch } from '../hub/lease.ts';
 import { SOCKET_NAME, systemCode, unwritable } from '../state/files-on-disk.ts';
+import { reportFailure } from './failure-code.ts';
 import { harden, httpOptions, type ServerPorts } from './host-server.ts';
 import { listenPrivately } from './listen-privately.ts';
 import { readBody } from './read-body.ts';
@@ -47,7 +49,7 @@ export async function serveStatus(directory: string, agent: StatusAgent, ports: 
   const path = `${directory}/${SOCKET_NAME}`;
   const temporary = `${directory}/.status`;
   assertSocketPath(path);
-  const server = createLocalServer(agent, localRoutes, agent.handle);
+  const server = createLocalServer(agent, localRoutes, ports.log, agent.handle);
   harden(server, path, ports);
   const bind = async (listener: NetServer) => {
     await unlink(temporary).catch(() => undefined);
@@ -68,7 +70,7 @@ export async function serveStatus(directory: string, agent: StatusAgent, ports: 
 
 /** Serves only the inventory and the lease, to a program that must not enter the state directory. */
 export async function serveDaemon(config: SocketConfig, agent: StatusAgent, ports: ServerPorts): Promise<StatusSocket> {
-  const server = createLocalServer(agent, daemonRoutes).on('error', () => undefined);
+  const server = createLocalServer(agent, daemonRoutes, ports.log).on('error', () => undefined);
   harden(server, config.socket, ports);
   await listenPrivately(server, config);
   return { close: () => close(server, config.socket) };
@@ -116,7 +118,12 @@ async function callRoute(directory: string, route: Route): Promise<JsonValue> {
   throw new RollcallError(code as ErrorCode, Array.isArray(problems) ? { problems: problems.map(String) } : {});
 }
 
-function createLocalServer(agent: StatusAgent, served: readonly Route[], handleOthers?: RequestListener): Server {
+function createLocalServer(
+  agent: StatusAgent,
+  served: readonly Route[],
+  log: Log,
+  handleOthers?: RequestListener,
+): Server {
   const server = createServer(httpOptions, (asked, answer) => {
     const path = asked.url?.split('?', 1)[0];
     const route = served.find((each) => each.path === path);
@@ -124,7 +131,7 @@ function createLocalServer(agent: StatusAgent, served: readonly Route[], handleO
       handleOthers(asked, answer);
       return;
     }
-    respond(agent, asked, route).then(
+    respond(agent, asked, route, log).then(
       ({ status, json }) => {
         const headers = { 'content-type': 'application/json', 'cache-control': 'no-store', connection: 'close' };
         answer.writeHead(status, headers).end(JSON.stringify(json));
@@ -155,6 +162,7 @@ async function respond(
   { describe, reload, probe, setInventory, lease, leave }: StatusAgent,
   asked: IncomingMessage,
   route: Route | undefined,
+  log: Log,
 ): Promise<Answered> {
   if (route === undefined) return { status: 404, json: { status: 404 } };
   if (asked.method !== route.method) return { status: 405, json: { status: 405 } };
@@ -171,7 +179,8 @@ async function respond(
     const service = new URLSearchParams(asked.url?.split('?')[1]).get('service') ?? undefined;
     return { status: 200, json: await probe(service) };
   } catch (error) {
-    const code = isRollcallError(error) ? error.code : 'internal';
+    // A client that hangs up in mid-request is no fault of the agent.
+    const code = error === asked.errored ? 'malformed_request' : reportFailure(log, route.path, error);
     const problems = isRollcallError(error) ? (error.details['problems'] ?? []) : [];
     const { status, text: title, hint } = errorTable[code];
     return { status, json: { status, code, title, hint, problems } };
