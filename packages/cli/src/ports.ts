@@ -64,6 +64,7 @@ export interface HistoryPlace {
 export interface RepositoryGap {
   readonly code: 'nothing_searched' | 'file_too_large' | 'history_unreadable' | 'history_partial';
   readonly place: string;
+  readonly isGitMissing?: true;
 }
 
 export interface SkippedPath {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { digestWords } from '@rollcall/core/search';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { at, transcript } from './transcript.fixture.ts';
 
 const TOKEN = 'committed/0123456789+abcdefgh';
@@ -109,7 +109,7 @@ it.each<readonly [string, string, () => unknown]>([
   const gaps = expect.arrayContaining([expect.objectContaining({ code })]);
   const json = { isComplete: false, gaps, history: [] };
   expect(await scan('other', ['--json', '--history'])).toMatchObject({ exit: 3, json });
-  expect(await scan('other')).toMatchObject({ exit: code.startsWith('history_') ? 0 : 3, json });
+  expect(await scan('other')).toMatchObject({ exit: code === 'history_partial' ? 0 : 3, json });
   expect((await scan('other', [])).stdout).toMatch(/^The search is incomplete/);
 });
 
@@ -122,4 +122,19 @@ it('fails for a copy in the part of the history that a shallow clone has', async
 it('only lists a large executable', async () => {
   truncateSync(write('repo/provider', '\x7fELF'), 2 ** 31);
   expect(await scan('repo')).toMatchObject({ exit: 0, json: { skipped: [{ reason: 'too_large' }] } });
+});
+
+it('does not take a full clone that has lost an object for a partial one', async () => {
+  expect(await scan('repo')).toMatchObject({ exit: 0 });
+  const id = git('rev-parse', 'HEAD:docs/readme');
+  rmSync(join(dir, 'repo/.git/objects', id.slice(0, 2), id.slice(2)));
+  expect(await scan('repo')).toMatchObject({ exit: 3, json: { gaps: [{ code: 'history_unreadable' }] } });
+});
+
+it('passes without git, unless the history was asked for', async () => {
+  vi.stubEnv('PATH', dir);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const json = { isComplete: false, gaps: [{ code: 'history_unreadable', isGitMissing: true }] };
+  expect(await scan('repo')).toMatchObject({ exit: 0, json });
+  expect(await scan('repo', ['--json', '--history'])).toMatchObject({ exit: 3, json });
 });

@@ -15,6 +15,7 @@ const LIST_OBJECTS = [
   '--in-commit-order',
   '--missing=print',
 ];
+const FIND_PROMISOR = ['config', '--get-regexp', '^(remote[.].*[.]promisor|extensions[.]partialclone)$', '!^false$'];
 const PRINT_OBJECTS = ['cat-file', '--buffer', '--batch=%(objectname) %(objecttype) %(objectsize) %(rest)'];
 
 export async function searchHistory(
@@ -25,7 +26,11 @@ export async function searchHistory(
   const env = { ...process.env, GIT_DIR: undefined, GIT_WORK_TREE: undefined, GIT_ALLOW_PROTOCOL: '' };
   const options = { cwd: directory, env };
   const about = spawnSync('git', ['rev-parse', '--is-shallow-repository', '--show-prefix'], options);
-  if (about.status !== 0) return { commits: 0, skipped: [], gaps: [{ code: 'history_unreadable', place: directory }] };
+  const unreadable: RepositoryGap = { code: 'history_unreadable', place: directory };
+  if (about.status !== 0) {
+    const isGitMissing = (about.error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
+    return { commits: 0, skipped: [], gaps: [isGitMissing ? { ...unreadable, isGitMissing } : unreadable] };
+  }
   const [shallow, prefix = ''] = about.stdout.toString().split('\n');
 
   const scope = prefix === '' ? [] : ['--full-history', '--', '.'];
@@ -37,11 +42,11 @@ export async function searchHistory(
 
   const skipped: SkippedPath[] = [];
   const gaps: RepositoryGap[] = [];
-  let isPartial = shallow === 'true';
+  let lacksObjects = false;
   let commits = 0;
   let commit = '';
   for await (const { id, type, name, size, content } of readObjects(print.stdout)) {
-    isPartial ||= type === 'missing';
+    lacksObjects ||= type === 'missing';
     if (type === 'commit') [commit, commits] = [id, commits + 1];
     if (type === 'missing' || type === 'tree') continue;
     const place = type === 'blob' ? { commit, path: name } : { commit: id, path: null };
@@ -54,8 +59,11 @@ export async function searchHistory(
     skipped.push({ path, reason: 'too_large' });
     if (mayBeText(content.subarray(0, HEAD_BYTES))) gaps.push({ code: 'file_too_large', place: path });
   }
-  if ((await successes).includes(false)) gaps.push({ code: 'history_unreadable', place: directory });
-  if (isPartial) gaps.push({ code: 'history_partial', place: directory });
+  const hasFailed = (await successes).includes(false) || lacksObjects;
+  // Only a partial clone lacks objects on purpose. Any other is damaged.
+  const isPartial = hasFailed && spawnSync('git', FIND_PROMISOR, options).status === 0;
+  if (hasFailed && !isPartial) gaps.push(unreadable);
+  if (isPartial || shallow === 'true') gaps.push({ code: 'history_partial', place: directory });
   return { commits, skipped, gaps };
 }
 

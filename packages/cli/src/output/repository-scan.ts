@@ -20,10 +20,10 @@ const gapNotes: Readonly<Record<RepositoryGap['code'], (places: string) => strin
     `${places} is a shallow or partial clone, so a part of its history was not searched. To search all of it, use a full clone.`,
 };
 
-/** Whether all current files were searched. A CI job usually has a shallow clone, and its container may have no git. */
+/** Whether the only gaps are those that are normal in a CI job: a shallow or partial clone, or a container without git. */
 export function lacksOnlyHistory({ gaps, skipped, guessable }: RepositoryScan): boolean {
   return (
-    gaps.every(({ code }) => code === 'history_partial' || code === 'history_unreadable') &&
+    gaps.every(({ code, isGitMissing }) => code === 'history_partial' || isGitMissing === true) &&
     skipped.every(({ reason }) => reason !== 'unreadable') &&
     guessable.length === 0
   );
