@@ -11,7 +11,9 @@ import { transact } from '../../database/transaction.ts';
 import { setCeilings } from '../../fleet/inventory/inventory.ts';
 import { addHost } from '../../fleet/joining/add-host.ts';
 import { codeOf, createTestHub, createTestVault, MINUTE_MS, operator } from '../../hub.fixture.ts';
+import { FIRST_STRICT_SCHEMA, listUpgradedSecrets, markUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { appendAudits } from '../../monitoring/audit/audit.ts';
+import { importToken } from '../../secrets/rotation/rotation.fixture.ts';
 import { restore } from '../restore/restore.ts';
 import { backUp, backUpAndMigrate, type HubStorage, readPosition } from './back-up.ts';
 import { readBackupFile, writeBackupFile } from './backup-file.ts';
@@ -237,4 +239,25 @@ it('a migration follows a backup that the previous version can restore', async (
   expect(await codeOf(restore(target, file, true))).toBe('schema_newer');
   await restore(target, automatic, true);
   expect(await contentOf(target)).toEqual(before);
+});
+
+it.each([
+  ['missing', ['fleet']],
+  ['old', ['fleet']],
+  ['upgraded', ['fleet']],
+  ['strict', []],
+  ['truncated', []],
+])('a backup from before 0.3.0, beside a checkpoint that is %s, warns for %j', async (kind, expected) => {
+  const { hub, source, target, file } = await setUp();
+  const { checkpoint } = source.paths;
+  await importToken(hub);
+  await backUp(source, file);
+  const backup = await readBackupFile(file, source);
+  await writeBackupFile(file, source, { ...backup, position: { ...backup.position, schema: FIRST_STRICT_SCHEMA - 1 } });
+  if (kind === 'upgraded') await transact(hub.db, (tx) => markUpgradedSecrets(tx, hub.vault));
+  if (kind === 'old') writeFileSync(checkpoint, readFileSync(file));
+  else if (kind !== 'missing') await backUp(source, checkpoint);
+  if (kind === 'truncated') writeFileSync(checkpoint, readFileSync(checkpoint).subarray(0, -1));
+  await restore(target, file, true);
+  expect(await withSnapshot(target.paths.database, {}, (tx) => listUpgradedSecrets(tx, hub.vault))).toEqual(expected);
 });

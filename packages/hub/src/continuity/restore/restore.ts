@@ -6,7 +6,7 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { TrustRecord } from '@rollcall/core/pins';
 import { createPrivateDirectory, createTrustStorage, exists, syncDirectory } from '../../adapters/files.ts';
 import { asWriteError, replaceFile } from '../../adapters/large-files.ts';
-import { writeMeta } from '../../database/meta.ts';
+import { deleteMeta, writeMeta } from '../../database/meta.ts';
 import { migrate, migrations, schemaVersion } from '../../database/migrate.ts';
 import { openDatabase } from '../../database/open-database.ts';
 import type { Tx } from '../../database/schema.ts';
@@ -54,7 +54,7 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
       }
       await insertAll(tx, newest);
       if (checkpoint !== undefined) await insertAudit(tx, backup, checkpoint.auditAfter);
-      if (newest.position.schema < FIRST_STRICT_SCHEMA) await markUpgradedSecrets(tx, vault);
+      if (newest.position.schema < FIRST_STRICT_SCHEMA) await restoreWarnings(storage, tx);
       const recovered = await listActions(tx, backup.position.audit);
       const details = {
         backupAt: toTime(backup.createdAtMs),
@@ -75,6 +75,27 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
   } finally {
     await close();
   }
+}
+
+/** For a backup from before 0.3.0. If a later release has run here, its checkpoint says which secrets only warn. */
+async function restoreWarnings(storage: HubStorage, tx: Tx): Promise<void> {
+  const checkpoint = await readBackupFile(storage.paths.checkpoint, storage).catch(() => undefined);
+  if (checkpoint === undefined || checkpoint.position.schema < FIRST_STRICT_SCHEMA) {
+    await markUpgradedSecrets(tx, storage.vault);
+    return;
+  }
+  // `--backup-only` must work with a damaged checkpoint. All secrets are then strict.
+  const row = await findUpgradedRow(checkpoint).catch(() => undefined);
+  await deleteMeta(tx, 'upgraded_secrets');
+  if (row !== undefined) await insertPage(tx, { table: 'meta', rows: [row] });
+}
+
+async function findUpgradedRow(checkpoint: Backup): Promise<Row | undefined> {
+  for await (const { table, rows } of checkpoint.pages()) {
+    const row = table === 'meta' ? rows.find(({ key }) => key === 'upgraded_secrets') : undefined;
+    if (row !== undefined) return row;
+  }
+  return undefined;
 }
 
 async function readKnownSchema(storage: HubStorage, file: string): Promise<Backup> {
