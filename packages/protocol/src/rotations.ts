@@ -185,8 +185,10 @@ export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
   /** The id of the running rotation or rehearsal that this one replaced. */
   superseded: Type.Optional(word()),
-  /** Where unverified items will stop the rotation despite `auto`. */
-  willStop: Type.Optional(Type.Object({ phase, unverified: Type.Array(unverifiedRow) })),
+  /** Where the rotation will first stop despite `auto`. With `isSelfReported`, it waits in observe in any case. */
+  willStop: Type.Optional(
+    Type.Object({ phase, unverified: Type.Array(unverifiedRow), isSelfReported: Type.Boolean() }),
+  ),
 });
 export type StartRotationAnswer = Static<typeof startRotationAnswer>;
 

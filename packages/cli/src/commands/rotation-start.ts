@@ -2,12 +2,12 @@
 
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { secretKind } from '@rollcall/core/rotation';
-import { judgePhase, printable } from '@rollcall/core/wording';
+import { judgePhase } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
 import { readCredentialFile } from '../credential-file.ts';
 import { type View, wrap } from '../output/page.ts';
 import { formatReturnWarning, formatRotation, isDisabling, titleOf } from '../output/rotation.ts';
-import { formatUnverified, formatWarnings } from '../output/verdict.ts';
+import { formatStop, formatUnverified, formatWarnings } from '../output/verdict.ts';
 import { timeOption } from '../time-option.ts';
 import { usageError, wholeNumber } from '../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, type VerbOptions, yesOption } from '../verb.ts';
@@ -120,13 +120,6 @@ export async function startRotation(
   if (status.rotation.reason === 'leak')
     return withAttacker(context, status, [...superseded, ...formatRotation(status, view)]);
   return { json: status, text: [...superseded, ...formatStarted(status, view)] };
-}
-
-function formatStop({ willStop }: StartRotationAnswer, { width }: View): string[] {
-  if (willStop === undefined) return [];
-  const codes = [...new Set(willStop.unverified.map(({ code }) => code))].join(', ');
-  const notice = `Despite --auto, this rotation will stop in the ${willStop.phase} phase, until you fix or accept what is unverified: ${codes}.`;
-  return wrap(printable(notice), width);
 }
 
 /** Omits the blockers: right after the start, every host is one. */

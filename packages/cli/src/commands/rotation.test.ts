@@ -15,6 +15,15 @@ function inPhase(phase: RotationStatus['rotation']['phase'], proven = 8): Rotati
 }
 
 describe('rollcall rotation start', () => {
+  it.each([true, false])('says why --auto all will stop (self-reported: %s)', async (isSelfReported) => {
+    const unverified = isSelfReported ? [] : [{ who: 'api', code: 'no_service', since: at(0) }];
+    const willStop = { phase: 'observe' as const, unverified, isSelfReported };
+    const answers = { startRotation: { ...unblocked, willStop } };
+    const { stderr } = await transcript(['rotation', 'start', 'api', '--auto', 'all'], { answers });
+    expect(/must end the observe phase.*probes/s.test(stderr)).toBe(isSelfReported);
+    expect(stderr.includes('unverified')).toBe(!isSelfReported);
+  });
+
   it('sends the options, with times in UTC', async () => {
     const words = [
       'rotation',

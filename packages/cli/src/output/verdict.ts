@@ -1,7 +1,13 @@
 /** What an operator must do about a phase: one entry for each cause, and one line for all that needs only time. */
 import { isRehearsal } from '@rollcall/core/rotation';
 import { describeWaiting, formatInstant, judgePhase, printable } from '@rollcall/core/wording';
-import type { BlockerRow, HubStatusAnswer, RotationStatus, UnverifiedRow } from '@rollcall/protocol';
+import type {
+  BlockerRow,
+  HubStatusAnswer,
+  RotationStatus,
+  StartRotationAnswer,
+  UnverifiedRow,
+} from '@rollcall/protocol';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
 import { formatProblems, type Problem } from './problems.ts';
 import type { Cell } from './table.ts';
@@ -109,6 +115,18 @@ export function formatAcceptances(decisions: readonly Decision[], view: View): s
 
 const SELF_REPORTED =
   'The hub waits for you despite --auto all: agents ran some of the probes, and it cannot check their reports.';
+
+/** For a rotation that has just started. */
+export function formatStop({ willStop }: StartRotationAnswer, { width }: View): string[] {
+  if (willStop === undefined) return [];
+  const codes = [...new Set(willStop.unverified.map(({ code }) => code))].join(', ');
+  const notices = [
+    codes !== '' &&
+      `Despite --auto, this rotation will stop in the ${willStop.phase} phase, until you fix or accept what is unverified: ${codes}.`,
+    willStop.isSelfReported && `You must end the observe phase with \`rollcall rotation advance\`. ${SELF_REPORTED}`,
+  ];
+  return notices.flatMap((notice) => (notice ? wrap(printable(notice), width) : []));
+}
 
 /** For a running rotation. The command gets a separate, unwrapped line so that it can be copied. */
 export function formatNextStep(status: RotationStatus, { style, width }: View): string[] {

@@ -5,11 +5,12 @@ import type { Caller } from './callers.ts';
 import { coverExclude } from './exclude.ts';
 import { assertTimeTrusted, type HubTime } from './hub-time.ts';
 import { isWindowOpen } from './master-versions.ts';
-import { isExcluded, type Participant } from './participant.ts';
+import type { Participant } from './participant.ts';
 import { type Auto, isRunning, type Phase, phases, type Rotation, type RotationReason } from './phases.ts';
 import { isEvicted } from './registry.ts';
 import { assertReal } from './rehearsal.ts';
 import { assertTimeToSwitch, shortestDeadlineMs } from './shortest-deadline.ts';
+import { isOnlySelfReported } from './unverified.ts';
 
 type Terms = Rotation['terms'];
 
@@ -169,13 +170,6 @@ export function continuesAutomatically(
   if (rollback === null) return true;
   const { auto } = rotation.terms;
   return next === 'disable' ? auto === 'all' && callersBehind.length === 0 : auto !== 'off';
-}
-
-function isOnlySelfReported(
-  { id, verifies, hadListener = false, probedBy }: Participant,
-  { excluded }: Rotation,
-): boolean {
-  return (verifies === true || hadListener) && probedBy === 'itself' && !isExcluded(id, new Set(excluded));
 }
 
 /**

@@ -6,7 +6,7 @@ import { caller, nothingSkipped, participant, replica, service, tokenRotation } 
 import type { Participant, TokenFileState } from './participant.ts';
 import type { Phase } from './phases.ts';
 import { estimateDuration, findRoles, predictBlockers } from './plan.ts';
-import { findUnverified, predictUnverified, type TokenEvidence, waitsForOperator } from './unverified.ts';
+import { findUnverified, predictStop, predictUnverified, type TokenEvidence, waitsForOperator } from './unverified.ts';
 import { judgePhase } from './verdict.ts';
 
 const scan = { ...nothingSkipped, askedAtMs: 0, copies: [], more: 0, gaps: [] };
@@ -198,4 +198,16 @@ it('a caller that last sent the old version stops a rotation whose other items o
   expect(stops({})).toBe(true);
   expect(stops({ warnsBecause: 'upgrade' })).toBe(false);
   expect(stops({ warnsBecause: 'upgrade', callersBehind })).toBe(true);
+});
+
+it('predicts that `auto: all` waits for a self-reported probe, also where items only warn', () => {
+  const stop = (auto: 'all' | 'to_disable', given: TokenEvidence, excluded: string[] = []) =>
+    predictStop(tokenRotation('accept', { excluded, terms: { auto, batch: 1, deadlineMs: null } }), given);
+  const lenient = evidence(healthy, { warnsBecause: 'setting' });
+  const waits = { phase: 'observe', items: [], isSelfReported: true };
+  expect(stop('all', evidence(healthy))).toEqual(waits);
+  expect(stop('all', lenient)).toEqual(waits);
+  expect(stop('all', evidence([...healthy, redis('b')]))).toMatchObject({ phase: 'accept', isSelfReported: true });
+  expect(stop('all', lenient, ['a/api'])).toBeUndefined();
+  expect(stop('to_disable', evidence(healthy))).toBeUndefined();
 });

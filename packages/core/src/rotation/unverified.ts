@@ -99,20 +99,33 @@ export function waitsForOperator({ phase, terms }: Rotation, items: readonly Unv
   return (terms.deadlineMs === null || phase === 'observe') && items.some(({ accepted }) => accepted === undefined);
 }
 
-/** The first phase in which unverified items will stop a rotation that was told to pass that phase by itself. */
-export function predictStop(
-  rotation: Rotation,
-  evidence: TokenEvidence,
-): { readonly phase: Phase; readonly items: readonly Unverified[] } | undefined {
+export function isOnlySelfReported(
+  { id, verifies, hadListener = false, probedBy }: Participant,
+  { excluded }: Rotation,
+): boolean {
+  return (verifies === true || hadListener) && probedBy === 'itself' && !isExcluded(id, new Set(excluded));
+}
+
+interface Stop {
+  readonly phase: Phase;
+  readonly items: readonly Unverified[];
+  /** The rotation waits in observe even without items, because agents run some of the probes. */
+  readonly isSelfReported: boolean;
+}
+
+/** The first phase in which a rotation will wait for an operator, although it was told to pass that phase by itself. */
+export function predictStop(rotation: Rotation, evidence: TokenEvidence): Stop | undefined {
+  const isSelfReported =
+    rotation.terms.auto === 'all' && evidence.participants.some((one) => isOnlySelfReported(one, rotation));
   const automatic = { off: [], to_disable: ['accept'], all: ['accept', 'observe'] } as const;
   for (const phase of automatic[rotation.terms.auto]) {
     // Uses of the old version are normal before the switch, and each rotation searches anew.
     const items = findUnverified({ ...rotation, phase }, evidence).filter(
       ({ code, version, accepted }) => accepted === undefined && version === undefined && code !== 'token_not_held',
     );
-    if (waitsForOperator({ ...rotation, phase }, items)) return { phase, items };
+    if (waitsForOperator({ ...rotation, phase }, items)) return { phase, items, isSelfReported };
   }
-  return undefined;
+  return isSelfReported ? { phase: 'observe', items: [], isSelfReported } : undefined;
 }
 
 /** Leaves out what differs between rotations: process ids, addresses of connections, and the service that a caller reached last. */
@@ -193,9 +206,9 @@ const warningReasons = {
     'The secret is older than Rollcall 0.3.0. To make such items stop rotations, set `unverified: stop` on the hub.',
 } as const;
 
-function markAccepted(
+export function markAccepted(
   items: readonly Item[],
-  { acceptances, warnsBecause }: TokenEvidence,
+  { acceptances, warnsBecause }: Pick<TokenEvidence, 'acceptances' | 'warnsBecause'>,
   sinceMs: number,
 ): Unverified[] {
   const keyOf = (code: string, { who, detail }: AcceptedItem) => `${code}\n${who}\n${detail}`;

@@ -73,7 +73,9 @@ export async function showStop(hub: Using<'evidence'>, secret: string): Promise<
   const rotation = secretKind(secret).isShared ? await findRunning(hub.db, hub.vault, secret) : undefined;
   if (rotation === undefined || rotation.terms.auto === 'off') return {};
   const stop = predictStop(rotation, await readEvidence(hub, hub.db, secret, rotation));
-  return stop === undefined ? {} : { willStop: { phase: stop.phase, unverified: stop.items.map(toUnverifiedRow) } };
+  if (stop === undefined) return {};
+  const { phase, items, isSelfReported } = stop;
+  return { willStop: { phase, unverified: items.map(toUnverifiedRow), isSelfReported } };
 }
 
 /** Such a process is probably a service. Workers that share a name and ports count once. */
