@@ -118,3 +118,29 @@ describe('missing evidence in a rehearsal', () => {
     expect(step(400, 600)?.unverified).toEqual([{ who: 'a', code: 'period_missed', sinceMs: 0 }]);
   });
 });
+
+describe('a rehearsal of a secret whose items only warn', () => {
+  const step = (more: Partial<ObservedRehearsal>) =>
+    decideRehearsalStep(observed('observe', 'quiet_window', { warnsBecause: 'upgrade', ...more }), {
+      ...clock,
+      nowMs: 600,
+    });
+
+  it('warns of a missed period', () => {
+    const evidence = { ...startEvidence('r', 400), untilMs: 600 };
+    const warnings = [expect.objectContaining({ who: 'a', code: 'period_missed', isWarning: true })];
+    expect(step({ participants: [{ id: 'a', kind: 'service', evidence }] })).toEqual({
+      next: 'reverting',
+      findings: [],
+      warnings,
+    });
+  });
+
+  it('fails for a caller that has not switched, but not for an ambiguous one', () => {
+    const caller = { verifier: 'a', version: 1, address: '192.0.2.1', userAgent: 'curl/8.5.0', atMs: 100 };
+    const callersBehind = [{ ...caller, isAmbiguous: true as const }];
+    expect(step({ callersBehind })?.findings).toEqual([]);
+    expect(step({ callersBehind, warnsBecause: undefined })?.findings).toHaveLength(1);
+    expect(step({ callersBehind: [caller] })?.findings).toHaveLength(1);
+  });
+});

@@ -8,7 +8,7 @@ import { type Blocker, type BlockerCode, isActionable } from './blocker.ts';
 import { type Caller, callerKey } from './callers.ts';
 import type { Participant } from './participant.ts';
 import { isRunning, type Phase, phases, type Rotation } from './phases.ts';
-import type { Unverified } from './unverified.ts';
+import { markAccepted, type TokenEvidence, type Unverified } from './unverified.ts';
 import { judgePhase } from './verdict.ts';
 
 export interface RehearsalTerms {
@@ -22,6 +22,7 @@ export interface ObservedRehearsal extends RehearsalTerms {
   readonly rotation: Rotation;
   readonly blockers: readonly Blocker[];
   readonly unverified?: readonly Unverified[];
+  readonly warnsBecause?: TokenEvidence['warnsBecause'];
   readonly participants: readonly Pick<Participant, 'id' | 'kind' | 'evidence'>[];
   readonly callersBehind: readonly Caller[];
   /** Hosts that were never told to send the new version, and verify nothing. */
@@ -44,6 +45,8 @@ export interface RehearsalStep {
   readonly findings: readonly Blocker[];
   /** What a real rotation would have asked about. Absent if there is nothing. */
   readonly unverified?: readonly Unverified[];
+  /** The items that only warn, on the step that starts the rollback. Absent if there are none. */
+  readonly warnings?: readonly Unverified[];
 }
 
 export function isRehearsal({ reason }: Pick<Rotation, 'reason'>): boolean {
@@ -60,11 +63,20 @@ export function decideRehearsalStep(observed: ObservedRehearsal, clock: Rehearsa
   const step = stepByBlockers(observed, clock);
   const { rollback } = phases[observed.rotation.phase];
   if (step === null || rollback === null || observed.isRefused) return step;
+  const { rotation, warnsBecause } = observed;
+  const missed = rotation.phase === 'observe' ? findUnobserved(observed) : [];
+  const items = [
+    ...(observed.unverified ?? []),
+    ...markAccepted(missed, { acceptances: [], warnsBecause }, rotation.phaseStartedAtMs),
+  ];
   // Callers are among the findings already.
-  const unverified = judgePhase(observed).unverified.filter(({ address }) => address === undefined);
-  if (observed.rotation.phase === 'observe') unverified.push(...findUnobserved(observed));
+  const unverified = judgePhase({ ...observed, unverified: items }).unverified.filter(
+    ({ address }) => address === undefined,
+  );
   // No operator confirms a rehearsal, so it never switches callers to a version that a service might reject.
-  return unverified.length === 0 ? step : { ...step, next: rollback, unverified };
+  const judged = unverified.length === 0 ? step : { ...step, next: rollback, unverified };
+  const warnings = items.filter(({ isWarning }) => isWarning);
+  return judged.next === rollback && warnings.length > 0 ? { ...judged, warnings } : judged;
 }
 
 function stepByBlockers(observed: ObservedRehearsal, clock: RehearsalClock): RehearsalStep | null {
@@ -132,7 +144,10 @@ function timeLimitMs(
 }
 
 /** A blocker names only the latest caller of each verifier, so the callers come from the evidence itself. */
-function findCutOff({ rotation, blockers, callersBehind, participants }: ObservedRehearsal, fromMs: number): Blocker[] {
+function findCutOff(
+  { rotation, blockers, callersBehind, participants, warnsBecause }: ObservedRehearsal,
+  fromMs: number,
+): Blocker[] {
   const { from: version, phaseStartedAtMs: sinceMs } = rotation;
   // Listeners do not report who has switched, so only uses after the switch count there.
   const atListeners = participants.flatMap(({ id, kind, evidence }) =>
@@ -140,7 +155,8 @@ function findCutOff({ rotation, blockers, callersBehind, participants }: Observe
       .filter(({ atMs }) => atMs >= fromMs)
       .map((source) => ({ ...source, verifier: id })),
   );
-  const callers = new Map([...atListeners, ...callersBehind].map((caller) => [callerKey(caller), caller]));
+  const behind = callersBehind.filter(({ isAmbiguous }) => warnsBecause === undefined || isAmbiguous !== true);
+  const callers = new Map([...atListeners, ...behind].map((caller) => [callerKey(caller), caller]));
   return [
     ...[...callers.values()].map(({ verifier: who, address, userAgent, atMs }): Blocker => {
       return { who, code: 'old_version_used', sinceMs, version, address, userAgent, atMs };

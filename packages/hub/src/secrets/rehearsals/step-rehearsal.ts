@@ -44,7 +44,7 @@ export async function stepRehearsal(
   const outcome = record.outcome ?? (isRollback ? result : null);
   // The rollback ends these reports, because the old version is then the right one again.
   const reverted = isRollback ? await listReverted(hub, tx, hub.registry.entries(), rotation.secret) : [];
-  const warnings = isRollback ? view.unverified.filter(({ isWarning }) => isWarning) : [];
+  const { warnings = [] } = step;
   await writeRehearsal(tx, hub.vault, rotation, {
     ...withFindings(record, rotation, [...step.findings, ...(step.unverified ?? [])]),
     ...(reverted.length === 0 ? {} : { reverted: reverted.slice(0, limits.rehearsalFindings) }),

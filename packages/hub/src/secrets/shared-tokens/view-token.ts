@@ -29,6 +29,7 @@ export interface TokenView {
   readonly participants: readonly Participant[];
   readonly blockers: readonly Blocker[];
   readonly unverified: readonly Unverified[];
+  readonly warnsBecause?: TokenEvidence['warnsBecause'];
   /** Callers that may still need the retiring version, newest first. */
   readonly callersBehind: readonly Caller[];
   readonly issuer?: IssuerRecord | undefined;
@@ -49,6 +50,7 @@ export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotati
     issuer,
     blockers: issuer === undefined ? blockers : [...issuerBlockers(hub, issuer, rotation, participants), ...blockers],
     unverified: findUnverified(rotation, { ...evidence, vanished }),
+    warnsBecause: evidence.warnsBecause,
   };
 }
 
