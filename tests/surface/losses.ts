@@ -201,7 +201,7 @@ export const losses: readonly Loss[] = [
   {
     release: '0.2.0',
     what: '`rotation advance` in a script while something is unverified; also for earlier releases',
-    why: 'It now asks first. Add `--yes`, or accept the item once with `rollcall rotation accept`.',
+    why: 'It asks first, unless items [only warn](evidence.md#warn-instead-of-stop), as they do for the secrets that a hub brings directly from these releases. Add `--yes`, accept the item once with `rollcall rotation accept`, or set `unverified: warn` on the hub.',
     lines: [],
   },
 ];
