@@ -214,7 +214,11 @@ describe('a rotation', { timeout: 240_000 }, () => {
       expect(await rollcall('rotation status fleet')).toMatch(/process \d+ has version 1/);
       await Promise.all([job.kill(), worker.kill('SIGTERM'), agents.a.kill('SIGKILL')]);
       startAgent('a');
-      await during(4_000, async () => expect(await blockers()).toContain('"tokenFile":"run-fleet"'), 150);
+      const isHeld = async (): Promise<void> =>
+        expect(await blockers()).toMatch(/"who":"a","code":"(?:token_file|host_offline)/);
+      await during(4_000, isHeld, 150);
+      await expect.poll(() => problemsOn('a'), WAIT).toContain('run_process_running');
+      await expect.poll(blockers, WAIT).toContain(`process ${orphan.pid} has version 1`);
       process.kill(Number(orphan.stdout()));
 
       await reaches('done');
