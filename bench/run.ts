@@ -16,9 +16,9 @@ import { command } from './scale/seed.ts';
 import { waitFor } from './wait-for.ts';
 import { inWorkspace, type Workspace } from './workspace.ts';
 
-const [ROUNDS, ROUND_MS] = [20, 250];
+const [ROUNDS, ROUND_MS] = [40, 150];
 /** A count instead of a time, because V8 optimizes by the number of calls. */
-const WARM_UP_REQUESTS = 30_000;
+const WARM_UP_REQUESTS = 60_000;
 const ROTATIONS = 10;
 const CALLERS = 16;
 /** V8 returns the memory of a busy period only after a while. */
@@ -99,8 +99,11 @@ async function compare({ atEnd }: Workspace, proxies: Proxies, token: string): P
   const headers = [`X-Node-Token: ${token}`, 'User-Agent: bench/1'];
   for (const name of names)
     await load.ask('open', { name, port: proxies[name].port, path: '/', headers, end: '\r\n\r\nok' });
-  for (const name of names)
-    for (let sent = 0; sent < WARM_UP_REQUESTS; ) sent += (await load.ask('run', { name, ms: ROUND_MS })).count;
+  // In turns, so that no proxy is measured right after a long rest.
+  for (let sent = 0; sent < WARM_UP_REQUESTS; ) {
+    for (const name of ['caddy', 'nginx']) await load.ask('run', { name, ms: ROUND_MS / 5 });
+    sent += (await load.ask('run', { name: 'run', ms: ROUND_MS })).count;
+  }
   const rounds: Record<keyof Proxies, number>[] = [];
   for (let round = 0; round < ROUNDS; round += 1) {
     const rates = { run: 0, caddy: 0, nginx: 0 };
