@@ -1,4 +1,5 @@
 /** Options that every HTTP listener of the hub shares. */
+
 import { constants } from 'node:crypto';
 import type { Server } from 'node:http';
 import type { Server as TlsServer } from 'node:tls';
@@ -6,6 +7,7 @@ import { limits } from '@rollcall/core/limits';
 import { closeWithStatus } from '@rollcall/protocol';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { answerError } from './errors.ts';
+import { buildLazyValidator } from './lazy-validators.ts';
 
 /**
  * Node keeps idle connections open for only 5 s by default, so that every heartbeat would need a new handshake. By
@@ -59,6 +61,7 @@ export const fastifyOptions = {
   frameworkErrors: answerFrameworkError,
   // Host ids may be longer than the default. Their length is checked when they are parsed.
   routerOptions: { maxParamLength: limits.headerBytes },
+  schemaController: { compilersFactory: { buildValidator: buildLazyValidator } },
 };
 
 /**
