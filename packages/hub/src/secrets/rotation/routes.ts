@@ -1,8 +1,10 @@
 /** The routes for rotations. */
 
+import { isRollcallError } from '@rollcall/core/errors';
 import { parseInstant } from '@rollcall/core/time';
 import { routes, type StartRotationBody } from '@rollcall/protocol';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
+import { describeWithoutMessage } from '../../http/errors.ts';
 import type { Using } from '../../hub.ts';
 import type { Actor } from '../../monitoring/audit/audit.ts';
 import { startThroughIssuer } from '../issuers/request-value.ts';
@@ -38,7 +40,10 @@ export function registerRotationRoutes(
     const { id, supersedes } =
       issued === undefined ? await startRotation(hub, input, actor) : { id: issued, supersedes: null };
     // The first phase often ends at once, and the response shows the next one. If this fails, the rotation job repeats it.
-    await stepRotation(hub, body.secret).catch(() => undefined);
+    await stepRotation(hub, body.secret).catch((error: unknown) => {
+      const cause = isRollcallError(error) ? { code: error.code } : { error: describeWithoutMessage(error) };
+      hub.log.warn('the first step of a rotation failed; the hub retries', { job: 'rotation', ...cause });
+    });
     const status = { ...(await showRotation(hub, id)), ...(await showStop(hub, body.secret)) };
     return supersedes === null ? status : { ...status, superseded: supersedes };
   };
