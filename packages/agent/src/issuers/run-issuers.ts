@@ -125,8 +125,12 @@ async function work(ports: IssuerPorts, slot: Slot, hurry: () => void, signal: A
       const news = JSON.stringify([accepts, refuses, problem]);
       if (!signal.aborted && (before?.held !== held || before.news !== news)) {
         if (problem === undefined)
-          log.info('the issuer has followed its order', { secret, accepts: accepts.join(), refuses: refuses.join() });
-        else log.error('the issuer has a problem, and retries; fix its cause', { secret, cause: problem });
+          log.info('the issuer has followed its order', {
+            of: secret,
+            accepts: accepts.join(),
+            refuses: refuses.join(),
+          });
+        else log.error('the issuer has a problem, and retries; fix its cause', { of: secret, cause: problem });
         hurry();
       }
       before = { held, news };
