@@ -55,6 +55,9 @@ join: /etc/rollcall/join-token
 # Where the agent searches for copies of shared tokens, besides processes. Entries may be globs. This replaces the default: /etc, crontabs, systemd units, /usr/local, /opt, /srv, /root and /home. Reloaded on SIGHUP. Variable: ROLLCALL_SCAN_PATHS.
 #scan_paths: [/etc, /var/spool/cron, /opt, /srv]
 
+# Which processes the agent searches for copies of shared tokens. The default is `all`. Use `none`, or a process id for that process and its descendants. Reloaded on SIGHUP. Variable: ROLLCALL_SCAN_PROCESSES.
+#scan_processes: all
+
 # Kubernetes namespaces in which the agent also searches for copies of shared tokens. It reads their Secrets, ConfigMaps and pod specifications. Reloaded on SIGHUP. Variable: ROLLCALL_SCAN_NAMESPACES.
 #scan_namespaces: [shop, billing]
 
@@ -87,6 +90,7 @@ join: /etc/rollcall/join-token
 #    variable: NODE_TOKEN  # Name of the variable in the file env; NODE_TOKEN by default.
 #    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, base64 and more: docs/guides/token-files.md.
 #    # send_only: true  # For a program that sends the token and never checks it. The agent writes only the token to send, and reloads or restarts the program only when that token changes.
+#    # run: environment  # Set by `rollcall run`: proxy with --listen, and otherwise environment. The agent then tracks the processes that have each version.
 #    probe_url: http://127.0.0.1:8080/nodes  # For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts.
 #    # probe_command: [/usr/local/bin/try-token]  # Instead of probe_url: a command that reads a token from standard input and tries it. It exits with 0 if the program accepts the token, and with 1 if the program rejects it.
 #    # probe_endpoints: shop/api  # A Kubernetes Service. The agent sends the request of probe_url to each of its pods.
@@ -99,6 +103,8 @@ join: /etc/rollcall/join-token
 #    # basic_user: prometheus  # Instead of header: callers send the token as the Basic password of this user.
 #    # query_parameter: access_token  # Instead of header: callers send the token in this query parameter.
 #    access_log: /var/log/nginx/rollcall-web.log  # Access log of the proxy in front of the program. The agent reads it to identify callers.
+#    # proxy_directory: /etc/rollcall/proxy/web  # Directory with only the proxy’s files for this service. A token in them is the inner token.
+#    # inner_token_file: /etc/daemon.env  # File from which the program reads its inner token. The scan does not count that as a stray copy.
 #    trusted_proxies: [127.0.0.1, 10.1.0.0/16]  # Addresses and networks of proxies whose X-Forwarded-For header names the caller.
 #    # allowed_hosts: [web-1, web-2]  # Hosts that pass the check call with their host token, without the shared token; none by default. "*" allows every host.
 #    socket: /run/rollcall/verifiers/web.sock  # Unix socket where the program reports its callers or asks the agent to verify a token.

@@ -88,6 +88,9 @@ listen: 0.0.0.0:7443
 # How long the old version of a shared token must be unused before it can be disabled; 50h by default, which is two runs of a daily job. Set it longer than the longest pause of any program that sends the token. Reloaded on SIGHUP. Variable: ROLLCALL_QUIET_WINDOW.
 #quiet_window: 50h
 
+# Whether unverified items stop a rotation, or only warn. By default they stop it, except for secrets that the hub had when it was upgraded from 0.2.0 or earlier. Reloaded on SIGHUP. Variable: ROLLCALL_UNVERIFIED.
+#unverified: stop
+
 # How long new certificates of hosts are valid, from 1h to 7d; 24h by default. Reloaded on SIGHUP. Variable: ROLLCALL_CERTIFICATE_LIFETIME.
 #certificate_lifetime: 24h
 
