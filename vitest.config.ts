@@ -1,13 +1,17 @@
 /** `npm run test:long` runs the projects whose names begin with `long`, and `npm test` runs the others. `.ci/run` lists the long ones. */
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { LongestFirst } from './scripts/longest-first.ts';
+import { LongestFirst } from './scripts/testing/longest-first.ts';
 
 /** Tests read the packages' sources, so that a stale build can never pass (end-to-end tests bundle them first). */
 const resolve = { conditions: ['rollcall-source'] };
 
 /** Node loads these itself, once for each worker. Vitest would evaluate them again for each file, and slow down each call. */
 const productSources = /\/packages\/(?!dashboard)[^/]+\/src\/.*(?<!\.test|\.fixture)\.ts$/;
+
+// Workers inherit this. Without it, each of them strips the types of all sources again.
+process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, '.bootstrap/compile-cache');
 
 /** These measure rates under their own load, so no other test runs beside them. */
 const alone = 'tests/e2e/**/*.alone.test.ts';
@@ -16,7 +20,6 @@ const timed = 'tests/e2e/**/*.timed.test.ts';
 /** Slow tests that need no fleet. */
 const slow = '{packages/*/src,tests/repo}/**/*.long.test.ts';
 const shortSimulation = 'tests/sim/sim.test.ts';
-const manySeeds = 'tests/sim/many-seeds.test.ts';
 
 const processes = {
   testTimeout: 240_000,
@@ -33,7 +36,6 @@ const onlyEachOther = { maxWorkers: 4, sequence: { groupOrder: 3 } };
 const inSharedWorkers = {
   isolate: false,
   setupFiles: ['scripts/reset-between-files.ts', 'scripts/fix-seed.ts'],
-  server: { deps: { external: [productSources] } },
   ...everyCore,
 };
 
@@ -59,11 +61,10 @@ const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   {
     name: 'long-sim',
     include: ['tests/sim/**/*.test.ts'],
-    exclude: [shortSimulation, manySeeds],
+    exclude: [shortSimulation],
     testTimeout: 900_000,
     ...mostlyWaiting,
   },
-  { name: 'long-seeds', include: [manySeeds], ...mostlyWaiting },
   { name: 'long-alone', include: [alone], ...processes, ...oneAtATime },
   { name: 'long-timed', include: [timed], ...processes, ...onlyEachOther },
 ];
@@ -72,7 +73,10 @@ export default defineConfig({
   resolve,
   ssr: { resolve },
   test: {
+    server: { deps: { external: [productSources] } },
     sequence: { sequencer: LongestFirst },
+    tags: [{ name: 'injects-bug', description: 'Causes an internal error in a hub or agent on purpose.' }],
+    setupFiles: ['scripts/testing/measure-processor.ts', 'scripts/testing/watch-logs.ts'],
     projects: projects.map((test) => ({ extends: true, test })),
   },
 });

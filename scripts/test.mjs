@@ -18,7 +18,12 @@ const selects = args.some(
   (arg, index) => arg.startsWith('--project') || !(arg.startsWith('-') || /^-[^=]*$/.test(args[index - 1] ?? '')),
 );
 const projects = selects ? [] : [isLong ? '--project=long*' : '--project=!long*'];
-const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
+const reporters = [
+  ...['default', 'json', './scripts/testing/file-times.ts', './scripts/testing/report-skips.ts'].map(
+    (name) => `--reporter=${name}`,
+  ),
+  `--outputFile.json=${report}`,
+];
 const checks = [
   { title: 'formatting and lint', command: ['biome', 'check', '--error-on-warnings'] },
   { title: 'type-aware lint', command: ['oxlint', '--type-aware', '--deny-warnings'] },
@@ -31,6 +36,8 @@ const steps = [
   { title: 'tests', command: ['vitest', 'run', ...reporters, ...projects, ...args] },
 ];
 
+// `.ci/install-tools` puts programs there.
+process.env.PATH += `:/usr/sbin:/sbin:${join(root, '.bootstrap/tools/bin')}`;
 mkdirSync(join(root, '.bootstrap'), { recursive: true });
 rmSync(report, { force: true });
 

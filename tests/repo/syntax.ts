@@ -13,10 +13,17 @@ export interface Module {
   readonly comments: readonly { readonly value: string; readonly start: number; readonly end: number }[];
 }
 
+/** Several rules of a test file parse the same sources. */
+const parsed = new Map<string, { readonly text: string; readonly module: Module }>();
+
 export function parseModule(path: string, text: string): Module {
+  const known = parsed.get(path);
+  if (known?.text === text) return known.module;
   const { program, comments, errors } = parseSync(path, text);
   if (errors.length > 0) throw new Error(`${path}: ${errors[0]?.message}`);
-  return { program: program as unknown as Node, comments };
+  const module = { program: program as unknown as Node, comments };
+  parsed.set(path, { text, module });
+  return module;
 }
 
 /** Returns the specifiers of all imports, re-exports, dynamic imports, type imports and `require` calls. */

@@ -10,6 +10,7 @@ const REASON = /\b(?:Skipped|Runs only)\b.{10,}/;
 
 /** `line: what`, for every focused test and every skipped one without a comment `// Skipped …: why` on or above its line. */
 export function findUnrunTests(path: string, text: string): readonly string[] {
+  if (![...NEVER, ...WITH_REASON].some((name) => new RegExp(`[.'"]\\s*${name}\\b`).test(text))) return [];
   const { program, comments } = parseModule(path, text);
   const reasons = new Set(comments.filter(({ value }) => REASON.test(value)).map(({ end }) => lineAt(text, end)));
   const found: string[] = [];

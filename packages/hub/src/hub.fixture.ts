@@ -1,5 +1,6 @@
 /** For tests: a complete hub in this process, with a real SQLite file, a fake clock and seeded random bytes. */
 
+import { channel } from 'node:diagnostics_channel';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
@@ -211,7 +212,10 @@ async function unreachable(): Promise<never> {
 }
 
 function listTo(lines: string[]): Log {
-  const line = (level: string) => (message: string, fields?: LogFields) =>
-    void lines.push(`${level} ${message} ${JSON.stringify(fields ?? {})}`);
+  const line = (level: string) => (message: string, fields?: LogFields) => {
+    lines.push(`${level} ${message} ${JSON.stringify(fields ?? {})}`);
+    // The set-up of all tests looks for internal errors there.
+    channel('rollcall:log').publish(JSON.stringify({ level, msg: message, ...fields }));
+  };
   return { debug: line('debug'), info: line('info'), warn: line('warn'), error: line('error') };
 }

@@ -13,6 +13,7 @@ import type { Check } from './invariant.ts';
 import { keyProofs } from './key-proofs.ts';
 import { noCachedRefusals } from './no-cached-refusals.ts';
 import { noDowngrade } from './no-downgrade.ts';
+import { noInternalError } from './no-internal-error.ts';
 import { noSecretInOutput } from './no-secret-in-output.ts';
 import { noTrustFromABearer } from './no-trust-from-a-bearer.ts';
 import { proofByUse } from './proof-by-use.ts';
@@ -52,6 +53,7 @@ export const checks: readonly Check[] = [
   ...unreadableIsNotAbsent,
   ...durableFirst,
   ...noSecretInOutput,
+  noInternalError,
   ...uniformRefusal,
   ...twoVersions,
   ...twoVersionsForTokens,

@@ -1,4 +1,5 @@
 /** A simulated machine with virtual time. Tests can interrupt its agent at any file operation and restart it. */
+import { channel } from 'node:diagnostics_channel';
 import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { Clock, Log, Transport } from '@rollcall/core/ports';
@@ -60,7 +61,10 @@ export async function runMachine(options: {
       return options.network === undefined ? ask() : options.network(askedAtMs.length - 1, ask);
     },
   };
-  const line = (message: string, fields: unknown) => void lines.push(`${message} ${JSON.stringify(fields)}`);
+  const line = (message: string, fields: unknown) => {
+    lines.push(`${message} ${JSON.stringify(fields)}`);
+    channel('rollcall:log').publish(JSON.stringify({ level: 'any', message, fields }));
+  };
   const log: Log = { debug: line, info: line, warn: line, error: line };
   try {
     const loaded = await loadState({ files, directory: DIRECTORY, uid: UID });

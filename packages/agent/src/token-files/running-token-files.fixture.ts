@@ -1,4 +1,5 @@
 /** Runs token files for tests in a temporary directory, with a fake clock. */
+import { channel } from 'node:diagnostics_channel';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -52,7 +53,10 @@ export function runTokenFiles(
 ): Running {
   const clock = new FakeClock();
   const log: { message: string; fields: LogFields | undefined }[] = [];
-  const note = (message: string, fields?: LogFields) => void log.push({ message, fields });
+  const note = (message: string, fields?: LogFields) => {
+    log.push({ message, fields });
+    channel('rollcall:log').publish(JSON.stringify({ level: 'any', message, fields }));
+  };
   starts.count += 1;
   const tokenFiles = createTokenFiles(
     {

@@ -137,7 +137,7 @@ describe('a rehearsal of a secret whose items only warn', () => {
   });
 
   it('fails for a caller that has not switched, but not for an ambiguous one', () => {
-    const caller = { verifier: 'a', version: 1, address: '192.0.2.1', userAgent: 'curl/8.5.0', atMs: 100 };
+    const caller = { verifier: 'a', version: 1, address: '192.0.2.1', userAgent: 'curl/8.5.0', host: null, atMs: 100 };
     const callersBehind = [{ ...caller, isAmbiguous: true as const }];
     expect(step({ callersBehind })?.findings).toEqual([]);
     expect(step({ callersBehind, warnsBecause: undefined })?.findings).toHaveLength(1);

@@ -1,4 +1,5 @@
 /** The `Log` port on pino: JSON lines on standard error. As a safeguard, sensitive fields are redacted by name. */
+import { channel } from 'node:diagnostics_channel';
 import type { Log } from '@rollcall/core/ports';
 import { pino } from 'pino';
 import type { LogLevel } from '../config/config-kinds.ts';
@@ -9,6 +10,9 @@ export { logProxyFallbacks } from './proxy-fallback.ts';
 export { droppedLogLines } from './standard-error.ts';
 
 const REDACTED = ['authorization', 'token', 'master', 'secret', 'password', 'proof', 'value', 'keys', 'private'];
+
+/** Tests find internal errors here, whatever the log level. */
+const problems = channel('rollcall:log');
 
 export interface LeveledLog extends Log {
   setLevel(level: LogLevel): void;
@@ -25,11 +29,19 @@ export function createLog(level: LogLevel): LeveledLog {
     },
     { write: writeLogLine },
   );
+  const report =
+    (severity: 'warn' | 'error'): Log['error'] =>
+    (message, fields = {}) => {
+      const { code, problem, cause, job, error } = fields;
+      if (problems.hasSubscribers)
+        problems.publish(JSON.stringify({ level: severity, message, code, problem, cause, job, error }));
+      logger[severity](fields, message);
+    };
   return {
     debug: (message, fields) => logger.debug(fields ?? {}, message),
     info: (message, fields) => logger.info(fields ?? {}, message),
-    warn: (message, fields) => logger.warn(fields ?? {}, message),
-    error: (message, fields) => logger.error(fields ?? {}, message),
+    warn: report('warn'),
+    error: report('error'),
     setLevel: (next) => {
       logger.level = next;
     },
