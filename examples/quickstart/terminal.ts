@@ -14,7 +14,7 @@ export interface CommandResult {
 /** Without `--`, Node would act on `--env-file` itself. */
 const rollcall = ['--', join(import.meta.dirname, '../../packages/cli/bin/rollcall.js')];
 const TIMEOUT_MS = 90_000;
-const POLL_INTERVAL_MS = 300;
+const POLL_INTERVAL_MS = 700;
 
 export class Terminal {
   readonly interrupted: Promise<void>;
@@ -33,6 +33,7 @@ export class Terminal {
       HOME: dir,
       ROLLCALL_SCAN_PROCESSES: String(process.pid),
       NO_COLOR: '1',
+      NODE_COMPILE_CACHE: join(import.meta.dirname, '../../.bootstrap/compile-cache'),
       ROLLCALL_HUB: `unix:${dir}/hub/operator.sock`,
     };
     mkdirSync(join(dir, 'logs'));

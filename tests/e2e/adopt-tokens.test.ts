@@ -1,10 +1,12 @@
 /** Loses the database and the trust record under traffic, and follows the documented way forward. */
+
 import { readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import type { SecretRow } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { succeed } from './harness/operations.ts';
+import { firstOf } from './harness/sweep.ts';
 import { acceptedBy, refusedOf, startCallers } from './harness/token-callers.ts';
 import { createTokenFleet, hosts, listening, type TokenFleet, type VerifierName } from './harness/token-fleet.ts';
 
@@ -49,13 +51,15 @@ function countMtlsHosts(file: string): unknown {
   }
 }
 
-it.each([
-  { lost: 'a whole rotation', act: rotate, highest: 2, isSwitching: false },
-  { lost: 'a rotation and all certificates', act: rotate, highest: 2, isSwitching: false, losesCertificates: true },
-  { lost: 'a rotation, but not the trust record', act: rotate, highest: 2, isSwitching: false, keepsRecord: true },
-  { lost: 'one and a half rotations', act: switchSomeHosts, highest: 3, isSwitching: true },
-  { lost: 'the end of a rotation', act: backUpDuringRotation, highest: 2, isSwitching: false },
-])('rejects no valid request after the hub has lost $lost', { timeout: 180_000 }, async (row) => {
+it.each(
+  firstOf([
+    { lost: 'one and a half rotations', act: switchSomeHosts, highest: 3, isSwitching: true },
+    { lost: 'a whole rotation', act: rotate, highest: 2, isSwitching: false },
+    { lost: 'a rotation and all certificates', act: rotate, highest: 2, isSwitching: false, losesCertificates: true },
+    { lost: 'a rotation, but not the trust record', act: rotate, highest: 2, isSwitching: false, keepsRecord: true },
+    { lost: 'the end of a rotation', act: backUpDuringRotation, highest: 2, isSwitching: false },
+  ]),
+)('rejects no valid request after the hub has lost $lost', { timeout: 180_000 }, async (row) => {
   const world = await createTokenFleet('1s');
   const { fleet } = world;
   onTestFinished(() => fleet.close());

@@ -1,4 +1,5 @@
 /** Restores last night's backup under a running fleet, on SQLite and on PostgreSQL. */
+
 import { chownSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,6 +11,8 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createFleet, type Fleet, freePort } from './harness/fleet.ts';
 import { expectAccepted, rotateMaster, succeed } from './harness/operations.ts';
 import { startPostgres } from './harness/postgres.ts';
+import { firstOf } from './harness/sweep.ts';
+import { whileBlocked } from './harness/wait-until.ts';
 
 const postgres = await startPostgres();
 afterAll(() => void postgres?.process.stdin?.end());
@@ -45,10 +48,13 @@ async function expectRejected(at: Fleet, host: string): Promise<void> {
   await agent.kill();
 }
 
-describe.each([
-  { name: 'SQLite', flags: [] },
-  ...(postgres === undefined ? [] : [{ name: 'PostgreSQL', flags: onPostgres }]),
-])('on $name', ({ flags }) => {
+describe.each(
+  firstOf([
+    ...(postgres === undefined ? [] : [{ name: 'PostgreSQL', flags: onPostgres }]),
+    // The tests below also use SQLite.
+    { name: 'SQLite', flags: [] },
+  ]),
+)('on $name', ({ flags }) => {
   it('rejects no valid heartbeat after a join and a rotation, and keeps an evicted host out', async () => {
     const { at, args, loseDatabase, checkpoint, bad } = await setUp(flags);
     await at.joinAgent('new');
@@ -123,13 +129,12 @@ describe('a shared token that was rotated after the backup', () => {
       await succeed(at, 'rotation', 'start', 'api', '--auto=all', ...more);
       const isDone = async () => {
         await (await fetch(service.probe_url, { headers: { 'x-node-token': sent() } })).text();
+        const { phase } = (await at.ask<RotationStatus>('GET', '/v1/rotations/api')).rotation;
         // The service's evidence is self-reported, so only an operator can disable the old token.
-        await at.askRaw('POST', '/v1/rotations/api/advance', {});
-        const { rotation, blockers } = await at.ask<RotationStatus>('GET', '/v1/rotations/api');
-        expect(rotation.phase, JSON.stringify(blockers)).toBe('done');
-        return true;
+        if (phase !== 'done') await at.ask('POST', '/v1/rotations/api/advance', {});
+        return phase === 'done';
       };
-      await at.waitUntil('the token is rotated', isDone, { withinMs: 60_000, everyMs: 200 });
+      await at.waitUntil('the token is rotated', isDone, { ...whileBlocked, withinMs: 60_000, everyMs: 200 });
       return sent();
     };
     const first = await at.waitUntil('the token file exists', sent);
@@ -146,8 +151,8 @@ describe('a shared token that was rotated after the backup', () => {
   }
 
   it.each([
-    { name: 'with', flags: [], says: 'rotation.started' },
     { name: 'without', flags: ['--backup-only'], says: 'lost secrets: api version 2' },
+    { name: 'with', flags: [], says: 'rotation.started' },
   ])(
     'stays in the token files $name the checkpoint, and can be rotated again',
     { timeout: 240_000 },
@@ -168,11 +173,16 @@ describe('a shared token that was rotated after the backup', () => {
 });
 
 it('reports a checkpoint that cannot be written in doctor and in the metrics', async () => {
-  const { at, dir, checkpoint } = await setUp();
+  const at = await createFleet();
+  onTestFinished(at.close);
+  const dir = dirname(at.files.database);
+  const checkpoint = join(dir, 'trust-record.json.checkpoint');
   const checkIs = (value: number) => async () =>
     (await at.metrics()).includes(`rollcall_check_ok{check="checkpoint"} ${value}`);
-  await at.waitUntil('a directory blocks the file', () =>
-    mkdirSync(`${checkpoint}.partial/blocked`, { recursive: true }),
+  await at.waitUntil(
+    'a directory blocks the file',
+    () => mkdirSync(`${checkpoint}.partial/blocked`, { recursive: true }),
+    { refusals: ['ENOTDIR', 'EEXIST'] },
   );
   await at.addHost('new');
   await at.waitUntil('the check fails', checkIs(0), { withinMs: 70_000 });

@@ -75,7 +75,9 @@ it('reports the loss of a lease without the agent, and the new number after a re
   await agentProcess.kill('SIGKILL');
   await expect(agent.getLease()).rejects.toMatchObject({ code: 'unreachable' });
   await next('lost');
-  const { fencingNumber } = await fleet().waitUntil('the reclaim succeeds', () => hub.reclaim('web-1'));
+  const { fencingNumber } = await fleet().waitUntil('the reclaim succeeds', () => hub.reclaim('web-1'), {
+    refusals: ['lease_not_expired'],
+  });
   expect(fencingNumber).toBeGreaterThan(before.fencingNumber as number);
   fleet().startAgent('web-1');
   expect(await next('held')).toMatchObject({ fencingNumber });

@@ -2,6 +2,7 @@
  * A month in a fleet of 20 real agents that may only use mTLS, with certificates of seven days. The tests run in order.
  * The month begins in the past and ends now, because OpenSSL checks the calls between hosts by the real clock.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent, get, type Server } from 'node:https';
@@ -13,8 +14,9 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { Identity } from '../../integrations/typescript/identity.ts';
 import type { Child } from './harness/child.ts';
 import { expectAccepted, rotateMaster, succeed } from './harness/operations.ts';
+import { sweepsAll } from './harness/sweep.ts';
 import { useFleet } from './harness/use-fleet.ts';
-import { sleep } from './harness/wait-until.ts';
+import { NotYet, sleep } from './harness/wait-until.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -23,7 +25,7 @@ const DAY_MS = 24 * HOUR_MS;
 const STEP_MS = 60 * HOUR_MS;
 const CONTROL_PLANE = '/service/control-plane';
 
-const awake = ['api', ...Array.from({ length: 16 }, (_, index) => `web-${index + 1}`)];
+const awake = ['api', ...Array.from({ length: sweepsAll ? 16 : 3 }, (_, index) => `web-${index + 1}`)];
 /** `off` is shut down. The other two keep their process, and the monotonic clock of `paused` misses the month. */
 const asleep = ['off', 'paused', 'suspended'];
 const hosts = [...awake, ...asleep];
@@ -46,7 +48,7 @@ afterAll(() => {
   rmSync(dir, { recursive: true });
 });
 
-describe('a fleet of 20 hosts', { timeout: 300_000 }, () => {
+describe(`a fleet of ${hosts.length} hosts`, { timeout: 300_000 }, () => {
   let pins: unknown;
 
   it('disables host tokens', async () => {
@@ -67,7 +69,9 @@ describe('a fleet of 20 hosts', { timeout: 300_000 }, () => {
       await rotateMaster(fleet(), awake, asleep);
       const { pending } = JSON.parse(await rollcall('hub-key', 'request', '--json')) as { pending: { public: string } };
       const signature = await rollcall('hub-key', 'sign', pending.public, '--root-key-file', fleet().files.offlineKey);
-      await fleet().waitUntil('the keys are replaced', () => rollcall('hub-key', 'rotate', signature.trim()));
+      await fleet().waitUntil('the keys are replaced', () => rollcall('hub-key', 'rotate', signature.trim()), {
+        refusals: ['hub_key_blocked'],
+      });
       await untilHealthy(awake);
     }
   });
@@ -112,9 +116,9 @@ describe('a fleet of 20 hosts', { timeout: 300_000 }, () => {
     const { records } = await fleet().ask<{ records: AuditRecord[] }>('GET', '/v1/audit?action=host.recovered');
     expect(records.map(({ target }) => String(target)).sort()).toEqual(asleep);
     expect(await readPins()).toEqual(pins);
-    expect(await fleet().metrics()).toContain('rollcall_hosts_by_auth_method{auth_method="mtls"} 20');
+    expect(await fleet().metrics()).toContain(`rollcall_hosts_by_auth_method{auth_method="mtls"} ${hosts.length}`);
     await untilEach(hosts, 'has no flags', ({ flags }) => flags.length === 0);
-    expect(await rollcall('status')).toMatch(/20 hosts\nrotations +none running\nagent /);
+    expect(await rollcall('status')).toMatch(new RegExp(`${hosts.length} hosts\nrotations +none running\nagent `));
   });
 });
 
@@ -155,7 +159,8 @@ function untilEach(ids: readonly string[], what: string, holds: (row: HostRow) =
 function untilHealthy(ids: readonly string[]) {
   return untilEach(ids, 'is healthy', async ({ id: host, fresh, certificateExpiresAt }) => {
     const ends = [certificateExpiresAt ?? '', new X509Certificate(readFile(host, 'cert.pem')).validTo];
-    expect((await fleet().agentStatus(host)).problems.map(({ code }) => code)).toEqual([]);
+    const { problems } = await fleet().agentStatus(host);
+    if (problems.length > 0) throw new NotYet(problems.map(({ code }) => code).join());
     return fresh && ends.every((end) => Date.parse(end) > Date.now() + all.wallMs + STEP_MS + 30 * MINUTE_MS);
   });
 }

@@ -71,7 +71,7 @@ describe('a spent token that is still configured', () => {
   });
 });
 
-describe('a commit that fails while a token is redeemed', () => {
+describe('a commit that fails while a token is redeemed', { tags: ['injects-bug'] }, () => {
   // Fails each write of the transaction in turn.
   it.each(['join_tokens', 'hosts', 'host_keys', 'assignments', 'audit'])(
     'rolls back and keeps the token valid: %s cannot be written',

@@ -160,7 +160,8 @@ function untilBlocked(matches: (blocker: BlockerRow) => boolean): Promise<Rotati
 async function finish(phase: RotationStatus['rotation']['phase']): Promise<void> {
   await until(`the rotation is ${phase}`, async ({ rotation, blockers }) => {
     if (rotation.phase === phase) return true;
-    if (blockers.length === 0) await fleet.rollcall('rotation', 'advance', 'fleet', '--yes');
+    if (blockers.length === 0)
+      expect((await fleet.rollcall('rotation', 'advance', 'fleet', '--yes')).code).toBeOneOf([0, 3]);
     else if (blockers.every(({ code }) => code === 'usage_unreported'))
       await fleet.rollcall('rotation', 'exclude', 'fleet', 'k8s/api', '--reason', 'reports no usage');
     return false;

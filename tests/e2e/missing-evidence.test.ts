@@ -49,7 +49,7 @@ async function setUp(secret: string, settings: object = {}, callers: readonly st
         ]);
         return true;
       };
-      await waitUntil(`${secret} stops in ${phase}`, assertStopped);
+      await waitUntil(`${secret} stops in ${phase}`, assertStopped, { refusals: ['AssertionError'] });
       await during(1_500, async () => void (await call()), 200);
       expect((await status()).rotation.phase).toBe(phase);
     },
@@ -88,7 +88,9 @@ it.skipIf(findTool('redis-server') === undefined)(
       (
         await run('redis-cli', ['-p', port, ...command], { env: { ...process.env, REDISCLI_AUTH: password } })
       ).stdout.trim();
-    await fleet().waitUntil('Redis answers', async () => (await redis(token(), 'ping')) === 'PONG');
+    await fleet().waitUntil('Redis answers', async () => (await redis(token(), 'ping')) === 'PONG', {
+      refusals: ['Connection refused'],
+    });
 
     await rotation('start', '--auto', 'all');
     await stopsAt('accept', ['redis no_service', 'redis-host/app probe_missing'], async () =>

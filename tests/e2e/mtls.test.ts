@@ -1,4 +1,5 @@
 /** A fleet of real agents moves to mTLS, and keeps working without the auth method `host-token`. */
+
 import { DatabaseSync } from 'node:sqlite';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { answerChallenge } from '@rollcall/core/seal';
@@ -11,6 +12,7 @@ import { freePort, readHubRootFile } from './harness/fleet.ts';
 import { createRawHost, type RawHost } from './harness/raw-host.ts';
 import { readBundlePem } from './harness/trust-bundle.ts';
 import { useFleet } from './harness/use-fleet.ts';
+import { whileBlocked } from './harness/wait-until.ts';
 import { curl, hasCurl } from './interoperation/curl.ts';
 
 const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '1s'] });
@@ -22,10 +24,15 @@ async function run(...args: string[]): Promise<string> {
 }
 
 const untilDone = (name: string) =>
-  fleet().waitUntil(`the rotation of ${name} is done`, async () => {
-    await fleet().askRaw('POST', `/v1/rotations/${name}/advance`, {});
-    return (await fleet().ask<RotationStatus>('GET', `/v1/rotations/${name}`)).rotation.phase === 'done';
-  });
+  fleet().waitUntil(
+    `the rotation of ${name} is done`,
+    async () => {
+      const { phase } = (await fleet().ask<RotationStatus>('GET', `/v1/rotations/${name}`)).rotation;
+      if (phase !== 'done') await fleet().ask('POST', `/v1/rotations/${name}/advance`, {});
+      return phase === 'done';
+    },
+    whileBlocked,
+  );
 
 it('disables host tokens, and then joins a host and rotates both kinds of secret, without a refused heartbeat', async () => {
   await fleet().joinAgent('web-1');

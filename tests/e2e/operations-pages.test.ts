@@ -10,7 +10,7 @@ import { createDocumentWorld } from './harness/document-world.ts';
 import { type Block, readBlocks } from './harness/documents.ts';
 import { startPostgres } from './harness/postgres.ts';
 import { comparePrinted } from './harness/printed.ts';
-import { waitUntil } from './harness/wait-until.ts';
+import { waitUntil, whileBlocked } from './harness/wait-until.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -49,8 +49,10 @@ it('starts over with a new hub, and the token file keeps its token', async () =>
   const hub = await installHub();
   const rotate = async () => {
     await hub.sh('rollcall rotation start fleet-token --auto');
-    await waitUntil('the operator has confirmed', () =>
-      hub.sh('rollcall rotation advance fleet-token --from accept --yes').then(() => true),
+    await waitUntil(
+      'the operator has confirmed',
+      () => hub.sh('rollcall rotation advance fleet-token --from accept --yes').then(() => true),
+      whileBlocked,
     );
   };
   const joinWithTokenFile = (state: string) =>

@@ -1,17 +1,17 @@
 /** An ephemeral pool of real agents, each with a listener and a token file. */
+
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PoolRow, RotationStatus } from '@rollcall/protocol';
 import { beforeAll, expect, it } from 'vitest';
+import { askStatus } from './harness/ask-status.ts';
 import type { Child } from './harness/child.ts';
-import { exchange } from './harness/exchange.ts';
 import { freePort } from './harness/fleet.ts';
-import { createRecorder } from './harness/recorder.ts';
+import { sweepsAll } from './harness/sweep.ts';
 import { useFleet } from './harness/use-fleet.ts';
-import { sleep } from './harness/wait-until.ts';
+import { sleep, whileBlocked } from './harness/wait-until.ts';
 
 const fleet = useFleet({ hubFlags: ['--heartbeat', '1s', '--quiet-window', '8s'] });
-const recorder = createRecorder();
 const PATIENTLY = { withinMs: 150_000, everyMs: 300 };
 
 interface Machine {
@@ -31,8 +31,7 @@ async function rollcall(...args: string[]): Promise<string> {
 }
 
 async function call({ port }: Machine, token: string): Promise<number> {
-  return (await exchange({ port }, { method: 'GET', path: '/v1/echo', headers: [['X-Node-Token', token]] }, recorder))
-    .status;
+  return askStatus({ port, path: '/v1/echo', headers: { 'X-Node-Token': token } });
 }
 
 async function launch(disk: string, host = disk): Promise<Machine> {
@@ -89,16 +88,18 @@ it('refuses to run a copied state, and lets the original leave', { timeout: 200_
   await restarted.agent.kill('SIGTERM');
 });
 
-it('rotates a token on 20 agents under traffic, while one is replaced every few seconds', {
+const SIZE = sweepsAll ? 20 : 8;
+
+it(`rotates a token on ${SIZE} agents under traffic, while one is replaced every few seconds`, {
   timeout: 400_000,
 }, async () => {
-  const serving = await Promise.all(Array.from({ length: 20 }, (_, at) => launch(`web-${at}`)));
+  const serving = await Promise.all(Array.from({ length: SIZE }, (_, at) => launch(`web-${at}`)));
   const oldToken = tokenOf(serving[0] as Machine);
   const statuses: number[] = [];
   const load = { isOver: false, replaced: 0, inFlight: Promise.resolve(0) };
   const traffic = async () => {
     for (let at = 0; !load.isOver; at += 1) {
-      const [from, to] = [serving[at % 19], serving.at(-1 - (at % 20))] as [Machine, Machine];
+      const [from, to] = [serving[at % (SIZE - 1)], serving.at(-1 - (at % SIZE))] as [Machine, Machine];
       load.inFlight = call(to, tokenOf(from));
       statuses.push(await load.inFlight);
       await sleep(20);
@@ -124,6 +125,7 @@ it('rotates a token on 20 agents under traffic, while one is replaced every few 
       return phase === 'done' && last;
     };
     return fleet().waitUntil('the rotation is done', advance, {
+      ...whileBlocked,
       ...PATIENTLY,
       story: () => JSON.stringify(last.blockers),
     });
@@ -139,11 +141,11 @@ it('rotates a token on 20 agents under traffic, while one is replaced every few 
   expect(new Set(statuses)).toEqual(new Set([200]));
   expect(rotation.excluded).toEqual([]);
   expect(load.replaced).toBeGreaterThan(1);
-  expect(await members()).toBe(20);
+  expect(await members()).toBe(SIZE);
   expect(new Set(await Promise.all(serving.map((machine) => call(machine, oldToken))))).toEqual(new Set([401]));
 
   // A disk whose host left before or after the rotation boots as a new host, with the current token.
   await serving.shift()?.agent.kill('SIGTERM');
-  for (const disk of ['web-image', `web-${load.replaced % 20}`])
+  for (const disk of ['web-image', `web-${load.replaced % SIZE}`])
     expect(tokenOf(await launch(disk, `${disk}-again`))).toBe(tokenOf(serving[0] as Machine));
 });

@@ -1,4 +1,5 @@
 /** A service behind nginx, HAProxy and Caddy, as docs/guides/connect-a-service.md sets them up, while its token is rotated under load. */
+
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { Agent, createServer, request, type Server } from 'node:http';
@@ -6,9 +7,11 @@ import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from './harness/fleet.ts';
+import { succeed } from './harness/operations.ts';
 import { findProxies, type PreparedProxy, type ProxyName, prepareProxy, proxyNames } from './harness/proxies.ts';
 import { acceptedBy, refusedOf, startCallers } from './harness/token-callers.ts';
 import { useFleet } from './harness/use-fleet.ts';
+import { whileBlocked } from './harness/wait-until.ts';
 
 const found = await findProxies();
 const names = proxyNames.filter((name) => found[name].program !== undefined);
@@ -159,9 +162,9 @@ describe.skipIf(names.length === 0)('a service behind a proxy', () => {
       } = await fleet().ask<RotationStatus>('GET', '/v1/rotations/fleet-token');
       const isQuiet = blockers.length === 0 && unverified.every(({ code }) => code === 'caller_not_switched');
       if (rotation.phase !== 'observe' || !isQuiet) return false;
-      return (await fleet().rollcall('rotation', 'advance', 'fleet-token', '--from', 'observe', '--yes')).code === 0;
+      return succeed(fleet(), 'rotation', 'advance', 'fleet-token', '--from', 'observe', '--yes');
     };
-    await fleet().waitUntil('the quiet window has passed', isProven, { withinMs: 100_000 });
+    await fleet().waitUntil('the quiet window has passed', isProven, { ...whileBlocked, withinMs: 100_000 });
     await fleet().waitUntil('the rotation is done', async () => (await phase()) === 'done', { withinMs: 60_000 });
     for (const name of names) {
       const isRefused = async () => (await ask(name, { 'X-Node-Token': OLD })).status === 401;

@@ -16,7 +16,7 @@ import { readFirstSteps } from './harness/first-steps.ts';
 import { freePort } from './harness/fleet.ts';
 import { openShell, type Shell } from './harness/shell.ts';
 import { runTool } from './harness/tool.ts';
-import { sleep } from './harness/wait-until.ts';
+import { sleep, waitUntil, whileBlocked } from './harness/wait-until.ts';
 
 const machines = ['control', 'web-1', 'web-2', 'web-3'];
 const OLD_TOKEN = randomBytes(24).toString('hex');
@@ -81,7 +81,8 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   writeFileSync(cronFile, `ROLLCALL_STATE=web-3 ${step('run --secret fleet-token -- ')}\n`);
   expect(await run(`sh ${cronFile}`)).toBe('');
   await run(step('secret scan'));
-  await expect.poll(() => run(step('rotation advance')), { timeout: 60_000, interval: 3_000 }).toContain('disable');
+  const patiently = { ...whileBlocked, withinMs: 60_000, everyMs: 3_000 };
+  expect(await waitUntil('the phase ends', () => run(step('rotation advance')), patiently)).toContain('disable');
   await expect.poll(watched, { timeout: 60_000 }).toContain('fleet-token 1 → 2: done');
   for (const { outer, inner } of ports.values())
     expect([await call(outer, OLD_TOKEN), await call(inner, OLD_TOKEN)]).toEqual([401, 401]);

@@ -21,8 +21,10 @@ describe.skipIf(postgres === undefined)('two replicas refuse no valid request', 
       await until(`${host} has switched`, async () => (await survivor.host(host)).proven['master']?.version === 2);
     }
     await leader.startHub();
-    await until('the old key retires', () =>
-      leader.ask('POST', '/v1/rotations/master/retire', { now: true, exclude: [] }),
+    await until(
+      'the old key retires',
+      () => leader.ask('POST', '/v1/rotations/master/retire', { now: true, exclude: [] }),
+      { refusals: ['would_strand'] },
     );
     await leader.hub().kill('SIGKILL');
     await leader.startHub();

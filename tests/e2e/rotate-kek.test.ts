@@ -94,7 +94,15 @@ it.skipIf(!hasStrace)('completes after a kill before any sync or rename', { time
     for (let count = 1, isKilled = true; isKilled; count += sweepsAll || calls.includes('rename') ? 1 : 5) {
       for (const path of [dir, newKey]) rmSync(path, { recursive: true, force: true });
       cpSync(`${dir}.original`, dir, { recursive: true });
-      const fault = ['-f', '-o', '/dev/null', '-e', `inject=${calls}:signal=KILL:when=${count}`];
+      const fault = [
+        '-f',
+        '-o',
+        '/dev/null',
+        '-e',
+        `trace=${calls}`,
+        '-e',
+        `inject=${calls}:signal=KILL:when=${count}`,
+      ];
       const env = { ...process.env, UV_THREADPOOL_SIZE: '1' };
       const { status, signal } = spawnSync('strace', [...fault, ...command], { env });
       isKilled = signal === 'SIGKILL';

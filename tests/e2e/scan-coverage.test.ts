@@ -1,9 +1,11 @@
 /** A real agent searches what `scan_paths` means, or the scan and the rotation name what it left out. */
+
 import { mkdirSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import type { RotationStatus, ScanAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { useFleet } from './harness/use-fleet.ts';
+import { whileBlocked } from './harness/wait-until.ts';
 
 const TOKEN = `v=${'scan-coverage/0123456789'.repeat(170)}`;
 const fleet = useFleet();
@@ -25,12 +27,16 @@ it('searches lists and globs, and a missing path is unverified until it exists',
   expect(incomplete).toMatchObject({ code: 3, stdout: expect.stringContaining(missing.place) });
   expect(incomplete.stdout).not.toContain('No copies');
   await run('rotation', 'start', 'fleet');
-  await at.waitUntil('the rotation observes', async () => {
-    const { rotation, blockers } = await status();
-    if (rotation.phase === 'observe') return (await gaps())?.length === 1;
-    if (blockers.length === 0) await at.askRaw('POST', '/v1/rotations/fleet/advance', {});
-    return false;
-  });
+  await at.waitUntil(
+    'the rotation observes',
+    async () => {
+      const { rotation, blockers } = await status();
+      if (rotation.phase === 'observe') return (await gaps())?.length === 1;
+      if (blockers.length === 0) await at.ask('POST', '/v1/rotations/fleet/advance', {});
+      return false;
+    },
+    whileBlocked,
+  );
   expect(await gaps()).toMatchObject([missing]);
 
   mkdirSync(missing.place);

@@ -12,7 +12,7 @@ import { hasMoto, type Moto, startMoto } from './harness/moto.ts';
 import { createRecorder } from './harness/recorder.ts';
 import { acceptNoService } from './harness/token-fleet.ts';
 import { hasVault, startVault, type Vault } from './harness/vault.ts';
-import { sleep } from './harness/wait-until.ts';
+import { NotYet, sleep, whileBlocked } from './harness/wait-until.ts';
 
 const FIRST = 'what-the-fleet-has-always-had';
 const POLICY = /```hcl\n(.*?)```/s.exec(
@@ -56,21 +56,25 @@ describe.skipIf(!hasVault || !hasMoto)('secret stores (needs vault and moto_serv
   const stores = async () => (await fleet.ask<SecretRow>('GET', '/v1/secrets/fleet')).stores ?? [];
   const rotation = () => fleet.ask<RotationStatus>('GET', '/v1/rotations/fleet');
   const untilStoresHold = (version: number, count = 5) =>
-    fleet.waitUntil(`${count} stores hold version ${version}`, async () => {
-      expect((await stores()).filter((store) => store.version === version)).toHaveLength(count);
-      return true;
-    });
+    fleet.waitUntil(
+      `${count} stores hold version ${version}`,
+      async () => {
+        expect((await stores()).filter((store) => store.version === version)).toHaveLength(count);
+        return true;
+      },
+      { refusals: ['AssertionError'] },
+    );
   const advanceTo = (phase: string) =>
     fleet.waitUntil(
       `the rotation is in ${phase}`,
       async () => {
         const status = await rotation();
         if (status.rotation.phase === phase) return true;
-        if (status.blockers.length > 0) throw new Error(JSON.stringify(status.blockers));
+        if (status.blockers.length > 0) throw new NotYet(JSON.stringify(status.blockers));
         await fleet.ask('POST', '/v1/rotations/fleet/advance', { from: status.rotation.phase });
         return false;
       },
-      { withinMs: 90_000 },
+      { ...whileBlocked, withinMs: 90_000 },
     );
   const untilBlockedBy = (problem: string) =>
     fleet.waitUntil(`${problem} blocks`, async () =>
@@ -278,6 +282,7 @@ describe.skipIf(!hasVault || !hasMoto)('secret stores (needs vault and moto_serv
     await fleet.waitUntil(
       'both are enabled',
       async () => (await inVault(1)) === FIRST && googleStates()?.startsWith('ENABLED'),
+      { refusals: ['Vault answered 404'] },
     );
     await fleet.ask('POST', '/v1/secrets/fleet/disable', { version: 1 });
     await fleet.ask('POST', '/v1/secrets/fleet/destroy', { version: 1 });

@@ -1,4 +1,5 @@
 /** A control plane calls nginx and a Python daemon over mTLS, through a renewal and a rotation to a new root. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { Agent, get } from 'node:https';
@@ -10,6 +11,7 @@ import { Identity } from '../../integrations/typescript/identity.ts';
 import { type Child, root, startChild } from './harness/child.ts';
 import { findNginx } from './harness/debian-tools.ts';
 import { freePort } from './harness/fleet.ts';
+import { sweepsAll } from './harness/sweep.ts';
 import { useFleet } from './harness/use-fleet.ts';
 import { during, sleep } from './harness/wait-until.ts';
 import { pythonProgram, type Running, startService } from './integrations/services.ts';
@@ -61,7 +63,7 @@ describe.skipIf(missing !== undefined)('daemons that accept only /service/contro
     const before = calls.map(({ serial }) => serial);
     const stop = new AbortController();
     const callers = Array.from({ length: 3 }, async () => {
-      for (; !stop.signal.aborted; await sleep(5)) calls.push(...(await callBoth(controlPlane)));
+      for (; !stop.signal.aborted; await sleep(sweepsAll ? 5 : 100)) calls.push(...(await callBoth(controlPlane)));
     });
     try {
       await act();

@@ -1,4 +1,5 @@
 /** Runs `npm run site`, and uses the site in Chromium. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { root } from './harness/child.ts';
+import { firstOf } from './harness/sweep.ts';
 import { findTool } from './harness/tool.ts';
 import { waitUntil } from './harness/wait-until.ts';
 
@@ -49,11 +51,13 @@ describe.skipIf(executablePath === undefined)('the documentation site', () => {
     expect(problems).toEqual([]);
   });
 
-  it.each([
-    ['disaster recovery', 'operations/backup.html#disaster-recovery'],
-    ['rollcall hub accept-restore', 'reference/commands.html#rollcall-hub-accept-restore'],
-    ['RollcallHubGone', 'runbooks/RollcallHubGone.html'],
-  ])('finds %s with the keyboard', async (words, path) => {
+  it.each(
+    firstOf([
+      ['disaster recovery', 'operations/backup.html#disaster-recovery'],
+      ['rollcall hub accept-restore', 'reference/commands.html#rollcall-hub-accept-restore'],
+      ['RollcallHubGone', 'runbooks/RollcallHubGone.html'],
+    ]),
+  )('finds %s with the keyboard', async (words, path) => {
     await page.goto('/');
     // The shortcut works only once the page's script has run.
     const open = () => page.keyboard.press('Control+k').then(() => page.getByRole('searchbox').isVisible());

@@ -1,4 +1,5 @@
 /** Schedules, the webhook and archives of the audit log, with a real hub and a real agent. */
+
 import { createHmac, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -10,6 +11,7 @@ import type { AuditCheckpointAnswer, Calendar } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { succeed } from './harness/operations.ts';
 import { useFleet } from './harness/use-fleet.ts';
+import { whileBlocked } from './harness/wait-until.ts';
 
 const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '1s'] });
 
@@ -45,7 +47,7 @@ it('starts a scheduled rotation, and tells the webhook when it needs a person an
   });
   expect(ready.text).toContain('The rotation of token, in phase observe, waits for an operator');
   expect((await at.rollcall('rotation', 'unschedule', 'token', '--json')).json<Calendar>()).toEqual({ schedules: [] });
-  await at.waitUntil('the rotation advances', () => at.ask('POST', '/v1/rotations/token/advance', {}));
+  await at.waitUntil('the rotation advances', () => at.ask('POST', '/v1/rotations/token/advance', {}), whileBlocked);
   await at.waitUntil('the end is announced', () => events.some(({ type }) => type === 'rotation.ended'));
   expect(events.filter(({ isSigned }) => !isSigned)).toEqual([]);
   expect(at.hub().stderr()).not.toContain('private-path');

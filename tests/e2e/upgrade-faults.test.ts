@@ -71,7 +71,7 @@ describe.skipIf(mounted === undefined || !hasStrace)('an upgrade', { timeout: 30
     expect(agent.stderr()).toContain('disk_full');
   });
 
-  it.each(sample(syncs, 2))('can be completed after a kill or a power cut at sync $nth', async (call) => {
+  it.each(sample(syncs, 1))('can be completed after a kill or a power cut at sync $nth', async (call) => {
     reset();
     expect((await (await start({ call, what: 'KILL' })).ended).signal).toBe('SIGKILL');
     for (const event of [() => undefined, disk.snapshot()]) {

@@ -111,11 +111,15 @@ describe.skipIf(!hasVault)('logging in to Vault with a JWT (needs vault on the P
       await run('agent', 'reload', '--state', state);
     };
     const untilStoresHold = (...versions: string[]) =>
-      fleet.waitUntil(`the store versions are ${versions}`, async () => {
-        const { stores = [] } = await fleet.ask<SecretRow>('GET', '/v1/secrets/fleet');
-        expect(stores.map(({ storeVersion }) => storeVersion)).toEqual(versions);
-        return true;
-      });
+      fleet.waitUntil(
+        `the store versions are ${versions}`,
+        async () => {
+          const { stores = [] } = await fleet.ask<SecretRow>('GET', '/v1/secrets/fleet');
+          expect(stores.map(({ storeVersion }) => storeVersion)).toEqual(versions);
+          return true;
+        },
+        { refusals: ['AssertionError'] },
+      );
     const ci = { name: 'ci', secret: 'fleet', store: 'vault://secret/ci' };
     await configure(ci, { name: 'former', secret: 'fleet', store: 'vault://secret/former' });
     await untilStoresHold('2', '1');

@@ -50,7 +50,7 @@ export class LocalCloud {
   async rollcall(line: string): Promise<string> {
     const [command = '', file] = line.split(' > ');
     const { exit, stdout, text } = await this.terminal.run(...wordsOf(command));
-    if (exit !== 0) throw new Error(`rollcall ${command}: ${text}`);
+    if (exit !== 0) throw new Error(`rollcall ${command} exited with ${exit}: ${text}`);
     if (file !== undefined) writeFileSync(join(this.dir, file), stdout, { mode: 0o600 });
     return stdout;
   }

@@ -1,4 +1,5 @@
 /** Follows the guide and the recipes with the real programs, and rotates their token under traffic. */
+
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -10,8 +11,10 @@ import { Rollcall } from '../../../integrations/typescript/rollcall.ts';
 import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
 import { freePort } from '../harness/fleet.ts';
+import { succeed } from '../harness/operations.ts';
 import { acceptedBy, refusedOf, startCallers } from '../harness/token-callers.ts';
 import { findTool } from '../harness/tool.ts';
+import { whileBlocked } from '../harness/wait-until.ts';
 import { gid, uid, useUserHost } from './user-host.ts';
 
 const OLD = 'the-old-shared-token-0123456789abcdef';
@@ -153,8 +156,8 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
       const words = take('rotation exclude').match(/'.*'|\S+/g) ?? [];
       expect(await rollcall(...words.slice(1))).toMatchObject({ code: 0 });
       // The quiet window begins again when a connection from before the switch closes.
-      const advance = () => rollcall('rotation', 'advance', 'fleet-token', '--from', 'observe', '--yes');
-      await expect.poll(advance, { ...patiently, interval: 2_000 }).toEqual(expect.objectContaining({ code: 0 }));
+      const advance = () => succeed(host.fleet(), 'rotation', 'advance', 'fleet-token', '--from', 'observe', '--yes');
+      await waitUntil('the phase ends', advance, { ...whileBlocked, withinMs: patiently.timeout, everyMs: 2_000 });
       await expect.poll(state, patiently).toEqual(['done']);
       for (const target of targets) await expect.poll(() => target.ask(OLD), patiently).toBe(401);
       const calls = await callers.stop();

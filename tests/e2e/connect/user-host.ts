@@ -1,5 +1,7 @@
 /** A hub with a shared token, and a host on which an ordinary user runs everything in one directory, without systemd. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
+import { channel } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { chownSync, copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -112,6 +114,7 @@ export function useUserHost(token: string): UserHost {
 
   afterAll(async () => {
     await Promise.all(running.filter((child) => child.kill('SIGTERM')).map((child) => once(child, 'exit')));
+    channel('rollcall:log').publish(host.output());
     rmSync(home, { recursive: true, force: true });
   });
   return host;

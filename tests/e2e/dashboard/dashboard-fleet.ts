@@ -1,4 +1,5 @@
 /** A hub with the dashboard, and the hosts, callers and keys that its pages show. */
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateHostKey } from '@rollcall/core/seal';
@@ -8,6 +9,7 @@ import { exchange } from '../harness/exchange.ts';
 import { createFleet, type Fleet, freePort } from '../harness/fleet.ts';
 import { joinRawHost, random } from '../harness/raw-host.ts';
 import { createRecorder } from '../harness/recorder.ts';
+import { whileBlocked } from '../harness/wait-until.ts';
 
 export const SECRET = 'fleet-token';
 const OLD_TOKEN = 'what-the-fleet-has-always-had';
@@ -50,12 +52,16 @@ export function readRotation(fleet: Fleet): Promise<RotationStatus> {
 }
 
 export async function advanceTo(fleet: Fleet, phase: 'observe' | 'done'): Promise<void> {
-  await fleet.waitUntil(`the rotation is in ${phase}`, async () => {
-    const { rotation, blockers } = await readRotation(fleet);
-    if (rotation.phase === phase) return true;
-    if (blockers.length === 0) await fleet.askRaw('POST', `/v1/rotations/${SECRET}/advance`, { from: rotation.phase });
-    return false;
-  });
+  await fleet.waitUntil(
+    `the rotation is in ${phase}`,
+    async () => {
+      const { rotation, blockers } = await readRotation(fleet);
+      if (rotation.phase === phase) return true;
+      if (blockers.length === 0) await fleet.ask('POST', `/v1/rotations/${SECRET}/advance`, { from: rotation.phase });
+      return false;
+    },
+    whileBlocked,
+  );
 }
 
 /** Joins a host that then publishes another key. Returns the fingerprint of that key. */

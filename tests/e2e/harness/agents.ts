@@ -1,10 +1,12 @@
 /** Runs agents as real processes with separate state directories. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AgentStatusAnswer } from '@rollcall/protocol';
 import { type Child, startChild } from './child.ts';
 import { exchange } from './exchange.ts';
+import { checkLogFiles } from './log-files.ts';
 import type { Recorder } from './recorder.ts';
 
 export interface Agents {
@@ -50,6 +52,7 @@ export function createAgents(recorder: Recorder, env: Readonly<Record<string, st
     story: () => children.map((child) => logTail(child)).join('\n'),
     close: async () => {
       await Promise.all(children.map((child) => child.kill('SIGKILL')));
+      checkLogFiles(dir);
       rmSync(dir, { recursive: true, force: true });
     },
   };

@@ -9,7 +9,10 @@ export const root: string = join(import.meta.dirname, '..', '..', '..');
 export const mainFile: string = join(root, 'packages', 'cli', 'dist', 'bundle', 'main.js');
 
 /** Saves a third of the time that a hub needs to start. */
-const compileCache = join(root, '.bootstrap', 'compile-cache');
+export const compileCache: string = join(root, '.bootstrap', 'compile-cache');
+
+/** The content of a `rollcall` on the PATH of a shell. */
+export const launcher: string = `#!/bin/sh\nNODE_COMPILE_CACHE='${compileCache}' exec '${process.execPath}' -- '${mainFile}' "$@"\n`;
 
 export interface Ended {
   readonly code: number | null;

@@ -2,16 +2,18 @@
  * Runs a page's commands in a temporary directory, and preserves exported variables between them. Hubs and agents run
  * in the background; the next command waits until they respond. Ports 7400 to 7499 map to free ports.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { globSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AgentStatusAnswer } from '@rollcall/protocol';
-import { mainFile, root } from './child.ts';
+import { launcher, root } from './child.ts';
 import { type Block, readBlocks, type Step } from './documents.ts';
 import { exchange } from './exchange.ts';
 import { freePort } from './fleet.ts';
+import { checkLogFiles } from './log-files.ts';
 import { isAsShown } from './printed.ts';
 import { createRecorder } from './recorder.ts';
 import { sleep, waitUntil } from './wait-until.ts';
@@ -37,9 +39,7 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
   const ports = new Map<string, string>();
   const inside = join(dir, '.shell');
   mkdirSync(inside);
-  writeFileSync(join(inside, 'rollcall'), `#!/bin/sh\nexec '${process.execPath}' -- '${mainFile}' "$@"\n`, {
-    mode: 0o755,
-  });
+  writeFileSync(join(inside, 'rollcall'), launcher, { mode: 0o755 });
   const running = new Map<string, Background>();
 
   const shell = (command: string): ChildProcess =>
@@ -116,7 +116,7 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
       ran = await run(command);
     }
     if (ran.code !== step.exit)
-      throw new Error(`line ${step.line}: ${command}\nended with ${ran.code}, not ${step.exit}:\n${ran.both}`);
+      throw new Error(`line ${step.line}: ${command}\nexited with ${ran.code}, not ${step.exit}:\n${ran.both}`);
     return ran.both;
   };
 
@@ -160,6 +160,7 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
     close: async () => {
       for (const background of running.values()) await background.stop();
       await Promise.all(globSync(join(dir, '*/{hub,agent}.pid')).map(stopDetached));
+      checkLogFiles(dir);
       rmSync(dir, { recursive: true, force: true });
     },
   };

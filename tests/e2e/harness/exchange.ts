@@ -32,7 +32,8 @@ const secureContext = createSecureContext();
 export async function exchange(address: Address, asked: Asked, recorder: Recorder): Promise<Answered> {
   const raw = await talk(address, encodeRequest(asked), asked.timeoutMs);
   recorder.keep('response', `${asked.method} ${asked.path}`, raw);
-  if (raw.length === 0) throw new Error(`no answer to ${asked.method} ${asked.path}`);
+  if (raw.length === 0)
+    throw Object.assign(new Error(`no answer to ${asked.method} ${asked.path}`), { code: 'ECONNRESET' });
   return parseAnswer(raw);
 }
 

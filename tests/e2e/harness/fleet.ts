@@ -233,9 +233,8 @@ export function readHubRootFile(fleet: Fleet): HubRootFile {
 }
 
 async function makeMaster(fleet: Fleet, master: Uint8Array | undefined): Promise<void> {
-  const args =
-    master === undefined ? ['create', 'master'] : ['import', 'master', '--file', fleet.write('master', master)];
-  const made = await fleet.rollcall('secret', ...args);
+  if (master === undefined) return void (await fleet.ask('POST', '/v1/secrets', { name: 'master' }));
+  const made = await fleet.rollcall('secret', 'import', 'master', '--file', fleet.write('master', master));
   if (made.code !== 0) throw new Error(made.stderr);
 }
 

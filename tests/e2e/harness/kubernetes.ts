@@ -110,7 +110,12 @@ export async function startCluster(): Promise<Cluster> {
   });
   try {
     const isReady = () => api('GET', '/readyz').then(() => api('GET', '/api/v1/namespaces/default'));
-    await waitUntil('the API server is ready', isReady, { withinMs: 150_000, everyMs: 250, story: () => log });
+    await waitUntil('the API server is ready', isReady, {
+      refusals: ['GET /readyz: ', 'namespaces/default: 40'],
+      withinMs: 150_000,
+      everyMs: 250,
+      story: () => log,
+    });
   } catch (error) {
     await close();
     throw error;

@@ -35,8 +35,13 @@ export async function rotateMaster(
       async () => (await at.host(host)).proven['master']?.version === rotation.to,
     );
   }
-  await at.waitUntil('the rotation is done', async () => {
-    await at.askRaw('POST', '/v1/rotations/master/retire', { now: true, exclude });
-    return (await at.rotation()).rotation.phase === 'done';
-  });
+  await at.waitUntil(
+    'the rotation is done',
+    async () => {
+      const isDone = (await at.rotation()).rotation.phase === 'done';
+      if (!isDone) await at.ask('POST', '/v1/rotations/master/retire', { now: true, exclude });
+      return isDone;
+    },
+    { refusals: ['would_strand', 'no_previous_version'] },
+  );
 }

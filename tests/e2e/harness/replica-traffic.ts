@@ -3,15 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AuditRecord, HubStatusAnswer, ReplicaRow, RotationStatus } from '@rollcall/protocol';
 import { expect, onTestFinished } from 'vitest';
+import { askStatus } from './ask-status.ts';
 import { startBalancer } from './balancer.ts';
-import { exchange } from './exchange.ts';
 import type { FleetOptions } from './fleet.ts';
 import { succeed } from './operations.ts';
 import type { Postgres } from './postgres.ts';
-import { createRecorder } from './recorder.ts';
 import { createReplicas, type Replica } from './replicas.ts';
 import { acceptedBy, refusedOf, startCallers } from './token-callers.ts';
-import { waitUntil } from './wait-until.ts';
+import { NotYet, waitUntil, whileBlocked } from './wait-until.ts';
 
 export const hosts = ['web-1', 'web-2'] as const;
 export const tokenPhases = ['accept', 'switch', 'observe', 'disable'] as const;
@@ -38,7 +37,9 @@ export async function startTraffic(
   const { a, b, close } = await createReplicas(postgres, { a: { hubFlags }, b: { hubFlags, ...options.b } });
   onTestFinished(close);
   const story = () => `${a.story()}\n${b.story()}`;
-  const until: typeof waitUntil = (what, probe) => waitUntil(what, probe, { withinMs: 90_000, everyMs: 250, story });
+  // These tests take the database away, so every wait can meet `unavailable`.
+  const until: typeof waitUntil = (what, probe, { refusals = [] } = {}) =>
+    waitUntil(what, probe, { withinMs: 90_000, everyMs: 250, story, refusals: ['unavailable', ...refusals] });
 
   const balancer = options.isBalanced ? await startBalancer([a.port, b.port]) : undefined;
   for (const host of hosts) {
@@ -83,22 +84,24 @@ export async function startTraffic(
     }
   };
   const advanceTo: Traffic['advanceTo'] = (at, secret, phase) =>
-    until(`the rotation of ${secret} is in ${phase}`, async () => {
-      const { rotation, blockers } = await rotationAt(at, secret);
-      if (rotation.phase === phase) return true;
-      if (blockers.length > 0) throw new Error(`${rotation.phase} waits for ${JSON.stringify(blockers)}`);
-      return (await at.ask<RotationStatus>('POST', `/v1/rotations/${secret}/advance`, {})).rotation.phase === phase;
-    });
+    until(
+      `the rotation of ${secret} is in ${phase}`,
+      async () => {
+        const { rotation, blockers } = await rotationAt(at, secret);
+        if (rotation.phase === phase) return true;
+        if (blockers.length > 0) throw new NotYet(`${rotation.phase} waits for ${JSON.stringify(blockers)}`);
+        return (await at.ask<RotationStatus>('POST', `/v1/rotations/${secret}/advance`, {})).rotation.phase === phase;
+      },
+      whileBlocked,
+    );
   await expectServed();
   return { a, b, token: () => tokenOf('web-1'), until, advanceTo, expectServed };
 }
 
 /** The HTTP status of a request with this shared token. */
 export async function statusOf({ port }: Replica, token: string): Promise<number> {
-  const headers = [['X-Node-Token', token]] as const;
   // A cut-off replica answers only after its database queries have timed out.
-  const asked = { method: 'GET', path: '/v1/whoami', headers, timeoutMs: 45_000 };
-  return (await exchange({ port }, asked, createRecorder())).status;
+  return askStatus({ port, path: '/v1/whoami', headers: { 'X-Node-Token': token } }, 45_000);
 }
 
 export function rotationAt(at: Replica, secret: string): Promise<RotationStatus> {

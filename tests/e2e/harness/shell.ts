@@ -1,9 +1,11 @@
 /** A shell with `rollcall` on its PATH, in a directory that lasts for one test. */
+
 import { globSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { mainFile } from './child.ts';
+import { launcher } from './child.ts';
+import { checkLogFiles } from './log-files.ts';
 import { runTool } from './tool.ts';
 import { waitUntil } from './wait-until.ts';
 
@@ -19,9 +21,7 @@ export interface Shell {
 
 export function openShell(variables: Readonly<Record<string, string>> = {}): Shell {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'rollcall-')));
-  writeFileSync(join(dir, 'rollcall'), `#!/bin/sh\nexec '${process.execPath}' -- '${mainFile}' "$@"\n`, {
-    mode: 0o755,
-  });
+  writeFileSync(join(dir, 'rollcall'), launcher, { mode: 0o755 });
   const env = {
     PATH: `${dir}:${process.env['PATH']}`,
     HOME: dir,
@@ -39,13 +39,14 @@ export function openShell(variables: Readonly<Record<string, string>> = {}): She
   };
   onTestFinished(async () => {
     await Promise.all(globSync('*/*.pid', { cwd: dir }).map(stop));
+    checkLogFiles(dir);
     rmSync(dir, { recursive: true });
   }, 60_000);
   const run = async (script: string, exit = 0): Promise<string> => {
     const ran = await runTool('sh', ['-ec', `exec 2>&1; ${script}`], { cwd: dir, env, withinMs: 120_000 });
     const output = ran.stdout.toString();
     printed.push(output);
-    expect(ran.code, `${script}\n${output}`).toBe(exit);
+    expect(ran.code, `${script} exited with ${ran.code}\n${output}`).toBe(exit);
     return output;
   };
   return { dir, printed, run, stop };

@@ -2,10 +2,9 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RotationStatus, SecretRow } from '@rollcall/protocol';
+import { askStatus } from './ask-status.ts';
 import type { Child } from './child.ts';
-import { exchange } from './exchange.ts';
 import { createFleet, type Fleet, freePort } from './fleet.ts';
-import { createRecorder } from './recorder.ts';
 
 export const listening = ['a', 'b'] as const;
 export const hosts = ['a', 'b', 'c'] as const;
@@ -55,7 +54,6 @@ export async function createTokenFleet(quietWindow: string): Promise<TokenFleet>
 }
 
 async function setUpHosts(fleet: Fleet): Promise<TokenFleet> {
-  const calls = createRecorder();
   const started: Child[] = [];
   const running = new Map<HostName, Child>();
   const ports = new Map<string, number>([['hub', fleet.port]]);
@@ -81,12 +79,8 @@ async function setUpHosts(fleet: Fleet): Promise<TokenFleet> {
     },
     ask: async (verifier, token, { localAddress, userAgent = 'test' } = {}) => {
       const path = verifier === 'hub' ? '/v1/whoami' : '/v1/echo';
-      const to = { port: ports.get(verifier) ?? 0, ...(localAddress === undefined ? {} : { localAddress }) };
-      const headers = [
-        ['X-Node-Token', token],
-        ['User-Agent', userAgent],
-      ] as const;
-      return (await exchange(to, { method: 'GET', path, headers }, calls)).status;
+      const headers = { 'X-Node-Token': token, 'User-Agent': userAgent };
+      return askStatus({ port: ports.get(verifier), localAddress, path, headers });
     },
     agent: (host) => {
       const child = running.get(host);
@@ -134,7 +128,9 @@ async function setUpHosts(fleet: Fleet): Promise<TokenFleet> {
 /** For a fleet in which only Rollcall's own listeners check the token. Waits until the hub knows of a token file. */
 export async function acceptNoService(fleet: Fleet, secret: string): Promise<void> {
   const body = { code: 'no_service', reason: 'only listeners check the token' };
-  await fleet.waitUntil('the item is accepted', () => fleet.ask('POST', `/v1/secrets/${secret}/accept`, body));
+  await fleet.waitUntil('the item is accepted', () => fleet.ask('POST', `/v1/secrets/${secret}/accept`, body), {
+    refusals: ['item_unknown'],
+  });
 }
 
 async function untilStatus(

@@ -48,11 +48,13 @@ export async function startVault(): Promise<Vault> {
     if (!answer.ok) throw new Error(`Vault answered ${answer.status} for ${path}: ${text}`);
     return JSON.parse(text || '{}') as Answer;
   }
-  await waitUntil('Vault serves KV', () => call('GET', 'secret/config'), { withinMs: 90_000, story: () => log }).catch(
-    (error: unknown) => {
-      stop();
-      throw error;
-    },
-  );
+  await waitUntil('Vault serves KV', () => call('GET', 'secret/config'), {
+    refusals: ['Vault answered'],
+    withinMs: 90_000,
+    story: () => log,
+  }).catch((error: unknown) => {
+    stop();
+    throw error;
+  });
   return { url, env, process: child, call, stop };
 }

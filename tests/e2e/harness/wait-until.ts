@@ -5,15 +5,28 @@ export interface WaitOptions {
   readonly everyMs?: number;
   /** Diagnostics to append to a timeout error. */
   readonly story?: () => string;
+  /** The errors that are expected while waiting: a code such as `phase_blocked`, or another part of the message. */
+  readonly refusals?: readonly string[];
 }
+
+/** A probe throws this instead of returning `false`, so that a timeout can say what was missing. */
+export class NotYet extends Error {}
+
+/** For a request or command that ends a phase. It fails while the phase is blocked, or if that has just ended by itself. */
+export const whileBlocked: WaitOptions = { refusals: ['phase_blocked', 'rotation_moved_on'] };
+
+export type Nothing = undefined | null | false | 0 | '';
+
+/** A process that is starting or restarting has no files and sockets yet. */
+const ABSENT: ReadonlySet<unknown> = new Set(['ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 
 const MAX_PAUSE_MS = 500;
 
-/** Resolves with the first result that is neither `undefined` nor `false`. Retries if `probe` throws. */
+/** Resolves with the first truthy result. Any error ends the wait, except a missing file or connection, and `refusals`. */
 export async function waitUntil<T>(
   what: string,
-  probe: () => T | undefined | false | Promise<T | undefined | false>,
-  { withinMs = 40_000, everyMs = 50, story = () => '' }: WaitOptions = {},
+  probe: () => T | Nothing | Promise<T | Nothing>,
+  { withinMs = 40_000, everyMs = 50, story = () => '', refusals = [] }: WaitOptions = {},
 ): Promise<T> {
   const began = performance.now();
   let last: unknown;
@@ -21,9 +34,12 @@ export async function waitUntil<T>(
     const probedAt = performance.now();
     try {
       const value = await probe();
-      if (value !== undefined && value !== false) return value;
+      if (value) return value;
       last = value;
     } catch (error) {
+      if (!isExpected(error, refusals)) {
+        throw new Error(`failed while waiting until ${what}: ${String(error)}\n${story()}`, { cause: error });
+      }
       last = error;
     }
     const now = performance.now();
@@ -33,6 +49,14 @@ export async function waitUntil<T>(
     // Long waits and slow probes poll less often, or polling would need more processor time than the fleet.
     await sleep(Math.max(everyMs, Math.min(MAX_PAUSE_MS, Math.max((now - began) / 20, now - probedAt))));
   }
+}
+
+function isExpected(error: unknown, refusals: readonly string[]): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code } = error as NodeJS.ErrnoException;
+  if (error instanceof NotYet || ABSENT.has(code)) return true;
+  // `fetch` wraps the error of its connection.
+  return refusals.some((one) => one === code || String(error).includes(one)) || isExpected(error.cause, refusals);
 }
 
 /** Repeats an assertion for `spanMs`, and fails as soon as it does. */

@@ -10,7 +10,7 @@ import { mainFile, root } from '../harness/child.ts';
 import { findPrometheus } from '../harness/debian-tools.ts';
 import { freePort } from '../harness/fleet.ts';
 import { runTool } from '../harness/tool.ts';
-import { waitUntil } from '../harness/wait-until.ts';
+import { type WaitOptions, waitUntil } from '../harness/wait-until.ts';
 
 interface Rule {
   readonly name: string;
@@ -69,11 +69,15 @@ describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => 
 
   it('has no firing or pending alert once that token is destroyed, and evaluates every rule', async () => {
     await rollcall('secret', 'destroy', 'fleet-token', '--version', '1', '--yes');
-    await until('all rules are inactive', async () => {
-      const active = (await readRules()).filter(({ state }) => state !== 'inactive');
-      expect(active.map(({ name }) => name)).toEqual([]);
-      return true;
-    });
+    await until(
+      'all rules are inactive',
+      async () => {
+        const active = (await readRules()).filter(({ state }) => state !== 'inactive');
+        expect(active.map(({ name }) => name)).toEqual([]);
+        return true;
+      },
+      { refusals: ['AssertionError'] },
+    );
     const rules = await readRules();
     expect(rules.map(({ health }) => health)).toEqual(
       readFileSync(rulesFile, 'utf8')
@@ -140,8 +144,8 @@ async function startPrometheus(target: string): Promise<void> {
   start(program, `--config.file=${file}`, `--storage.tsdb.path=${dir}/tsdb`, `--web.listen-address=${prometheus}`);
 }
 
-function until<T>(what: string, probe: () => T | false | Promise<T | false>): Promise<T> {
-  return waitUntil(what, probe, { withinMs: 110_000, everyMs: 250, story: () => output.slice(-3_000) });
+function until<T>(what: string, probe: () => T | false | Promise<T | false>, options?: WaitOptions): Promise<T> {
+  return waitUntil(what, probe, { ...options, withinMs: 110_000, everyMs: 250, story: () => output.slice(-3_000) });
 }
 
 async function rollcall(...args: readonly string[]): Promise<string> {

@@ -99,7 +99,9 @@ describe('API keys', { timeout: 120_000 }, () => {
     expect((await secret.show()).versions).toHaveLength(1);
 
     onCreate(`echo '{"credential":{"id":"c","key":"${keyOf('c')}"}}'`);
-    await secret.until('a rotation starts', () => secret.start());
+    await secret.until('a rotation starts', () => secret.start(), {
+      refusals: ['issuer_pending', 'issuer_unavailable'],
+    });
     await secret.blocker('issuer_problem', 'a wrong secret is accepted too');
     expect(secret.read('env')).toBe(`ID=a\nKEY=${keyOf('a')}\n`);
   });

@@ -1,4 +1,5 @@
 /** Drives one secret with an issuer through the operator's API. */
+
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BlockerRow, RotationStatus, SecretRow } from '@rollcall/protocol';
@@ -6,6 +7,7 @@ import { expect } from 'vitest';
 import type { Child } from '../harness/child.ts';
 import type { Fleet } from '../harness/fleet.ts';
 import { findTool } from '../harness/tool.ts';
+import { type WaitOptions, whileBlocked } from '../harness/wait-until.ts';
 
 export const HOST = 'db-1';
 export const hubFlags: readonly string[] = ['--heartbeat', '300ms', '--quiet-window', '1s'];
@@ -72,7 +74,8 @@ export class IssuedSecret {
     this.until(phase, async () => (await this.status()).rotation.phase === phase);
 
   /** Waits until nothing blocks the phase, and ends it. */
-  advance = (from: string): Promise<unknown> => this.until(`${from} ends`, () => this.post('advance', { from }));
+  advance = (from: string): Promise<unknown> =>
+    this.until(`${from} ends`, () => this.post('advance', { from }), whileBlocked);
 
   blocker(code: string, text = ''): Promise<BlockerRow> {
     const matches = (row: BlockerRow) => row.code === code && JSON.stringify(row).includes(text);
@@ -83,8 +86,8 @@ export class IssuedSecret {
     return this.until(text, async () => (await this.show()).issuer?.problem?.includes(text));
   }
 
-  until<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> {
-    return this.#fleet.waitUntil(what, probe, { everyMs: 150 }).catch(async (error: unknown) => {
+  until<T>(what: string, probe: () => Promise<T | undefined | false>, options?: WaitOptions): Promise<T> {
+    return this.#fleet.waitUntil(what, probe, { ...options, everyMs: 150 }).catch(async (error: unknown) => {
       throw new Error(`${JSON.stringify(await this.status().catch(this.show))}\n${(error as Error).message}`);
     });
   }

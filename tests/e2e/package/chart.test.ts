@@ -137,11 +137,15 @@ describe.skipIf(!canRun)('the chart and the image', () => {
     onTestFinished(async () => void (await callers.stop()));
     await operate('/v1/secrets/fleet-token/accept', { code: 'no_service', reason: 'only the hub verifies it' });
     await operate('/v1/rotations', { secret: 'fleet-token', auto: 'all' });
-    await until('the rotation is done', async () => {
-      const status = await operate<RotationStatus>('/v1/rotations/fleet-token');
-      expect(status.rotation.phase, JSON.stringify(status)).toBe('done');
-      return true;
-    });
+    await until(
+      'the rotation is done',
+      async () => {
+        const status = await operate<RotationStatus>('/v1/rotations/fleet-token');
+        expect(status.rotation.phase, JSON.stringify(status)).toBe('done');
+        return true;
+      },
+      { refusals: ['AssertionError'] },
+    );
     expect(new Set((await callers.stop()).map(({ status }) => status))).toEqual(new Set([200]));
     expect([await ask(old), await ask(await stored())]).toEqual([401, 200]);
   });
@@ -185,7 +189,9 @@ describe.skipIf(!canRun)('the chart and the image', () => {
     const [a, b] = [await start('ha-hub-0'), await start('ha-hub-1', '127.0.0.2')];
     expect(b.log()).toContain('Prepared another replica');
     await b.rollcall('secret create shared');
-    await until('the first replica has the secret', () => a.rollcall('secret show shared'));
+    await until('the first replica has the secret', () => a.rollcall('secret show shared'), {
+      refusals: ['secret_unknown'],
+    });
 
     for (const replica of [b, a]) await replica.delete();
     for (const name of ['data', 'trust']) rmSync(a.volume(name), { recursive: true });
@@ -194,8 +200,8 @@ describe.skipIf(!canRun)('the chart and the image', () => {
   });
 });
 
-const until: typeof waitUntil = (what, probe) =>
-  waitUntil(what, probe, { withinMs: 90_000, everyMs: 200, story: kubelet.story });
+const until: typeof waitUntil = (what, probe, options) =>
+  waitUntil(what, probe, { ...options, withinMs: 90_000, everyMs: 200, story: kubelet.story });
 
 async function start(prefix: string, address = '127.0.0.1'): Promise<RunningPod> {
   const find = async (): Promise<Pod | undefined> =>

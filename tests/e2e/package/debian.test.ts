@@ -11,7 +11,7 @@ import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
 import { readFirstSteps } from '../harness/first-steps.ts';
 import { sweepsAll } from '../harness/sweep.ts';
-import { waitUntil } from '../harness/wait-until.ts';
+import { type WaitOptions, waitUntil, whileBlocked } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
 import { copyReleaseFiles } from './release-files.ts';
 
@@ -165,7 +165,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await control.run(step('secret scan'));
     // The caller of the earlier check call stays unverified until it has sent the new token.
     expect(await control.run(request(CURRENT_TOKEN, CHECK_CALL))).toBe('200');
-    await eventually(control, step('rotation advance'));
+    await eventually(control, step('rotation advance'), whileBlocked);
     await eventually(control, `test "$(${request(OLD_TOKEN)})" = 401`);
     expect(await web1.run('sort -u /run/caller/statuses')).toBe('200');
     expect(await control.run(request(CURRENT_TOKEN, DAEMON))).toBe('200');
@@ -271,6 +271,11 @@ function request(token: string, target = 'http://127.0.0.1:8080/nodes'): string 
   return `curl -s -o /dev/null -w '%{http_code}\\n' -H "X-Node-Token: ${token}" ${target}`;
 }
 
-function eventually(machine: Machine, script: string): Promise<string> {
-  return waitUntil(script, () => machine.run(script), { withinMs: 120_000, everyMs: 1_000 });
+async function eventually(
+  machine: Machine,
+  script: string,
+  retried: WaitOptions = { refusals: ['exited with'] },
+): Promise<string> {
+  const probe = async () => ({ output: await machine.run(script) });
+  return (await waitUntil(script, probe, { ...retried, withinMs: 120_000, everyMs: 1_000 })).output;
 }

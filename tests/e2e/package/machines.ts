@@ -78,7 +78,10 @@ export async function bootMachine(image: string, directory: string, peer?: Machi
     },
   };
   try {
-    await waitUntil('the boot ends', () => machine.run('systemctl is-active multi-user.target'), { story });
+    await waitUntil('the boot ends', () => machine.run('systemctl is-active multi-user.target'), {
+      refusals: ['exited with'],
+      story,
+    });
   } catch (error) {
     await machine.stop();
     throw error;

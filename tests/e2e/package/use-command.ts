@@ -10,7 +10,7 @@ import { root } from '../harness/child.ts';
 import { freePort } from '../harness/fleet.ts';
 import { startCallers } from '../harness/token-callers.ts';
 import { runTool } from '../harness/tool.ts';
-import { waitUntil } from '../harness/wait-until.ts';
+import { waitUntil, whileBlocked } from '../harness/wait-until.ts';
 import { type Program, startService } from '../integrations/services.ts';
 
 /** Without the folders that npm adds for its scripts, one of which has the clone's Node. */
@@ -77,7 +77,7 @@ async function startHub({ run, start, until }: Shell): Promise<ChildProcess> {
   const hub = start(
     'hub start --dir hub --heartbeat 300ms --quiet-window 4s --metrics 127.0.0.1:0 --dashboard 127.0.0.1:0',
   );
-  const link = (await until('the hub answers', () => run('dashboard'))).trim();
+  const link = (await until('the hub answers', () => run('dashboard'), { refusals: ['hub_unreachable'] })).trim();
   const [, script = ''] = /<script [^>]*src="([^"]+)"/.exec(await (await fetch(link)).text()) ?? [];
   expect((await fetch(new URL(script, link))).headers.get('content-type')).toContain('javascript');
   return hub;
@@ -107,7 +107,7 @@ async function rotateUnderTraffic({ run, until }: Shell, url: string, token: () 
     (await run('rotation plan fleet-token')).includes('can start'),
   );
   await run('rotation start fleet-token --auto');
-  await until('the old token is unused', () => run('rotation advance fleet-token --from observe'));
+  await until('the old token is unused', () => run('rotation advance fleet-token --from observe'), whileBlocked);
   await until('the rotation is done', async () => {
     const { rotation } = JSON.parse(await run('rotation status fleet-token --json')) as RotationStatus;
     return rotation.phase === 'done';
@@ -139,7 +139,7 @@ function openShell(command: string): Shell {
     dir,
     run: async (line, exit = 0) => {
       const { code, stdout, stderr } = await runTool('bash', ['-c', `umask 077; "$0" ${line}`, command], options);
-      expect(code, `rollcall ${line}\n${stdout.toString()}${stderr}`).toBe(exit);
+      expect(code, `rollcall ${line} exited with ${code}\n${stdout.toString()}${stderr}`).toBe(exit);
       return stdout.toString();
     },
     start: (line) => {
@@ -150,7 +150,7 @@ function openShell(command: string): Shell {
       daemons.push(child);
       return child;
     },
-    until: (what, probe) =>
-      waitUntil(what, probe, { withinMs: 60_000, everyMs: 1_000, story: () => log.slice(-4_000) }),
+    until: (what, probe, options) =>
+      waitUntil(what, probe, { ...options, withinMs: 60_000, everyMs: 1_000, story: () => log.slice(-4_000) }),
   };
 }

@@ -104,7 +104,9 @@ describe.runIf(process.platform === 'linux')('a faulty host', () => {
     await kill('agent-faulty');
     await expectProgress(traffic);
     cloud().startAgent('faulty');
-    await waitUntil('the agent is healthy', () => cloud().rollcall('agent status --state faulty/state'));
+    await waitUntil('the agent is healthy', () => cloud().rollcall('agent status --state faulty/state'), {
+      refusals: ['exited with'],
+    });
     await expectProgress(traffic);
     await traffic.stop();
   });
