@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { globalOptions, hidingFiles, importOf, SILENT_LOG } from '../caddy.ts';
 import { generatedText, type ProxiedService } from '../proxy.ts';
 import { filterFor, hiddenHeaders } from './caddy-logs.ts';
+import { sharesBackend, uncheckedRoute } from './other-routes.ts';
 import {
   type Directive,
   descendants,
@@ -41,6 +42,8 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
   const unlogged = logging.filter((site) => named(site, 'log').length === 0);
   const [formerGlobal] = importsOf(`${shared}/caddy-global.conf`);
   const hasOptions = importsOf(options).length > 0;
+  const backends = blocks.flatMap(descendants).flatMap(backendsOf);
+  const routes = otherRoutes(service, root, blocks, backends);
   const present = [
     ...filters.map(({ place = root }) => finding('fault', place, 'This log shows the token.')),
     ...unlogged
@@ -53,6 +56,7 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
       ? []
       : [finding('risk', formerGlobal, 'This import removes all headers and queries from the default log.')]),
     ...imports.flatMap(findingsOfOrder),
+    ...routes.map(uncheckedRoute),
   ];
   const add = (
     path: string,
@@ -81,14 +85,53 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
         .filter((site) => sites.includes(site) || !hasGeneralImport(site))
         .map((site) => edit(`in ${site.text}`, site, SILENT_LOG, false)),
       ...filters,
+      ...routes.map((block): Edit => {
+        // A second check of the same request would find no token.
+        const isAround = descendants(block).some((one) => blocks.includes(one) || isCheck(one));
+        const where = isAround
+          ? `in a new handle block around each other route of ${block.text}`
+          : `at the top of ${block.text}`;
+        return { ...edit(where, block, [importOf(token)], false), state: 'optional' };
+      }),
     ],
     findings: [...(imports.length > 0 ? present : []), ...conflictsOf(service, global, blocks)],
     uses: general.length > 0 ? 'general' : imports.length > 0 ? 'fitted' : 'none',
-    backends: blocks
-      .flatMap(descendants)
-      .filter(({ name }) => ['reverse_proxy', 'php_fastcgi', 'to'].includes(name))
-      .flatMap(({ file, line, args }) => args.map((word) => ({ file, line, address: word.replace(/^\w+:\/\//, '') }))),
+    backends,
   };
+}
+
+function backendsOf({ name, file, line, args }: Directive): SiteFit['backends'] {
+  return (['reverse_proxy', 'php_fastcgi', 'to'].includes(name) ? args : [])
+    .filter((word) => !/^[/@*]/.test(word))
+    .map((word) => ({ file, line, address: word.replace(/^\w+:\/\//, '') }));
+}
+
+/** The blocks that pass requests to the same backends, and have no service's import. */
+function otherRoutes(
+  { exemptPaths = [] }: ProxiedService,
+  root: Directive,
+  blocks: readonly Directive[],
+  backends: SiteFit['backends'],
+): Directive[] {
+  const isCovered = (one: Directive): boolean =>
+    blocks.includes(one) ||
+    one.children.some(isCheck) ||
+    exemptPaths.includes(one.args[0] ?? '') ||
+    ['forward_auth', 'handle_errors'].includes(one.name);
+  const around = blocks.flatMap(lineage).filter((one) => one !== root);
+  const routes = descendants(root)
+    .filter((pass) => sharesBackend(backends, backendsOf(pass)) && !lineage(pass).some(isCovered))
+    // Unrelated sites share one FastCGI server.
+    .filter((pass) => pass.name !== 'php_fastcgi' || lineage(pass).some((one) => around.includes(one)))
+    .flatMap(
+      (pass) =>
+        lineage(pass).find(({ name, parent }) => /^(?:handle|handle_path|route)$/.test(name) || parent === root) ?? [],
+    );
+  return [...new Set(routes)];
+}
+
+function isCheck({ name, args: [path = ''] }: Directive): boolean {
+  return name === 'import' && /\/caddy-(?:site|token)\.conf$/.test(path);
 }
 
 function optionsText(service: ProxiedService, global: Directive | undefined): string {
@@ -127,10 +170,7 @@ function conflictsOf(service: ProxiedService, global: Directive | undefined, blo
       'The agent would miss the callers whose requests are not logged. Skip only exempt paths.',
     ),
     ...conflicts(
-      around.filter(
-        ({ name, args: [path = ''] }) =>
-          name === 'import' && /\/caddy-(?:site|token)\.conf$/.test(path) && dirname(path) !== service.directory,
-      ),
+      around.filter((line) => isCheck(line) && dirname(line.args[0] ?? '') !== service.directory),
       'Another service checks the same requests. Give each service its own handle block.',
     ),
   ];

@@ -1,6 +1,7 @@
 /** Finds the backends of a service in HAProxy's configuration, and judges the blocks that were pasted there. */
 import { inBackend } from '../haproxy.ts';
 import type { ProxiedService } from '../proxy.ts';
+import { sharesBackend, uncheckedRoute } from './other-routes.ts';
 import {
   type Directive,
   type Edit,
@@ -36,15 +37,26 @@ export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): 
       ? { where: `in the backend of the service${choice}, ${where}`, lines, state: isPresent ? 'present' : 'missing' }
       : edit(`in ${only.text}, ${where}`, only, lines, isPresent);
   const isTcp = (section: Directive): boolean => modeOf(root, section) !== 'http';
+  const servers = backends.flatMap(serversOf);
+  const checked = sections.filter((one) => lookupsOf(one).length > 0).flatMap((one) => backendsOf(sections, one));
+  const routes = (uses === 'none' ? [] : sections).filter(
+    (one) => !checked.includes(one) && sharesBackend(servers, serversOf(one)),
+  );
   return {
     ...NO_SITE,
-    edits: [paste],
+    edits: [
+      paste,
+      ...routes
+        .filter((one) => !isTcp(one))
+        .map((one): Edit => ({ ...edit(`in ${one.text}, ${ABOVE}`, one, lines, false), state: 'optional' })),
+    ],
     uses,
     findings: [
       ...(backends.every(isTcp) ? backends : connected.filter(isTcp)).map((section) =>
         finding('conflict', section, 'This section has mode tcp, in which HAProxy cannot read the token.'),
       ),
       ...lookups.flatMap((lookup) => findingsOf(lookup, lookup.parent ?? root, sections, lines)),
+      ...routes.map(uncheckedRoute),
       ...(service.queryParameter === undefined || uses === 'general' ? [] : bound).map((one) =>
         finding('risk', one, QUERY_IN_LOG),
       ),
@@ -52,10 +64,12 @@ export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): 
         readersOfToken(service, one),
       ),
     ],
-    backends: backends
-      .flatMap((section) => named(section, 'server'))
-      .map(({ file, line, args }) => ({ file, line, address: args[1] ?? '' })),
+    backends: servers,
   };
+}
+
+function serversOf(section: Directive): SiteFit['backends'] {
+  return named(section, 'server').map(({ file, line, args }) => ({ file, line, address: args[1] ?? '' }));
 }
 
 function findingsOf(

@@ -15,6 +15,7 @@ import {
   serverOf,
   targetsOf,
 } from './nginx-tree.ts';
+import { sharesBackend, uncheckedRoute } from './other-routes.ts';
 import {
   type Directive,
   type Edit,
@@ -43,17 +44,21 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
   const backends = reached.flatMap((location) => backendsOf(http, location));
   const hasGeneral = connected.some((location) => isGeneral(includeOf(service, location)));
   const uses = hasGeneral ? 'general' : connected.length > 0 ? 'fitted' : 'none';
-  const present = uses === 'none' ? [] : reached.flatMap((location) => findingsOf(service, location));
+  const routes = otherRoutes(service, http, reached, backends);
+  const present =
+    uses === 'none'
+      ? []
+      : [...reached.flatMap((location) => findingsOf(service, location)), ...routes.map(uncheckedRoute)];
   if (service.queryParameter !== undefined) {
     const findings = starts.map((location) => finding('conflict', location, IN_QUERY));
     return { ...NO_SITE, uses, backends, findings: [...present, ...findings] };
   }
 
   const servers = [...new Set(reached.map(serverOf))];
-  const others = servers
-    .flatMap(locationsIn)
+  const others = locationsIn(http)
+    .filter((one) => routes.includes(one) || (servers.includes(serverOf(one)) && passesOf(one).length > 0))
     .filter((one) => !reached.includes(one) && !isInternal(one) && !isTaken(service, one))
-    .filter((one) => passesOf(one).length > 0 && conflictsOf(service, one).length === 0);
+    .filter((one) => conflictsOf(service, one).length === 0);
   const fitted = fitLocations(service, reached, others);
   const add = (where: string, context: string, block: Directive): Edit => {
     const path = `${service.directory}/nginx-${context}.conf`;
@@ -61,12 +66,22 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
     return edit(where, block, [`include ${quote(path)};`], isPresent);
   };
   const first = named(http, 'server').find((one) => servers.includes(one)) ?? http;
+  const otherServers = [...new Set(others.map(serverOf))].filter((one) => !servers.includes(one));
+  // nginx must read the log format before a server that uses it.
+  const top = http.children.find(
+    (one) => one === first || otherServers.includes(one) || one.args[0] === `${service.directory}/nginx-http.conf`,
+  );
+  const forOtherServers = otherServers.flatMap((one) => [
+    ...(one === top ? [add('move this include above the server block', 'http', one)] : []),
+    ...[add('at the top of the server block', 'server', one)].filter(({ state }) => state === 'missing'),
+  ]);
   return {
     files: fitted.files,
     edits: [
       add('above the server block', 'http', first),
       ...servers.map((one) => add('at the top of the server block', 'server', one)),
       ...fitted.edits,
+      ...forOtherServers.map((one): Edit => ({ ...one, state: 'optional' })),
     ],
     findings: [
       ...present,
@@ -146,6 +161,23 @@ function reachedFrom(service: ProxiedService, starts: readonly Directive[]): Dir
       if (isInternal(next) || !isTaken(service, next)) reached.add(next);
   }
   return [...reached];
+}
+
+function otherRoutes(
+  { exemptPaths = [] }: ProxiedService,
+  http: Directive,
+  reached: readonly Directive[],
+  backends: SiteFit['backends'],
+): Directive[] {
+  const servers = reached.map(serverOf);
+  // Unrelated sites share one FastCGI server.
+  const reaches = (one: Directive): boolean =>
+    (servers.includes(serverOf(one)) || named(one, 'fastcgi_pass').length === 0) &&
+    sharesBackend(backends, backendsOf(http, one));
+  return locationsIn(http)
+    .filter((one) => !reached.includes(one) && !isInternal(one) && lineage(one).flatMap(includesOf).length === 0)
+    .filter(({ args }) => args.join('') === '/' || !exemptPaths.includes(args.join('').replace(/^=/, '')))
+    .filter((one) => [one, ...targetsOf(one).filter(isInternal)].some(reaches));
 }
 
 function sharedLocations(

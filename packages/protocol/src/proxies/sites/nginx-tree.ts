@@ -115,7 +115,7 @@ export function accessRulesOf(location: Directive): Directive[] {
 
 export function backendsOf(http: Directive, location: Directive): SiteFit['backends'] {
   return passesOf(location).flatMap(({ file, line, args: [target = ''] }) => {
-    const address = target.replace(/^\w+:\/\//, '').replace(/[/$].*/, '');
+    const [address = ''] = /^unix:[^:]*|^[^/$]*/.exec(target.replace(/^\w+:\/\//, '')) ?? [];
     const upstream = named(http, 'upstream').find(({ args }) => args[0] === address);
     if (upstream === undefined) return [{ file, line, address }];
     return named(upstream, 'server').map((one) => ({ file: one.file, line: one.line, address: one.args[0] ?? '' }));

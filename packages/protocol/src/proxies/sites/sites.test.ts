@@ -80,6 +80,32 @@ it.each<[Name, string, string, string]>([
   ['caddy', 'fault', 'log {\noutput file /own\n}', caddy('', `${IMPORT}HERE`)],
   ['caddy', 'fault', 'log {\nlevel warn\n}', caddy('HERE', IMPORT)],
   ['caddy', 'fault', 'reverse_proxy /a :2', caddy('', `route {HERE${IMPORT}\n}`)],
+  [
+    'nginx',
+    'risk',
+    `location /ws/ { ${PASS} }`,
+    nginx('HERE location /www/ { proxy_pass http://127.0.0.1:2; }', FITTED),
+  ],
+  [
+    'nginx',
+    'risk',
+    'location / { proxy_pass http://app/; }',
+    nginx('', FITTED, 'upstream app { server localhost:1; } server { HERE }'),
+  ],
+  [
+    'nginx',
+    'risk',
+    'location /a { uwsgi_pass unix:/a; }',
+    nginx('HERE location /b { uwsgi_pass unix:/b; }', `${FITTED} uwsgi_pass unix:/a;`),
+  ],
+  ['haproxy', 'risk', 'backend ws\nserver s localhost:1', `${haproxy('', BLOCK)}HERE`],
+  [
+    'caddy',
+    'risk',
+    'handle /ws/* {\nreverse_proxy localhost:2\n}',
+    caddy('', `handle {\n${IMPORT}\nreverse_proxy :2\n}HERE`),
+  ],
+  ['caddy', 'risk', ':81 {\nreverse_proxy :1\n}', `${caddy('', IMPORT)}HERE`],
 ])('%s: finds a %s at its line (%#)', async (proxy, level, line, site) => {
   const at = site.slice(0, site.indexOf('HERE')).split('\n').length + 1;
   const text = site.replace('HERE', () => `\n${line}\n`);
