@@ -239,6 +239,7 @@ describe.skipIf([...proxyNames, 'openssl'].some((name) => findTool(name) === und
         if (status === 200) expect(body).not.toMatch(/forged|planted/);
         expect(status).toBe(sent.status ?? 200);
         expect(usageLog(name) + read('site.log') + read('errors')).not.toMatch(/planted|hidden-by-the-site/);
+        expect(usageLog(name)).not.toMatch(/"(?:Authorization|Cookie)"/);
       }
     });
 

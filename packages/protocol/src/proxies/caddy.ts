@@ -35,6 +35,9 @@ export function configureCaddy(service: ProxiedService): ProxyConfiguration {
         text: generatedText(logFilter([importOf(`${shared}/caddy-hide-*.conf`)])),
       },
       ...hidingFiles(shared, [service, { header: 'X-Node-Token' }]),
+      ...LOGINS.filter((name) => name !== canonical(service.header) || service.queryParameter !== undefined).map(
+        (name) => omittingFile(shared, name),
+      ),
     ],
     additions: [
       { where: 'in the global block, once for all services', lines: [importOf(global)] },
@@ -43,6 +46,8 @@ export function configureCaddy(service: ProxiedService): ProxyConfiguration {
   };
 }
 
+/** With `log_credentials`, Caddy logs these. */
+const LOGINS = ['Authorization', 'Proxy-Authorization', 'Cookie'];
 const WITHOUT_QUERY = 'request>uri regexp [?].* ""';
 
 /** Without a `log`, a site produces no entries for the global logs. */
@@ -69,15 +74,22 @@ export function hidingFiles(
   shared: string,
   placements: readonly Pick<ProxiedService, 'header' | 'queryParameter'>[],
 ): ProxyConfiguration['files'] {
-  const filters = placements.flatMap(({ header, queryParameter }): [string, string][] => {
-    const name = queryParameter === undefined ? canonical(header) : 'Referer';
-    const ofHeader: [string, string] = [`header-${name}`, `request>headers>${name} delete`];
-    return queryParameter === undefined ? [ofHeader] : [ofHeader, ['query', WITHOUT_QUERY]];
-  });
-  return [...new Map(filters)].map(([name, line]) => ({
-    path: `${shared}/caddy-hide-${name}.conf`,
-    text: generatedText(line),
-  }));
+  const headers = placements.map(({ header, queryParameter }) =>
+    queryParameter === undefined ? canonical(header) : 'Referer',
+  );
+  const hasQuery = placements.some(({ queryParameter }) => queryParameter !== undefined);
+  return [
+    ...[...new Set(headers)].flatMap((name) => {
+      const file = omittingFile(shared, name);
+      return [{ ...file, path: `${shared}/caddy-hide-header-${name}.conf` }, file];
+    }),
+    ...(hasQuery ? [{ path: `${shared}/caddy-hide-query.conf`, text: generatedText(WITHOUT_QUERY) }] : []),
+  ];
+}
+
+/** Only the agent's logs import these, so the sites' own logs keep the header. */
+function omittingFile(shared: string, header: string): ProxyConfiguration['files'][number] {
+  return { path: `${shared}/caddy-omit-${header}.conf`, text: generatedText(`request>headers>${header} delete`) };
 }
 
 /** Log filters match only this spelling. */
@@ -87,9 +99,10 @@ export function canonical(header: string): string {
 
 function usageLog({ name, accessLog, directory }: ProxiedService): string {
   const fields = [
-    importOf(`${dirname(directory)}/caddy-hide-header-*.conf`),
+    importOf(`${dirname(directory)}/caddy-omit-*.conf`),
     'request>uri delete',
     'resp_headers>Location delete',
+    'resp_headers>Set-Cookie delete',
   ];
   return generatedText(
     '# Caddy picks the log of a site by the exact Host header, so only a global log gets every request.',

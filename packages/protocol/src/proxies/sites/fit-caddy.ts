@@ -94,7 +94,11 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
         return { ...edit(where, block, [importOf(token)], false), state: 'optional' };
       }),
     ],
-    findings: [...(imports.length > 0 ? present : []), ...conflictsOf(service, global, blocks)],
+    findings: [
+      ...(imports.length > 0 ? present : []),
+      ...conflictsOf(service, global, blocks),
+      ...privateLogs(root, sites),
+    ],
     uses: general.length > 0 ? 'general' : imports.length > 0 ? 'fitted' : 'none',
     backends,
   };
@@ -176,6 +180,32 @@ function conflictsOf(service: ProxiedService, global: Directive | undefined, blo
   ];
 }
 
+/** The agent's log gets the entries of every site, and can drop headers only by name. */
+function privateLogs(root: Directive, sites: readonly Directive[]): Finding[] {
+  const connected = root.children.filter((site) => sites.includes(site) || descendants(site).some(isCheck));
+  const ports = connected.flatMap(addressesOf).map(({ port }) => port);
+  // `service add` asks for a discarded log in these sites.
+  const isFallback = (site: Directive): boolean =>
+    addressesOf(site).some(({ host, port }) => /^(?:$|\*)/.test(host) && ports.includes(port));
+  return root.children
+    .filter((site) => site.name !== '' && !connected.includes(site))
+    .flatMap((site) =>
+      named(site, 'log')
+        .flatMap(descendants)
+        .filter(
+          ({ name, text }) =>
+            ['request', 'request>headers'].includes(name) || (text === 'output discard' && !isFallback(site)),
+        ),
+    )
+    .map((line) =>
+      finding(
+        'conflict',
+        line,
+        'The agent’s log gets the headers that this line hides. Remove this log, or delete each secret header by name instead.',
+      ),
+    );
+}
+
 /** Only in a route does Caddy keep the written order. */
 function findingsOfOrder(line: Directive): Finding[] {
   const above = line.parent?.name === 'route' ? line.parent.children.slice(0, line.parent.children.indexOf(line)) : [];
@@ -209,11 +239,13 @@ function findBlock(sites: readonly Directive[], url: URL): Directive[] {
 }
 
 /** The names of a site on the port of the URL. The empty name matches every host. */
-function hostsOf({ name, args }: Directive, url: URL): string[] {
+function hostsOf(site: Directive, url: URL): string[] {
+  return addressesOf(site).flatMap(({ host, port }) => (port === portOf(url) ? host : []));
+}
+
+function addressesOf({ name, args }: Directive): { host: string; port: string }[] {
   return [name, ...args].flatMap((address) => {
     const [all, scheme, host = '', port] = /^(?:(https?):\/\/)?([\w.*-]*|\[.*\])(?::(\d+))?,?$/.exec(address) ?? [];
-    return all !== undefined && (port ?? (scheme === 'http' ? '80' : '443')) === portOf(url)
-      ? [host.toLowerCase()]
-      : [];
+    return all === undefined ? [] : { host: host.toLowerCase(), port: port ?? (scheme === 'http' ? '80' : '443') };
   });
 }

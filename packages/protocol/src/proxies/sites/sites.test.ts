@@ -106,6 +106,8 @@ it.each<[Name, string, string, string]>([
     caddy('', `handle {\n${IMPORT}\nreverse_proxy :2\n}HERE`),
   ],
   ['caddy', 'risk', ':81 {\nreverse_proxy :1\n}', `${caddy('', IMPORT)}HERE`],
+  ['caddy', 'conflict', 'output discard', `${caddy('', '')}:81 {\nlog {HERE}\n}`],
+  ['caddy', 'conflict', 'request>headers delete', `${caddy('', '')}:81 {\nlog {\nformat filter {HERE}\n}\n}`],
 ])('%s: finds a %s at its line (%#)', async (proxy, level, line, site) => {
   const at = site.slice(0, site.indexOf('HERE')).split('\n').length + 1;
   const text = site.replace('HERE', () => `\n${line}\n`);
