@@ -23,13 +23,17 @@ export async function fitService(io: Io, setup: AgentSetup, wanted: WantedServic
   const found = proxy === undefined ? undefined : await readRecord(io.configFiles, directory);
   const former = found?.proxy === proxy ? found : undefined;
   const hasFormerLines = former?.hasFormerLines === true;
-  const plan = planService(setup, { ...wanted, hasFormerLines });
-  const { tokenFile, proxied } = plan;
-  if (proxy === undefined || proxied === undefined) return { ...plan, spareFiles: [] };
+  const draft = planService(setup, { ...wanted, hasFormerLines });
+  const { tokenFile, proxied } = draft;
+  if (proxy === undefined || proxied === undefined) return { ...draft, spareFiles: [] };
 
   const config = proxyConfig?.map((path) => resolve(path)) ?? former?.config ?? [];
   const site = await readSite(io, { proxy, config }, tokenFile, proxied);
   if (proxyConfig !== undefined) assertFits(site, tokenFile.secret);
+  // With a readable configuration, fitted files filter uwsgi requests, and the general one stays as in 0.3.0.
+  const isWanted = former === undefined ? site.unread !== undefined : former.setsUwsgiParams === true;
+  const setsUwsgiParams = proxy === 'nginx' && isWanted && site.inheritsUwsgiParams !== true;
+  const plan = planService(setup, { ...wanted, hasFormerLines, setsUwsgiParams });
   const filesOf = (isInUse: boolean): ConfigFile[] =>
     withReaders(
       site.files.filter((file) => file.isInUse === isInUse),
@@ -42,6 +46,7 @@ export async function fitService(io: Io, setup: AgentSetup, wanted: WantedServic
     hasInnerToken: wanted.innerToken !== undefined,
     keepAuthorization: wanted.keepAuthorization === true,
     hasFormerLines,
+    setsUwsgiParams,
   });
   return {
     ...plan,

@@ -16,7 +16,10 @@ import { type AgentSetup, findDropIn } from './local-agent.ts';
 import { configureProxy, type ProxyName, proxies } from './proxies.ts';
 import { flagOf, parseSetting, type Settings } from './settings.ts';
 
-type ProxyFlags = Pick<ProxiedService, 'innerToken' | 'keepAuthorization' | 'exemptPaths' | 'hasFormerLines'>;
+type ProxyFlags = Pick<
+  ProxiedService,
+  'innerToken' | 'keepAuthorization' | 'exemptPaths' | 'hasFormerLines' | 'setsUwsgiParams'
+>;
 
 export interface WantedService extends ProxyFlags {
   readonly name: string;
@@ -66,7 +69,7 @@ export function planService(setup: AgentSetup, wanted: WantedService): ServicePl
 export function proxiedServiceOf(
   setup: AgentSetup,
   { name, path, service }: TokenFileConfig,
-  { innerToken, keepAuthorization, exemptPaths, hasFormerLines }: ProxyFlags,
+  { innerToken, keepAuthorization, exemptPaths, hasFormerLines, setsUwsgiParams }: ProxyFlags,
 ): ProxiedService | undefined {
   if (service?.accessLog === undefined) return undefined;
   return {
@@ -80,6 +83,7 @@ export function proxiedServiceOf(
     keepAuthorization,
     exemptPaths: [...new Set(exemptPaths)].sort(),
     hasFormerLines,
+    setsUwsgiParams,
   };
 }
 

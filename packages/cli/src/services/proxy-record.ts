@@ -12,6 +12,7 @@ export interface ProxyRecord {
   readonly keepAuthorization: boolean;
   /** Release 0.3.0 first wrote these files. */
   readonly hasFormerLines: boolean;
+  readonly setsUwsgiParams?: boolean;
 }
 
 const NAME = 'service.json';

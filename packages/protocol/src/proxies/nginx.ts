@@ -121,8 +121,8 @@ export const headerSetters: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** FastCGI locations often inherit their parameters, and fail without them. nginx without HTTP/2 lacks gRPC. */
-export function generalSetters({ hasFormerLines }: ProxiedService): readonly string[] {
-  return ['proxy_set_header', ...when(hasFormerLines !== true, 'uwsgi_param')];
+export function generalSetters({ setsUwsgiParams }: ProxiedService): readonly string[] {
+  return ['proxy_set_header', ...when(setsUwsgiParams === true, 'uwsgi_param')];
 }
 
 export function refusal({ name, basicUser }: ProxiedService): string[] {

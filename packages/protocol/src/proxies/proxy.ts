@@ -18,6 +18,8 @@ export interface ProxiedService extends Pick<ServiceConfig, 'header' | 'basicUse
   readonly exemptPaths?: readonly string[] | undefined;
   /** The proxy may already use the general lines of 0.3.0, so they must keep their effect on requests. */
   readonly hasFormerLines?: boolean | undefined;
+  /** nginx's general include also filters uwsgi requests. Its location then inherits no `uwsgi_param`. */
+  readonly setsUwsgiParams?: boolean | undefined;
 }
 
 export interface ProxyConfiguration {

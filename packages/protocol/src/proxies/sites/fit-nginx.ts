@@ -9,10 +9,12 @@ import {
   backendsOf,
   findLocation,
   findServer,
+  inherited,
   isInternal,
   locationsIn,
   passesOf,
   serverOf,
+  settersOf,
   targetsOf,
 } from './nginx-tree.ts';
 import { sharesBackend, uncheckedRoute } from './other-routes.ts';
@@ -44,6 +46,9 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
   const backends = reached.flatMap((location) => backendsOf(http, location));
   const hasGeneral = connected.some((location) => isGeneral(includeOf(service, location)));
   const uses = hasGeneral ? 'general' : connected.length > 0 ? 'fitted' : 'none';
+  const inheritsUwsgiParams = reached.some(
+    (one) => settersOf(one).includes('uwsgi_param') && inherited(one, 'uwsgi_param').length > 0,
+  );
   const routes = otherRoutes(service, http, reached, backends);
   const present =
     uses === 'none'
@@ -51,7 +56,7 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
       : [...reached.flatMap((location) => findingsOf(service, location)), ...routes.map(uncheckedRoute)];
   if (service.queryParameter !== undefined) {
     const findings = starts.map((location) => finding('conflict', location, IN_QUERY));
-    return { ...NO_SITE, uses, backends, findings: [...present, ...findings] };
+    return { ...NO_SITE, uses, backends, inheritsUwsgiParams, findings: [...present, ...findings] };
   }
 
   const servers = [...new Set(reached.map(serverOf))];
@@ -91,6 +96,7 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
     ],
     uses,
     backends,
+    inheritsUwsgiParams,
   };
 }
 

@@ -15,7 +15,7 @@ export function findingsOfGeneral(service: ProxiedService, location: Directive):
   return [
     ...replaced.map((line) =>
       finding(
-        line.name === 'auth_request' ? 'fault' : 'risk',
+        ['auth_request', 'uwsgi_param'].includes(line.name) ? 'fault' : 'risk',
         line,
         `The general include turns this ${line.name} off in ${location.text}.`,
       ),

@@ -50,6 +50,7 @@ export interface SiteFit {
   readonly findings: readonly Finding[];
   /** Which lines of this service the site has. General lines are the same for every site. */
   readonly uses: 'none' | 'general' | 'fitted';
+  readonly inheritsUwsgiParams?: boolean;
   /** Where the proxy sends the service's requests. */
   readonly backends: readonly (Place & { readonly address: string })[];
 }

@@ -17,6 +17,7 @@ const service: ProxiedService = {
   accessLog: '/log',
   directory: '/p/api',
   adminDirectory: '/p',
+  setsUwsgiParams: true,
 };
 const tools = {
   nginx: [readNginx, fitNginx],
@@ -49,6 +50,7 @@ const IMPORT = 'import /p/api/caddy-token.conf';
 /** `HERE` marks the place of the line. Without the line, the site has no finding. */
 it.each<[Name, string, string, string]>([
   ['nginx', 'fault', 'auth_request /login;', nginx('HERE', GENERAL)],
+  ['nginx', 'fault', 'uwsgi_param A b;', nginx('HERE', `${GENERAL} uwsgi_pass a;`)],
   ['nginx', 'risk', 'satisfy any;', nginx('HERE', GENERAL)],
   ['nginx', 'risk', 'access_log /own;', nginx('', GENERAL, 'HERE')],
   ['nginx', 'risk', 'fastcgi_pass a;', nginx('', `${GENERAL} HERE`)],
