@@ -36,7 +36,7 @@ export function formatProxySteps(plan: FittedPlan, proxy: ProxyName, hasSystemd:
     ...say(offerRun(tokenFile.secret)),
   ];
   if (edits.length === 0) return refusal;
-  const unfitted = `These are general lines, because ${site?.unread ?? `no site in ${site?.config[0]} serves the URL`}. They can replace a site’s own settings. If the site exists, repeat this command with --proxy-config FILE.`;
+  const unfitted = `These are general lines (${site?.unread ?? `no site in ${site?.config[0]} serves the URL`}). They can turn off a site’s own login, headers and log. So once the site is written, and before ${proxy} loads it, repeat this command with --proxy-config FILE and make the edits that it prints.`;
   return [
     ...(conflicts.length > 0 ? [...refusal, 'If you accept that change, continue below.', ''] : []),
     ...say(proxied?.innerToken === undefined ? REMOVAL : BYPASS),
