@@ -93,6 +93,14 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
           : `at the top of ${block.text}`;
         return { ...edit(where, block, [importOf(token)], false), state: 'optional' };
       }),
+      ...root.children
+        .filter((site) => !logging.includes(site) && routes.some((block) => lineage(block).includes(site)))
+        .flatMap((site) =>
+          named(site, 'log').length === 0
+            ? [edit(`in ${site.text}`, site, SILENT_LOG, false)]
+            : named(site, 'log').flatMap((log) => filterFor(service, log, logsCredentials) ?? []),
+        )
+        .map((one): Edit => ({ ...one, state: 'optional' })),
     ],
     findings: [
       ...(imports.length > 0 ? present : []),

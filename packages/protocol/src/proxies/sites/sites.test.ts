@@ -118,6 +118,11 @@ it.each<[Name, string, string, string]>([
   expect((await fitInto(proxy, site.replace('HERE', '\n'))).findings).toEqual([]);
 });
 
+it('offers the check and a log for a second Caddy site', async () => {
+  const { edits } = await fitInto('caddy', `${caddy('', IMPORT)}:81 {\nreverse_proxy :1\n}`);
+  expect(edits.filter(({ state }) => state === 'optional').map(({ lines }) => lines[0])).toEqual([IMPORT, 'log {']);
+});
+
 it('repeats an inherited line exactly', async () => {
   await fc.assert(
     fc.asyncProperty(fc.string(), async (value) => {
