@@ -1,4 +1,5 @@
 /** Writes the include for one location. Wherever it adds to a list, it repeats what the location has inherited. */
+import { UNDECODED } from '@rollcall/core/text';
 import { changedHeaders, headerKey, headerVariable, logOfUnchecked, refusal, setHeader } from '../nginx.ts';
 import { generatedText, identifierOf, type ProxiedService, when } from '../proxy.ts';
 import { accessRulesOf, effective, inherited, isInternal, locationsIn, settersOf } from './nginx-tree.ts';
@@ -60,6 +61,10 @@ export function conflictsOf(service: ProxiedService, location: Directive): Findi
     ...named(location, ...settersOf(location))
       .filter((line) => passesToken(service, line))
       .map((line) => finding('conflict', line, 'This line would pass the shared token to the service. Remove it.')),
+    ...['access_log', ...settersOf(location)]
+      .flatMap((name) => inherited(location, name))
+      .filter(({ text }) => text.includes(UNDECODED))
+      .map((line) => finding('conflict', line, 'The include cannot repeat this line, because it is not in UTF-8.')),
     ...named(location, 'mirror')
       .filter(({ args }) => args[0] === 'off' && secondCheckOf(location) !== 'auth_request')
       .map((line) => finding('conflict', line, 'With mirror off, nginx cannot log the start of a request.')),

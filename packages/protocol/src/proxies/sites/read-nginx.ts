@@ -24,7 +24,7 @@ export async function readNginx([main = '']: readonly string[], read: ReadFiles,
   const parse = async (file: SourceFile, into: Directive, depth: number): Promise<void> => {
     const open: Directive[] = [];
     const words: Word[] = [];
-    for (const word of wordsOf(file, WORD)) {
+    for (const word of wordsOf({ ...file, text: withoutLua(file.text) }, WORD)) {
       if (word.raw === '}') {
         if (words.length > 0 || open.pop() === undefined) throw unreadable(word, 'unexpected }');
       } else if (word.raw === ';' || word.raw === '{') {
@@ -48,4 +48,33 @@ export async function readNginx([main = '']: readonly string[], read: ReadFiles,
   const root = rootOf(main);
   await include(main, root, 0);
   return root;
+}
+
+/** Empties blocks such as `content_by_lua_block`, and keeps the line numbers. */
+function withoutLua(text: string): string {
+  const words = new RegExp(WORD);
+  let [result, copied, name] = ['', 0, ''];
+  for (let word = words.exec(text); word !== null; word = words.exec(text)) {
+    const [raw] = word;
+    if (raw === '{' && name.endsWith('_by_lua_block')) {
+      const start = words.lastIndex;
+      words.lastIndex = start + lengthOfLua(text.slice(start));
+      result += text.slice(copied, start) + text.slice(start, words.lastIndex).replaceAll(/[^\n]/g, '');
+      copied = words.lastIndex;
+    }
+    if (/^[;{}]$/.test(raw)) name = '';
+    else if (!raw.startsWith('#')) name ||= raw;
+  }
+  return result + text.slice(copied);
+}
+
+function lengthOfLua(text: string): number {
+  let depth = 0;
+  for (const { 0: raw, index } of text.matchAll(
+    /(?:--)?\[(=*)\[.*?\]\1\]|--[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[{}]/gs,
+  )) {
+    depth += Number(raw === '{') - Number(raw === '}');
+    if (depth < 0) return index;
+  }
+  return text.length;
 }

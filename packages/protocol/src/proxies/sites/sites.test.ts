@@ -51,6 +51,13 @@ const IMPORT = 'import /p/api/caddy-token.conf';
 it.each<[Name, string, string, string]>([
   ['nginx', 'fault', 'auth_request /login;', nginx('HERE', GENERAL)],
   ['nginx', 'fault', 'uwsgi_param A b;', nginx('HERE', `${GENERAL} uwsgi_pass a;`)],
+  [
+    'nginx',
+    'fault',
+    'auth_request /login;',
+    nginx(`log_by_lua_block { -- it's }\n t = {"}", [[{]], #a} } HERE`, GENERAL),
+  ],
+  ['nginx', 'conflict', 'proxy_set_header X Z\ufffdrich;', nginx('HERE', '')],
   ['nginx', 'risk', 'satisfy any;', nginx('HERE', GENERAL)],
   ['nginx', 'risk', 'access_log /own;', nginx('', GENERAL, 'HERE')],
   ['nginx', 'risk', 'fastcgi_pass a;', nginx('', `${GENERAL} HERE`)],
