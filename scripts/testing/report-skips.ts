@@ -2,7 +2,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Reporter, TestModule, Vitest } from 'vitest/node';
-import { findTool } from '../../tests/e2e/harness/tool.ts';
 
 interface SkippedFile {
   readonly path: string;
@@ -48,8 +47,9 @@ function findSkipped(module: TestModule): SkippedFile {
 }
 
 function listMissingPrograms(root: string): string[] {
+  const folders = (process.env['PATH'] ?? '').split(':');
   const rows = readFileSync(join(root, '.ci/tools.txt'), 'utf8').matchAll(/^(\w\S*) (\S+) (\w\S*)$/gm);
   return [...rows]
-    .filter(([, , , program = '']) => findTool(program) === undefined)
+    .filter(([, , , program = '']) => !folders.some((folder) => existsSync(join(folder, program))))
     .map(([, source, name, program]) => `${program}: package ${name} from ${source}`);
 }

@@ -29,7 +29,7 @@ it.skipIf(postgres === undefined)(
       '--leave-on-stop',
       'true',
     );
-    await fleet.waitUntil('the host is online', isOnline, { refusals: ['host_unknown'] });
+    await fleet.waitUntil('the host is online', isOnline);
 
     process.kill(agent.pid, 'SIGSTOP');
     await fleet.waitUntil(
@@ -39,7 +39,7 @@ it.skipIf(postgres === undefined)(
     );
     expect(await members()).toBe(0);
     process.kill(agent.pid, 'SIGCONT');
-    await fleet.waitUntil('the host has returned', isOnline, { refusals: ['host_unknown'] });
+    await fleet.waitUntil('the host has returned', isOnline);
 
     expect((await agent.kill('SIGTERM')).code).toBe(0);
     expect(await members()).toBe(0);

@@ -128,7 +128,7 @@ async function startDaemon(machine: string, command: string): Promise<void> {
   const script = `. ./node.env; cd ${machine}.home; ${command} > log 2>&1 & echo $! > daemon.pid; wait`;
   spawn('sh', ['-c', script], {
     cwd: shell.dir,
-    env: { PATH: `${shell.dir}:${process.env['PATH']}` },
+    env: { PATH: `${shell.dir}:${process.env['PATH']}`, ROLLCALL_SCAN_PROCESSES: String(process.pid) },
     stdio: 'ignore',
   });
   await expect.poll(() => call(ports.get(machine)?.outer, OLD_TOKEN), { timeout: 60_000 }).toBe(200);

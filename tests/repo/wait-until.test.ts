@@ -7,6 +7,7 @@ const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
 it.each([
   new Error('409 {"code":"phase_blocked"}'),
   new NotYet('web-1 has not switched'),
+  new Error('GET /v1/hosts/a: 404 {"code":"host_unknown"}'),
   refused,
   new TypeError('fetch failed', { cause: refused }),
 ])('retries after %s', async (error) => {
@@ -15,6 +16,7 @@ it.each([
 
 it.each([
   [new Error('500 {"code":"internal"}'), whileBlocked],
+  [new Error('POST /v1/rotations/a/advance: 404 {"code":"rotation_unknown"}'), whileBlocked],
   [new TypeError('blockers is undefined'), whileBlocked],
   [new Error('409 {"code":"phase_blocked"}'), {}],
 ])('fails at once after %s', async (error, options) => {

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 
 const everyday: Readonly<Record<string, readonly string[]>> = {
   'Set up': ['hub init', 'secret import', 'host join-token', 'agent join', 'secret scan', 'run'],
-  Rotate: ['rotation plan', 'rotation start', 'rotation watch', 'rotation advance'],
+  Rotate: ['rotation start', 'rotation watch', 'rotation advance'],
   Check: ['status'],
 };
 

@@ -55,7 +55,7 @@ function faultsOf(words: readonly string[], command: Command = program): string[
     ...args.filter(({ required }) => required).map((arg) => `lacks ${arg.name()}`),
     ...options.filter(({ mandatory, long = '' }) => mandatory && !words.includes(long)).map((it) => `lacks ${it.long}`),
     ...words.flatMap((word, at) => {
-      if (!word.startsWith('--')) return [];
+      if (!word.startsWith('--') || word === '--') return [];
       const option = options.find(({ long }) => long === word);
       if (option === undefined) return [`has no option ${word}`];
       return option.required && (words[at + 1] ?? '--').startsWith('--') ? [`lacks the value of ${word}`] : [];

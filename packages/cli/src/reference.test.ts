@@ -86,6 +86,8 @@ function toWords(line: string): readonly string[] {
 /** Allows missing arguments and placeholders, because prose often names only a part of a command. */
 function findProblem(command: Command, [word, ...rest]: readonly string[], given = 0): string | undefined {
   if (word === undefined || word === '--help' || word === '…') return undefined;
+  // The rest is the command line of another program.
+  if (word === '--' && command.name() === 'run') return undefined;
   if (/^--?[a-zA-Z]/.test(word)) {
     const option = [...command.options, ...program.options].find(({ long, short }) => word === long || word === short);
     if (option === undefined) return `unknown option ${word}`;

@@ -19,10 +19,12 @@ export type Nothing = undefined | null | false | 0 | '';
 
 /** A process that is starting or restarting has no files and sockets yet. */
 const ABSENT: ReadonlySet<unknown> = new Set(['ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
+/** The same as a command says it, and a record that the hub does not have yet. */
+const ABSENT_TEXT = /\b(?:hub_unreachable|agent_not_running): |^GET \S+: 404 .*_unknown"/;
 
 const MAX_PAUSE_MS = 500;
 
-/** Resolves with the first truthy result. Any error ends the wait, except a missing file or connection, and `refusals`. */
+/** Resolves with the first truthy result. Any error ends the wait, except a missing file, connection or record, and `refusals`. */
 export async function waitUntil<T>(
   what: string,
   probe: () => T | Nothing | Promise<T | Nothing>,
@@ -54,7 +56,7 @@ export async function waitUntil<T>(
 function isExpected(error: unknown, refusals: readonly string[]): boolean {
   if (!(error instanceof Error)) return false;
   const { code } = error as NodeJS.ErrnoException;
-  if (error instanceof NotYet || ABSENT.has(code)) return true;
+  if (error instanceof NotYet || ABSENT.has(code) || ABSENT_TEXT.test(error.message)) return true;
   // `fetch` wraps the error of its connection.
   return refusals.some((one) => one === code || String(error).includes(one)) || isExpected(error.cause, refusals);
 }

@@ -75,7 +75,7 @@ export class IssuedSecret {
 
   /** Waits until nothing blocks the phase, and ends it. */
   advance = (from: string): Promise<unknown> =>
-    this.until(`${from} ends`, () => this.post('advance', { from }), whileBlocked);
+    this.until(`${from} ends`, () => this.status().then(() => this.post('advance', { from })), whileBlocked);
 
   blocker(code: string, text = ''): Promise<BlockerRow> {
     const matches = (row: BlockerRow) => row.code === code && JSON.stringify(row).includes(text);

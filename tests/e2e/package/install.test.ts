@@ -1,4 +1,5 @@
 /** Installs the command and each library from a fresh clone into an empty folder, and rotates a token with it. */
+
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +9,7 @@ import { version } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { repositoryFiles } from '../../repo/source-tree.ts';
 import { root } from '../harness/child.ts';
+import { firstOf } from '../harness/sweep.ts';
 import { findTool } from '../harness/tool.ts';
 import { expectRotation, serviceOfTheClone, systemPath } from './use-command.ts';
 
@@ -62,10 +64,12 @@ describe('installed from a fresh clone', { timeout: 900_000 }, () => {
     await expectRotation(globalCommand(), { name: 'TypeScript', command, env: { PATH: systemPath } });
   });
 
-  it.each([
-    ['tarball', () => tarball],
-    ['git', () => `git+file://${dir}/clone`],
-  ])('the command works as a dependency from %s', async (folder, source) => {
+  it.each(
+    firstOf<[string, () => string]>([
+      ['tarball', () => tarball],
+      ['git', () => `git+file://${dir}/clone`],
+    ]),
+  )('the command works as a dependency from %s', async (folder, source) => {
     await run(folder, `npm init -y; npm install '${source()}'`);
     expect(await run(folder, 'cat node_modules/rollcall/packages/cli/dist/bundle/LICENSES.txt')).toContain('fastify');
     await expectRotation(join(dir, folder, 'node_modules/.bin/rollcall'), serviceOfTheClone);

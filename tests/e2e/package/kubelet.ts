@@ -121,7 +121,11 @@ export function createKubelet(cluster: Cluster, archive: string, dir: string, ho
       return (await runTool('curl', ['-skf', `${httpGet.scheme}://${address}:${port}${httpGet.path}`])).code === 0;
     };
     for (const probe of [main.startupProbe, main.livenessProbe, main.readinessProbe])
-      await waitUntil(`the probe of ${name} passes`, () => perform(probe), { everyMs: 700, story });
+      await waitUntil(`the probe of ${name} passes`, () => perform(probe), {
+        everyMs: 700,
+        story,
+        refusals: ['exited with 3'],
+      });
     const conditions = [{ type: 'Ready', status: 'True' }];
     await cluster.api('PATCH', `${path}/status`, { status: { phase: 'Running', conditions } });
     return {

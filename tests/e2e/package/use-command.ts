@@ -77,7 +77,7 @@ async function startHub({ run, start, until }: Shell): Promise<ChildProcess> {
   const hub = start(
     'hub start --dir hub --heartbeat 300ms --quiet-window 4s --metrics 127.0.0.1:0 --dashboard 127.0.0.1:0',
   );
-  const link = (await until('the hub answers', () => run('dashboard'), { refusals: ['hub_unreachable'] })).trim();
+  const link = (await until('the hub answers', () => run('dashboard'))).trim();
   const [, script = ''] = /<script [^>]*src="([^"]+)"/.exec(await (await fetch(link)).text()) ?? [];
   expect((await fetch(new URL(script, link))).headers.get('content-type')).toContain('javascript');
   return hub;

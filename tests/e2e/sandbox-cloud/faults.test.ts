@@ -71,7 +71,9 @@ describe.runIf(process.platform === 'linux')('a faulty host', () => {
 
   /** The log starts at 1 and has no gap, so the main process is still the first one. */
   async function expectRunning(id: string): Promise<void> {
-    await waitUntil('the sandbox is usable', async () => (await sh(`sandbox exec ${id} cat note`)) === 'kept');
+    await waitUntil('the sandbox is usable', async () => (await sh(`sandbox exec ${id} cat note`)) === 'kept', {
+      refusals: ['AssertionError'],
+    });
     const traffic = new Traffic(cloud().api, id);
     await expectProgress(traffic);
     // The first time, old lines of the log count as progress.

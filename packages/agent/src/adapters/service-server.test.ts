@@ -184,7 +184,7 @@ it('survives garbage and floods', async () => {
   expect(await ask('/v1/check')).toBe('200 checked');
 });
 
-it('logs an internal error without its message', async () => {
+it('logs an internal error without its message', { tags: ['injects-bug'] }, async () => {
   const error = vi.spyOn(log, 'error');
   vi.spyOn(requests, 'reportUsage').mockImplementationOnce(() => {
     throw new TypeError('hunter2');

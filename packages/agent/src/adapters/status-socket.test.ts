@@ -75,7 +75,7 @@ describe('the status socket', () => {
     expect(await statusOf('/v1/reload', 'POST')).toBe(200);
   });
 
-  it('forwards a reload and returns its result or error', async () => {
+  it('forwards a reload and returns its result or error', { tags: ['injects-bug'] }, async () => {
     socket = await serveStatus(directory, agent, ports);
     expect(await askReload(directory)).toEqual({ changed: ['log_level'], needRestart: [] });
     await socket.close();

@@ -191,7 +191,7 @@ describe('an agent with a token file', () => {
 
   it('applies a new list of token files on reload', async () => {
     let tokenFiles: readonly TokenFileConfig[] = [];
-    const reload = async (): Promise<AgentOptions> => ({ ...options, tokenFiles });
+    const reload = async (): Promise<AgentOptions> => ({ ...options, scanProcesses: 'none', tokenFiles });
     start({ tokenFiles, reload });
     await deliver(tokenAssignment());
     await poll(() => hub.heartbeats.at(-1)?.held['fleet']?.revision).toBe(1);

@@ -36,14 +36,18 @@ it.each([true, false])('reports a damaged page of the SQLite file: %s', async (i
   expect(check).toMatchObject(isDamaged ? { code: 'database', ok: false, hint: advice } : { ok: true });
 });
 
-it.each([true, false])('reports a database that fails while the hub stops: %s', async (isDamaged) => {
-  const parent = mkdtempSync(join(tmpdir(), 'rollcall-corrupt-'));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
-  const dir = join(parent, 'hub');
-  await initHub({ dir, listen: '127.0.0.1:0' });
-  const hub = await startHub({ dir });
-  const sqlite = new SqliteDatabase(join(dir, 'hub.db'));
-  if (isDamaged) sqlite.exec('alter table meta rename to away');
-  sqlite.close();
-  expect(await codeOf(hub.stop())).toBe(isDamaged ? 'database_unreadable' : 'done');
-});
+it.each([true, false])(
+  'reports a database that fails while the hub stops: %s',
+  { tags: ['injects-bug'] },
+  async (isDamaged) => {
+    const parent = mkdtempSync(join(tmpdir(), 'rollcall-corrupt-'));
+    onTestFinished(() => rmSync(parent, { recursive: true }));
+    const dir = join(parent, 'hub');
+    await initHub({ dir, listen: '127.0.0.1:0' });
+    const hub = await startHub({ dir });
+    const sqlite = new SqliteDatabase(join(dir, 'hub.db'));
+    if (isDamaged) sqlite.exec('alter table meta rename to away');
+    sqlite.close();
+    expect(await codeOf(hub.stop())).toBe(isDamaged ? 'database_unreadable' : 'done');
+  },
+);

@@ -74,7 +74,7 @@ describe('background jobs', () => {
     expect(await phase()).toBe('switch');
   });
 
-  it('are reported as stopped during a database failure, and resume afterward', async () => {
+  it('are reported as stopped during a database failure, and resume afterward', { tags: ['injects-bug'] }, async () => {
     start();
     await pass(0);
     const bearer = host.bearer();
@@ -133,14 +133,18 @@ describe('background jobs', () => {
     ['an unknown code', Object.assign(new Error('hunter2'), { code: 'ERR_OUT_OF_RANGE' }), true],
     ['a known error', new RollcallError('store_unreadable'), false],
     ['a database failure', Object.assign(new Error('hunter2'), { code: 'SQLITE_BUSY' }), false],
-  ])('log a stack only for unexpected errors, and never the message: %s', async (_, error, hasStack) => {
-    Object.assign(hub.auditCheckpoints, { refresh: () => Promise.reject(error) });
-    start();
-    await pass(0);
-    const line = hub.logged.find((one) => one.includes('a job failed'));
-    expect(line?.includes('run-jobs.test.ts')).toBe(hasStack);
-    expect(line).not.toContain('hunter2');
-  });
+  ])(
+    'log a stack only for unexpected errors, and never the message: %s',
+    { tags: ['injects-bug'] },
+    async (_, error, hasStack) => {
+      Object.assign(hub.auditCheckpoints, { refresh: () => Promise.reject(error) });
+      start();
+      await pass(0);
+      const line = hub.logged.find((one) => one.includes('a job failed'));
+      expect(line?.includes('run-jobs.test.ts')).toBe(hasStack);
+      expect(line).not.toContain('hunter2');
+    },
+  );
 
   it('stay alive while a verifier hangs, which delays only the probe job', async () => {
     let giveUp: (reason: Error) => void = () => undefined;
@@ -175,7 +179,7 @@ describe('background jobs', () => {
         ?.durations.read().count,
     ).toBeGreaterThan(10);
     // The hub retries the probe with backoff.
-    giveUp(new Error('no response'));
+    giveUp(new RollcallError('hub_unreachable'));
     for (let second = 0; second < 70; second += 1) await pass(1_000);
     expect(asked.length).toBeGreaterThan(3);
     expect(asked.length).toBeLessThan(10);

@@ -1,5 +1,7 @@
 /** `rollcall disable shared-token` ends only once evidence shows that no host needs shared tokens. */
+
 import type { IncomingMessage } from 'node:http';
+import { RollcallError } from '@rollcall/core/errors';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { removeHost } from '../../fleet/hosts/end-host.ts';
 import { addExisting, joinNew, requestWith, type TestHost } from '../../host.fixture.ts';
@@ -135,7 +137,7 @@ describe('disabling shared tokens', () => {
     answers = async () => 'refused';
     await step();
     expect([await phase(), await blockers()]).toEqual(['disable', ['replica:local hub_probe_failed']]);
-    answers = async () => Promise.reject(new Error('it does not answer'));
+    answers = async () => Promise.reject(new RollcallError('hub_unreachable'));
     await step();
     expect(await phase()).toBe('disable');
     answers = async (_token, as) => (as === 'probe' ? 'accepted' : 'refused');

@@ -89,20 +89,24 @@ it('drops expired certificates, but only with the next change', async () => {
   expect(hub.revocations.list.certificates).toMatchObject([{ host: 'web-8' }]);
 });
 
-it.each(['fails', 'hangs'])('publishes the serials while the signer %s, and the CRL later', async (how) => {
-  const { issuers } = hub.revocations.list;
-  const failure = hub.wall.sleep(how === 'hangs' ? 5_000 : 0);
-  const sign = vi.spyOn(hub.authorities.issuing.authority.signer, 'sign');
-  sign.mockImplementationOnce(() => failure.then(() => Promise.reject(new Error('down'))) as never);
-  await evictHost(hub, 'api-1', false, operator);
-  const shown = listed();
-  await vi.waitUntil(() => sign.mock.calls.length > 0, 20_000);
-  await hub.wall.advance(250);
-  expect(await shown).toEqual(both('evicted'));
-  expect(hub.revocations.list).toMatchObject({ issuers, isCrlCurrent: false });
-  await hub.wall.advance(6_000 + CRL_RETRY_MS);
-  expect([(await showRevocations(hub)).isCrlCurrent, isInCrl()]).toEqual([true, true]);
-});
+it.each(['fails', 'hangs'])(
+  'publishes the serials while the signer %s, and the CRL later',
+  { tags: ['injects-bug'] },
+  async (how) => {
+    const { issuers } = hub.revocations.list;
+    const failure = hub.wall.sleep(how === 'hangs' ? 5_000 : 0);
+    const sign = vi.spyOn(hub.authorities.issuing.authority.signer, 'sign');
+    sign.mockImplementationOnce(() => failure.then(() => Promise.reject(new Error('down'))) as never);
+    await evictHost(hub, 'api-1', false, operator);
+    const shown = listed();
+    await vi.waitUntil(() => sign.mock.calls.length > 0, 20_000);
+    await hub.wall.advance(250);
+    expect(await shown).toEqual(both('evicted'));
+    expect(hub.revocations.list).toMatchObject({ issuers, isCrlCurrent: false });
+    await hub.wall.advance(6_000 + CRL_RETRY_MS);
+    expect([(await showRevocations(hub)).isCrlCurrent, isInCrl()]).toEqual([true, true]);
+  },
+);
 
 it('adds ephemeral hosts that have left only in batches', async () => {
   await removeHost(hub, 'api-1', operator);

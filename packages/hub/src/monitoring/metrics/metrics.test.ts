@@ -235,7 +235,7 @@ describe('an event updates its metric:', () => {
     expect(await counts(-DAY_MS, 23 * HOUR_MS)).toEqual([1, 2, 2, 2]);
   });
 
-  it('job metrics, on failure and on recovery', async () => {
+  it('job metrics, on failure and on recovery', { tags: ['injects-bug'] }, async () => {
     const jobs = runJobs(hub, hub.wall, { renewIfDue: async () => undefined });
     onTestFinished(() => jobs.stop());
     const pass = async (ms: number) => {

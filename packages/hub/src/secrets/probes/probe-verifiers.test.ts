@@ -1,4 +1,5 @@
 /** Which verifiers without an agent the hub probes, and for how long. */
+import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { beforeEach, expect, it } from 'vitest';
 import { joinNew } from '../../host.fixture.ts';
@@ -16,7 +17,7 @@ beforeEach(async () => {
   const hang = async ({ url }: { readonly url: string }) => {
     asked.add(new URL(url).hostname);
     await hub.wall.advance(limits.probeTimeoutMs);
-    throw new Error('no answer');
+    throw new RollcallError('hub_unreachable');
   };
   hub = await createTestHub({ ask: { replica: (token) => probeHub(hub, token), url: hang } });
   await joinNew(hub, 'web-1');
