@@ -1,6 +1,8 @@
 /** The pace of batches. It follows from the state of the hosts, so a restart or another replica loses nothing. */
+
 import { limits } from '../limits.ts';
 import { staleAfterMs } from '../liveness/index.ts';
+import { isStartFailure } from '../run/judge-processes.ts';
 import type { BatchPolicy } from './batch.ts';
 import { isExcluded, type Participant, serviceId } from './participant.ts';
 import type { Rotation } from './phases.ts';
@@ -42,11 +44,12 @@ export function planGrowth(
     const isRestarting = host.tokenFiles?.some((file) => file.restartsAtSwitch === true && !file.isReloaded) === true;
     // A report that never comes must neither stop the other hosts nor count as a success.
     const isOverdue = isPending && host.fresh && elapsedMs > (isRestarting ? RESTART_MS : staleAfterMs(heartbeatMs));
-    const hasFailed = isOverdue || outcomes.includes('failed');
+    const isBroken = outcomes.includes('broken');
+    const hasFailed = isOverdue || isBroken || outcomes.includes('failed');
     if (hasFailed) failedAtMs = Math.min(failedAtMs, assignedAtMs);
     else if (!isPending) provenAtMs.push(assignedAtMs);
     // A failure delays the next batch, so that a change that breaks every host leaves time to pause.
-    isSettling ||= host.fresh && elapsedMs >= 0 && (hasFailed ? elapsedMs < heartbeatMs : isPending);
+    isSettling ||= host.fresh && (isBroken || (elapsedMs >= 0 && (hasFailed ? elapsedMs < heartbeatMs : isPending)));
   }
   if (rotation.terms.batch !== GROWING_BATCH) return { batch: rotation.terms.batch, isSettling };
   const batch = grownBatch(provenAtMs.filter((atMs) => atMs < failedAtMs).length, hosts.length);
@@ -60,7 +63,8 @@ export function findRestarting(participants: readonly Participant[]): ReadonlySe
   return new Set(participants.filter(restarts).map(({ id }) => id));
 }
 
-type Outcome = 'passed' | 'pending' | 'failed';
+/** `broken`: a failure that stops all further batches. */
+type Outcome = 'passed' | 'pending' | 'failed' | 'broken';
 
 const IN_PROGRESS: ReadonlySet<string | null> = new Set([null, 'unwritten', 'unreloaded']);
 
@@ -78,6 +82,7 @@ function judgeHost(
     if (excluded.has(id) || problem === 'token_file_restart_waiting') return 'passed';
     // A job may run for hours. It keeps the old version valid, and is no reason for other hosts to wait.
     if (problem === 'run_process_running') return 'passed';
+    if (isStartFailure(problem)) return 'broken';
     if (!isReloaded) return IN_PROGRESS.has(problem) ? 'pending' : 'failed';
     const service = services.get(id);
     return service === undefined ? 'passed' : judgeProbe(rotation, service);

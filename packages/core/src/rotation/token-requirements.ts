@@ -1,5 +1,6 @@
 /** What the phases of a shared token require of verifiers, callers and token files. */
 
+import { isStartFailure } from '../run/judge-processes.ts';
 import type { Reason } from './blocker.ts';
 import { callerKey } from './callers.ts';
 import type { Requirement } from './check-requirements.ts';
@@ -12,6 +13,7 @@ import {
   type Participant,
   type Probe,
   retiringVersion,
+  serviceId,
   stayingVersion,
   type TokenFileState,
 } from './participant.ts';
@@ -40,14 +42,28 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
       if (participant.sendsOld) return { code: 'switched_back' };
       const isAssigned = participant.switched === (version === rotation.to);
       if (!isAssigned) return reasonOf(participant, { code: 'switch_pending' });
-      // A program sends the old version until its restart, and the next phase would take it for a forgotten caller.
-      const restarting = participant.tokenFiles?.find((file) => file.restartsAtSwitch && file.problem === 'unreloaded');
-      if (restarting !== undefined && rotation.phase === 'switch' && rotation.terms.deadlineMs === null)
-        return reasonOf(participant, { code: 'token_file_not_reloaded', tokenFile: restarting.name });
+      const restart =
+        rotation.phase === 'switch' && rotation.terms.deadlineMs === null && findRestart(rotation, participant);
+      if (restart) return reasonOf(participant, restart);
       return participant.provenVersion === version ? null : reasonOf(participant, { code: 'version_unused', version });
     },
     ifNoneApplies: hasCaller ? null : tokenUnassigned(rotation),
   };
+}
+
+/**
+ * A program sends the old version until its restart, and the next phase would take it for a forgotten caller. A failed
+ * restart explains why no further host switches.
+ */
+function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): Reason | undefined {
+  const code = 'token_file_not_reloaded';
+  const failed = tokenFiles?.find(
+    ({ name, problem }) => isStartFailure(problem) && !excluded.includes(serviceId(id, name)),
+  );
+  if (failed?.problem)
+    return { code, tokenFile: failed.name, problem: failed.problem, ...(failed.cause && { place: failed.cause }) };
+  const restarting = tokenFiles?.find((file) => file.restartsAtSwitch && file.problem === 'unreloaded');
+  return restarting && { code, tokenFile: restarting.name };
 }
 
 /** Every known caller has returned from the version of a superseded rotation to the old version. */

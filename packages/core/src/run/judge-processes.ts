@@ -33,6 +33,11 @@ export function judgeProcesses(
   return { isBehind, problem: 'run_process_running', cause: describeHolders(behind) };
 }
 
+/** The switch has interrupted a program, and would do the same on the next host. */
+export function isStartFailure(problem: string | null): boolean {
+  return problem === 'run_restart_failed' || problem === 'run_token_refused';
+}
+
 export function describeStartFailure({ kind, version, detail = 0 }: Omit<Claim, 'id'>): string {
   if (kind === 'refused') return `with version ${version}, it answered 401 or 403`;
   return `with version ${version}, it ${detail === NO_ANSWER ? 'did not answer in time' : `exited with status ${detail}`}`;
