@@ -1,7 +1,7 @@
 /** Finds the token file for one secret of `rollcall run`. Only a first run needs the agent. */
 import { dirname } from 'node:path';
 import type { RunSecret, UsableRunFile } from '@rollcall/agent/internal/run';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
 import { dropInDirectoryOf } from '../agent-config.ts';
 import { agentConfigFileOf, DEFAULT_AGENT_CONFIG, stateDirOf } from '../agent-state.ts';
@@ -25,7 +25,7 @@ export async function findSecret(
   const { clock } = context.io;
   const { secret, service } = wanted;
   const name = tokenFileNameOf(wanted);
-  const setup = await readOwnSetup(context, options);
+  const { setup, failure = notGranted(context, options, wanted) } = await readOwnSetup(context, options);
   const homes = setup ? [setup.home] : homesOf(agentConfigFileOf(context.io, options));
   const list = (): UsableRunFile[] =>
     homes.flatMap((home) => listRunFiles(`${home}/tokens`)).filter((file) => file.secret === secret);
@@ -45,7 +45,7 @@ export async function findSecret(
     const file = files.find(isOwn) ?? files.find(mayBorrow);
     if (file === undefined) {
       if (!isComing && all.length > files.length) throw new RollcallError('run_secret_withdrawn', { secret });
-      if (setup === undefined) throw notGranted(context, options, wanted);
+      if (setup === undefined) throw failure;
       if (waitedMs >= FILE_WAIT_MS) throw new RollcallError('run_secret_missing', { secret });
       continue;
     }
@@ -59,12 +59,26 @@ export async function findSecret(
   }
 }
 
-/** `undefined` for another user than the agent's, and in a container that has only the token files. */
-async function readOwnSetup(context: Context, options: RunOptions): Promise<AgentSetup | undefined> {
+/** No setup for another user than the agent's, in a container that has only the token files, or after a `failure`. */
+async function readOwnSetup(
+  context: Context,
+  options: RunOptions,
+): Promise<{ readonly setup?: AgentSetup; readonly failure?: RollcallError }> {
   const { io } = context;
   const stateDir = await findStateDir(context, options).catch(() => stateDirOf(io, options));
   const state = await io.files.stat(stateDir).catch(() => undefined);
-  return state?.uid === io.configFiles.uid ? readSetup(context, options) : undefined;
+  if (state?.uid !== io.configFiles.uid) return {};
+  try {
+    const setup = await readSetup(context, options);
+    tokenFilesOf(setup);
+    return { setup };
+  } catch (failure) {
+    if (!isRollcallError(failure)) throw failure;
+    context.progress(
+      `warning: the agent's configuration does not load; for the cause, run \`rollcall agent reload${choiceFlags(options)}\``,
+    );
+    return { failure };
+  }
 }
 
 function notGranted({ io }: Context, options: RunOptions, { secret, service }: WantedSecret): RollcallError {
