@@ -124,7 +124,11 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
         ...(isIgnored ? ['The token was not used. To replace this host’s credentials, add --rejoin.'] : []),
         ...(hasJoined
           ? []
-          : ['Next:', `  rollcall service add NAME --secret SECRET --url URL --proxy nginx${stateFlag}`]),
+          : [
+              'Next:',
+              '  rollcall secret scan SECRET  # on the hub',
+              `  rollcall run --secret SECRET${stateFlag} -- PROGRAM`,
+            ]),
       ],
     };
   },
