@@ -76,7 +76,7 @@ async function wrapPrograms(): Promise<number> {
   write('etc/cron', commandIn(printed, 'run --secret fleet -- ', { PROGRAM: 'sh job' }));
   await run('sh etc/cron');
   await stop(worker);
-  start(commandIn(printed, 'run .*--restart', { PROGRAM: 'sh worker' }));
+  start(commandIn(printed, 'run .*--restart', { PROGRAM: 'sh worker' }).replace('--restart', '$& --start-timeout 1s'));
   await until('no service is known', async () =>
     JSON.stringify(await ask('/v1/secrets/fleet/plan')).includes('no_service'),
   );

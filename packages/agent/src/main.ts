@@ -30,7 +30,7 @@ import { serveWhenWritable } from './adapters/late-status-socket.ts';
 import { readInputFile } from './adapters/read-input-file.ts';
 import { readMachine } from './adapters/read-machine.ts';
 import { readBootId } from './adapters/read-proc.ts';
-import { systemRuns } from './adapters/run/system-runs.ts';
+import { createSystemRuns } from './adapters/run/system-runs.ts';
 import { searchInProcess } from './adapters/search-process.ts';
 import { searchedPlaces } from './adapters/searched-places.ts';
 import { onHangUp, stopOnSignals } from './adapters/signals.ts';
@@ -142,11 +142,11 @@ export async function runAgent(options: AgentOptions, control: AgentControl = {}
       options.tokenFiles ?? [],
       initial.durable.assignments,
     );
-    const runPorts = { ...systemRuns, clock: createSystemClock() };
+    let live: LiveOptions = options;
+    const runPorts = { ...createSystemRuns(() => live.scanProcesses), clock: createSystemClock() };
     const tokenFiles = withRuns(runPorts, destinations, options.tokenFiles ?? [], initial.durable.assignments);
     const servicePorts = { log, place, lock, tokenFiles: tokenFiles.states };
     const services = await createSystemServices(servicePorts, options.tokenFiles ?? [], initial);
-    let live: LiveOptions = options;
     const applyLive = (next: LiveOptions) => {
       live = next;
       log.setLevel(next.logLevel ?? 'info');

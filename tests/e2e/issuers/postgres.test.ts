@@ -3,10 +3,10 @@ import { globSync, readFileSync, rmSync } from 'node:fs';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Database, queryOnce, startDatabase } from '../../../examples/database/servers.ts';
-import type { Child } from '../harness/child.ts';
+import { type Child, startChild } from '../harness/child.ts';
 import { runTool } from '../harness/tool.ts';
 import { useFleet } from '../harness/use-fleet.ts';
-import { addIssuerHost, hasPostgres, hubFlags, IssuedSecret } from './issued-secret.ts';
+import { addIssuerHost, HOST, hasPostgres, hubFlags, IssuedSecret } from './issued-secret.ts';
 
 const ODD = `b"; drop role x; --'$(id) :\\ü%`;
 
@@ -118,6 +118,24 @@ describe.runIf(hasPostgres)('the PostgreSQL issuer', { timeout: 180_000 }, () =>
       const ran = await runTool('sh', ['-c', script], { cwd: secret.path('') });
       expect(ran.stdout.toString(), ran.stderr).toBe(`${ODD}|odd Owner\n`);
     }
+    const place = ['--state', fleet().stateOf(HOST), '--config', `${fleet().dir}/${HOST}.yaml`];
+    const query = `psql -XwAt -c 'select session_user'`;
+    const job = startChild({
+      name: 'run',
+      args: [
+        'run',
+        ...place,
+        '--secret',
+        'odd',
+        '--',
+        'sh',
+        '-c',
+        `${query}; env -i PATH="$PATH" ${query} "$DATABASE_URL"`,
+      ],
+      env: { PATH: process.env['PATH'] ?? '' },
+      recorder: fleet().recorder,
+    });
+    expect([(await job.ended).code, job.stdout()], job.stderr()).toEqual([0, `${ODD}\n${ODD}\n`]);
     await secret.until('the login is seen', async () =>
       (await secret.show()).recentCallers?.some(({ version }) => version === 2),
     );

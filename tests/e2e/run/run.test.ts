@@ -1,5 +1,5 @@
 /** `rollcall run` with unchanged programs on two hosts. The tests share one fleet, and cover docs/guides/run-a-program.md. */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -85,13 +85,15 @@ async function call(port: number, token: string, path?: string): Promise<number>
 
 const serves = (host: Host): Promise<void> => expect.poll(() => call(ports[host].front, tokenOn(host)), WAIT).toBe(200);
 
-/** Each request goes from a to b and back to a. */
-async function underTraffic(act: () => Promise<void>): Promise<void> {
+/** By default, each request goes from a to b and back to a. */
+async function underTraffic(
+  act: () => Promise<void>,
+  send = (): Promise<number> => call(ports.a.front, tokenOn('a'), '/circle'),
+): Promise<void> {
   const results = new Set<unknown>();
   let isOver = false;
   const loops = [1, 2, 3].map(async () => {
-    for (; !isOver; await sleep(100))
-      results.add(await call(ports.a.front, tokenOn('a'), '/circle').catch((error: unknown) => (error as Error).cause));
+    for (; !isOver; await sleep(100)) results.add(await send().catch((error: unknown) => (error as Error).cause));
   });
   await act().finally(() => {
     isOver = true;
@@ -154,6 +156,32 @@ describe('a program', { timeout: 120_000 }, () => {
     expect(existsSync(`${fleet().stateOf('a')}.d/run-typo.yaml`)).toBe(false);
   });
 
+  it('starts while the agent is down and its configuration has a typo, unless it is the first', async () => {
+    await agents.a.kill('SIGKILL');
+    const typo = fleet().write('state-a.d/typo.yaml', 'token_fils: []\n');
+    const job = run('a', ['--', 'printenv', 'FLEET_KEY']);
+    const first = run('a', ['--secret', 'KEY=third', '--', 'true']);
+    const codes = [(await job.ended).code, (await first.ended).code];
+    rmSync(typo);
+    startAgent('a');
+    expect([codes, job.stdout()]).toEqual([[0, 2], `${FIRST}\n`]);
+    expect(job.stderr()).toContain('does not load');
+    expect(first.stderr()).toContain('typo.yaml');
+    await expect.poll(() => problemsOn('a'), WAIT).toContain('run-fleet');
+  });
+
+  it('is open to a group only while the grant lasts', async () => {
+    const directory = `${fleet().stateOf('b')}.d/tokens/run-other--group-${process.getgid?.()}`;
+    for (const _round of [1, 2]) {
+      const granted = await rollcall(
+        `run --state ${fleet().stateOf('b')} --secret other --grant :${process.getgid?.()}`,
+      );
+      await expect.poll(() => statSync(directory).mode & 0o077, WAIT).toBe(0o050);
+      await rollcall(/service remove \S+ --state \S+/.exec(granted)?.[0] ?? '');
+      await expect.poll(() => statSync(directory).mode & 0o077, WAIT).toBe(0);
+    }
+  });
+
   it.each([[[]], [['--restart']]])('dies by its signal, and has the terminal, with %j', async (flags) => {
     const job = run('a', [...flags, '--', 'sh', '-c', 'echo up; exec sleep 100']);
     await prints(job, 'up');
@@ -178,6 +206,9 @@ describe('a rotation', { timeout: 240_000 }, () => {
   it('is not ready while a daemon reads another variable', async () => {
     await prints(startDaemon('a', 'WRONG'), 'run_token_refused');
     await expect.poll(() => problemsOn('a'), WAIT).toContain('run_token_refused');
+    expect(await call(ports.a.front, '', `/?key=${FIRST}`)).toBe(401);
+    await prints(daemons.a, 'it was in the query');
+    await expect.poll(() => problemsOn('a'), WAIT).toContain('run_token_misplaced');
     await daemons.a.kill('SIGTERM');
     startDaemon('a');
     await rollcall(`service check api --timeout 60s --state ${fleet().stateOf('a')}`);
@@ -187,7 +218,15 @@ describe('a rotation', { timeout: 240_000 }, () => {
   });
 
   it('restarts daemons that call each other, and waits for each process with the old version', async () => {
-    const worker = run('b', ['--restart', '--', 'sh', '-c', 'echo "$FLEET_KEY"; exec sleep 200']);
+    const worker = run('b', [
+      '--restart',
+      '--start-timeout',
+      '1s',
+      '--',
+      'sh',
+      '-c',
+      'echo "$FLEET_KEY"; exec sleep 200',
+    ]);
     // Only its lock shows this one: it has no environment, and will have no wrapper.
     const orphan = run('a', ['--restart', '--', 'sh', '-c', 'echo $$; exec env -i sleep 200 > /dev/null 2>&1']);
     await prints(orphan, /^\d+\n/);
@@ -232,12 +271,29 @@ describe('a rotation', { timeout: 240_000 }, () => {
     await underTraffic(async () => {
       await rollcall('rotation start fleet --auto');
       await expect.poll(blockers, WAIT).toContain('with version 3, it exited with status 7');
-      await prints(daemons.b, 'with version 3');
+      await during(1_500, async () => expect(await call(ports.b.back, before)).toBe(200), 150);
       await rollcall('rotation rollback fleet --yes --reason broken');
       await reaches('rolled_back');
     });
-    expect(await call(ports.b.back, before)).toBe(200);
+    expect(await call(ports.a.back, before)).toBe(200);
     rmSync(only);
+  });
+
+  it('goes back for a worker that fails late, and spares the next host', async () => {
+    const before = tokenOn('a');
+    const script = `echo up; [ "$FLEET_KEY" = "$(cat "$0")" ] && exec sleep 200; sleep 4; exit 8`;
+    const worker = run('a', ['--restart', '--', 'sh', '-c', script, fleet().write('worker-token', before)]);
+    await prints(worker, 'up');
+    await rollcall('rotation start fleet --auto');
+    await expect.poll(blockers, WAIT).toContain('with version 4, it exited with status 8');
+    await during(1_500, async () => expect(await call(ports.b.back, before)).toBe(200), 150);
+    await prints(worker, 'up\nup\nup\n');
+    await worker.kill('SIGTERM');
+    await prints(daemons.b, 'with version 4');
+    const rollBack = (): Promise<void> =>
+      rollcall('rotation rollback fleet --yes --reason broken').then(() => reaches('rolled_back'));
+    await underTraffic(rollBack, () => call(ports.b.front, before));
+    expect(await call(ports.b.back, before)).toBe(200);
   });
 
   it('ends a leaked version, and does not wait for a daemon that was stopped', async () => {

@@ -59,3 +59,12 @@ it('holds nothing while it waits for an endless response, and then holds only fo
   gate.expire(70_000);
   expect(await held).toBe(503);
 });
+
+it('leaves no short request running beside a long poll that outlasts the drain', async () => {
+  const { clock, gate, call, drain } = openGate();
+  void call('/poll', () => clock.sleep(1_000));
+  void clock.sleep(500).then(() => call('/poll', () => clock.sleep(60_000)));
+  for (let ms = 0; ms < 20_000; ms += 100) void clock.sleep(ms).then(() => call('/job', () => clock.sleep(190)));
+  await drain();
+  expect([...gate.running].map(({ url }) => url)).toEqual(['/poll']);
+});

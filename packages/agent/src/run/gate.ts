@@ -22,6 +22,8 @@ const LOOK_MS = 10;
 /** After this time, the running requests may be waiting for a held one. */
 const STALL_MS = 200;
 const SHORT_HOLD_MS = 2_000;
+/** Before the program is stopped regardless, the requests that have passed get this long to finish. */
+const LAST_MS = 2_000;
 
 /** Starts closed. */
 export class Gate<Request extends Passage> {
@@ -79,6 +81,10 @@ export class Gate<Request extends Passage> {
       // The held requests need the other half of their time for the restart.
       if (await this.#hold(awaited, kindOf, () => Math.min(ms, timeoutMs(), this.#limits.holdTimeoutMs / 2))) return;
     }
+    await this.#waitUntil(
+      () => awaited().length === 0,
+      () => Math.min(LAST_MS, timeoutMs()),
+    );
   }
 
   /**

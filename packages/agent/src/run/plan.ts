@@ -9,6 +9,8 @@ export interface RunPlan {
   readonly proxy?: ProxyPlan | undefined;
   readonly drainTimeoutMs: number;
   readonly startTimeoutMs: number;
+  /** Without --start-timeout, a restart may also take twice as long as the first start. */
+  readonly adaptsStartTimeout: boolean;
   readonly isQuiet: boolean;
 }
 

@@ -50,7 +50,7 @@ export function readRequest(
   } else if (count === 1) {
     const value = read.headers[read.tokenAt] as string;
     if (basicUser !== undefined) read.presented = basicPassword(value, basicUser);
-    else read.presented = header === 'authorization' ? value.replace(/^Bearer +/i, '') : value;
+    else read.presented = header === 'authorization' ? value.replace(/^[\w-]+ +/, '') : value;
   }
   return read;
 }
@@ -64,10 +64,34 @@ export function replaceToken({ basicUser, queryParameter }: TokenPlacement, read
     const replace = (pair: string): string =>
       queryValues(`?${pair}`, queryParameter).length === 0 ? pair : `${queryParameter}=${encodeURIComponent(token)}`;
     read.url = url.slice(0, start) + url.slice(start).split('&').map(replace).join('&');
+    // `TokenEcho` cannot read a compressed response.
+    for (let at = 0; at < headers.length; at += 2)
+      if (headers[at]?.toLowerCase() === 'accept-encoding') headers[at + 1] = 'identity';
     return;
   }
   const encode = (text: string): string => (basicUser === undefined ? text : basicCredential(basicUser, text));
   headers[tokenAt] = (headers[tokenAt] as string).slice(0, -encode(presented).length) + encode(token);
+}
+
+const MAX_WORDS = 200;
+
+/** Says where a refused request has an accepted token. The text has no value from the request. */
+export function findMisplaced(
+  url: string,
+  raw: readonly string[],
+  isToken: (text: string) => boolean,
+): string | undefined {
+  const words = [...new URLSearchParams(url.split('?')[1]?.replaceAll('+', '%2B')).values()].map(
+    (value): [string, string] => ['the query', value],
+  );
+  for (let at = 0; at < raw.length; at += 2) {
+    const [name, value] = [raw[at] as string, raw[at + 1] as string];
+    const place = /^[a-z-]{1,24}$/i.test(name) && !isToken(name) ? `the header ${name}` : 'a header';
+    if (/^basic /i.test(value))
+      words.push(['a Basic password', Buffer.from(value.slice(6), 'base64').toString().replace(/^.*?:/, '')]);
+    for (const word of value.split(/[ ,;"]|=(?=[^= ,;"])/, MAX_WORDS)) words.push([place, word]);
+  }
+  return words.slice(0, MAX_WORDS).find(([, word]) => isToken(word))?.[0];
 }
 
 /** CGI, WSGI and PSGI read `_` in a name as `-`. `name` is in lowercase. */

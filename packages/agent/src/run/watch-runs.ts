@@ -14,8 +14,8 @@ export interface RunPorts {
   readonly clock: Clock;
   /** Creates or updates the run file. `undefined` keeps the variable that it has. */
   readonly prepare: (config: TokenFileConfig, variable: string | null | undefined) => Promise<void>;
-  /** Keeps further programs from starting with a token file that is no longer updated. */
-  readonly revoke: (path: string) => Promise<void>;
+  /** Keeps further programs from starting with a token file that is no longer updated, and ends its grant. */
+  readonly revoke: (config: TokenFileConfig) => Promise<void>;
   readonly readClaims: (path: string) => readonly Claim[];
   /** The processes with one of these marks in their environment. The map gives the version of each mark. */
   readonly findMarked: (marks: ReadonlyMap<string, number>) => Promise<readonly Claim[]>;
@@ -34,6 +34,12 @@ interface Watched {
   seen?: Pick<TokenFileState, 'revision'> & Partial<TokenFileState>;
 }
 
+const GAPS = [
+  ['misplaced', 'token_misplaced'],
+  ['exposed', 'backend_exposed'],
+  ['unlisted', 'backend_unknown'],
+] as const;
+
 const LOOK_MS = 250;
 const MARKS_MAX_AGE_MS = 2_000;
 const IDLE_MS = 3_600_000;
@@ -47,12 +53,12 @@ export function withRuns(
   const { clock } = ports;
   const [changed, reconfigured] = [createWakeup(), createWakeup()];
   const variables = new Map<string, string | null>();
-  const removed = new Set<string>();
+  const removed = new Map<string, TokenFileConfig>();
   let held = initial;
   let watched: readonly Watched[] = [];
 
   function configure(configs: readonly TokenFileConfig[]): void {
-    for (const { config } of watched) removed.add(config.path);
+    for (const { config } of watched) removed.set(config.path, config);
     watched = configs
       .filter(({ run }) => run !== undefined)
       .map((config) => watched.find((one) => JSON.stringify(one.config) === JSON.stringify(config)) ?? { config });
@@ -97,21 +103,22 @@ export function withRuns(
     }
     const { isBehind, ...problem } = verdict;
     one.clearAt = isBehind ? undefined : file.revision;
-    const exposed = claims.find(({ kind }) => kind === 'exposed');
+    const gaps = GAPS.flatMap(([kind, code]) => {
+      const claim = claims.find((found) => found.kind === kind);
+      return claim === undefined ? [] : [{ code, place: `port ${claim.id}` }];
+    });
     return {
       state: isBehind ? 'unreloaded' : 'reloaded',
       restartsAtSwitch: claims.some(({ kind }) => kind === 'restarts'),
       ...problem,
-      ...(exposed && {
-        gaps: [{ code: 'backend_exposed', place: `port ${exposed.id}` }, ...(file.gaps?.slice(0, 1) ?? [])],
-      }),
+      ...(gaps.length > 0 && { gaps: [...gaps, ...(file.gaps ?? [])].slice(0, 2) }),
     };
   }
 
   async function pass(): Promise<void> {
-    for (const path of removed) {
+    for (const [path, config] of removed) {
       removed.delete(path);
-      await ports.revoke(path);
+      await ports.revoke(config);
     }
     for (const one of watched) {
       const file = files.states().find(({ name }) => name === one.config.name);

@@ -17,6 +17,8 @@ export const gapErrors = {
   mounts_hidden: 'token_file_mounts_hidden',
   path_shared: 'token_file_shared',
   backend_exposed: 'run_backend_exposed',
+  backend_unknown: 'run_backend_unknown',
+  token_misplaced: 'run_token_misplaced',
   token_too_long: 'token_file_token_too_long',
 } as const satisfies Record<string, ErrorCode>;
 

@@ -35,7 +35,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     { flags: '--name <name>', description: 'name of the service (default: port-PORT)' },
     {
       flags: '--header <name>',
-      description: 'header with the token; Authorization means Bearer (default: X-Node-Token)',
+      description: 'header with the token; in Authorization, after Bearer or another word (default: X-Node-Token)',
     },
     { flags: '--basic-user <user>', description: 'the token is the Basic password of this user' },
     { flags: '--query-parameter <name>', description: 'the token is in this query parameter' },
@@ -51,7 +51,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     },
     {
       flags: '--start-timeout <duration>',
-      description: `time for the program to answer (default: ${DEFAULTS.timeout})`,
+      description: `time for the program to answer, or without --listen to stay up (default: ${DEFAULTS.timeout}, or twice its first start)`,
     },
     {
       flags: '--hold-timeout <duration>',
@@ -89,6 +89,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       secrets,
       drainTimeoutMs,
       startTimeoutMs,
+      adaptsStartTimeout: options.startTimeout === undefined,
       restarts: options.restart === true || proxy !== undefined,
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,
@@ -118,6 +119,7 @@ async function grant(context: Context, options: RunOptions, account: string): Pr
   const text = granted.flatMap(({ secret, name }) => [
     `Granted ${secret} to ${printable(account)}.`,
     `To undo that: rollcall service remove ${name}${choiceFlags(options)}`,
+    `After an undo, rotate ${secret}, because a copy would stay valid.`,
   ]);
   return {
     json: { granted },

@@ -18,7 +18,6 @@ const proxyTexts = [
   'tlsIdentity',
   'holdLimit',
   'holdTimeout',
-  'startTimeout',
 ] as const;
 
 export interface RunOptions extends AgentChoice, Partial<Readonly<Record<(typeof proxyTexts)[number], string>>> {
@@ -26,6 +25,7 @@ export interface RunOptions extends AgentChoice, Partial<Readonly<Record<(typeof
   readonly restart?: boolean;
   readonly listen?: string;
   readonly grant?: string;
+  readonly startTimeout?: string;
   readonly drainTimeout?: string;
   readonly exemptPath?: readonly string[];
   readonly trustedProxy?: readonly string[];
@@ -51,6 +51,8 @@ export function readSecrets(options: RunOptions): WantedSecret[] {
   const stray = ([...proxyTexts, 'exemptPath', 'trustedProxy'] as const).find((key) => options[key] !== undefined);
   if (listen === undefined && stray !== undefined)
     throw usageError(`--${stray.replaceAll(/[A-Z]/g, '-$&').toLowerCase()} requires --listen`);
+  if (listen === undefined && options.restart !== true && options.startTimeout !== undefined)
+    throw usageError('--start-timeout requires --restart or --listen');
   check('identity', '--tls-identity', identity);
   check('name', '--name', options.name);
   return options.secret.map((text, at) => {

@@ -17,6 +17,10 @@ const kinds = [
   'exposed',
   /** An agent tracks the processes of this token file. */
   'tracks',
+  /** The wrapper cannot see which addresses listen on the port `id`. */
+  'unlisted',
+  /** The wrapper on the port `id` refuses callers who send an accepted token in another place. */
+  'misplaced',
 ] as const;
 
 export interface Claim {

@@ -7,6 +7,8 @@ export interface ProgramAnswers {
   readonly readyStatus: number;
   readonly routes: Map<string, { passed: number; unauthorized: number; forbidden: number }>;
   hasPassed: boolean;
+  /** It has refused a request, and accepted the same one with the token of its previous run. */
+  hasKeptToken?: boolean;
 }
 
 /** `doubtful`: the program has only refused so far. `worse`: it refuses what its previous run accepted. */
@@ -15,6 +17,8 @@ export type AnswerVerdict = 'fine' | 'doubtful' | 'worse';
 const MAX_ROUTES = 256;
 const ROUTE_CHARACTERS = 128;
 const REFUSALS = 3;
+/** Refusals in a row count only if they were less likely than this in the previous run. */
+const CHANCE = 0.001;
 
 /** Requests that differ only in ids or in the query have the same route. */
 export function routeOf(method: string, url: string): string {
@@ -32,16 +36,26 @@ export function noteAnswer(answers: ProgramAnswers, route: string, status: numbe
 }
 
 export function judgeAnswers(now: ProgramAnswers, before: ProgramAnswers | undefined): AnswerVerdict {
-  if (before !== undefined && isRefusal(now.readyStatus) && !isRefusal(before.readyStatus) && before.readyStatus < 500)
-    return 'worse';
-  for (const [route, { passed, unauthorized, forbidden }] of now.routes) {
-    const earlier = before?.routes.get(route);
-    const wasOpen = earlier !== undefined && earlier.unauthorized + earlier.forbidden === 0;
-    if (wasOpen && passed === 0 && unauthorized + (now.hasPassed ? 0 : forbidden) >= REFUSALS) return 'worse';
-  }
+  if (before !== undefined && isWorse(now, before)) return 'worse';
+  if (now.hasKeptToken === true) return 'doubtful';
   return !now.hasPassed && (now.routes.size > 0 || now.readyStatus === 401) ? 'doubtful' : 'fine';
 }
 
-function isRefusal(status: number): boolean {
+function isWorse(now: ProgramAnswers, before: ProgramAnswers): boolean {
+  if (now.hasKeptToken === true) return true;
+  if (isRefusal(now.readyStatus) && !isRefusal(before.readyStatus) && before.readyStatus < 500) return true;
+  let unexpected = 0;
+  for (const [route, { passed, unauthorized, forbidden }] of now.routes) {
+    const earlier = before.routes.get(route);
+    const refusals = unauthorized + (now.hasPassed ? 0 : forbidden);
+    const usual = earlier ? 1 - earlier.passed / (earlier.passed + earlier.unauthorized + earlier.forbidden) : 0;
+    if (passed > 0 || usual ** refusals >= CHANCE) continue;
+    if (earlier !== undefined && refusals >= REFUSALS) return true;
+    unexpected += refusals;
+  }
+  return !now.hasPassed && unexpected >= REFUSALS && judgeAnswers(before, undefined) === 'fine';
+}
+
+export function isRefusal(status: number): boolean {
   return status === 401 || status === 403;
 }

@@ -31,7 +31,8 @@ export function templatesOf({ code, names, problem = '', place }: Problem): read
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
     return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];
   }
-  if (code === 'backend_exposed') return [runRows.run_backend_exposed[2], runRows.run_backend_exposed[3]];
+  if (code === 'backend_exposed' || code === 'backend_unknown' || code === 'token_misplaced')
+    return [runRows[`run_${code}`][2], runRows[`run_${code}`][3]];
   if (Object.hasOwn(unverifiedExplanations, code)) return unverifiedExplanations[code] ?? [];
   // A newer hub may know more codes.
   if (!Object.hasOwn(explanations, code)) return [`${code.replaceAll('_', ' ')}: see the documentation of the hub.`];

@@ -1,27 +1,33 @@
 /** Finds out who listens at the address of `--to`, and whether the program answers there. */
 import { statSync } from 'node:fs';
 import { request } from 'node:http';
-import { connect } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
+import { isRefusal, judgeListeners, type ListenerVerdict } from '@rollcall/core/internal/run';
 import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import type { ProxyPlan } from '../../run/plan.ts';
-import { placeToken } from '../../services/token-placement.ts';
+import { type PlacedToken, placeToken } from '../../services/token-placement.ts';
 import { readTcpListeners } from '../tcp-sockets.ts';
 import { listDescendants } from './process-tree.ts';
 import { attempt } from './usable-files.ts';
 
-/** `foreign`: another user has taken the port, and must not get the token. */
-export async function inspectBackend(to: ProxyPlan['to']): Promise<'none' | 'foreign' | 'exposed' | 'loopback'> {
+/** `front` is where the wrapper listens, which may be the same port at another address. */
+export async function inspectBackend(
+  to: ProxyPlan['to'],
+  front: AddressInfo | undefined,
+): Promise<ListenerVerdict | 'none'> {
   if (!(await isListening(to))) return 'none';
   const listeners = (
     await Promise.all([false, true].map((isIPv6) => readTcpListeners(to.port, isIPv6).catch(() => [])))
   ).flat();
-  const covering = listeners.filter(({ address }) => ['::', '0.0.0.0', to.host].includes(address));
   const isOwn = (uid: number): boolean =>
     uid === 0 ||
     uid === process.geteuid?.() ||
     listDescendants().some((pid) => attempt(() => statSync(`/proc/${pid}`).uid) === uid);
-  if (!covering.every(({ uid }) => isOwn(uid))) return 'foreign';
-  return covering.every(({ address }) => address === to.host) ? 'loopback' : 'exposed';
+  const others = listeners.filter(({ address, port }) => address !== front?.address || port !== front.port);
+  return judgeListeners(
+    others.map(({ address, uid }) => ({ address, isOwn: isOwn(uid) })),
+    to.host,
+  );
 }
 
 export function isListening({ host, port }: ProxyPlan['to']): Promise<boolean> {
@@ -35,8 +41,18 @@ export function isListening({ host, port }: ProxyPlan['to']): Promise<boolean> {
 }
 
 /** Resolves to the status, or `undefined` without an answer. */
-export function askBackend(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
+export async function askBackend(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
   const { url, headers } = placeToken(plan, `http://${plan.to.text}${plan.readyPath}`, token);
+  const status = await ask({ url, headers }, timeoutMs);
+  if (status === undefined || !isRefusal(status) || headers[plan.header] !== `Bearer ${token}`) return status;
+  for (const value of [`Token ${token}`, token]) {
+    const other = await ask({ url, headers: { [plan.header]: value } }, timeoutMs);
+    if (other !== undefined && (other < 400 || other === 404)) return other;
+  }
+  return status;
+}
+
+function ask({ url, headers }: PlacedToken, timeoutMs: number): Promise<number | undefined> {
   return new Promise((resolve) => {
     const sent = request(
       url,

@@ -4,10 +4,11 @@
  */
 import { type IncomingMessage, type OutgoingMessage, type ServerResponse, request as send } from 'node:http';
 import type { Socket } from 'node:net';
-import { PassThrough } from 'node:stream';
+import { PassThrough, Transform } from 'node:stream';
 import type { Client, Dispatcher } from 'undici';
 import type { ProxyPlan } from '../../run/plan.ts';
 import { isForged, type ReadRequest } from '../../run/request-token.ts';
+import { isPlainText, type TokenEcho } from '../../run/token-echo.ts';
 
 export const HEADER_BYTES = 131_072;
 
@@ -20,22 +21,27 @@ export interface Exchange {
   isStream: boolean;
   /** Ends the request to the program. */
   abort: (() => void) | undefined;
+  /** Set if the token in the query was replaced. */
+  echo: TokenEcho | undefined;
   onStatus(status: number): void;
+  /** Returns true if the request will be sent again, so that this response must be dropped. */
+  repeatsAfter(status: number): boolean;
+  /** The connection to the program has failed. */
+  onFailure(code: string | undefined): void;
 }
 
 export class PlainForward implements Dispatcher.DispatchHandler {
   readonly #exchange: Exchange;
   readonly #client: Client;
-  #mayRepeat: boolean;
+  #isDropped = false;
+  #echo: TokenEcho | undefined;
   #hasTrailers = false;
   #hasWritten = false;
   #length = Number.NaN;
 
   constructor(exchange: Exchange, client: Client) {
-    const { request, read } = exchange;
     this.#exchange = exchange;
     this.#client = client;
-    this.#mayRepeat = !read.hasBody && (request.method === 'GET' || request.method === 'HEAD');
   }
 
   start(): void {
@@ -57,9 +63,14 @@ export class PlainForward implements Dispatcher.DispatchHandler {
     message?: string,
   ): void {
     if (status < 200) return;
+    if (this.#exchange.repeatsAfter(status)) {
+      this.#isDropped = true;
+      controller.abort(new Error('the request is repeated'));
+      return;
+    }
     const raw = (controller.rawHeaders as Buffer[]).map((part) => part.toString('latin1'));
     // undici decodes the reason as UTF-8.
-    writeHead(this.#exchange, status, message && /^[ -~]*$/.test(message) ? message : undefined, raw);
+    this.#echo = writeHead(this.#exchange, status, message && /^[ -~]*$/.test(message) ? message : undefined, raw);
     this.#hasTrailers = headers['content-length'] === undefined;
     this.#length = Number(headers['content-length']);
     // A stream may send nothing for a long time.
@@ -70,11 +81,11 @@ export class PlainForward implements Dispatcher.DispatchHandler {
     const { response } = this.#exchange;
     this.#hasWritten = true;
     // Most responses arrive whole, and then need only one write.
-    if (chunk.length === this.#length) {
+    if (chunk.length === this.#length && this.#echo === undefined) {
       response.end(chunk);
       return;
     }
-    if (response.write(chunk)) return;
+    if (response.write(this.#echo?.push(chunk) ?? chunk)) return;
     controller.pause();
     response.once('drain', () => controller.resume());
   }
@@ -84,16 +95,11 @@ export class PlainForward implements Dispatcher.DispatchHandler {
     this.#hasWritten = true;
     this.#exchange.abort = undefined;
     if (this.#hasTrailers) response.addTrailers(trailers);
-    if (!response.writableEnded) response.end();
+    if (!response.writableEnded) response.end(this.#echo?.end());
   }
 
   onResponseError(_controller: Dispatcher.DispatchController, { code }: NodeJS.ErrnoException): void {
-    const { response } = this.#exchange;
-    // The program may have closed an idle connection just as the request left.
-    if (this.#mayRepeat && !response.headersSent && ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'].includes(code ?? '')) {
-      this.#mayRepeat = false;
-      setImmediate(() => this.start());
-    } else fail(response, code === 'UND_ERR_INVALID_ARG' ? 400 : 502);
+    if (!this.#isDropped) this.#exchange.onFailure(code);
   }
 }
 
@@ -109,18 +115,20 @@ export function forwardExactly(exchange: Exchange, { to: { host, port }, header 
     maxHeaderSize: HEADER_BYTES,
   });
   exchange.abort = () => sent.destroy();
-  sent.on('error', () => response.headersSent || fail(response, 502));
+  sent.on('error', ({ code }: NodeJS.ErrnoException) => response.headersSent || exchange.onFailure(code));
   sent.on('continue', () => response.writeContinue());
   sent.on('response', (answer) => {
     answer.on('error', () => response.destroy());
+    let echo: TokenEcho | undefined;
     try {
-      writeHead(exchange, answer.statusCode ?? 502, answer.statusMessage, answer.rawHeaders);
+      echo = writeHead(exchange, answer.statusCode ?? 502, answer.statusMessage, answer.rawHeaders);
     } catch {
       response.destroy();
       return;
     }
     sendHeaders(response);
-    answer.once('end', () => response.addTrailers(pairsOf(answer.rawTrailers))).pipe(response);
+    answer.once('end', () => response.addTrailers(pairsOf(answer.rawTrailers)));
+    (echo === undefined ? answer : answer.pipe(restoring(echo))).pipe(response);
   });
   sent.on('upgrade', (answer, backend, early) => {
     if (head !== undefined) return tunnel(exchange, answer, backend, early);
@@ -136,6 +144,13 @@ export function forwardExactly(exchange: Exchange, { to: { host, port }, header 
     .pipe(sent);
 }
 
+function restoring(echo: TokenEcho): Transform {
+  return new Transform({
+    transform: (chunk: Buffer, _encoding, done) => done(null, echo.push(chunk)),
+    flush: (done) => done(null, echo.end()),
+  });
+}
+
 function tunnel(
   exchange: Exchange,
   { statusMessage, rawHeaders }: IncomingMessage,
@@ -146,7 +161,7 @@ function tunnel(
   exchange.isStream = true;
   exchange.abort = () => backend.destroySoon();
   exchange.onStatus(101);
-  const lines = pairsOf(rawHeaders).map(([name, value]) => `${name}: ${value}\r\n`);
+  const lines = pairsOf(rawHeaders).map(([name, value]) => `${name}: ${exchange.echo?.restore(value) ?? value}\r\n`);
   socket.write(`HTTP/1.1 101 ${statusMessage}\r\n${lines.join('')}\r\n`, 'latin1');
   socket.write(early);
   backend.write(exchange.head ?? '');
@@ -162,13 +177,20 @@ function sendHeaders(message: OutgoingMessage): void {
   message.write('', 'latin1');
 }
 
-function writeHead(exchange: Exchange, status: number, message: string | undefined, raw: readonly string[]): void {
-  const { request, response } = exchange;
+/** Returns the echo if the body must pass through it. */
+function writeHead(
+  exchange: Exchange,
+  status: number,
+  message: string | undefined,
+  raw: readonly string[],
+): TokenEcho | undefined {
+  const { request, response, echo } = exchange;
+  const changesBody = echo !== undefined && request.method !== 'HEAD' && isPlainText(raw);
   const headers: string[] = [];
   for (let at = 0; at < raw.length; at += 2) {
     const name = (raw[at] as string).toLowerCase();
-    const value = raw[at + 1] as string;
-    if (name === 'connection' || name === 'keep-alive') continue;
+    const value = echo?.restore(raw[at + 1] as string) ?? (raw[at + 1] as string);
+    if (name === 'connection' || name === 'keep-alive' || (changesBody && name === 'content-length')) continue;
     if (request.httpVersionMinor === 0 && (name === 'transfer-encoding' || name === 'trailer')) continue;
     if (name === 'content-type') exchange.isStream = value.startsWith('text/event-stream');
     // After a Content-Length, Node would recode the file name.
@@ -177,6 +199,7 @@ function writeHead(exchange: Exchange, status: number, message: string | undefin
   exchange.onStatus(status);
   response.sendDate = false;
   response.writeHead(status, message, headers);
+  return changesBody ? echo : undefined;
 }
 
 const failures = {

@@ -4,6 +4,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyPlan } from '../../run/plan.ts';
+import { isListening } from './backend.ts';
 import { TokenProxy } from './proxy.ts';
 
 const both = {
@@ -30,6 +31,8 @@ async function start(settings: Partial<ProxyPlan> = {}) {
       at % 2 === 1 || /^connection$/i.test(name) ? [] : `${name.toLowerCase()}: ${rawHeaders[at + 1]}`,
     );
     seen.push({ url, headers, body: await text(request), trailers: request.rawTrailers });
+    if (url === '/login' || (url === '/checked' && request.headers['x-node-token'] !== 'old'))
+      return void response.writeHead(401).end('refused');
     if (url?.startsWith('/wait')) return void waiting.push(response);
     response.writeHead(200, 'Fine', ['Set-Cookie', 'a', 'Set-Cookie', 'b', 'Trailer', 'sum']).addTrailers({ sum: '7' });
     response.end('done');
@@ -82,7 +85,7 @@ async function start(settings: Partial<ProxyPlan> = {}) {
     onTestFinished(() => void socket.destroy());
     return { socket, gets: (expected: string | RegExp) => expect.poll(() => received, WAIT).toMatch(expected) };
   };
-  return { proxy, seen, waiting, send, to };
+  return { proxy, seen, waiting, send, to, listen, program };
 }
 
 it.each([
@@ -106,6 +109,7 @@ it.each<[Partial<ProxyPlan>, (token: string) => string]>([
     { header: 'Authorization', basicUser: 'ops' },
     (token) => head('GET /', `Authorization: Basic ${btoa(`ops:${token}`)}`),
   ],
+  [{ header: 'Authorization' }, (token) => head('GET /', `Authorization: token ${token}`)],
   [{ queryParameter: 'key' }, (token) => head(`GET /?a=%20+&key=${token}&monkey=new`)],
 ])('replaces a token placed as %j', async (placement, request) => {
   const { send, seen, to } = await start(placement);
@@ -188,4 +192,69 @@ it('gives a held request the token of the restarted program, and answers 503 bey
   proxy.open();
   await calls[1 - first]?.gets('done');
   expect(seen).toMatchObject([{ headers: ['host: api.example', 'x-node-token: new'] }]);
+});
+
+it('serves the callers of a program that has kept its previous token, and tells that from a login', async () => {
+  const { send, proxy, seen } = await start();
+  proxy.connect('new', 404, { version: 1, token: 'old' });
+  for (const count of [2, 3]) {
+    await send(valid('GET /login')).gets('refused');
+    expect([seen.length, proxy.answers?.hasKeptToken]).toEqual([count, undefined]);
+  }
+  await Promise.all([1, 2, 3].map(() => send(valid('GET /checked')).gets(/^HTTP\S+ 200 /)));
+  expect(proxy.answers?.hasKeptToken).toBe(true);
+  await send(valid('POST /checked')).gets('done');
+});
+
+it.each(['', 'Content-Length: 0\r\n'])('returns only the caller’s token in links, with %j', async (header) => {
+  const { send, proxy, waiting, seen } = await start({ queryParameter: 'key' });
+  proxy.connect('next+1', 200);
+  const { gets } = send(`GET /wait?key=old HTTP/1.0\r\nHost: a\r\nAccept-Encoding: gzip\r\n${header}\r\n`);
+  await expect.poll(() => waiting.length, WAIT).toBe(1);
+  expect(seen[0]?.headers).toContain('accept-encoding: identity');
+  waiting[0]?.writeHead(308, { Location: String(seen[0]?.url), 'Content-Length': 22 }).write('next+1, ne');
+  await gets(/Location: \/wait\?key=old\r\n.*old, $/s);
+  waiting[0]?.end('xt%2B1, next');
+  await gets(/^(?!.*Content-Length).*\r\n\r\nold, old, next$/s);
+});
+
+it.each([
+  ['GET', 'news'],
+  ['POST', ' 502 '],
+])('answers a long %s that a switch has cut with %j', async (method, answer) => {
+  const { send, proxy, waiting } = await start();
+  const { gets } = send(valid(`${method} /wait`));
+  await expect.poll(() => waiting.length, WAIT).toBe(1);
+  await proxy.drain(() => 10);
+  proxy.disconnect();
+  waiting[0]?.destroy();
+  proxy.connect('new', 200);
+  proxy.open();
+  await expect.poll(() => waiting.length, WAIT).toBe(method === 'GET' ? 2 : 1);
+  waiting[1]?.end('news');
+  await gets(answer);
+});
+
+it('listens as long as a stopping program does, and lets running requests finish', async () => {
+  const { send, proxy, waiting, program, listen } = await start();
+  const running = send(valid('GET /wait'));
+  await expect.poll(() => waiting.length, WAIT).toBe(1);
+  const stopped = proxy.followStop();
+  await send(valid('GET /')).gets(/Connection: close.*done/s);
+  program.close();
+  await stopped;
+  expect(await isListening({ ...listen, text: '' })).toBe(false);
+  waiting[0]?.end('late');
+  await running.gets(/Connection: close.*late/s);
+});
+
+it.each([
+  [head('GET /', 'Authorization: Token token="old"'), 'the header Authorization'],
+  [head('GET /', `Authorization: Basic ${btoa('ops:new')}`), 'a Basic password'],
+  [head('GET /?key=old'), 'the query'],
+  [head('GET /?key=bad', 'X-Key: bad'), undefined],
+])('refuses %j, and finds a valid token in %s', async (request, place) => {
+  const { send, proxy } = await start();
+  await send(request).gets(' 401 ');
+  expect(proxy.misplaced?.place).toBe(place);
 });

@@ -1,14 +1,15 @@
 /** Stands in front of the program: accepts every current version, and passes on the one that the program has. */
 import { hash, randomInt } from 'node:crypto';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
-import { CLAIM_IDS, noteAnswer, type ProgramAnswers, routeOf } from '@rollcall/core/internal/run';
+import { CLAIM_IDS, isRefusal, noteAnswer, type ProgramAnswers, routeOf } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { Client } from 'undici';
 import { Gate, type Passage } from '../../run/gate.ts';
 import type { ProxyPlan, Tokens } from '../../run/plan.ts';
-import { readRequest, replaceToken } from '../../run/request-token.ts';
+import { findMisplaced, readRequest, replaceToken } from '../../run/request-token.ts';
+import { TokenEcho } from '../../run/token-echo.ts';
 import { type CallerAddress, createCallerAddress, plainAddress } from '../../services/caller-address.ts';
 import { isListening } from './backend.ts';
 import { type Exchange, fail, forwardExactly, HEADER_BYTES, PlainForward } from './forward.ts';
@@ -22,7 +23,15 @@ interface Call extends Exchange, Passage {
   readonly source: string;
   /** Whether it was running at the previous report. */
   isLasting: boolean;
+  /** The caller's own token. */
+  readonly presented: string | undefined;
+  /** Its connection to this run of the program has broken once. */
+  hasFailed: boolean;
+  /** The run that has refused it, and gets it again with the previous token. */
+  refusedBy: ProgramAnswers | undefined;
 }
+
+type Token = Tokens['accept'][number];
 
 /** Each caller has its own connection to the program, as without a proxy. A pool would starve a program with one thread. */
 interface Connection {
@@ -32,6 +41,11 @@ interface Connection {
 }
 
 const REPORT_MS = 1_000;
+const MISPLACED_MS = 60_000;
+/** Limits the work that callers without a token can cause. */
+const SEARCHES_PER_UPDATE = 10;
+const STOP_LOOK_MS = 10;
+const BROKEN: ReadonlySet<string | undefined> = new Set(['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']);
 const LAST_RESPONSES_MS = 5_000;
 
 const clientOptions: Client.Options = {
@@ -49,6 +63,9 @@ export class TokenProxy {
   readonly id: number = randomInt(CLAIM_IDS);
   /** Of the current run of the program, once it has answered. */
   answers: ProgramAnswers | undefined;
+  /** Where a request that was refused in the last minute had an accepted token. */
+  misplaced: { readonly place: string; readonly untilMs: number } | undefined;
+  address: AddressInfo | undefined;
   readonly #plan: ProxyPlan;
   readonly #clock = createSystemClock();
   readonly #gate: Gate<Call>;
@@ -61,6 +78,9 @@ export class TokenProxy {
   #versions: ReadonlyMap<string, number> = new Map();
   #accepts: readonly number[] = [];
   #programToken: string | undefined;
+  #previous: Token | undefined;
+  #searches = 0;
+  #isStopping = false;
   #hasStarted = false;
   #reportAtMs = 0;
   #reporting: Promise<void> | undefined;
@@ -75,6 +95,7 @@ export class TokenProxy {
   async listen(): Promise<void> {
     if (await isListening(this.#plan.to)) throw new RollcallError('run_backend_taken');
     this.#server = await serveProxy(this.#plan, (request, response, head) => this.#handle(request, response, head));
+    this.address = this.#server.address() as AddressInfo;
   }
 
   /** Call this several times a second. It also keeps the time limits, and reports to the agent. */
@@ -89,6 +110,8 @@ export class TokenProxy {
     ]);
     this.#socketPath = socket ?? this.#socketPath;
     this.#gate.expire(nowMs);
+    this.#searches = 0;
+    if (nowMs > (this.misplaced?.untilMs ?? 0)) this.misplaced = undefined;
     if (!isDue) return;
     this.#reportAtMs = nowMs + REPORT_MS;
     for (const call of this.#gate.running) {
@@ -104,7 +127,9 @@ export class TokenProxy {
     });
   }
 
-  connect(programToken: string, readyStatus: number): void {
+  /** `previous` is what the program had before this switch. */
+  connect(programToken: string, readyStatus: number, previous?: Token): void {
+    this.#previous = previous?.token === programToken ? undefined : previous;
     this.#programToken = programToken;
     this.#hasStarted = true;
     this.#reportAtMs = 0;
@@ -123,11 +148,24 @@ export class TokenProxy {
   disconnect(): void {
     this.answers = undefined;
     this.#programToken = undefined;
-    for (const call of this.#gate.running) if (call.isStream) call.request.socket.destroy();
+    for (const call of this.#gate.running) {
+      call.hasFailed = false;
+      if (call.isStream) call.request.socket.destroy();
+    }
     for (const connection of this.#connections.values()) {
       connection.client?.close(() => undefined);
       connection.client = undefined;
     }
+  }
+
+  /** Closes the port when the program closes its own, so that load balancers fail over. Some programs serve on at first. */
+  async followStop(): Promise<void> {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    for (const { response } of this.#gate.running) response.shouldKeepAlive = false;
+    for (let ms = STOP_LOOK_MS; this.#server?.listening && (await isListening(this.#plan.to)); ms += 1)
+      await this.#clock.sleep(ms);
+    this.#server?.close();
   }
 
   async close(isOrderly: boolean): Promise<void> {
@@ -148,6 +186,7 @@ export class TokenProxy {
 
   #handle(request: IncomingMessage, response: ServerResponse, head: Buffer | undefined): void {
     const { method = '', url = '', socket } = request;
+    if (this.#isStopping) response.shouldKeepAlive = false;
     const read = readRequest(this.#plan, url, request.rawHeaders, head !== undefined);
     const { userAgent, forwardedFor, presented } = read;
     const connection = this.#connections.get(socket) ?? this.#admit(socket);
@@ -157,6 +196,7 @@ export class TokenProxy {
     const version = known !== undefined && this.#accepts.includes(known) ? known : undefined;
     const isExempt = this.#plan.exemptPaths.some((path) => url === path || url.startsWith(`${path}?`));
     if (version === undefined && !isExempt) {
+      this.#noteMisplaced(request);
       this.#refuse(response, read.hasBody);
       return;
     }
@@ -172,12 +212,20 @@ export class TokenProxy {
       source,
       isStream: false,
       isLasting: false,
+      presented,
+      hasFailed: false,
+      refusedBy: undefined,
+      echo: undefined,
       abort: undefined,
       pass: () => this.#pass(call, connection),
       turnAway: () => fail(response, 503, { 'Retry-After': '1' }),
       onStatus: (status) => {
-        if (!isExempt && this.answers !== undefined) noteAnswer(this.answers, routeOf(method, url), status);
+        if (isExempt || this.answers === undefined) return;
+        if (call.refusedBy === this.answers && status < 400) this.answers.hasKeptToken = true;
+        else noteAnswer(this.answers, routeOf(method, url), status);
       },
+      repeatsAfter: (status) => isRefusal(status) && !isExempt && this.#tryPrevious(call),
+      onFailure: (code) => this.#recover(call, code),
     };
     connection.calls.add(call);
     response.on('close', () => this.#end(call, connection));
@@ -185,13 +233,19 @@ export class TokenProxy {
   }
 
   #pass(call: Call, connection: Connection): void {
-    const { version, read, response } = call;
+    const { version, read, response, presented } = call;
     // The version may have ended while the request was held.
     if (version !== undefined && !this.#accepts.includes(version)) {
       this.#refuse(response, read.hasBody);
       return;
     }
-    if (version !== undefined) replaceToken(this.#plan, read, this.#programToken ?? '');
+    if (version !== undefined && presented !== undefined) {
+      const needsPrevious = call.refusedBy === this.answers || this.answers?.hasKeptToken === true;
+      const token = (needsPrevious ? this.#previous?.token : undefined) ?? this.#programToken ?? '';
+      replaceToken(this.#plan, read, token);
+      if (this.#plan.queryParameter !== undefined)
+        call.echo = token === presented ? undefined : new TokenEcho(token, presented);
+    }
     try {
       if (read.isPlain) {
         connection.client ??= new Client(`http://${this.#plan.to.text}`, clientOptions);
@@ -200,6 +254,46 @@ export class TokenProxy {
     } catch {
       fail(response, 400);
     }
+  }
+
+  /** Tells a program that has ignored its new token from a route with a login of its own, at the route's first answer. */
+  #tryPrevious(call: Call): boolean {
+    const { answers } = this;
+    if (answers === undefined || call.refusedBy === answers || !isRepeatable(call)) return false;
+    if (this.#previous === undefined || !this.#accepts.includes(this.#previous.version)) return false;
+    if (answers.hasKeptToken !== true && answers.routes.has(routeOf(call.method, call.url))) return false;
+    call.refusedBy = answers;
+    this.#repeat(call);
+    return true;
+  }
+
+  #recover(call: Call, code: string | undefined): void {
+    if (code === 'UND_ERR_INVALID_ARG') fail(call.response, 400);
+    else if (BROKEN.has(code) && !call.hasFailed && isRepeatable(call)) {
+      // A switch has cut a long poll, or the program has closed an idle connection just as the request left.
+      call.hasFailed = true;
+      this.#repeat(call);
+    } else if (this.#isStopping) {
+      // Load balancers retry after a broken connection, but not after 502.
+      if (code === 'ECONNREFUSED') this.#server?.close();
+      call.request.socket.destroy();
+    } else fail(call.response, 502);
+  }
+
+  #repeat(call: Call): void {
+    setImmediate(() => {
+      // Otherwise the caller has gone.
+      if (this.#gate.running.delete(call)) this.#gate.enter(call);
+    });
+  }
+
+  #noteMisplaced({ url = '', rawHeaders }: IncomingMessage): void {
+    this.#searches += 1;
+    if (this.#searches > SEARCHES_PER_UPDATE) return;
+    const place = findMisplaced(url, rawHeaders, (text) =>
+      this.#accepts.includes(this.#versions.get(hash('sha256', text)) ?? 0),
+    );
+    if (place !== undefined) this.misplaced = { place, untilMs: this.#clock.monotonic() + MISPLACED_MS };
   }
 
   #refuse(response: ServerResponse, hasBody: boolean): void {
@@ -225,4 +319,8 @@ export class TokenProxy {
     });
     return connection;
   }
+}
+
+function isRepeatable({ method, read, response }: Call): boolean {
+  return (method === 'GET' || method === 'HEAD') && read.isPlain && !read.hasBody && !response.headersSent;
 }

@@ -6,6 +6,7 @@ import {
   type Claim,
   describeStartFailure,
   judgeAnswers,
+  type ListenerVerdict,
   NO_ANSWER,
   type ProgramAnswers,
 } from '@rollcall/core/internal/run';
@@ -25,8 +26,6 @@ type Failure = Pick<Claim, 'kind' | 'detail'>;
 
 const LOOK_MS = 200;
 const ASK_MS = 25;
-/** Without a proxy, a program has started once it has lived this long. */
-const SETTLE_MS = 3_000;
 /** For each wait, while the program has a version that is no longer accepted. */
 const URGENT_MS = 2_000;
 const RETRY_MS = 60_000;
@@ -46,8 +45,10 @@ export class Supervisor {
   #failed:
     | (Failure & { readonly versions: readonly number[]; readonly count: number; readonly retryAtMs: number })
     | undefined;
-  #isExposed = false;
+  #listener: ListenerVerdict = 'loopback';
+  #startTimeoutMs: number;
   #hasWarned = false;
+  #isMisplaced = false;
   /** The program has not answered in time, and there is no other version to try. */
   #isSilent = false;
   #isRestarting = false;
@@ -57,6 +58,7 @@ export class Supervisor {
   constructor(plan: RunPlan, proxy: TokenProxy | undefined) {
     this.#plan = plan;
     this.#proxy = proxy;
+    this.#startTimeoutMs = plan.startTimeoutMs;
     this.#claims = plan.secrets.map(({ path }) => new Claims(path));
   }
 
@@ -85,10 +87,14 @@ export class Supervisor {
     const isFromTerminal =
       ['SIGINT', 'SIGQUIT', 'SIGWINCH'].includes(signal) && pid !== undefined && isInForeground(pid);
     if (!isFromTerminal) this.#program?.signal(signal);
+    if (signal === 'SIGTERM') void this.#proxy?.followStop();
   }
 
   async #supervise(): Promise<Ending> {
+    const startMs = this.#clock.monotonic();
     await this.#start([], Number.POSITIVE_INFINITY);
+    if (this.#plan.adaptsStartTimeout)
+      this.#startTimeoutMs = Math.max(this.#startTimeoutMs, 2 * (this.#clock.monotonic() - startMs));
     for (;;) {
       const program = this.#program as Program;
       if (program.ending !== undefined) return program.ending;
@@ -125,7 +131,7 @@ export class Supervisor {
     // The old versions stay claimed until the new run answers, so that the rotation cannot end them before a way back.
     this.#previous = { credentials, answers: this.#proxy?.answers };
     this.#claim();
-    const failure = await this.#start([], this.#plan.startTimeoutMs);
+    const failure = await this.#start([], this.#startTimeoutMs);
     if (this.#stopSignal !== undefined) return;
     if (failure === undefined) {
       this.#failed = undefined;
@@ -176,10 +182,10 @@ export class Supervisor {
     for (;;) {
       const elapsedMs = this.#clock.monotonic() - startMs;
       if (program.ending !== undefined) return { kind: 'failed', detail: program.ending.status };
-      if (this.#proxy === undefined && (elapsedMs >= SETTLE_MS || !Number.isFinite(timeoutMs))) return undefined;
+      if (this.#proxy === undefined && this.#hasSettled(elapsedMs, timeoutMs)) return undefined;
       if (this.#proxy !== undefined && elapsedMs >= timeoutMs) return { kind: 'failed', detail: NO_ANSWER };
       if (await this.#connect(program, elapsedMs)) return this.#judge() === 'worse' ? { kind: 'refused' } : undefined;
-      if (elapsedMs >= this.#plan.startTimeoutMs && this.#proxy !== undefined) {
+      if (elapsedMs >= this.#startTimeoutMs && this.#proxy !== undefined) {
         if (!this.#isSilent)
           say(`the program does not answer at ${this.#plan.proxy?.to.text}; check --to and --ready-path`);
         this.#isSilent = true;
@@ -189,21 +195,26 @@ export class Supervisor {
     }
   }
 
+  /** Without a proxy, a restart has succeeded once the program has lived long enough, or there is no way back. */
+  #hasSettled(elapsedMs: number, timeoutMs: number): boolean {
+    return elapsedMs >= timeoutMs || !Number.isFinite(timeoutMs) || !this.#canGoBack() || this.#isBehind();
+  }
+
   /** Resolves to whether the program answers. */
   async #connect({ credentials: [checked] }: Program, elapsedMs: number): Promise<boolean> {
-    const { proxy: plan, startTimeoutMs } = this.#plan;
+    const [plan, startTimeoutMs] = [this.#plan.proxy, this.#startTimeoutMs];
     if (plan === undefined || checked === undefined) return false;
-    const listener = await inspectBackend(plan.to);
+    const listener = await inspectBackend(plan.to, this.#proxy?.address);
     if (listener === 'foreign') throw new RollcallError('run_backend_taken');
     if (listener === 'none') return false;
     const status = await askBackend(plan, checked.token, startTimeoutMs);
     // 503 usually means that the program is still loading. Some always answer so at this path.
     const isLoading = status === 503 && this.#previous?.answers?.readyStatus !== 503 && elapsedMs < startTimeoutMs;
     if (status === undefined || isLoading) return false;
-    if (listener === 'exposed' && !this.#isExposed) warn('run_backend_exposed');
-    this.#isExposed = listener === 'exposed';
+    if (listener !== 'loopback' && listener !== this.#listener) warn(`run_backend_${listener}`);
+    this.#listener = listener;
     this.#isSilent = false;
-    this.#proxy?.connect(checked.token, status);
+    this.#proxy?.connect(checked.token, status, this.#previous?.credentials[0]);
     return true;
   }
 
@@ -212,6 +223,9 @@ export class Supervisor {
     this.#tokens = this.#plan.secrets.map((secret, at) => readTokens(secret) ?? this.#tokens[at]);
     if (this.#tokens[0] !== undefined) this.#proxy?.update(this.#tokens[0]);
     reapOrphans(this.#program?.pid);
+    const place = this.#proxy?.misplaced?.place;
+    if (place !== undefined && !this.#isMisplaced) warn('run_token_misplaced', `it was in ${place}`);
+    this.#isMisplaced = place !== undefined;
     if (this.#judge() === 'doubtful' && !this.#hasWarned) {
       this.#hasWarned = true;
       warn('run_token_refused');
@@ -237,7 +251,9 @@ export class Supervisor {
   #proxyClaims(version: number): Claim[] {
     if (this.#proxy === undefined) return [];
     const all: Claim[] = [{ kind: 'proxies', version: 0, id: this.#proxy.id }];
-    if (this.#isExposed) all.push({ kind: 'exposed', version: 0, id: this.#plan.proxy?.to.port ?? 0 });
+    const kind = this.#listener === 'exposed' ? 'exposed' : 'unlisted';
+    if (this.#listener !== 'loopback') all.push({ kind, version: 0, id: this.#plan.proxy?.to.port ?? 0 });
+    if (this.#isMisplaced) all.push({ kind: 'misplaced', version: 0, id: this.#plan.proxy?.listen.port ?? 0 });
     if (this.#judge() !== 'fine') all.push({ kind: 'refused', version, id: process.pid });
     if (this.#isSilent)
       all.push({ kind: 'failed', version: this.#tokens[0]?.send ?? version, id: process.pid, detail: NO_ANSWER });

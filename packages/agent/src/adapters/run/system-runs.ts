@@ -1,13 +1,15 @@
 /** The agent's side of run files, and its search for marked processes. */
 import { constants } from 'node:fs';
-import { chmod, open, readFile } from 'node:fs/promises';
+import { open, readdir, readFile, rm } from 'node:fs/promises';
 import type { Claim } from '@rollcall/core/internal/run';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { marksIn } from '../../run/marks.ts';
 import { RUN_FILE_SUFFIX, type RunFile } from '../../run/plan.ts';
 import type { RunPorts } from '../../run/watch-runs.ts';
+import type { SearchedPlaces } from '../../scan/search.ts';
 import { idOf } from '../../token-files/desired-token-file.ts';
-import { listProcesses } from '../read-proc.ts';
+import { isDirectoryName, parentOf } from '../../token-files/token-file-names.ts';
+import { listProcesses, listProcessTree } from '../read-proc.ts';
 import { systemAccounts } from '../system-accounts.ts';
 import { Claims, readClaims } from './claim-locks.ts';
 
@@ -16,17 +18,38 @@ const RUN_FILE_BYTES = 4_096;
 /** By token file. The scan of any agent on this machine reads these claims. */
 const tracking = new Map<string, Claims>();
 
-export const systemRuns: Omit<RunPorts, 'clock'> = {
-  prepare,
-  // The file stays, so that its claims count again if the token file returns.
-  async revoke(path) {
-    tracking.get(path)?.close();
-    tracking.delete(path);
-    await chmod(path + RUN_FILE_SUFFIX, 0o200).catch(() => undefined);
-  },
-  readClaims,
-  findMarked,
-};
+/** `scope` gives the current value of `scan_processes`. */
+export function createSystemRuns(scope: () => SearchedPlaces['processes']): Omit<RunPorts, 'clock'> {
+  return { prepare, revoke, readClaims, findMarked: (marks) => findMarked(marks, scope()) };
+}
+
+/** The run file stays, so that its claims count again if the token file returns. */
+async function revoke({ path, owner, group }: TokenFileConfig): Promise<void> {
+  tracking.get(path)?.close();
+  tracking.delete(path);
+  await takeBack(path + RUN_FILE_SUFFIX, 0o200).catch(() => undefined);
+  if (owner !== undefined || group !== undefined) await endGrant(path).catch(() => undefined);
+}
+
+/** The agent still needs the other files, to empty the path once the token is disabled. That stops a running daemon. */
+async function endGrant(path: string): Promise<void> {
+  for (const name of await readdir(parentOf(path))) {
+    if (!isDirectoryName(path, name)) continue;
+    await takeBack(`${parentOf(path)}/${name}`, 0o700);
+    // At a new grant, the agent replaces an incomplete directory, but not one that only has other permissions.
+    await rm(`${parentOf(path)}/${name}/send`, { force: true });
+  }
+}
+
+async function takeBack(path: string, mode: number): Promise<void> {
+  const file = await open(path, constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    await file.chown(process.geteuid?.() ?? 0, -1);
+    await file.chmod(mode);
+  } finally {
+    await file.close();
+  }
+}
 
 /** Writes in place, because the locks belong to the file. The token file's write has shown that the directory is safe. */
 async function prepare(
@@ -66,9 +89,13 @@ async function readStart(path: string, flags: number): Promise<string> {
   }
 }
 
-async function findMarked(marks: ReadonlyMap<string, number>): Promise<readonly Claim[]> {
+async function findMarked(
+  marks: ReadonlyMap<string, number>,
+  scope: SearchedPlaces['processes'] = 'all',
+): Promise<readonly Claim[]> {
+  if (scope === 'none') return [];
   const found: Claim[] = [];
-  for (const id of listProcesses()) {
+  for (const id of scope === 'all' ? listProcesses() : (listProcessTree(scope) ?? [])) {
     // The scan reports the processes that the agent cannot read.
     for (const mark of marksIn(await readFile(`/proc/${id}/environ`, 'latin1').catch(() => ''))) {
       const version = marks.get(mark);
