@@ -109,7 +109,10 @@ describe('the status socket', () => {
   });
 
   it('is removed on shutdown, after which requests fail with agent_not_running', async () => {
-    await expect(askStatus(directory)).rejects.toMatchObject({ code: 'agent_not_running' });
+    await expect(askStatus(directory)).rejects.toMatchObject({
+      code: 'agent_not_running',
+      details: { hint: expect.stringContaining(`agent join --state ${directory}`) },
+    });
     const stopped = await serveStatus(directory, agent, ports);
     await stopped.close();
     expect(await readdir(directory)).toEqual([]);

@@ -2,6 +2,7 @@
 import { chmod, rename, unlink } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, request, type Server } from 'node:http';
 import type { Server as NetServer } from 'node:net';
+import { dirname } from 'node:path';
 import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type JsonValue, parseJson, readMember, readObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
@@ -14,6 +15,7 @@ import {
   type Route,
   routes,
   type SocketConfig,
+  shellWord,
 } from '@rollcall/protocol';
 import { keepSocketFile } from '@rollcall/protocol/adapters/file-info';
 import type { LeaseWatch } from '../hub/lease.ts';
@@ -213,9 +215,11 @@ function exchange(socketPath: string, route: Route): Promise<{ readonly status: 
     const fail = (error: unknown) => {
       const cause = systemCode(error) ?? 'unknown';
       const isForeign = cause === 'EACCES' || cause === 'EPERM';
-      const hint = 'Run the command as the agent’s user: `sudo -u USER rollcall …`.';
+      const hint = isForeign
+        ? 'Run the command as the agent’s user: `sudo -u USER rollcall …`.'
+        : errorTable.agent_not_running.hint.replace('DIR', () => shellWord(dirname(socketPath)));
       const code = isForeign ? 'file_unreadable' : 'agent_not_running';
-      reject(new RollcallError(code, { file: socketPath, cause, ...(isForeign ? { hint } : {}) }, { cause: error }));
+      reject(new RollcallError(code, { file: socketPath, cause, hint }, { cause: error }));
     };
     const asked = request(
       { socketPath, path: route.path, method: route.method, timeout: timeoutMs(route) },

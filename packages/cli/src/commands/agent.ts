@@ -16,15 +16,18 @@ import { formatProbesOf, formatServiceProbes, serviceFields } from '../output/se
 import type { Cell } from '../output/table.ts';
 import { tokenFileFields } from '../output/token-files.ts';
 import type { AgentPackage } from '../ports.ts';
+import { withJoinedConfig } from '../setup/joined-config.ts';
 import { readPendingJoin } from '../setup/pending-join.ts';
 import { usageError } from '../usage-error.ts';
 import { defineVerb, type Noun, yesOption } from '../verb.ts';
 import { joinVerb } from './agent-join.ts';
 import { wait } from './agent-wait.ts';
 
-const start = defineVerb<SettingOptions>({
+const start = defineVerb<SettingOptions & StateOptions>({
   usage: 'start',
   summary: 'Run the agent in the foreground',
+  details:
+    'With only --state, finds the configuration from `agent join`: /etc/rollcall/agent.yaml for the default directory, or else DIR.yaml.',
   examples: [
     'rollcall agent start --state /var/lib/rollcall-agent --join /run/token',
     'rollcall agent start --state /var/lib/rollcall-agent      (after joining)',
@@ -33,7 +36,8 @@ const start = defineVerb<SettingOptions>({
     'rollcall agent start --config /etc/rollcall/agent.yaml',
   ],
   options: settingOptions(agentConfigTable),
-  run: async (context, _args, options) => {
+  run: async (context, _args, given) => {
+    const options = await withJoinedConfig(context, given);
     const agent = await loadAgent(context.io);
     const read = async () => {
       const { stateDir, ...config } = await readAgentSettings(context, options);

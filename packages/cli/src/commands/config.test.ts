@@ -116,6 +116,49 @@ describe('rollcall hub start --config', () => {
   });
 });
 
+describe('rollcall agent start without --config', () => {
+  async function start(text: string, ...flags: string[]) {
+    const { agent, parts } = fake();
+    const run = await transcript(['agent', 'start', '--state', '/s', ...flags], {
+      parts,
+      files: { '/s.yaml': { text } },
+    });
+    return { ...run, agent };
+  }
+
+  it.each([
+    ['/s', '/s'],
+    ['/var/lib/rollcall-agent', '/etc/rollcall/agent'],
+  ])('finds and reloads the services of %s', async (state, base) => {
+    const { agent, parts } = fake();
+    await transcript(['agent', 'start', '--state', state], {
+      parts,
+      configFiles: { list: async () => ['api.yaml'] },
+      files: {
+        [`${base}.yaml`]: { text: `state: ${state}` },
+        [`${base}.d`]: {},
+        [`${base}.d/api.yaml`]: { text: 'token_files: [{ name: api, path: /api, secret: fleet }]' },
+      },
+    });
+    expect(agent[0]?.tokenFiles).toMatchObject([{ name: 'api' }]);
+    expect((await agent[0]?.reload?.())?.tokenFiles).toMatchObject([{ name: 'api' }]);
+  });
+
+  it('only warns if other flags configure the agent', async () => {
+    const { agent, stderr } = await start('state: /s\nlog_level: warn', '--host', 'a');
+    expect(agent).toEqual([{ stateDir: '/s', host: 'a' }]);
+    expect(stderr).toContain('--config /s.yaml');
+  });
+
+  it.each(['state: /other\nhost: a', 'kind: Pod'])('ignores the unrelated file %j', async (text) => {
+    expect((await start(text)).agent).toEqual([{ stateDir: '/s' }]);
+  });
+
+  it('refuses its own file if that is damaged', async () => {
+    expect(await start('state: /s\ncolor: red')).toMatchObject({ exit: 2, agent: [] });
+  });
+});
+
 describe('rollcall agent start --config', () => {
   it('prefers flags to the environment, and the environment to the file', async () => {
     const { agent, parts } = fake();
