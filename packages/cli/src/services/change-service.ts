@@ -1,11 +1,14 @@
 /** Writes or deletes the files of a service, and reloads the agent. If the agent refuses, the former files return. */
 import { dirname } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { readAgentConfig } from '@rollcall/protocol';
+import { DEFAULT_STATE_DIR } from '../agent-state.ts';
 import type { ConfigFile } from '../config-files.ts';
 import { loadAgent } from '../optional-package.ts';
+import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import type { FittedPlan } from './fit-service.ts';
-import { type AgentSetup, findDropIn, readStatus } from './local-agent.ts';
+import { type AgentSetup, choiceFlags, findDropIn, readStatus } from './local-agent.ts';
 
 export interface Changes {
   readonly changed: boolean;
@@ -16,6 +19,7 @@ export interface Changes {
 export async function addService(context: Context, setup: AgentSetup, plan: FittedPlan): Promise<Changes> {
   const { configFiles } = context.io;
   const { name, path, service, owner, group } = plan.tokenFile;
+  assertNotRun(setup, name);
   const agent = await loadAgent(context.io);
   // Fails before any change if the agent is not running.
   await readStatus(context, setup.stateDir);
@@ -47,6 +51,17 @@ export async function addService(context: Context, setup: AgentSetup, plan: Fitt
       await (file.former === undefined ? configFiles.remove(file.path) : configFiles.put(file.former));
     throw error;
   }
+}
+
+/** A program under `rollcall run` cannot start again once its registration is replaced. */
+function assertNotRun(setup: AgentSetup, name: string): void {
+  const { tokenFiles = [] } = readAgentConfig(findDropIn(setup, name).existing, {});
+  if (tokenFiles.every(({ run }) => run === undefined)) return;
+  const flags = choiceFlags(setup.stateDir === DEFAULT_STATE_DIR ? {} : { state: setup.stateDir });
+  throw usageError(
+    `${name} is already connected by \`rollcall run\``,
+    `Check it: \`rollcall service check ${name}${flags}\`. To replace it, stop its program and run \`rollcall service remove ${name}${flags}\` first.`,
+  );
 }
 
 /** Resolves to whether anything has changed. Also works while the agent is stopped. */
