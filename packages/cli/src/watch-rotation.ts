@@ -2,7 +2,7 @@
 
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import type { Phase } from '@rollcall/core/rotation';
+import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { encodeTime } from '@rollcall/core/time';
 import { formatClock, judgePhase } from '@rollcall/core/wording';
 import type { BlockerRow, RotationStatus } from '@rollcall/protocol';
@@ -12,7 +12,7 @@ import { createLiveBlock } from './output/live-block.ts';
 import { formatProgressBar } from './output/progress-bar.ts';
 import { formatBrief, formatRotation, formatSummary, isEnded, phaseOrder } from './output/rotation.ts';
 import { createStyle } from './output/style.ts';
-import { formatToFix, formatUnverified } from './output/verdict.ts';
+import { formatNextStep, formatToFix, formatUnverified } from './output/verdict.ts';
 import type { Context, Result } from './verb.ts';
 
 /** How long a watch continues without a response, because the hub may be restarting. */
@@ -100,6 +100,7 @@ function createPlainDisplay(context: Context): Display {
   const { io, global, progress } = context;
   const style = createStyle(io.stderr, io.env, global);
   let before = '';
+  let stepBefore = '';
   const shown = new Set<string>();
   const say = (line: string) => {
     if (line !== before) progress(`${formatClock(encodeTime(io.clock.now()))} ${line}`);
@@ -121,6 +122,10 @@ function createPlainDisplay(context: Context): Display {
       for (const line of formatToFix(blocked.filter(isNew), copies, secret, view)) progress(line);
       if (verdict === 'unverified')
         for (const line of formatUnverified(unverified.filter(isNew), secret, view)) progress(line);
+      const needsOperator = !isEnded(phase) && !isRehearsal(status.rotation) && status.advancesAutomatically !== true;
+      const step = needsOperator ? formatNextStep(status, view) : [];
+      if (step.join() !== stepBefore) for (const line of step) progress(line);
+      stepBefore = step.join();
     },
     unanswered: (code) => say(`the hub is not responding (${code}); retrying`),
     end: (result) => result,

@@ -429,7 +429,35 @@ describe('rollcall rotation retire', () => {
   });
 });
 
+it('rollcall rotation plan offers to connect only the ports that are not services yet', async () => {
+  const planRotation = {
+    secret: 'fleet',
+    services: ['a/port-8080', 'b/port-9090'],
+    listeners: [],
+    senders: ['a'],
+    assumedSenders: [],
+    callers: [],
+    blockers: [],
+    unverified: [],
+    acceptances: [],
+    duration: { batch: 1, switchMs: 1, observeMs: 1, totalMs: 2 },
+    listeningProcesses: [8080, 9090].map((port) => ({ host: 'a', name: 'daemon', ports: [port] })),
+  };
+  const { stdout } = await transcript(['rotation', 'plan', 'fleet'], { answers: { planRotation } });
+  expect(stdout.match(/service add \S+/g)).toEqual(['service add port-9090']);
+});
+
 describe('rollcall rotation watch', () => {
+  it.each([
+    [false, ['rotation advance master --from observe']],
+    [true, null],
+  ])('says once how to advance, unless the hub does it (%s)', async (advancesAutomatically, expected) => {
+    const proven = { ...inPhase('observe'), advancesAutomatically };
+    const showRotation = inTurn(switching, proven, proven, done);
+    const { stderr } = await transcript(['rotation', 'watch', 'master'], { answers: { showRotation } });
+    expect(stderr.match(/rotation advance.*/g)).toEqual(expected);
+  });
+
   it('prints each change once until the rotation is done', async () => {
     const showRotation = inTurn(
       inPhase('accept'),

@@ -1,4 +1,5 @@
 /** Formats what a rotation would depend on. */
+import { serviceId } from '@rollcall/core/rotation';
 import { countOf, describeWaiting, formatSpan, judgePhase, nameOf, printable } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { firstOf, formatFields, formatNames, indented, type View, wrap } from './page.ts';
@@ -37,9 +38,14 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
 }
 
 /** One command for all hosts that run the same program on the same ports. */
-function formatSuggestions({ secret, listeningProcesses: found }: PlanAnswer, view: View): string[] {
-  if (found === undefined)
+function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer, view: View): string[] {
+  if (listeningProcesses === undefined)
     return wrap(`To find services, run \`rollcall secret scan ${secret}\`, and plan again.`, view.width);
+  // The scan may be older than a service. Hosts report no ports of services, but the default name contains it.
+  const connected = new Set(services);
+  const found = listeningProcesses
+    .map((one) => ({ ...one, ports: one.ports.filter((port) => !connected.has(serviceId(one.host, `port-${port}`))) }))
+    .filter(({ ports }) => ports.length > 0);
   if (found.length === 0) return [];
   const groups = [...Map.groupBy(found, ({ name, ports }) => `${name} (port ${ports.join(', ')})`)];
   return [
