@@ -24,6 +24,7 @@ import { loadAgent } from '../optional-package.ts';
 import { formatFields } from '../output/page.ts';
 import type { AgentPackage } from '../ports.ts';
 import { type Daemon, findDaemon, type StartedAs, startedFields } from '../setup/daemon.ts';
+import { createHubWaitNotice } from '../setup/hub-wait-notice.ts';
 import { assertRoot, hasOwnConfig, renderConfig } from '../setup/own-config.ts';
 import { removePendingJoin, writePendingJoin } from '../setup/pending-join.ts';
 import { saveProxyEnvironment } from '../setup/proxy-environment.ts';
@@ -93,7 +94,12 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
       flags: ['--config', config, '--state', stateDir],
       isStandard,
     });
-    const read = () => statusIfRunning(agent, stateDir);
+    const notice = createHubWaitNotice(io.clock, context.progress);
+    const read = async () => {
+      const status = await statusIfRunning(agent, stateDir);
+      notice(status);
+      return status;
+    };
     let started: StartedAs | undefined;
     try {
       if (joins) {
