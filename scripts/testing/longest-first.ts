@@ -7,7 +7,7 @@ export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const { root } = this.ctx.config;
     const times = readTimes(join(root, 'tests/times.tsv'));
-    const seconds = ({ moduleId }: TestSpecification): number => times.get(relative(root, moduleId))?.seconds ?? 60;
+    const seconds = ({ moduleId }: TestSpecification): number => times.get(relative(root, moduleId))?.seconds ?? 200;
     // Vitest reuses a worker only if the next file is of the same project, so such files stay together.
     const pool = ({ project }: TestSpecification): string => (project.config.isolate ? '' : project.name);
     return files.toSorted((a, b) => pool(a).localeCompare(pool(b)) || seconds(b) - seconds(a));

@@ -38,8 +38,13 @@ export async function startTraffic(
   onTestFinished(close);
   const story = () => `${a.story()}\n${b.story()}`;
   // These tests take the database away, so every wait can meet `unavailable`.
-  const until: typeof waitUntil = (what, probe, { refusals = [] } = {}) =>
-    waitUntil(what, probe, { withinMs: 90_000, everyMs: 250, story, refusals: ['unavailable', ...refusals] });
+  const until: typeof waitUntil = (what, probe, options) =>
+    waitUntil(what, probe, {
+      withinMs: 90_000,
+      everyMs: 250,
+      story,
+      refusals: ['unavailable', ...(options?.refusals ?? [])],
+    });
 
   const balancer = options.isBalanced ? await startBalancer([a.port, b.port]) : undefined;
   for (const host of hosts) {

@@ -7,7 +7,7 @@ import { type Child, mainFile, startChild } from '../harness/child.ts';
 import { freePort } from '../harness/fleet.ts';
 import { runTool } from '../harness/tool.ts';
 import { useFleet } from '../harness/use-fleet.ts';
-import { during, sleep } from '../harness/wait-until.ts';
+import { during, NotYet, sleep, whileBlocked } from '../harness/wait-until.ts';
 
 type Host = 'a' | 'b';
 
@@ -102,15 +102,15 @@ async function underTraffic(
   expect([...results]).toEqual([200]);
 }
 
-function reaches(phase: string): Promise<void> {
+async function reaches(phase: string): Promise<void> {
   const look = async (): Promise<string> => {
     const now = await status();
     if (now.rotation.phase === phase) return phase;
     if (now.blockers.length === 0 && !now.unverified?.length)
-      await fleet().askRaw('POST', '/v1/rotations/fleet/advance', { from: now.rotation.phase });
-    return JSON.stringify([now.rotation.phase, now.blockers, now.unverified]);
+      await fleet().ask('POST', '/v1/rotations/fleet/advance', { from: now.rotation.phase });
+    throw new NotYet(JSON.stringify([now.rotation.phase, now.blockers, now.unverified]));
   };
-  return expect.poll(look, WAIT).toBe(phase);
+  await fleet().waitUntil(phase, look, { ...whileBlocked, withinMs: WAIT.timeout, everyMs: WAIT.interval });
 }
 
 beforeAll(async () => {

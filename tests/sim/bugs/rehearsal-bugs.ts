@@ -32,7 +32,7 @@ export const rehearsalBugs: readonly Bug[] = [
   {
     name: 'rehearsal-forgets-callers',
     description: 'the report leaves out the callers of services',
-    from: '[...atListeners, ...callersBehind]',
+    from: '[...atListeners, ...behind]',
     to: '(BUG(), atListeners)',
     breaks: 'rehearsal',
     ...inRehearsal,
