@@ -12,8 +12,10 @@ export interface WaitOptions {
 /** A probe throws this instead of returning `false`, so that a timeout can say what was missing. */
 export class NotYet extends Error {}
 
-/** For a request or command that ends a phase. It fails while the phase is blocked, or if that has just ended by itself. */
-export const whileBlocked: WaitOptions = { refusals: ['phase_blocked', 'rotation_moved_on'] };
+/** For a request or command that ends a phase. The phase may be still to come, blocked, unverified, or just over. */
+export const whileBlocked: WaitOptions = {
+  refusals: ['phase_not_reached', 'phase_blocked', 'confirmation_required', 'rotation_moved_on'],
+};
 
 export type Nothing = undefined | null | false | 0 | '';
 

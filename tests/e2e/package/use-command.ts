@@ -103,8 +103,10 @@ async function rotateUnderTraffic({ run, until }: Shell, url: string, token: () 
   };
   const callers = startCallers({ caller: token }, [{ name: 'api', ask }]);
   onTestFinished(async () => void (await callers.stop()));
-  await until('the service reports its callers', async () =>
-    (await run('rotation plan fleet-token')).includes('can start'),
+  await until(
+    'the service reports its callers',
+    async () => (await run('rotation plan fleet-token')).includes('can start'),
+    { refusals: ['exited with 3'] },
   );
   await run('rotation start fleet-token --auto');
   await until('the old token is unused', () => run('rotation advance fleet-token --from observe'), whileBlocked);

@@ -1,6 +1,8 @@
 /** What `record.ts` and the tests both know about an archive. All keys in the archives were made for them. */
+
 import { join } from 'node:path';
 import { releases } from '../harness/previous-release.ts';
+import { whileBlocked } from '../harness/wait-until.ts';
 
 /** `facts.json`: what the release itself said about its data, before it stopped. */
 export interface Facts {
@@ -55,5 +57,5 @@ ${tokenFiles}:
 export const whileAdvancing = {
   withinMs: 120_000,
   everyMs: 200,
-  refusals: ['phase_blocked', 'rotation_moved_on'],
+  ...whileBlocked,
 } as const;
