@@ -12,7 +12,7 @@ import { useRunningSites } from './running-sites.ts';
 import { useUserHost } from './user-host.ts';
 
 const TOKEN = 'the-shared-token-0123456789abcdef';
-const REPEAT = 'Repeat `rollcall service add` with the same flags';
+const REPEAT = 'Repeat `rollcall service add NAME --secret SECRET` with the same flags';
 const unwrapped = ({ stdout, stderr }: Ran): string => (stdout + stderr).replaceAll(/\s+/g, ' ');
 
 function follow({ stdout }: Ran): void {
