@@ -34,6 +34,13 @@ const dir = mkdtempSync(join(tmpdir(), 'rc-month-'));
 const all = { wallMs: -30 * DAY_MS, elapsedMs: 0 };
 const agents = new Map<string, Child>();
 const daemons = new Map<string, Server>();
+
+// This runs after the fleet has stopped, because its processes read their time from the directory.
+afterAll(() => {
+  for (const daemon of daemons.values()) daemon.close();
+  rmSync(dir, { recursive: true });
+});
+
 const fleet = useFleet(() => {
   setClocks();
   const preload = join(import.meta.dirname, 'harness/fleet-time.mjs');
@@ -41,11 +48,6 @@ const fleet = useFleet(() => {
     hubFlags: ['--heartbeat', '1s', '--quiet-window', '3s', '--certificate-lifetime', '7d'],
     env: { NODE_OPTIONS: `--import "${preload}"`, FLEET_TIME: join(dir, 'time') },
   };
-});
-
-afterAll(() => {
-  for (const daemon of daemons.values()) daemon.close();
-  rmSync(dir, { recursive: true });
 });
 
 describe(`a fleet of ${hosts.length} hosts`, { timeout: 300_000 }, () => {

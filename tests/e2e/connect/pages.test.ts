@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -32,10 +32,13 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
   () => {
     const host = useUserHost(OLD);
     const ports = new Map<string, number>();
-    const upstream = createServer(({ url, headers }, response) => {
+    const respond: RequestListener = ({ url, headers }, response) => {
       const isRefused = url === '/status' && headers['x-node-token'] !== INNER;
       response.writeHead(isRefused ? 401 : 200, { 'content-type': 'text/plain' }).end('jobs 1\n');
-    });
+    };
+    // With one backend for all, each site would be a second route to the other services.
+    const backends = { api: '8081', daemon: 'daemon', metrics: 'metrics' };
+    const upstreams = Object.values(backends).map((port) => ({ port, server: createServer(respond) }));
     let text = '';
     const ran = new Set<string>();
     const commands = (): string[] => readBlocks(text).flatMap(({ steps }) => steps.map(({ command }) => command));
@@ -69,9 +72,9 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
     const report = (): string => readFileSync(host.path('web-1.d/tokens/report/send'), 'utf8');
 
     beforeAll(async () => {
-      for (const port of ['8080', '8081', '8082', '8083', '8084', '8085', '8086', '8087', '8088'])
+      for (const port of ['8080', '8081', '8082', '8083', '8084', '8085', '8086', '8087', '8088', 'daemon', 'metrics'])
         ports.set(port, await freePort());
-      await once(upstream.listen(ports.get('8081'), '127.0.0.1'), 'listening');
+      for (const { port, server } of upstreams) await once(server.listen(ports.get(port), '127.0.0.1'), 'listening');
       // As "Without root or systemd" describes.
       text = PAGES.map((page) => readFileSync(join(root, page), 'utf8'))
         .join('\n')
@@ -85,7 +88,9 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
         .replaceAll('$TOKEN', OLD);
     });
 
-    afterAll(() => void upstream.close());
+    afterAll(() => {
+      for (const { server } of upstreams) server.close();
+    });
 
     it('connect three services behind nginx', { timeout: 120_000 }, async () => {
       host.write('daemon.env', `PORT=1\nNODE_TOKEN="${INNER}"\n`);
@@ -93,6 +98,7 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
         name,
         site: block('include')
           .replaceAll('/api/', `/${name}/`)
+          .replace(`:${ports.get('8081')}`, `:${ports.get(backends[name as keyof typeof backends])}`)
           .replace(`:${ports.get('8080')}`, `:${ports.get(port)}`),
       }));
       const connected = sites.map(({ site }) => site).join('');
