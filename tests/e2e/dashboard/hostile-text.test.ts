@@ -53,11 +53,12 @@ describe.skipIf(chromiumPath === undefined)('hostile text (needs chromium on the
     await expectHarmless(page);
     expect(await findBarriers(page)).toEqual([]);
 
-    await press(page.getByRole('button', { name: 'Copy: rollcall secret dismiss' }));
+    const commands = page.getByRole('button', { name: 'Copy: ' });
+    for (const text of [USER_AGENT, MARKUP])
+      expect(await commands.and(page.getByRole('button', { name: text })).count()).toBe(0);
+    await press(page.getByRole('button', { name: 'Copy: rollcall secret scan' }).first());
     await page.getByRole('button', { name: 'Copied' }).waitFor();
-    expect(await page.evaluate('navigator.clipboard.readText()')).toBe(
-      `rollcall secret dismiss ${SECRET} web-1:PLACE --reason TEXT`,
-    );
+    expect(await page.evaluate('navigator.clipboard.readText()')).toBe(`rollcall secret scan ${SECRET}`);
   });
 
   it('stays text in a dialog, and reaches the hub unchanged', async () => {
