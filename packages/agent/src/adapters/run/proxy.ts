@@ -256,7 +256,7 @@ export class TokenProxy {
     }
   }
 
-  /** Tells a program that has ignored its new token from a route with a login of its own, at the route's first answer. */
+  /** At a route's first answer, finds out whether the program ignores its new token or the route has its own login. */
   #tryPrevious(call: Call): boolean {
     const { answers } = this;
     if (answers === undefined || call.refusedBy === answers || !isRepeatable(call)) return false;

@@ -26,7 +26,7 @@ type Failure = Pick<Claim, 'kind' | 'detail'>;
 
 const LOOK_MS = 200;
 const ASK_MS = 25;
-/** For each wait, while the program has a version that is no longer accepted. */
+/** The limit of each wait before a restart, once the version of the program is refused. */
 const URGENT_MS = 2_000;
 const RETRY_MS = 60_000;
 const MAX_RETRY_MS = 3_600_000;
