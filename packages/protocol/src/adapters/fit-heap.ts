@@ -42,7 +42,9 @@ export function fitHeapToLoad(): void {
     const isLoaded = (isBusy && wasBusy) || (spaces.get('old_space')?.space_size ?? 0) >= LARGE_OLD_BYTES;
     const growth = isLoaded || youngCapacity < SMALL_YOUNG_BYTES ? 2 : 1;
     const delayMs = isLoaded ? SHRINK_DELAY_MS.loaded : SHRINK_DELAY_MS.otherwise;
-    const wanted = `--semi-space-growth-factor=${growth} --memory-reducer-delay-ms=${delayMs}`;
+    // V8's best compiler can need 16 MB for one function, and the allocator of each of its threads keeps that. Compiled code stays in use.
+    const compiler = isLoaded ? '--turbofan' : '--no-turbofan';
+    const wanted = `--semi-space-growth-factor=${growth} --memory-reducer-delay-ms=${delayMs} ${compiler}`;
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
     quietSamples = isLoaded ? 0 : quietSamples + 1;
