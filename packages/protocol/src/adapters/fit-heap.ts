@@ -16,6 +16,11 @@ const SMALL_YOUNG_BYTES = 3 * 1_048_576;
  * collections. Only the delay can be changed at run time: V8 ignores `--no-memory-reducer`, and `--memory-reducer-gc-count` can abort it.
  */
 const SHRINK_DELAY_MS = { loaded: 3_600_000, otherwise: 8_000 };
+/**
+ * V8's best compiler can need 16 MB for one function, and the allocator keeps that. Without the second flag, code from a quiet
+ * time would not count its calls, and stay slow under load.
+ */
+const COMPILER = { loaded: '--turbofan', otherwise: '--no-turbofan --force-emit-interrupt-budget-checks' };
 
 /** A slowly growing heap gives V8 no reason to collect it. */
 const SPARE_BYTES = 8 * 1_048_576;
@@ -42,8 +47,7 @@ export function fitHeapToLoad(): void {
     const isLoaded = (isBusy && wasBusy) || (spaces.get('old_space')?.space_size ?? 0) >= LARGE_OLD_BYTES;
     const growth = isLoaded || youngCapacity < SMALL_YOUNG_BYTES ? 2 : 1;
     const delayMs = isLoaded ? SHRINK_DELAY_MS.loaded : SHRINK_DELAY_MS.otherwise;
-    // V8's best compiler can need 16 MB for one function, and the allocator of each of its threads keeps that. Compiled code stays in use.
-    const compiler = isLoaded ? '--turbofan' : '--no-turbofan';
+    const compiler = isLoaded ? COMPILER.loaded : COMPILER.otherwise;
     const wanted = `--semi-space-growth-factor=${growth} --memory-reducer-delay-ms=${delayMs} ${compiler}`;
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
