@@ -10,8 +10,13 @@ export interface Address {
 }
 
 export const links = {
+  secrets: () => '#/',
+  secret: (name: string) => toFragment({ path: ['secrets', name], filters: {} }),
   fleet: (filters: Filters = {}) => toFragment({ path: [], filters }),
   host: (id: string) => toFragment({ path: ['hosts', id], filters: {} }),
+  pools: () => '#/pools',
+  calendar: () => '#/calendar',
+  revocations: () => '#/revocations',
   rotations: () => '#/rotations',
   rotation: (id: string) => toFragment({ path: ['rotations', id], filters: {} }),
   keys: () => '#/keys',
