@@ -18,6 +18,7 @@ import { acceptingOldScripts } from '../legacy/operator-api.ts';
 import { rewriteUrl } from '../legacy/requests.ts';
 import { type HubStatus, registerHealthRoutes } from '../monitoring/health/hub-status.ts';
 import type { SelfChecks } from '../monitoring/health/self-checks.ts';
+import { registerSummaryRoutes } from '../monitoring/summaries/secret-list.ts';
 import { registerWebhookRoutes } from '../monitoring/webhook/send-test.ts';
 import { registerSetupRoutes } from '../operations/apply/routes.ts';
 import { registerAuditRoutes } from '../operations/archive-audit/audit-log.ts';
@@ -116,6 +117,7 @@ export function registerOperatorApi(
   registerRevocationRoutes(on, hub);
   registerAuthMethodRoutes(on, hub);
   registerSecretRoutes(on, hub);
+  registerSummaryRoutes(on, hub);
   registerSetupRoutes(on, hub);
   registerVerifierRoutes(on, hub);
   registerScanRoutes(on, hub);

@@ -26,9 +26,20 @@ import {
   verifiersBody,
   versionBody,
 } from './secrets.ts';
+import { summariesAnswer, summariesQuery } from './summaries.ts';
 
 export const secretRoutes = {
   listSecrets: get('operator', '/v1/secrets', 'viewer', 'List secrets and their versions', listSecretsAnswer),
+  listSummaries: {
+    ...get(
+      'operator',
+      '/v1/secret-summaries',
+      'viewer',
+      'List the age, readiness and problems of secrets',
+      summariesAnswer,
+    ),
+    query: summariesQuery,
+  },
   showSecret: get(
     'operator',
     '/v1/secrets/:name',

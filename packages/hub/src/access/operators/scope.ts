@@ -105,6 +105,8 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
   reclaimHost: ownHost,
   issueSignOn: ownHost,
 
+  // The handler selects the secrets, so that it plans no others.
+  listSummaries: always,
   listSecrets: {
     ...always,
     narrow: ({ secrets }, all) => ({ secrets: all.secrets.filter(({ name }) => secrets.includes(name)) }),

@@ -53,8 +53,14 @@ const OBSTACLE = {
 };
 
 export async function planRotation(hub: Deps, secret: string, batch: number = GROWING_BATCH): Promise<PlanAnswer> {
-  const kind = await readCredentialKind(hub, hub.db, secret);
   await hub.updates.catchUp();
+  await hub.trust.testWrite();
+  return predictRotation(hub, secret, batch);
+}
+
+/** For planning several secrets. The caller catches up with other replicas and tests the trust record once for all. */
+export async function predictRotation(hub: Deps, secret: string, batch: number = GROWING_BATCH): Promise<PlanAnswer> {
+  const kind = await readCredentialKind(hub, hub.db, secret);
   const disabled = hub.secrets.versions(secret).filter(({ state }) => state === 'disabled');
   return {
     ...(await planners[kind](hub, secret, batch)),
@@ -74,7 +80,6 @@ const planners: Record<CredentialKind, (hub: Deps, secret: string, batch: number
 };
 
 async function findRefusal(hub: Deps, secret: string): Promise<Pick<PlanAnswer, 'refusal'>> {
-  await hub.trust.testWrite();
   try {
     await checkStart(hub, { secret, reason: 'planned', exclude: [], deadlineMs: null });
     return {};

@@ -4,9 +4,9 @@ import { assertCapable, type Capability, type CredentialKind } from '@rollcall/c
 import { AUTHORITY } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Basics } from '../../hub.ts';
-import { listVersions, MASTER, readSecret } from '../versions/secrets.ts';
+import { listVersions, MASTER, readSecret, type VersionRecord } from '../versions/secrets.ts';
 import { hasFields } from './check-start.ts';
-import { findIssuer } from './issuer-record.ts';
+import { findIssuer, type IssuerRecord } from './issuer-record.ts';
 
 /** Throws `secret_unknown`. Until its first report, an issuer counts as one that creates versions. */
 export async function readCredentialKind(hub: Basics, db: Db, name: string): Promise<CredentialKind> {
@@ -15,8 +15,12 @@ export async function readCredentialKind(hub: Basics, db: Db, name: string): Pro
   if (isDisabling(name)) return 'auth_method';
   await readSecret(hub, db, name);
   const issuer = await findIssuer(hub, db, name);
+  return kindOfToken(issuer, issuer === undefined ? await listVersions(db, hub.vault, name) : []);
+}
+
+export function kindOfToken(issuer: IssuerRecord | undefined, versions: readonly VersionRecord[]): CredentialKind {
   if (issuer !== undefined) return issuer.evidence?.kind === 'manual' ? 'issued_by_hand' : 'issued';
-  return (await listVersions(db, hub.vault, name)).some(hasFields) ? 'issued_by_hand' : 'shared_token';
+  return versions.some(hasFields) ? 'issued_by_hand' : 'shared_token';
 }
 
 export async function assertSupported(hub: Basics, db: Db, name: string, capability: Capability): Promise<void> {

@@ -1,0 +1,23 @@
+/** A plan visits every host of its secret, so a long list reuses plans. This decides for how long. */
+import type { Readiness } from './summary.ts';
+
+export interface KeptPlan {
+  readonly readiness: Readiness;
+  /** Differs after a change of the hosts, the setup or the secret's dependents. */
+  readonly stamp: string;
+  readonly monotonicMs: number;
+}
+
+export const PLAN_RENEWED_MS = 60_000;
+const PLAN_EXPIRES_MS = 300_000;
+
+/** After a change, only a refusal can still be shown, because no new plan could be worse. */
+export function judgeKeptPlan(
+  kept: KeptPlan | undefined,
+  stamp: string,
+  monotonicMs: number,
+): 'current' | 'renew' | 'void' {
+  if (kept === undefined || monotonicMs - kept.monotonicMs >= PLAN_EXPIRES_MS) return 'void';
+  if (kept.stamp !== stamp) return kept.readiness === 'refused' ? 'renew' : 'void';
+  return monotonicMs - kept.monotonicMs < PLAN_RENEWED_MS ? 'current' : 'renew';
+}

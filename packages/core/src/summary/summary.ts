@@ -1,0 +1,60 @@
+/** One line about a secret, for `secret list` and the dashboard. */
+import { judgePhase } from '../rotation/model/verdict.ts';
+
+/** `refused`: the start would fail. `unplanned`: the hub has no current plan. `unknown`: planning failed. */
+export const readinesses = [
+  'ready',
+  'warnings',
+  'waiting',
+  'unverified',
+  'blocked',
+  'refused',
+  'running',
+  'unplanned',
+  'unknown',
+] as const;
+export type Readiness = (typeof readinesses)[number];
+
+/** `secretSummary` in protocol describes the fields. */
+export interface Summary {
+  readonly name: string;
+  readonly kind: string | null;
+  readonly owner: string | null;
+  readonly age: { readonly version: number; readonly since: string; readonly isExact: boolean } | null;
+  readonly overdue: boolean;
+  readonly schedule: { readonly every: string | null; readonly due: string | null } | null;
+  readonly running: { readonly phase: string; readonly reason: string; readonly isPaused: boolean } | null;
+  readonly readiness: Readiness;
+  readonly needs: readonly { readonly text: string }[];
+}
+
+type Plan = Parameters<typeof judgePhase>[0] & {
+  readonly refusal?: unknown;
+  readonly issuer?: { readonly warnings?: readonly unknown[] };
+};
+
+/** The first line of `rotation plan`. */
+export function judgePlan(plan: Plan): Exclude<Readiness, 'running' | 'unplanned' | 'unknown'> {
+  const { blocked, unverified, waiting } = judgePhase(plan);
+  if (plan.refusal !== undefined) return 'refused';
+  if (blocked.length > 0) return 'blocked';
+  if (unverified.length > 0) return 'unverified';
+  if (waiting.length > 0) return 'waiting';
+  return (plan.issuer?.warnings?.length ?? 0) > 0 ? 'warnings' : 'ready';
+}
+
+/** Secrets that need a person, then overdue ones, then rotating ones. Readiness is left out, so that rows stay in place. */
+export function byUrgency(a: Summary, b: Summary): number {
+  const rank = ({ needs, overdue, running }: Summary): number =>
+    [needs.length > 0, overdue, running !== null, true].indexOf(true);
+  return rank(a) - rank(b) || (a.name < b.name ? -1 : 1);
+}
+
+/** The hub creates its master key by itself, so lists omit the key until someone manages it or it has a problem. */
+export function isWorthListing({ kind, age, owner, schedule, needs }: Summary): boolean {
+  return kind !== 'master_key' || age?.version !== 1 || owner !== null || schedule !== null || needs.length > 0;
+}
+
+export function countUnplanned(summaries: readonly Summary[]): number {
+  return summaries.filter(({ readiness }) => readiness === 'unplanned').length;
+}

@@ -1,0 +1,97 @@
+/** Summarizes all secrets, except for their plans. An idle secret adds no statement and no visit of a host. */
+import { byUrgency, judgeAge } from '@rollcall/core/internal/summary';
+import { isRunning, type Rotation } from '@rollcall/core/rotation';
+import { parseDuration } from '@rollcall/core/time';
+import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
+import type { Db } from '../../database/schema.ts';
+import type { Readable } from '../../database/trust-row.ts';
+import { toTime } from '../../http/to-time.ts';
+import type { Caches, Using } from '../../hub.ts';
+import { type JudgedSchedule, listSchedules } from '../../operations/schedule/schedules.ts';
+import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
+import { type IssuerRecord, listIssuers } from '../../secrets/issuers/issuer-record.ts';
+import { policyOf } from '../../secrets/policy/policy.ts';
+import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
+import { listNeeds } from './list-needs.ts';
+
+const DAMAGED = { text: 'A record of this secret is damaged. See `rollcall doctor`.' };
+
+export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promise<SecretSummary[]> {
+  const issuers = new Map(await listIssuers(hub.db, hub.vault));
+  const schedules = new Map(await listSchedules(hub, 'rotation'));
+  const generated = await listGenerated(hub.db);
+  const needs = await listNeeds(hub);
+  const summaries = (await listSecretNames(hub.db)).map((name): SecretSummary => {
+    const { owner = null, isUnreadable } = policyOf(hub, name);
+    const isDamaged = hub.secrets.unreadable().includes(name);
+    const running = showRunning(hub.secrets.rotation(name));
+    const texts = (needs.get(name) ?? []).map(({ text }) => ({ text }));
+    return {
+      name,
+      kind: showKind(hub, name, issuers.get(name)),
+      owner,
+      ...showTimes(hub, name, schedules.get(name), generated.has(name)),
+      running,
+      readiness: running === null ? 'unplanned' : 'running',
+      plannedAt: null,
+      needs: isDamaged || isUnreadable ? [DAMAGED, ...texts] : texts,
+      ...(isDamaged && { kind: null, age: null, running: null, readiness: 'unknown' }),
+    };
+  });
+  return summaries.sort(byUrgency);
+}
+
+function showKind(
+  { secrets }: Caches,
+  name: string,
+  issuer: Readable<IssuerRecord> | undefined,
+): SecretSummary['kind'] {
+  if (name === MASTER) return 'master_key';
+  return issuer === 'unreadable' ? null : kindOfToken(issuer, secrets.versions(name));
+}
+
+function showRunning(rotation: Rotation | undefined): SecretSummary['running'] {
+  if (rotation === undefined || !isRunning(rotation)) return null;
+  const { id, phase, reason, pausedBecause } = rotation;
+  return { id, phase, reason, isPaused: pausedBecause !== null };
+}
+
+function showTimes(
+  { secrets, clock }: Caches,
+  name: string,
+  found: Readable<JudgedSchedule> | undefined,
+  isExact: boolean,
+): Pick<SecretSummary, 'age' | 'overdue' | 'schedule'> {
+  const judged = found === 'unreadable' ? undefined : found;
+  const every = judged?.schedule.every ?? null;
+  const isRunLate = found === 'unreadable' || judged?.isOverdue === true;
+  const periodMs = every === null ? undefined : parseDuration(every);
+  const versions = secrets.versions(name);
+  const version = versions.find(({ state }) => state === 'current')?.version;
+  const age = judgeAge({ versions, rotation: secrets.rotation(name), periodMs, isRunLate }, clock.now());
+  return {
+    age: age === undefined || version === undefined ? null : { version, since: toTime(age.sinceMs), isExact },
+    overdue: age?.isOverdue ?? isRunLate,
+    schedule: found === undefined ? null : { every, due: judged === undefined ? null : toTime(judged.startMs) },
+  };
+}
+
+/** The secrets whose current value was new when the hub stored it. For a first version, only the audit log says so. */
+async function listGenerated(db: Db): Promise<ReadonlySet<string>> {
+  const current = db.selectFrom('secret_versions as v').select('v.secret').where('v.state', '=', 'current');
+  const rotated = await current
+    .innerJoin('rotations as r', (on) => on.onRef('r.secret', '=', 'v.secret').onRef('r.to_version', '=', 'v.version'))
+    .where('r.phase', '!=', 'rolled_back')
+    .execute();
+  const origins = await db
+    .selectFrom('audit')
+    .select(['target', 'action'])
+    .where('target', 'in', current.where('v.version', '=', 1))
+    .where('action', 'in', ['secret.created', 'secret.imported'])
+    .orderBy('seq')
+    .execute();
+  // The name of a deleted secret can be used again, so the last record counts.
+  const last = new Map(origins.map(({ target, action }) => [target, action]));
+  const created = [...last.keys()].filter((name) => last.get(name) === 'secret.created');
+  return new Set([...rotated.map(({ secret }) => secret), ...created]);
+}

@@ -1,0 +1,108 @@
+/** Serves the summaries of secrets, with as many plans as one request can afford. */
+import { isRollcallError } from '@rollcall/core/errors';
+import {
+  judgeKeptPlan,
+  judgePlan,
+  type KeptPlan,
+  PLAN_RENEWED_MS,
+  type Readiness,
+} from '@rollcall/core/internal/summary';
+import { limits } from '@rollcall/core/limits';
+import { routes } from '@rollcall/protocol';
+import type { SecretSummary, SummariesQuery } from '@rollcall/protocol/internal/summaries';
+import type { OperatorRegister } from '../../access/operators/register-operator.ts';
+import { lastAuditSeq } from '../../audit/audit.ts';
+import { toTime } from '../../http/to-time.ts';
+import type { Using } from '../../hub.ts';
+import { predictRotation } from '../../operations/rotate/plan.ts';
+import { surveyFleet } from '../../operations/show-fleet/survey-fleet.ts';
+import { PASS_SLICE_MS } from '../../transactions/in-slices.ts';
+import { readSummaries } from './read-summaries.ts';
+
+type Deps = Using<'evidence' | 'liveness' | 'replicas' | 'wakeups'>;
+
+/** A list of up to this many secrets gets new plans with every request, unless the fleet is large. */
+const FEW_SECRETS = 10;
+/** Other requests begin no further plan after this time. */
+const PLANNING_MS = 250;
+
+export function registerSummaryRoutes(on: OperatorRegister, hub: Deps): void {
+  const list = new SecretList(hub);
+  on(routes.listSummaries, async ({ query, actor }) => ({ summaries: await list.read(query, actor.scope?.secrets) }));
+}
+
+export class SecretList {
+  readonly #hub: Deps;
+  readonly #plans = new Map<string, KeptPlan & { readonly plannedAt: string }>();
+  #testedWriteAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(hub: Deps) {
+    this.#hub = hub;
+  }
+
+  async read(query: SummariesQuery, visible?: readonly string[]): Promise<SecretSummary[]> {
+    const hub = this.#hub;
+    await hub.updates.catchUp();
+    const all = await hub.reads.read(readSummaries, () => readSummaries(hub));
+    const names = new Set(all.map(({ name }) => name));
+    for (const name of this.#plans.keys()) if (!names.has(name)) this.#plans.delete(name);
+    const rows = all.filter((row) => (visible?.includes(row.name) ?? true) && matches(row, query));
+
+    const state = await this.#readState();
+    const idle = rows.filter(({ readiness }) => readiness === 'unplanned');
+    const stamps = new Map(idle.map(({ name, needs }) => [name, JSON.stringify([state, needs])]));
+    const plans = await this.#renewPlans(stamps);
+    return rows.map((row) => ({ ...row, ...plans.get(row.name) }));
+  }
+
+  /** What all plans depend on. Every change by an operator has an audit record. */
+  async #readState(): Promise<readonly unknown[]> {
+    const hub = this.#hub;
+    // `rotation plan` tests this each time, but an open dashboard must not keep the disk busy.
+    if (hub.clock.monotonic() - this.#testedWriteAtMs >= PLAN_RENEWED_MS) {
+      this.#testedWriteAtMs = hub.clock.monotonic();
+      await hub.trust.testWrite();
+    }
+    const { checksum } = await hub.reads.read(surveyFleet, () => surveyFleet(hub));
+    return [await lastAuditSeq(hub.db), checksum, hub.trust.writeFailure];
+  }
+
+  /** Returns the plans that may be shown. Secrets without one go first, from the top of the list. */
+  async #renewPlans(
+    stamps: ReadonlyMap<string, string>,
+  ): Promise<Map<string, Pick<SecretSummary, 'readiness' | 'plannedAt'>>> {
+    const { clock, registry } = this.#hub;
+    const monotonicMs = clock.monotonic();
+    const isCheap = stamps.size <= FEW_SECRETS && stamps.size * registry.size < limits.sharedReadHosts;
+    const { void: missing = [], renew = [] } = Object.groupBy(stamps, ([name, stamp]) =>
+      isCheap ? 'void' : judgeKeptPlan(this.#plans.get(name), stamp, monotonicMs),
+    );
+    const unplanned = new Set(missing.map(([name]) => name));
+    for (const [name, stamp] of [...missing, ...renew]) {
+      const plannedAt = toTime(clock.now());
+      this.#plans.set(name, { readiness: await findReadiness(this.#hub, name), stamp, monotonicMs, plannedAt });
+      unplanned.delete(name);
+      if (isCheap) continue;
+      if (clock.monotonic() - monotonicMs >= PLANNING_MS) break;
+      // SQLite answers without yielding, and heartbeats must not wait for all plans.
+      if (clock.monotonic() - monotonicMs >= PASS_SLICE_MS) await clock.sleep(0);
+    }
+    const shown = [...this.#plans].filter(([name]) => stamps.has(name) && !unplanned.has(name));
+    return new Map(shown.map(([name, { readiness, plannedAt }]) => [name, { readiness, plannedAt }]));
+  }
+}
+
+function matches(row: SecretSummary, { name = row.name, search = '' }: SummariesQuery): boolean {
+  const part = search.trim().toLowerCase();
+  return row.name === name && [row.name, row.owner ?? ''].some((text) => text.toLowerCase().includes(part));
+}
+
+async function findReadiness(hub: Deps, secret: string): Promise<Readiness> {
+  try {
+    return judgePlan(await predictRotation(hub, secret));
+  } catch (error) {
+    // A secret that is damaged, or was just deleted, must not hide the others.
+    if (isRollcallError(error)) return 'unknown';
+    throw error;
+  }
+}

@@ -1,0 +1,2 @@
+/** The summaries of secrets. */
+export type { SecretSummary, SummariesQuery } from '../secrets/summaries.ts';

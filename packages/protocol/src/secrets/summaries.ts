@@ -1,0 +1,34 @@
+/** One line about each secret: its age, whether it could rotate now, and what needs a person. */
+import { readinesses } from '@rollcall/core/internal/summary';
+import { type Static, Type } from 'typebox';
+import { count } from '../heartbeat/heartbeat.ts';
+import { nullable } from '../schema/nullable.ts';
+import { name, sentence, time, word } from '../schema/text-kinds.ts';
+import { phase } from './rotations.ts';
+
+const secretSummary = Type.Object({
+  name: name(),
+  /** `shared_token`, `issued`, `issued_by_hand` or `master_key`. Like `age`, it is `null` if a record is damaged. */
+  kind: nullable(word()),
+  owner: nullable(sentence(200)),
+  /** Of the current version. Without `isExact`, the value may be older than `since`, as after an import. */
+  age: nullable(Type.Object({ version: count(1), since: time(), isExact: Type.Boolean() })),
+  /** The scheduled rotation is overdue, or the version has outlived its period and no rotation is replacing it. */
+  overdue: Type.Boolean(),
+  /** `every` is `null` with a cron expression, and `due` if the schedule is damaged. */
+  schedule: nullable(Type.Object({ every: nullable(sentence(40)), due: nullable(time()) })),
+  running: nullable(Type.Object({ id: word(), phase, reason: word(), isPaused: Type.Boolean() })),
+  /** The outcome of `rotation plan`. One request plans for a limited time, and leaves the rest `unplanned`. */
+  readiness: Type.Enum(readinesses),
+  plannedAt: nullable(time()),
+  /** What the webhook announces if it lasts. Names from hosts are in backticks. */
+  needs: Type.Array(Type.Object({ text: sentence(2_000) })),
+});
+export type SecretSummary = Static<typeof secretSummary>;
+
+/** `search`: part of a name or an owner. */
+export const summariesQuery = Type.Object({ name: Type.Optional(name()), search: Type.Optional(sentence(200)) });
+export type SummariesQuery = Static<typeof summariesQuery>;
+
+/** The most urgent first. */
+export const summariesAnswer = Type.Object({ summaries: Type.Array(secretSummary) });
