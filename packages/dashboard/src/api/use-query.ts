@@ -20,7 +20,7 @@ interface Result<N extends Name> extends Omit<Query<Answer<N>>, 'reload'> {
 /** Reads a route, and reads it again when the input changes or the hub announces a change of `topic`. */
 export function useQuery<N extends Name>(
   name: N,
-  topic: ChangeTopic | null,
+  topic: ChangeTopic | readonly ChangeTopic[] | null,
   input: Input<N> = {},
 ): Query<Answer<N>> & Result<N> {
   const { hub, browser, changes } = useServices();
@@ -42,11 +42,12 @@ export function useQuery<N extends Name>(
 
   useLayoutEffect(loader.loadNow, [urlOf(name, input)]);
   useEffect(() => loader.stop, [loader]);
+  const topics = [topic ?? []].flat();
   useEffect(() => {
-    if (topic === null) return undefined;
-    changes.addEventListener(topic, loader.loadSoon);
-    return () => changes.removeEventListener(topic, loader.loadSoon);
-  }, [changes, topic, loader]);
+    const stopped = new AbortController();
+    for (const one of topics) changes.addEventListener(one, loader.loadSoon, { signal: stopped.signal });
+    return () => stopped.abort();
+  }, [changes, topics.join(), loader]);
 
   return { ...result, reload: loader.loadNow };
 }

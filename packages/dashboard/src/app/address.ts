@@ -12,9 +12,10 @@ export interface Address {
 export const links = {
   secrets: () => '#/',
   secret: (name: string) => toFragment({ path: ['secrets', name], filters: {} }),
-  fleet: (filters: Filters = {}) => toFragment({ path: [], filters }),
+  fleet: (filters: Filters = {}) => toFragment({ path: ['hosts'], filters }),
   host: (id: string) => toFragment({ path: ['hosts', id], filters: {} }),
   pools: () => '#/pools',
+  pool: (name: string) => toFragment({ path: ['pools', name], filters: {} }),
   calendar: () => '#/calendar',
   revocations: () => '#/revocations',
   rotations: () => '#/rotations',
@@ -42,10 +43,11 @@ export function setFilters(filters: Filters): void {
 /** The ids of hosts and rotations need no escaping. Segments such as `..` are dropped, because ids go into requests. */
 export function parseFragment(fragment: string): Address {
   const [path = '', search = ''] = fragment.startsWith('#/') ? fragment.split('?') : [];
-  return {
-    path: path.split('/').filter((segment) => /^\w[\w.:-]*$/.test(segment)),
-    filters: Object.fromEntries(new URLSearchParams(search)),
-  };
+  const segments = path.split('/').filter((segment) => /^[\w-][\w.:-]*$/.test(segment));
+  const filters = Object.fromEntries(new URLSearchParams(search));
+  // Up to 0.3, the hosts were on the first page. The list of secrets has only the filter `find`.
+  const isOldLink = segments.length === 0 && Object.keys(filters).some((name) => name !== 'find');
+  return { path: isOldLink ? ['hosts'] : segments, filters };
 }
 
 function toFragment({ path, filters }: Address): string {

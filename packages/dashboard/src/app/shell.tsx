@@ -5,6 +5,7 @@ import { HostPage } from '../host/host-page.tsx';
 import { KeysPage } from '../keys/keys-page.tsx';
 import { RotationPage } from '../rotation/rotation-page.tsx';
 import { RotationsPage } from '../rotation/rotations-page.tsx';
+import { SecretsPage } from '../secrets/secrets-page.tsx';
 import { formatUtc } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';
@@ -29,7 +30,7 @@ export function Shell({ onSignOut }: { readonly onSignOut: () => Promise<void> }
 
   return (
     <>
-      <TopBar section={address.path[0] ?? 'hosts'} onSkip={() => main.current?.focus()} onSignOut={onSignOut} />
+      <TopBar section={address.path[0] ?? 'secrets'} onSkip={() => main.current?.focus()} onSignOut={onSignOut} />
       <main ref={main} tabIndex={-1}>
         <LostConnection />
         <CurrentPage key={path} {...address} />
@@ -38,7 +39,7 @@ export function Shell({ onSignOut }: { readonly onSignOut: () => Promise<void> }
   );
 }
 
-function CurrentPage({ path: [section, id], filters }: Address) {
+function CurrentPage({ path: [section = 'secrets', id], filters }: Address) {
   const [error] = useErrorBoundary();
   if (error !== undefined) {
     return (
@@ -49,15 +50,15 @@ function CurrentPage({ path: [section, id], filters }: Address) {
       </Page>
     );
   }
-  if (section === undefined) return <FleetPage filters={filters} />;
-  if (section === 'hosts' && id !== undefined) return <HostPage id={id} />;
+  if (section === 'secrets' && id === undefined) return <SecretsPage filters={filters} />;
+  if (section === 'hosts') return id === undefined ? <FleetPage filters={filters} /> : <HostPage id={id} />;
   if (section === 'rotations') return id === undefined ? <RotationsPage /> : <RotationPage id={id} />;
   if (section === 'keys') return <KeysPage />;
   if (section === 'audit') return <AuditPage filters={filters} />;
   return (
     <Page title="Page not found">
       <p>
-        Check the address, or go to the <a href={links.fleet()}>fleet</a>.
+        Check the address, or go to the <a href={links.secrets()}>secrets</a>.
       </p>
     </Page>
   );

@@ -26,11 +26,15 @@ export function TopBar({ section, onSkip, onSignOut }: Props) {
       </button>
       <Brand />
       <nav aria-label="Pages">
-        <a {...link('hosts', links.fleet())}>Fleet</a>
+        <a {...link('secrets', links.secrets())}>Secrets</a>
         <a {...link('rotations', links.rotations())}>Rotations</a>
+        <a {...link('calendar', links.calendar())}>Calendar</a>
+        <a {...link('hosts', links.fleet())}>Fleet</a>
+        <a {...link('pools', links.pools())}>Pools</a>
         <a {...link('keys', links.keys())}>
           Keys {pendingKeys > 0 && <span class="count warn">{pendingKeys} pending</span>}
         </a>
+        <a {...link('revocations', links.revocations())}>Revocations</a>
         <a {...link('audit', links.audit())}>Audit</a>
       </nav>
       <div class="account">

@@ -1,5 +1,5 @@
 import type { FleetAnswer, FleetTotals } from '@rollcall/protocol';
-import { Fragment } from 'preact';
+import { Fragment, type JSX } from 'preact';
 import { allOf } from '../api/all-of.ts';
 import { type Query, useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
@@ -48,6 +48,35 @@ export function Health({ fleet }: { readonly fleet: Query<FleetAnswer> }) {
   );
 }
 
+const SHOWN_ISSUES = 3;
+
+/** The most urgent problems of the hub and its hosts, for the page of secrets. Shows nothing while there are none. */
+export function FleetTrouble(): JSX.Element | null {
+  const fleet = useQuery('fleet', 'hosts', { query: { attention: 'any', limit: '50' } });
+  const query = allOf(fleet, useQuery('hubStatus', 'rotations'));
+  const isLost = useLostAtMs() !== null;
+  const issues = query.data === undefined ? [] : findIssues(...query.data, []);
+  if (issues.length === 0 && (query.error === undefined || isLost)) return null;
+  return (
+    <section class="card" aria-label="Problems of the fleet">
+      <Loaded query={query}>
+        {() => (
+          <ul class="notices">
+            {issues.slice(0, SHOWN_ISSUES).map((issue) => (
+              <IssueItem key={issue.id} issue={issue} />
+            ))}
+          </ul>
+        )}
+      </Loaded>
+      {issues.length > SHOWN_ISSUES && (
+        <a class="card-foot" href={links.fleet()}>
+          Show {counted(issues.length - SHOWN_ISSUES, 'more problem')}
+        </a>
+      )}
+    </section>
+  );
+}
+
 function judge({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): readonly [Tone, string] {
   const [worst] = issues;
   if (worst !== undefined) {
@@ -60,8 +89,8 @@ function judge({ hosts, liveness }: FleetTotals, issues: readonly Issue[]): read
 }
 
 function IssueItem({ issue: { tone, title, text, hosts = [], link } }: { readonly issue: Issue }) {
-  // The filtered table is further down on the same page.
-  const reveal = () => link?.href.startsWith('#/?') && document.getElementById('host-state')?.focus();
+  // On the fleet's page, the filtered table is further down.
+  const reveal = () => link?.href.startsWith(`${links.fleet()}?`) && document.getElementById('host-state')?.focus();
   const action = link && (
     <a class="button" href={link.href} onClick={reveal}>
       {link.label}

@@ -1,0 +1,79 @@
+/** The parts of a secret's summary. */
+import { describeSummary, type Readiness } from '@rollcall/core/internal/summary';
+import { printable } from '@rollcall/core/wording';
+import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
+import type { JSX } from 'preact';
+import { useLostAtMs, useNowMs } from '../app/live.tsx';
+import { Age } from '../ui/age.tsx';
+import { Badge } from '../ui/badge.tsx';
+import { Icon, type Tone } from '../ui/icon.tsx';
+
+interface Props {
+  readonly summary: SecretSummary;
+}
+
+const tones: Readonly<Record<Readiness, Tone>> = {
+  ready: 'good',
+  warnings: 'warn',
+  waiting: 'busy',
+  unverified: 'warn',
+  blocked: 'bad',
+  refused: 'bad',
+  running: 'busy',
+  unplanned: 'neutral',
+  unknown: 'neutral',
+};
+
+const RECENT_PLAN_MS = 30_000;
+const SHOWN_NEEDS = 3;
+
+export function SecretAge({ summary }: Props): JSX.Element {
+  const { age, overdue, schedule } = summary;
+  const hint = age?.isExact === false ? 'The value may have existed before the hub stored it.' : undefined;
+  return (
+    <>
+      <span title={hint}>{describeSummary(summary, useNowMs()).age}</span>
+      {schedule?.every && <span class="muted"> of {schedule.every}</span>}{' '}
+      {overdue && <Badge tone="warn">Overdue</Badge>}
+    </>
+  );
+}
+
+export function SecretReadiness({ summary }: Props): JSX.Element {
+  const nowMs = useNowMs();
+  const shown =
+    useLostAtMs() === null ? summary : ({ ...summary, readiness: 'unknown', running: null, plannedAt: null } as const);
+  const { readiness, running, plannedAt } = shown;
+  return (
+    <>
+      <Badge tone={running?.isPaused ? 'warn' : tones[readiness]} isPlain>
+        {describeSummary(shown, nowMs).readiness}
+      </Badge>{' '}
+      {running?.reason === 'leak' && <Badge tone="bad">Leak</Badge>}
+      {plannedAt !== null && nowMs - Date.parse(plannedAt) > RECENT_PLAN_MS && (
+        <span class="muted">
+          checked <Age time={plannedAt} />
+        </span>
+      )}
+    </>
+  );
+}
+
+/** Hosts choose the names in backticks, so none of them is offered as a command. */
+export function SecretNeeds({ summary: { needs } }: Props): JSX.Element {
+  return (
+    <ul class="needs warn">
+      {needs.slice(0, SHOWN_NEEDS).map(({ text }) => (
+        <li key={text}>
+          <Icon name="warn" />
+          <span>
+            {printable(text)
+              .split('`')
+              .map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+          </span>
+        </li>
+      ))}
+      {needs.length > SHOWN_NEEDS && <li class="muted">and {needs.length - SHOWN_NEEDS} more</li>}
+    </ul>
+  );
+}
