@@ -40,13 +40,15 @@ export function heartbeatData(points: readonly HistoryPoint[]): ChartData {
   ]);
 }
 
+/** Omits methods that no agent has used, because "Shared token 0" would seem to count the hosts that have such a secret. */
 export function authMethodData(points: readonly HistoryPoint[]): ChartData {
   const hosts = (method: string) => (point: HistoryPoint) => point.authMethods[method] ?? 0;
-  return overTime('stack', points, [
+  const data = overTime('stack', points, [
     [{ label: 'mTLS', color: 'series-1', texture: 'solid' }, hosts('mtls')],
     [{ label: 'Host token', color: 'series-2', texture: 'dots' }, hosts('host-token')],
     [{ label: 'Shared token', color: 'series-3', texture: 'stripes' }, hosts('shared-token')],
   ]);
+  return { ...data, series: data.series.filter(({ values }) => values.some(Boolean)) };
 }
 
 /**

@@ -21,11 +21,12 @@ export function HeartbeatChart() {
 
 export function AuthMethodChart() {
   const [seconds, control] = useRange('Time range of auth methods');
-  const content = contentOf(useHistory(seconds), (history) => ({
-    body: history.points.length < 2 ? collecting : authMethodData(history.points),
-    caption: coverage(history, seconds),
-  }));
-  return <ChartCard title="Hosts by auth method" control={control} {...content} />;
+  const content = contentOf(useHistory(seconds), (history) => {
+    const data = authMethodData(history.points);
+    const body = data.series.length === 0 ? noAgents : data;
+    return { body: history.points.length < 2 ? collecting : body, caption: coverage(history, seconds) };
+  });
+  return <ChartCard title="How agents authenticate" control={control} {...content} />;
 }
 
 export function OldVersionChart({ status }: { readonly status: RotationStatus }) {
@@ -63,6 +64,7 @@ export function CertificateExpiryChart() {
 }
 
 const collecting = { empty: 'Collecting data', detail: 'The chart appears 30 seconds after the hub has started.' };
+const noAgents = { empty: 'No agent has connected', detail: 'Hosts appear here after their first heartbeat.' };
 const noUses = {
   empty: 'No data for this rotation',
   detail: 'While a rotation runs, the hub adds a point every 10 seconds.',
