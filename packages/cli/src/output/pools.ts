@@ -1,6 +1,13 @@
 /** The output of `rollcall pool list` and `rollcall pool show`. */
 
-import { formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
+import {
+  describeDamagedPool,
+  describeExpiry,
+  describeJoining,
+  describePausedExpiry,
+  describeVanishing,
+} from '@rollcall/core/internal/pool-wording';
+import { formatAge, formatInstant, printable } from '@rollcall/core/wording';
 import type { JwtRule, PoolRow } from '@rollcall/protocol';
 import { formatFields, indented, type View } from './page.ts';
 import { formatTable } from './table.ts';
@@ -18,26 +25,19 @@ export function formatPools(
     { title: 'JOIN' },
     { title: 'EXPIRY' },
   ];
-  const rows = pools.map((pool) => {
-    const methods = [...(pool.jwt === null ? [] : ['jwt']), ...(pool.tokens.length === 0 ? [] : ['token'])];
-    return {
-      cells: [
-        pool.name,
-        `${pool.members}/${pool.maxHosts}`,
-        String(pool.silent),
-        methods.join(', ') || 'closed',
-        expiryOf(pool),
-      ],
-    };
-  });
+  const rows = pools.map((pool) => ({
+    cells: [
+      pool.name,
+      `${pool.members}/${pool.maxHosts}`,
+      String(pool.silent),
+      describeJoining(pool),
+      describeExpiry(pool),
+    ],
+  }));
   return [
     ...formatTable(columns, rows, view.width),
     ...pools.flatMap((pool) => formatPause(pool, view)),
-    ...unreadable.flatMap((name) =>
-      indented(`The settings of ${name} are damaged. Set them again: \`rollcall pool add ${name}\``, view, 0).map(
-        view.style.bad,
-      ),
-    ),
+    ...unreadable.flatMap((name) => indented(describeDamagedPool(name).join(' '), view, 0).map(view.style.bad)),
   ];
 }
 
@@ -45,7 +45,7 @@ export function formatPool(pool: PoolRow, view: View): string[] {
   const fields: [string, string][] = [
     ['hosts', `${pool.members} of at most ${pool.maxHosts}, ${pool.silent} silent`],
     ['host ids', pool.hosts],
-    ['expiry', expiryOf(pool)],
+    ['expiry', describeExpiry(pool)],
     ...vanishedFields(pool),
     ['secrets', pool.secrets.join(', ') || 'none'],
     ['identities', pool.identities.join(', ') || 'none'],
@@ -66,19 +66,13 @@ export function formatPool(pool: PoolRow, view: View): string[] {
   ];
 }
 
-function vanishedFields({ expireAfterMs, vanishedHosts }: PoolRow): [string, string][] {
-  if (expireAfterMs === null) return [];
-  const rules = { stop: 'stop rotations', warn: 'only warn', unset: 'their services only warn' };
-  return [['vanished hosts', rules[vanishedHosts ?? 'unset']]];
-}
-
-function expiryOf({ expireAfterMs, expiryPaused }: PoolRow): string {
-  if (expireAfterMs === null) return 'never';
-  return expiryPaused ? 'paused' : `after ${formatSpan(expireAfterMs)}`;
+function vanishedFields(pool: PoolRow): [string, string][] {
+  const rule = describeVanishing(pool);
+  return rule === undefined ? [] : [['vanished hosts', rule]];
 }
 
 function formatPause({ name, expiryPaused }: PoolRow, view: View): string[] {
-  const text = `Many hosts of ${name} fell silent at once, which may be a partition. If they are gone, run \`rollcall pool expire ${name}\`.`;
+  const text = describePausedExpiry(name).join(' ');
   return expiryPaused ? ['', ...indented(text, view, 0).map(view.style.warn)] : [];
 }
 

@@ -1,4 +1,11 @@
 /** Formats the report of a rehearsal, the history and the calendar. */
+import {
+  bySoonest,
+  describeDelay,
+  describeStops,
+  nameSchedule,
+  nameScheduleState,
+} from '@rollcall/core/internal/schedule-wording';
 import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import type { Calendar, RehearsalReport, RotationScheduleRow } from '@rollcall/protocol';
 import { formatFields, type View, wrap } from './page.ts';
@@ -68,48 +75,19 @@ export function formatCalendar({ schedules, rotations = [] }: Calendar, view: Vi
 }
 
 function formatSchedules(schedules: readonly RotationScheduleRow[], view: View): string[] {
-  const soonestFirst = schedules.toSorted((a, b) => (a.due ?? '').localeCompare(b.due ?? ''));
-  const rows = soonestFirst.map((row) => {
-    const { secret, cron, due, overdue, running } = row;
+  const toLine = (text: string): string => `  ${printable(text.replaceAll('`', ''))}`;
+  const rows = schedules.toSorted(bySoonest).map((row) => {
+    const { secret, due, overdue, timeZone } = row;
     const next = due === null ? '-' : formatInstant(due, view.nowMs);
-    const state = overdue
-      ? { text: 'overdue', paint: view.style.bad }
-      : due === null || running
-        ? 'running'
-        : 'scheduled';
-    const problems = describeProblem(row).map((line) => view.style.warn(`  ${printable(line)}`));
-    const below = [...describeTerms(row).map((line) => `  ${printable(line)}`), ...problems];
-    return { cells: [secret, cron?.replace('@every', 'every') ?? '-', state, next], below };
+    const state = nameScheduleState(row);
+    const terms = [...(timeZone === undefined ? [] : [`time zone: ${timeZone}`]), ...describeStops(row)];
+    const below = [...terms.map(toLine), ...describeDelay(row).map(toLine).map(view.style.warn)];
+    return {
+      cells: [secret, nameSchedule(row), overdue ? { text: state, paint: view.style.bad } : state, next],
+      below,
+    };
   });
   const isUtc = schedules.every(({ cron, timeZone }) => timeZone === undefined && !cron?.startsWith('@every'));
   const columns = [{ title: 'SECRET' }, { title: isUtc ? 'CRON (UTC)' : 'SCHEDULE', elastic: 10 }, { title: 'STATE' }];
   return formatTable([...columns, { title: 'NEXT', elastic: 20 }], rows, view.width);
-}
-
-function describeTerms({ secret, timeZone, auto, unattended }: RotationScheduleRow): string[] {
-  const zone = timeZone === undefined ? [] : [`time zone: ${timeZone}`];
-  if (auto === 'off')
-    return [
-      ...zone,
-      'waits for you in each phase',
-      `to let it finish: rollcall secret policy ${secret} --unattended --unset auto`,
-    ];
-  if (auto === undefined || unattended) return zone;
-  return [
-    ...zone,
-    `waits for you before it disables${auto === 'all' ? ', if an agent probes a service' : ' the old version'}`,
-    `to let it finish: rollcall secret policy ${secret} --unattended`,
-  ];
-}
-
-function describeProblem({ secret, problem, running }: RotationScheduleRow): string[] {
-  if (problem === null) return [];
-  if (problem === 'rolled_back')
-    return ['the last run was rolled back', `repeat it: rollcall rotation start ${secret}`];
-  if (problem === 'pool_expiry_paused')
-    return ['silent hosts of a pool do not expire: rollcall pool list', 'if they are gone: rollcall pool expire POOL'];
-  return [
-    `held up by ${problem}`,
-    ...(running || problem === 'rotation_running' ? [`details: rollcall rotation status ${secret}`] : []),
-  ];
 }

@@ -1,6 +1,10 @@
 /** `rollcall identity revocations`, and its summary after each command that revokes a certificate. */
-import { REPLACE_ROOT } from '@rollcall/core/internal/compromise';
-import { countOf } from '@rollcall/core/wording';
+import {
+  describeLacking,
+  describeListGaps,
+  describeReach,
+  nameCertificateUse,
+} from '@rollcall/core/internal/revocation-wording';
 import { type RevocationsAnswer, routes } from '@rollcall/protocol';
 import { type View, wrap } from '../../output/page.ts';
 import { formatTable } from '../../output/table.ts';
@@ -10,13 +14,6 @@ const COMMAND = 'rollcall identity revocations';
 const HOSTS_IN_SUMMARY = 10;
 /** Agents that the hub wakes usually confirm a list within this time. */
 const WAIT = { polls: 8, everyMs: 250 } as const;
-
-const reasons: Readonly<Record<string, string>> = {
-  offline: 'offline',
-  outdated: 'has not confirmed the list yet',
-  reloading: 'a program has not reloaded yet',
-  unreported: 'asks for no list; upgrade its agent',
-};
 
 export const revocationsVerb: Verb = defineVerb({
   usage: 'revocations',
@@ -32,7 +29,7 @@ export const revocationsVerb: Verb = defineVerb({
     const table = formatTable(
       [{ title: 'HOST', elastic: 8 }, { title: 'IDENTITY', elastic: 12 }, { title: 'REASON' }, { title: 'EXPIRES' }],
       certificates.map(({ host, use, reason, expiresAt }) => ({
-        cells: [host, use.includes('/') ? `/${use}` : use, reason, expiresAt.replace('.000Z', 'Z')],
+        cells: [host, nameCertificateUse(use), reason, expiresAt.replace('.000Z', 'Z')],
       })),
       view.width,
     );
@@ -74,22 +71,12 @@ function isSpreading({ lacking, isCrlCurrent }: RevocationsAnswer): boolean {
 }
 
 function formatProgress(answer: RevocationsAnswer, { width, style }: View, most: number, hasWarned = false): string[] {
-  const { current, lacking, omitted, isCrlCurrent } = answer;
-  const warn = (isDue: boolean, text: string) => (isDue ? wrap(text, width).map(style.warn) : []);
+  const { lacking } = answer;
+  const gaps = describeListGaps(hasWarned ? { ...answer, incompleteUntil: undefined } : answer);
   return [
-    current + lacking.length === 0
-      ? 'No active host needs the revocation list.'
-      : `The revocation list has reached ${current} of ${countOf(current + lacking.length, 'host')}.`,
-    ...lacking.slice(0, most).map(({ host, state }) => `  ${host}: ${reasons[state] ?? state}`),
+    describeReach(answer),
+    ...lacking.slice(0, most).map(({ host, state }) => `  ${host}: ${describeLacking(state)}`),
     ...(lacking.length > most ? [`  and ${lacking.length - most} more`] : []),
-    ...warn(
-      answer.incompleteUntil !== undefined && !hasWarned,
-      `The hub cannot revoke certificates that were lost in the restore, unless their hosts have shown them since. They expire by ${answer.incompleteUntil}. ${REPLACE_ROOT}`,
-    ),
-    ...warn(!isCrlCurrent, 'The authority has not signed the CRL yet, so proxies lack it. Run `rollcall hub status`.'),
-    ...warn(
-      omitted > 0,
-      `The list is full and lacks ${countOf(omitted, 'certificate')}. To end all certificates, rotate the authority to a new root.`,
-    ),
+    ...gaps.flatMap((gap) => wrap(gap.join(' '), width).map(style.warn)),
   ];
 }

@@ -1,0 +1,1 @@
+export * from '../compromise/describe-revocations.ts';

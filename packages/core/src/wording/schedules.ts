@@ -1,0 +1,56 @@
+/** A row of the calendar in words. */
+import type { Auto } from '../rotation/model/phases.ts';
+
+interface Row {
+  readonly secret: string;
+  readonly cron: string | null;
+  readonly due: string | null;
+  readonly overdue: boolean;
+  readonly problem: string | null;
+  readonly running?: boolean;
+  readonly auto?: Auto;
+  readonly unattended?: boolean;
+}
+
+export type ScheduleStateWord = 'overdue' | 'running' | 'scheduled';
+
+export function nameScheduleState({ overdue, due, running }: Row): ScheduleStateWord {
+  if (overdue) return 'overdue';
+  return due === null || running ? 'running' : 'scheduled';
+}
+
+/** `every 30d`, or a cron expression. */
+export function nameSchedule({ cron }: Row): string {
+  return cron?.replace('@every', 'every') ?? '-';
+}
+
+export function bySoonest(a: Row, b: Row): number {
+  return (a.due ?? '').localeCompare(b.due ?? '');
+}
+
+/** Where each run stops for a person, and how to change that. Commands are in backticks. */
+export function describeStops({ secret, auto, unattended }: Row): string[] {
+  const finish = (flags: string): string => `to let it finish: \`rollcall secret policy ${secret} ${flags}\``;
+  if (auto === 'off') return ['waits for you in each phase', finish('--unattended --unset auto')];
+  if (auto === undefined || unattended) return [];
+  return [
+    `waits for you before it disables${auto === 'all' ? ', if an agent probes a service' : ' the old version'}`,
+    finish('--unattended'),
+  ];
+}
+
+/** What holds up the schedule, and the next step. Commands are in backticks. */
+export function describeDelay({ secret, problem, running }: Row): string[] {
+  if (problem === null) return [];
+  if (problem === 'rolled_back')
+    return ['the last run was rolled back', `repeat it: \`rollcall rotation start ${secret}\``];
+  if (problem === 'pool_expiry_paused')
+    return [
+      'silent hosts of a pool do not expire: `rollcall pool list`',
+      'if they are gone: `rollcall pool expire POOL`',
+    ];
+  return [
+    `held up by ${problem}`,
+    ...(running || problem === 'rotation_running' ? [`details: \`rollcall rotation status ${secret}\``] : []),
+  ];
+}
