@@ -1,11 +1,9 @@
 import { formatSkew } from '@rollcall/core/wording';
 import type { ShowHostAnswer, ShowPinAnswer, TrustSource } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
-import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
 import { Facts } from '../ui/facts.tsx';
 import { Untrusted } from '../ui/prose.tsx';
-import { Table } from '../ui/table.tsx';
 import { attentions } from './attention.ts';
 
 interface Props {
@@ -57,41 +55,6 @@ export function Identity({ answer, keys: { pin, approved, rotatesAt } }: Props &
           'Approved key': approved && <span class="mono fingerprint">{approved}</span>,
           'Host tokens': list(tokens.map(({ id, seenAt }) => (seenAt === null ? `${id} (unused)` : id))),
           'Service identities': list(identities),
-        }}
-      />
-    </Card>
-  );
-}
-
-export function Secrets({ answer: { assignments, refused, tokenFileProblems = [] } }: Props) {
-  if (assignments.length === 0) return null;
-  return (
-    <Card title="Secrets">
-      <Table
-        label="Secrets"
-        rows={assignments}
-        keyOf={({ secret }) => secret}
-        columns={{
-          Secret: ({ secret }) => secret,
-          'Should send': ({ send }) => `version ${send}`,
-          'Should accept': ({ accept }) => `version ${accept.toSorted((a, b) => a - b).join(' and ')}`,
-          Delivery: ({ secret, wanted, acked }) => {
-            const reason = refused.find((refusal) => refusal.secret === secret)?.reason;
-            if (reason !== undefined) return <Badge tone="bad">Rejected: {reason}</Badge>;
-            if (
-              tokenFileProblems.some(
-                (problem) => problem.secret === secret && problem.code !== 'token_file_restart_waiting',
-              )
-            ) {
-              return <Badge tone="warn">{attentions.token_file_problem.label}</Badge>;
-            }
-            const isApplied = acked?.epoch === wanted.epoch && acked.revision === wanted.revision;
-            return (
-              <Badge tone={isApplied ? 'good' : 'busy'} isPlain>
-                {isApplied ? 'Applied' : 'Not applied yet'}
-              </Badge>
-            );
-          },
         }}
       />
     </Card>

@@ -9,8 +9,10 @@ import { Card } from '../ui/card.tsx';
 import { Loaded } from '../ui/loaded.tsx';
 import { Page } from '../ui/page.tsx';
 import { evictHost, resumeHost, suspendHost } from './host-actions.tsx';
-import { Connection, Identity, Secrets } from './host-details.tsx';
+import { HostDependents } from './host-dependents.tsx';
+import { Connection, Identity } from './host-details.tsx';
 import { HostProblems } from './host-problems.tsx';
+import { HostSecrets } from './host-secrets.tsx';
 import { HostStatus } from './host-status.tsx';
 import { RefusedRequests } from './refused-requests.tsx';
 
@@ -18,10 +20,18 @@ export function HostPage({ id }: { readonly id: string }) {
   const input = { params: { host: id } };
   const host = useQuery('showHost', 'hosts', input);
   const pins = useQuery('showPin', 'hosts', input);
+  const pool = host.data?.host.pool;
   return (
     <Page
       title={id}
       badge={host.data && <HostStatus host={host.data.host} />}
+      subtitle={
+        pool && (
+          <>
+            In the pool <a href={links.pool(pool)}>{pool}</a>
+          </>
+        )
+      }
       actions={host.data && <Actions answer={host.data} />}
     >
       <Loaded query={allOf(host, pins)}>
@@ -31,12 +41,13 @@ export function HostPage({ id }: { readonly id: string }) {
             {keys.pending.map((change) => (
               <KeyChange key={change.new} change={change} />
             ))}
+            <HostSecrets answer={answer} />
+            <HostDependents answer={answer} />
             <RefusedRequests requests={answer.refusedRequests ?? []} />
             <div class="halves">
               <Connection answer={answer} />
               <Identity answer={answer} keys={keys} />
             </div>
-            <Secrets answer={answer} />
           </>
         )}
       </Loaded>

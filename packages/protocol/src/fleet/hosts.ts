@@ -204,6 +204,8 @@ export const showHostAnswer = Type.Object({
   refused: Type.Array(Type.Object({ secret: name(), reason: word() })),
   /** Older hubs omit this field. */
   dependents: Type.Optional(Type.Array(dependentRow)),
+  /** The versions that each service accepted in its last probe. Absent if no service was probed. */
+  probes: Type.Optional(Type.Array(Type.Object({ secret: name(), service: name(), accepts: Type.Array(count(1)) }))),
   tokenFileProblems: Type.Optional(Type.Array(tokenFileProblem)),
   /** Absent if the host has not reverted. */
   reverted: Type.Optional(Type.Array(revertedRow)),

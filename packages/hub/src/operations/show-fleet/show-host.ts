@@ -94,6 +94,7 @@ export async function showHost(hub: Deps, id: string): Promise<ShowHostAnswer> {
     refused: refusedBy(hub, entry).map(({ secret, reason }) => ({ secret, reason })),
     tokenFileProblems: listTokenFileProblems(hub, entry),
     dependents: await listDependentsOfHost(hub, entry),
+    ...showProbes(hub, entry),
     refusedRequests: entry.refusals.map(({ atMs, ...refusal }) => ({ ...refusal, at: toTime(atMs) })),
     ...(reverted.length === 0 ? {} : { reverted }),
     ...(unconfirmed.length === 0 ? {} : { unconfirmed }),
@@ -107,6 +108,15 @@ async function listDependentsOfHost(hub: Deps, entry: HostEntry): Promise<Depend
   if (reported.some(({ health }) => health === 'orphaned')) return listDependentsOfHosts(hub, hub.db, [entry.id]);
   const declared = (await listDeclared(hub, hub.db)).filter(({ host }) => host === entry.id);
   return [...reported, ...declared].map(toDependentRow);
+}
+
+function showProbes({ reports }: Deps, { id, incarnation }: HostEntry): Pick<ShowHostAnswer, 'probes'> {
+  const probes = reports
+    .of(id, incarnation)
+    .services.flatMap(({ secret, name, probe, isGone }) =>
+      probe === null || isGone ? [] : { secret, service: name, accepts: [...probe.accepts] },
+    );
+  return probes.length === 0 ? {} : { probes };
 }
 
 async function showJoinToken({ db, vault, clock }: Basics, id: string): Promise<Pick<ShowHostAnswer, 'joinToken'>> {
