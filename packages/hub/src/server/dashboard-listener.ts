@@ -10,6 +10,7 @@ import { forwardedAddresses, limitConnections } from '@rollcall/protocol';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { Identify } from '../access/operators/identify.ts';
 import { type OidcSignIn, registerOidcRoutes } from '../access/sign-in/oidc-routes.ts';
+import { assertBodyOffered } from '../access/sign-in/session-bodies.ts';
 import { createSessionAuth, registerSessionRoutes } from '../access/sign-in/session-routes.ts';
 import type { PageFiles } from '../adapters/page-files.ts';
 import { createAnonymousLimit, dashboardRates } from '../http/anonymous-limit.ts';
@@ -127,6 +128,7 @@ export function createDashboardListener(
     limit.keep(request.raw.socket, operator.id);
     return operator;
   };
+  app.addHook('preHandler', async (request) => assertBodyOffered(request));
   registerOperatorApi(app, identify, hub, checks, status);
   registerSessionRoutes(app, hub, auth);
   registerOidcRoutes(app, hub, oidc);

@@ -47,12 +47,14 @@ export const signInRoutes = {
   finishOidc: get('dashboard', '/v1/oidc/callback', 'public', 'Redirect from the OpenID provider to a link', nothing),
 } as const;
 
-/** The paths of the changes that the dashboard's page offers. */
+/** The paths of the changes that the dashboard's page offers. The hub also limits the bodies of some. */
 const pageChanges: ReadonlySet<string> = new Set([
   ...['suspend', 'resume', 'evict', 'recover'].map((verb) => `/v1/hosts/:host/${verb}`),
   ...['approve', 'reject'].map((verb) => `/v1/pins/:host/${verb}`),
   ...['advance', 'pause', 'resume', 'rollback', 'exclude'].map((verb) => `/v1/rotations/:id/${verb}`),
-  ...['scan', 'dismiss', 'enable', 'disable'].map((verb) => `/v1/secrets/:name/${verb}`),
+  ...['scan', 'dismiss', 'enable', 'disable', 'policy'].map((verb) => `/v1/secrets/:name/${verb}`),
+  '/v1/rotations',
+  '/v1/rehearsals',
 ]);
 
 /** Whether a dashboard session may call this operator route. A session is easier to steal than a token, so it can do less. */

@@ -1,0 +1,1 @@
+export * from '../policy/session-changes.ts';
