@@ -1,18 +1,7 @@
 /** Times and durations. Messages use RFC 3339; people may also type the shorter forms of `parseTime`. */
+import { DURATION_PATTERN, durationMsOf } from './duration.ts';
 import { RollcallError } from './errors.ts';
 
-/** Milliseconds of one unit. Only lowercase, because `M` is a month in systemd. */
-const units: readonly (readonly [RegExp, number])[] = [
-  [/^(?:ms|msecs?|milliseconds?)$/, 1],
-  [/^(?:s|secs?|seconds?)$/, 1_000],
-  [/^(?:m|mins?|minutes?)$/, 60_000],
-  [/^(?:h|hrs?|hours?)$/, 3_600_000],
-  [/^(?:d|days?)$/, 86_400_000],
-  [/^(?:w|weeks?)$/, 604_800_000],
-];
-
-const DURATION_PART = /(\d{1,15})(?:\.(\d{1,6}))? ?([a-z]{1,12}) ?/g;
-const DURATION_PATTERN = new RegExp(`^(?:${DURATION_PART.source}){1,${units.length}}$`);
 /** A time of day needs a zone, because the operator and the hub are often in different ones. */
 const TYPED_TIME =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d{1,9})?)? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?))?$/i;
@@ -28,16 +17,8 @@ export function isDuration(text: string): boolean {
 
 /** Milliseconds of a duration such as `250ms`, `1h30m`, `1.5h` or `2 weeks`. Throws `malformed_time`. */
 export function parseDuration(text: string): number {
-  if (typeof text !== 'string' || !isDuration(text)) throw new RollcallError('malformed_time');
-  let ms = 0;
-  let previousUnitMs = Infinity;
-  for (const [, whole, fraction = '', unit = ''] of text.matchAll(DURATION_PART)) {
-    const unitMs = units.find(([names]) => names.test(unit))?.[1] ?? Number.NaN;
-    ms += Number(whole) * unitMs + (Number(fraction) * unitMs) / 10 ** fraction.length;
-    // Units must decrease, because `1m30m` is a typo.
-    if (unitMs >= previousUnitMs || !Number.isSafeInteger(ms)) throw new RollcallError('malformed_time');
-    previousUnitMs = unitMs;
-  }
+  const ms = typeof text === 'string' ? durationMsOf(text) : undefined;
+  if (ms === undefined) throw new RollcallError('malformed_time');
   return ms;
 }
 

@@ -1,48 +1,18 @@
 /** Formats the policy of a secret, and what it means for a running rotation. */
+
+import { describePolicy } from '@rollcall/core/internal/plan-wording';
 import { AUTHORITY, isRehearsal } from '@rollcall/core/rotation';
-import { parseDuration } from '@rollcall/core/time';
-import { countOf, formatClock, formatInstant, judgePhase, printable } from '@rollcall/core/wording';
-import type { PlanAnswer, RotationScheduleRow, RotationStatus } from '@rollcall/protocol';
+import { formatClock, judgePhase, printable } from '@rollcall/core/wording';
+import type { PlanAnswer, RotationStatus } from '@rollcall/protocol';
 import type { PolicyAnswer } from '@rollcall/protocol/internal/policy';
 import { formatFields, type View, wrap } from './page.ts';
 import { formatNextStep, formatUnverified, formatWarnings } from './verdict.ts';
 
-export function formatPolicy({ secret, policy, quietWindowMs, next }: PolicyAnswer, view: View): string[] {
-  const { owner = 'none', every, schedule, allowedHours, timeZone = 'UTC', quietWindow, auto, batch } = policy;
-  const byCron = schedule === undefined ? 'only on your command' : `${schedule} (${timeZone})`;
-  const source = quietWindow === undefined ? ' (the hub’s setting)' : '';
-  const fields: Record<string, string | false | null | undefined> = {
-    owner,
-    rotates: every === undefined ? byCron : `every ${spellOut(parseDuration(every))}`,
-    now: next && describeRun(next),
-    next: next && describeNext(next, view),
-    'allowed hours': allowedHours === undefined ? 'any' : `${allowedHours.join('; ')} (${timeZone})`,
-    'time zone': (schedule ?? allowedHours) === undefined && policy.timeZone,
-    'quiet window': quietWindowMs !== undefined && spellOut(quietWindowMs) + source,
-    unattended: secret === 'master' ? 'always' : policy.unattended ? 'yes, on the reports of agents' : 'no',
-    auto: auto === 'off' ? 'off: each phase waits for you' : auto,
-    batch: batch?.toString(),
-  };
-  const shown = Object.entries(fields).flatMap(([label, text]) => (text ? [[label, text] as const] : []));
-  return [view.style.bold(`Policy of ${printable(secret)}`), ...formatFields(shown, view)];
-}
-
-function describeRun({ secret, running, overdue, problem }: RotationScheduleRow): string | undefined {
-  const states = [running && 'running', overdue && 'overdue', problem && `held up by ${problem}`].filter(Boolean);
-  const command = running ? `rollcall rotation status ${secret}` : 'rollcall rotation calendar';
-  return states.length === 0 ? undefined : `${states.join(', ')}; see \`${command}\``;
-}
-
-function describeNext({ due, running }: RotationScheduleRow, { nowMs }: View): string | null {
-  return due && (running && Date.parse(due) <= nowMs ? 'after the running rotation' : formatInstant(due, nowMs));
-}
-
-const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1_000 });
-
-/** Exact and in words, so that nobody takes `3m` for three months. */
-function spellOut(ms: number): string {
-  const [unit, size] = units.find(([, each]) => ms % each === 0) ?? ['millisecond', 1];
-  return countOf(ms / size, unit);
+export function formatPolicy(answer: PolicyAnswer, view: View): string[] {
+  return [
+    view.style.bold(`Policy of ${printable(answer.secret)}`),
+    ...formatFields(describePolicy(answer, view.nowMs), view),
+  ];
 }
 
 export function formatUnattendedHint(secret: string): string[] {

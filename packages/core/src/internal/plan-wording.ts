@@ -1,0 +1,3 @@
+export * from '../wording/plan.ts';
+export * from '../wording/policy.ts';
+export * from '../wording/rehearsal.ts';

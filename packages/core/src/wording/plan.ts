@@ -1,0 +1,108 @@
+/** The plan of a rotation in words, for the command line and the dashboard. */
+import { readinessWords } from '../summary/describe.ts';
+import { judgePlan } from '../summary/summary.ts';
+import { formatSpan } from './age.ts';
+import { countOf } from './phrases.ts';
+import { printable } from './printable.ts';
+import { nameOf } from './problems.ts';
+
+/** `planAnswer` in protocol describes the fields. */
+export interface Plan {
+  readonly secret: string;
+  readonly kind?: string;
+  readonly refusal?: object;
+  readonly destroys?: readonly number[];
+  readonly issuer?: { readonly kind?: string; readonly warnings?: readonly string[] };
+  readonly originalLogin?: { readonly name: string; readonly returns: boolean; readonly legs: number };
+  readonly services: readonly string[];
+  readonly listeners: readonly string[];
+  readonly senders: readonly string[];
+  readonly assumedSenders: readonly string[];
+  readonly callers: readonly { readonly userAgent: string; readonly address: string }[];
+  readonly blockers: readonly { readonly code: string }[];
+  readonly unverified: readonly { readonly code: string }[];
+  readonly duration: {
+    readonly batch: number;
+    readonly largestBatch?: number;
+    readonly switchMs: number;
+    readonly observeMs: number;
+  };
+}
+
+export function describeOutcome(plan: Plan): string {
+  const readiness = judgePlan(plan);
+  const warnings = countOf(plan.issuer?.warnings?.length ?? 0, 'warning');
+  return `A rotation of ${printable(plan.secret)} ${readinessWords[readiness].replace('warnings', warnings)}.`;
+}
+
+/** Whether only Rollcall's agents have the credential. */
+export function isOfAgents({ secret, kind }: Plan): boolean {
+  return secret === 'master' || kind === 'authority' || kind === 'auth_method';
+}
+
+/** A text without a label continues the one before it. The texts contain names that hosts and callers chose. */
+export function describePlan(
+  plan: Plan,
+  formatNames: (names: readonly string[]) => string,
+): (readonly [label: string, text: string])[] {
+  const { destroys = [], services, listeners, senders, assumedSenders, callers } = plan;
+  const list = (names: readonly string[]): string => formatNames(names.map(nameOf));
+  const fields = [
+    ['checked by', list(isOfAgents(plan) ? listeners : services) || 'no service that Rollcall knows'],
+    ['', isOfAgents(plan) ? '' : `Rollcall’s own listeners: ${list(listeners)}`],
+    ['sent by', list(senders) || 'no host or caller'],
+    ['', assumedSenders.length === 0 ? '' : `assumed to only send: ${list(assumedSenders)}`],
+    ['callers seen', formatNames(callers.map(({ userAgent, address }) => `${userAgent || 'a program'} at ${address}`))],
+    ['login', describeLogin(plan)],
+    ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
+    ['duration', `${plan.originalLogin?.legs === 2 ? 'for each leg, ' : ''}${describeDuration(plan)}`],
+    [
+      'destroys',
+      destroys.length === 0 ? '' : `the disabled version ${destroys.join(', ')}, to make room for the new one`,
+    ],
+    ['to start', describeStart(plan)],
+  ] as const;
+  return fields.filter(([, text]) => text !== '');
+}
+
+const SECOND_LEG =
+  'the second leg follows with `--auto all`, an unattended policy or the issuer’s `alternate: false`. Otherwise programs stay on the second login until the next rotation';
+
+function describeLogin({ originalLogin }: Plan): string {
+  if (originalLogin === undefined) return '';
+  const { name, returns, legs } = originalLogin;
+  if (!returns)
+    return `alternates. To end each rotation on ${name}, give the issuer the setting \`alternate: false\`, and restart its agent`;
+  return legs === 1
+    ? `back to ${name} with a new password`
+    : `two legs: to a second login, then back to ${name} with a new password. After the first, the old password cannot be enabled again`;
+}
+
+export function startOf({ kind, secret }: Plan): string {
+  if (kind === 'authority') return 'rollcall authority rotate FILE';
+  if (kind === 'auth_method') return `rollcall disable ${secret.replace('auth-method:', '')}`;
+  if (kind === 'issued_by_hand') return `rollcall rotation start ${secret} --value-file FILE`;
+  return `rollcall rotation start ${secret}`;
+}
+
+/** Only for the kinds that `rotation start SECRET` alone does not start. */
+function describeStart(plan: Plan): string {
+  const { kind } = plan;
+  if (kind === 'issued_by_hand') return `create the new version, and run \`${startOf(plan)}\``;
+  if (kind === 'authority') return 'run `rollcall authority request`, and have the root sign the request';
+  return kind === 'auth_method' ? `run \`${startOf(plan)}\`` : '';
+}
+
+function describeDuration({ secret, duration: { batch, largestBatch = batch, switchMs, observeMs } }: Plan): string {
+  const window = secret === 'master' ? 'grace period' : 'quiet window';
+  // In days, the default of 50 hours would be rounded down.
+  const span =
+    observeMs > DAY_MS && observeMs % DAY_MS !== 0
+      ? `${Math.ceil((24 * observeMs) / DAY_MS)} h`
+      : formatSpan(observeMs);
+  const pace =
+    largestBatch > batch ? `batches grow to ${countOf(largestBatch, 'host')}` : `${countOf(batch, 'host')} at a time`;
+  return `about ${formatSpan(Math.max(switchMs, 1_000))} to switch (${pace}), then the ${window} of ${span}`;
+}
+
+const DAY_MS = 86_400_000;

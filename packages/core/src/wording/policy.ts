@@ -1,0 +1,63 @@
+/** The policy of a secret in words, for the command line and the dashboard. */
+
+import { durationMsOf } from '../duration.ts';
+import type { Policy } from '../policy/policy.ts';
+import { formatInstant } from './age.ts';
+import { countOf } from './phrases.ts';
+
+interface NextRun {
+  readonly secret: string;
+  readonly due: string | null;
+  readonly running?: boolean;
+  readonly overdue: boolean;
+  readonly problem: string | null;
+}
+
+/** `policyAnswer` in protocol describes the fields. */
+export interface ShownPolicy {
+  readonly secret: string;
+  readonly policy: Policy;
+  readonly quietWindowMs?: number;
+  readonly next?: NextRun;
+}
+
+export function describePolicy(
+  { secret, policy, quietWindowMs, next }: ShownPolicy,
+  nowMs: number,
+): (readonly [label: string, text: string])[] {
+  const { owner = 'none', every, schedule, allowedHours, timeZone = 'UTC', quietWindow, auto, batch } = policy;
+  const periodMs = durationMsOf(every ?? '');
+  const byCron = schedule === undefined ? 'only on your command' : `${schedule} (${timeZone})`;
+  const source = quietWindow === undefined ? ' (the hub’s setting)' : '';
+  const fields: Record<string, string | false | null | undefined> = {
+    owner,
+    rotates: every === undefined ? byCron : `every ${periodMs === undefined ? every : spellOut(periodMs)}`,
+    now: next && describeRun(next),
+    next: next && describeNext(next, nowMs),
+    'allowed hours': allowedHours === undefined ? 'any' : `${allowedHours.join('; ')} (${timeZone})`,
+    'time zone': (schedule ?? allowedHours) === undefined && policy.timeZone,
+    'quiet window': quietWindowMs !== undefined && spellOut(quietWindowMs) + source,
+    unattended: secret === 'master' ? 'always' : policy.unattended ? 'yes, on the reports of agents' : 'no',
+    auto: auto === 'off' ? 'off: each phase waits for you' : auto,
+    batch: batch?.toString(),
+  };
+  return Object.entries(fields).flatMap(([label, text]) => (text ? [[label, text] as const] : []));
+}
+
+function describeRun({ secret, running, overdue, problem }: NextRun): string | undefined {
+  const states = [running && 'running', overdue && 'overdue', problem && `held up by ${problem}`].filter(Boolean);
+  const command = running ? `rollcall rotation status ${secret}` : 'rollcall rotation calendar';
+  return states.length === 0 ? undefined : `${states.join(', ')}; see \`${command}\``;
+}
+
+function describeNext({ due, running }: NextRun, nowMs: number): string | null {
+  return due && (running && Date.parse(due) <= nowMs ? 'after the running rotation' : formatInstant(due, nowMs));
+}
+
+const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1_000 });
+
+/** Exact and in words, so that nobody takes `3m` for three months. */
+function spellOut(ms: number): string {
+  const [unit, size] = units.find(([, each]) => ms % each === 0) ?? ['millisecond', 1];
+  return countOf(ms / size, unit);
+}
