@@ -130,7 +130,7 @@ function formatHelmRevisions(secret: string, found: readonly { host: string; cop
   return [...indented(text, view, 0), ...found.map(dismiss)];
 }
 
-export function isInStore({ pid, place }: Copy): boolean {
+export function isInStore({ pid, place }: Pick<Copy, 'pid' | 'place'>): boolean {
   return pid === undefined && /^[a-z-]+:\/\//.test(place);
 }
 

@@ -1,4 +1,5 @@
 /** What an operator must do about a phase: one entry for each cause, and one line for all that needs only time. */
+import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { lastingScope } from '@rollcall/core/internal/risks';
 import { isRehearsal } from '@rollcall/core/rotation';
 import { describeWaiting, formatInstant, judgePhase, printable } from '@rollcall/core/wording';
@@ -9,8 +10,9 @@ import type {
   StartRotationAnswer,
   UnverifiedRow,
 } from '@rollcall/protocol';
+import { formatCopies } from './copies.ts';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
-import { formatProblems, type Problem } from './problems.ts';
+import { formatProblems } from './problems.ts';
 import type { Cell } from './table.ts';
 
 /** An older hub knows only one kind of unverified item, and has a separate list for it. */
@@ -48,7 +50,7 @@ export function formatVerdict(
     ...formatWarnings(passed, secret, view),
     ...formatAcceptances(decisions, view),
     // An accepted address and user agent can hide a new job, so its old uses stay visible.
-    ...formatProblems(toCauses(accepted.filter(({ address }) => address !== undefined)), secret, view),
+    ...formatProblems(groupBlockers(accepted.filter(({ address }) => address !== undefined)), secret, view),
     ...(isVerbose || waiting.length === 0
       ? formatCauses(`Waiting since ${formatInstant(waiting[0]?.since ?? null, view.nowMs)}:`, waiting, secret, view)
       : wrap(describeWaiting(waiting, view.nowMs), view.width)),
@@ -61,13 +63,20 @@ export function formatToFix(
   secret: string,
   view: View,
 ): string[] {
-  const others = blocked.filter(({ code }) => code !== 'copy_found');
-  if (copies.length === 0 || others.length === blocked.length) return formatCauses('To fix:', blocked, secret, view);
+  const groups = groupBlockers(blocked);
+  const isCopy = ({ code }: { readonly code: string }): boolean => code === 'copy_found';
+  const found = groups.filter(isCopy);
+  const isList = copies.length > 0 ? found.length > 0 : blocked.some(({ others }) => others !== undefined);
+  if (!isList) return formatCauses('To fix:', blocked, secret, view);
+  // All copies are listed together, at the rank of the most unusual one.
+  const rank = groups.findIndex(isCopy);
+  const later = groups.slice(rank).filter((group) => !isCopy(group));
   return [
     view.style.warn('To fix:'),
-    ...formatProblems(toCauses(others), secret, view),
-    ...formatLastingHints(others, secret, view),
-    ...copies,
+    ...formatProblems(groups.slice(0, rank), secret, view),
+    ...(copies.length > 0 ? copies : formatCopies(found, secret, view)),
+    ...formatProblems(later, secret, view),
+    ...formatLastingHints(blocked, secret, view),
   ];
 }
 
@@ -76,7 +85,7 @@ export function formatCauses(heading: string, rows: readonly BlockerRow[], secre
     ? []
     : [
         view.style.warn(heading),
-        ...formatProblems(toCauses(rows), secret, view),
+        ...formatProblems(groupBlockers(rows), secret, view),
         ...formatLastingHints(rows, secret, view),
       ];
 }
@@ -112,7 +121,7 @@ export function formatUnverified(items: readonly UnverifiedRow[], secret: string
     items.flatMap(({ code, who }) => (code === 'service_vanished' && /^pool:([^/]+)/.exec(who)?.[1]) || []),
   );
   const accept = `rollcall rotation accept ${secret} ${others.length === 0 ? first : 'CODE'} --reason TEXT`;
-  const causes = toCauses(items).map((cause) => ({ ...cause, label: cause.code }));
+  const causes = groupBlockers(items).map((cause) => ({ ...cause, label: cause.code }));
   return [
     view.style.warn('Unverified:'),
     ...formatProblems(causes, secret, view),
@@ -132,7 +141,7 @@ export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secr
   return [
     view.style.warn('Unverified, but only a warning:'),
     ...byReason.flatMap(([reason, same]) => [
-      ...formatProblems(toCauses(same), secret, view),
+      ...formatProblems(groupBlockers(same), secret, view),
       ...indented(reason, view, 2),
     ]),
   ];
@@ -198,15 +207,6 @@ export function formatNextStep(status: RotationStatus, { style, width, nowMs }: 
     isOpen ? style.warn('To continue without proof:') : style.good('Continue:'),
     `  rollcall rotation advance ${printable(rotation.secret)} --from ${printable(rotation.phase)}`,
   ];
-}
-
-/** A program that calls several services is one cause, which is shown with its latest use. */
-function toCauses(rows: readonly BlockerRow[]): Problem[] {
-  const causes = Map.groupBy(rows, (row) => (row.address === undefined ? row : `${row.code} ${callerOf(row)}`));
-  return [...causes.values()].map((same) => {
-    const { who: _who, ...latest } = same.reduce((a, b) => ((b.at ?? '') > (a.at ?? '') ? b : a));
-    return { ...latest, names: same.map(({ who }) => who) };
-  });
 }
 
 function callerOf({ address, userAgent }: BlockerRow): string {

@@ -28,6 +28,10 @@ export interface Problem extends Omit<Reason, 'code' | 'atMs' | 'untilMs'> {
   readonly at?: string;
   readonly until?: string;
   readonly count?: number;
+  /** `place` is the name of one or more processes. */
+  readonly isProcess?: boolean;
+  /** Set if the names have different times. `at` is then the latest. */
+  readonly earliestAt?: string;
 }
 
 /** `api on web-1` for the service `web-1/api`. Other names stay as they are. */
@@ -75,24 +79,32 @@ function usualTemplatesOf({ code, names, problem = '', place, until }: Problem):
     return [`${explanations[code][0]} It writes the store {place}.`, `${explanations[code][1]} ${TAKE_OVER_STORE}`];
   const storeFix = code.startsWith('token_file_') ? storeFixes.get(problem) : undefined;
   if (storeFix !== undefined) return [explanations[known][0], storeFix];
-  const isService = names.some((name) => name.includes('/') || name.startsWith(VERIFIER_PREFIX));
-  return (isService ? serviceExplanations[known] : undefined) ?? explanations[known];
+  return (names.some(isServiceName) ? serviceExplanations[known] : undefined) ?? explanations[known];
+}
+
+export function isServiceName(name: string): boolean {
+  return name.includes('/') || name.startsWith(VERIFIER_PREFIX);
+}
+
+function describeAge({ at, earliestAt = at }: Problem, nowMs: number): string {
+  const [first, last] = [formatAge(earliestAt ?? null, nowMs), formatAge(at ?? null, nowMs)];
+  return first === last ? last : `between ${first} and ${last}`;
 }
 
 /** The result contains text from hosts and callers, which may include backticks and control characters. */
 export function fillIn(template: string, problem: Problem, secret: string, nowMs: number): string {
-  const { version, at = null, until, address, userAgent, tokenFile, problem: cause } = problem;
-  const { place = '', pid, more = 0 } = problem;
+  const { version, until, address, userAgent, tokenFile, problem: cause } = problem;
+  const { place = '', pid, isProcess = pid !== undefined, more = 0 } = problem;
   // Functions, so that only the needed facts are formatted: a large fleet has many problems.
   const facts: Readonly<Record<string, () => string>> = {
     SECRET: () => secret,
     '{version}': () => (version === undefined ? 'the current version' : `version ${version}`),
-    '{at}': () => formatAge(at, nowMs),
+    '{at}': () => describeAge(problem, nowMs),
     '{until}': () => (until === undefined ? 'an unknown time' : formatInstant(until, nowMs)),
     '{program}': () => `${userAgent || 'a program'} at ${address}${place === '' ? '' : ` (${place})`}`,
     '{tokenFile}': () => tokenFile ?? '',
     '{waitsFor}': () => problem.waitsFor ?? 'HOST',
-    '{place}': () => (pid === undefined ? place : `process ${place} (PID ${pid})`),
+    '{place}': () => `${isProcess ? 'process ' : ''}${place}${pid === undefined ? '' : ` (PID ${pid})`}`,
     '{more}': () => (more === 0 ? '' : ` and in ${countOf(more, 'more place')}`),
     '{inPlace}': () => (place === '' ? '' : ` in ${place}`),
     '{fromPlace}': () => (place === '' ? '' : ` from ${place}`),

@@ -83,6 +83,9 @@ export const blocker = Type.Object({
   place: Type.Optional(sentence(limits.placeCharacters)),
   pid: Type.Optional(count(1)),
   more: Type.Optional(count()),
+  others: Type.Optional(
+    Type.Array(Type.Object({ place: sentence(limits.placeCharacters), pid: Type.Optional(count(1)) })),
+  ),
   problem: Type.Optional(word()),
   /** How many things the evidence has missed. */
   count: Type.Optional(count(1)),
@@ -108,6 +111,22 @@ export const unverifiedRow = Type.Object({
 });
 export type UnverifiedRow = Static<typeof unverifiedRow>;
 
+/** Rows with the same cause and place, the unusual group first. `Group` in core describes the fields. */
+const groupList = Type.Object({
+  groups: Type.Array(
+    Type.Object({
+      ...Type.Omit(blocker, ['who', 'others', 'unlisted']).properties,
+      ...Type.Pick(unverifiedRow, ['accepted', 'isWarning']).properties,
+      names: Type.Array(sentence(200)),
+      size: count(1),
+      isProcess: Type.Optional(Type.Boolean()),
+      earliestAt: Type.Optional(time()),
+    }),
+  ),
+  /** Includes the groups that are not listed. */
+  total: count(),
+});
+
 export const showRotationQuery = Type.Object({
   /** Lists at most this many blockers with the same code, version and problem; by default, all. */
   perKind: Type.Optional(digits()),
@@ -129,6 +148,8 @@ export const rotationStatus = Type.Object({
   blockers: Type.Array(blocker),
   /** Items that are not accepted stop automatic advancing. The route that advances ignores them. */
   unverified: Type.Optional(Type.Array(unverifiedRow)),
+  /** Only with `perKind`, which also limits the groups and their names. Covers the rows that the two lists leave out. */
+  grouped: Type.Optional(Type.Object({ blockers: groupList, unverified: groupList })),
   /** Of the phase as a whole. Absent once the rotation has ended. */
   verdict: Type.Optional(
     Type.Union([Type.Literal('proven'), Type.Literal('waiting'), Type.Literal('blocked'), Type.Literal('unverified')]),

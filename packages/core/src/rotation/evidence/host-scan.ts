@@ -16,11 +16,18 @@ export function scanDueMs({ phaseStartedAtMs }: Rotation, nowMs: number): number
 /** Why the retiring version may still be needed on this host; `null`: nothing is known to contain it. */
 export function findCopy(rotation: Rotation, { copies, more, moreOf }: HostScan): Reason | null {
   const version = retiringVersion(rotation);
-  const [first, ...others] = copies.filter((copy) => copy.version === version);
+  const [first, ...others] = copies
+    .filter((copy) => copy.version === version)
+    .map(({ place, pid }) => ({ place, ...(pid !== undefined && { pid }) }));
   const unlisted = moreOf?.includes(version) === false ? 0 : more;
   if (first === undefined) return unlisted === 0 ? null : { code: 'many_copies', version };
-  const { place, pid } = first;
-  return { code: 'copy_found', version, place, ...(pid === undefined ? {} : { pid }), more: others.length + unlisted };
+  return {
+    code: 'copy_found',
+    version,
+    ...first,
+    more: others.length + unlisted,
+    ...(others.length > 0 && { others }),
+  };
 }
 
 /**

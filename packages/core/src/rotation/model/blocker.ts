@@ -25,6 +25,8 @@ export interface Reason {
   readonly pid?: number;
   /** How many more copies are on the host. */
   readonly more?: number;
+  /** Those of them that the host has named. */
+  readonly others?: { readonly place: string; readonly pid?: number }[];
   /** The error code that the host reported. */
   readonly problem?: string;
 }

@@ -207,7 +207,7 @@ describe('the blockers of a shared token', () => {
     ['who sent the old version last', 'observe', participant('a', { evidence: { ...loud.evidence, sources: [source, { ...source, address: '127.0.0.9' }] } }), { code: 'old_version_used', version: 1, address: '127.0.0.23', userAgent: 'curl/8', atMs: now - 5, untilMs: now }],
     ['when the quiet window ends, if the caller is unknown', 'observe', participant('a', loud), { code: 'quiet_window', untilMs: now }],
     ['no end of an unreadable quiet window', 'observe', participant('a', { evidence: recorded(Number.NaN, now) }), { code: 'quiet_window' }],
-    ['where a copy is, and how many more there are', 'observe', participant('a', searched(2, 1, 1)), { code: 'copy_found', version: 1, place: '/etc/1', more: 1 }],
+    ['where a copy is, and how many more there are', 'observe', participant('a', searched(2, 1, 1)), { code: 'copy_found', version: 1, place: '/etc/1', more: 1, others: [{ place: '/etc/1' }] }],
     ['first a token file with an error', 'observe', participant('a', { tokenFiles: [{ ...reloaded, name: 'cron' }, { ...reloaded, problem: 'disk_full' }] }), { code: 'token_file_outdated', version: 2, tokenFile: 'nginx', problem: 'disk_full' }],
     ['a token file without an error', 'accept', participant('a', { tokenFiles: [reloaded, { ...outdated, name: 'cron' }] }), { code: 'token_file_not_reloaded', tokenFile: 'cron' }],
   ])('say %s (%s)', (_what, phase, participant, reason) => {

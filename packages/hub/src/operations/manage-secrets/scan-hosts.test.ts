@@ -134,6 +134,19 @@ describe('a rotation', () => {
     expect(await codeOf(advanceRotation(hub, 'fleet', 'observe', operator))).toBe('done');
   });
 
+  it('names the unusual copy first, even if the shortened list leaves out its host', async () => {
+    const [a, b] = hosts as [TestHost, TestHost];
+    a.copies = [job];
+    b.copies = [{ ...job, pid: 77 }, cron];
+    await reachObserve();
+    await heartbeats(2);
+    const short = await showRotation(hub, 'fleet', 1);
+    expect(short.blockers).toMatchObject([{ who: 'a', place: job.place, unlisted: 1 }]);
+    expect(short.grouped?.blockers).toMatchObject({ groups: [{ place: cron.place, names: ['b'] }], total: 2 });
+    const [, full] = (await showRotation(hub, 'fleet')).blockers;
+    expect(full).toMatchObject({ who: 'b', place: job.place, pid: 77, more: 1, others: [{ place: cron.place }] });
+  });
+
   it('waits for a copy of the old version until it is gone', async () => {
     const [a] = hosts as [TestHost];
     a.copies = [cron, { ...cron, version: 2, place: '/etc/app.env' }];

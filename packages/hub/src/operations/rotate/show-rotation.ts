@@ -1,5 +1,6 @@
 /** Shows operators a rotation: its progress, its blockers, and who still uses the old version. */
 
+import { createGrouping, type Grouping } from '@rollcall/core/internal/group-blockers';
 import {
   type Blocker,
   describeBatch,
@@ -38,10 +39,17 @@ export async function showRotation(
   const kind = kindOf(rotation.secret);
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
+  const toRow = (one: Blocker): BlockerRow => toJudgedRow(withStores(hub, rotation.secret, one));
   return {
     rotation: toRotationRow(view.rotation),
-    blockers: await listRows(hub, view.blockers, perKind, (one) => toJudgedRow(withStores(hub, rotation.secret, one))),
+    blockers: await listRows(hub, view.blockers, perKind, toRow),
     unverified: await listRows(hub, view.unverified ?? [], perKind, toUnverifiedRow),
+    ...(Number.isFinite(perKind) && {
+      grouped: {
+        blockers: await listGroups(hub, view.blockers, perKind, toRow),
+        unverified: await listGroups(hub, view.unverified ?? [], perKind, toUnverifiedRow),
+      },
+    }),
     ...(isRunning(view.rotation) && { verdict: judgePhase(view).verdict }),
     ...(assumedSenders && { assumedSenders: assumedSenders.slice(0, perKind) }),
     advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
@@ -82,6 +90,18 @@ async function listRows<T extends Unverified, Row extends { unlisted?: number }>
     kinds.set(key, { listed: (kind?.listed ?? 0) + 1, last });
   });
   return rows;
+}
+
+/** A client cannot tell from a shortened list which blocker is unusual. */
+async function listGroups<T, Row extends BlockerRow>(
+  { clock }: Basics,
+  blockers: readonly T[],
+  most: number,
+  toRow: (blocker: T) => Row,
+): Promise<ReturnType<Grouping<Row>['list']>> {
+  const grouping = createGrouping<Row>();
+  await inSlices(clock, blockers, (blocker) => grouping.add(toRow(blocker)));
+  return grouping.list(Math.max(1, most));
 }
 
 export function toJudgedRow(blocker: Blocker): BlockerRow {

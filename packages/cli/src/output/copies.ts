@@ -1,0 +1,23 @@
+/** Formats the copies that block a rotation: one line for each place, and each fix once. */
+import { fixOfClusterCopy } from '@rollcall/core/internal/workloads';
+import { firstOf, formatNames, indented, type View } from './page.ts';
+import type { Problem } from './problems.ts';
+import { isInStore } from './scan.ts';
+
+export function formatCopies(groups: readonly Problem[], secret: string, view: View): string[] {
+  if (groups.length === 0) return [];
+  const copies = groups.map(({ place, isProcess, names }) => ({
+    place: `${isProcess ? 'process ' : ''}${place}`,
+    names,
+  }));
+  const programs = copies.some(isInStore) ? 'the programs on hosts' : 'these programs';
+  const fixes = copies.flatMap((copy) =>
+    isInStore(copy) ? (fixOfClusterCopy(copy.place) ?? []) : `Start ${programs} with \`rollcall run\`.`,
+  );
+  const again = `To search again, and to see the fix for each copy, run \`rollcall secret scan ${secret}\`.`;
+  return [
+    view.style.bold(`  Copies of version ${groups[0]?.version}`),
+    ...firstOf(copies, ({ place, names }) => indented(`${place} on ${formatNames(names)}`, view, 4)),
+    ...indented([...new Set(fixes), again].join(' '), view, 4),
+  ];
+}
