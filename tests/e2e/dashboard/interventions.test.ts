@@ -29,6 +29,7 @@ describe.skipIf(chromiumPath === undefined)('an operator (needs chromium on the 
     const { fleet, page } = dashboard();
     await joinWithToken(fleet, ['web-1', 'web-2']);
     await fleet.ask('POST', '/v1/rotations', { secret: SECRET });
+    await goTo(page, 'Rotations');
     await press(page.getByRole('link', { name: `${SECRET} 1 → 2` }));
     await page.getByRole('heading', { level: 1, name: SECRET }).waitFor();
 

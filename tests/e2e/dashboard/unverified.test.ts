@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { chromiumPath, findBarriers, openDialog, press } from './browser.ts';
+import { chromiumPath, findBarriers, goTo, openDialog, press } from './browser.ts';
 import { advanceTo, joinWithToken, SECRET } from './dashboard-fleet.ts';
 import { useDashboard } from './use-dashboard.ts';
 
@@ -12,6 +12,7 @@ describe.skipIf(chromiumPath === undefined)('a caller without an agent (needs ch
     await joinWithToken(fleet, ['web-1']);
     await fleet.rollcall('secret', 'assign', SECRET, 'caller:ci');
     await fleet.ask('POST', '/v1/rotations', { secret: SECRET });
+    await goTo(page, 'Rotations');
     await press(page.getByRole('link', { name: `${SECRET} 1 → 2` }));
     const [ready, card] = [page.getByText('Ready to continue'), page.getByRole('region', { name: 'Unverified' })];
     await ready.waitFor();

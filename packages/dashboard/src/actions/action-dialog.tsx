@@ -25,10 +25,12 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
   const [error, setError] = useState<HubError | null>(null);
   const [isSending, setIsSending] = useState(false);
   const isAllowed = mayAct(session);
+  const canConfirm = isAllowed && action.isUnavailable !== true;
   useLayoutEffect(() => dialog.current?.showModal(), []);
 
   const submit = async (form: HTMLFormElement) => {
-    const value = form.querySelector<HTMLInputElement>('[name=value]')?.value.trim() ?? '';
+    const read = (name: string): string => form.querySelector<HTMLInputElement>(`[name=${name}]`)?.value.trim() ?? '';
+    const value = read('value');
     const found = action.field?.problemWith?.(value);
     setProblem(found);
     if (found !== undefined || isSending) return;
@@ -38,7 +40,7 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
       if (await action.isOutdated?.(hub)) throw outdated;
       // The operator may have canceled during that check.
       if (dialog.current?.open !== true) return;
-      await hub.call(action.route, action.input(value));
+      await hub.call(action.route, action.input(value, read));
       onDone();
       dialog.current?.close();
     } catch (failure) {
@@ -60,7 +62,8 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
         <div id="effects" class="stack tight">
           {action.effects}
         </div>
-        {isAllowed && action.field !== undefined && <ActionField field={action.field} problem={problem} />}
+        {canConfirm && action.controls}
+        {canConfirm && action.field !== undefined && <ActionField field={action.field} problem={problem} />}
         {!isAllowed && (
           <Notice tone="neutral" title={`You have the ${session.role} role, and this needs the operator role.`}>
             <Prose text="Ask an operator, or sign in as one: `rollcall dashboard --role operator`." />
@@ -69,9 +72,9 @@ export function ActionDialog({ action, onDone, onClose }: Props) {
         {error !== null && <ErrorNotice error={error} />}
         <div class="row end">
           <button type="button" class="button" onClick={() => dialog.current?.close()}>
-            {isAllowed ? 'Cancel' : 'Close'}
+            {canConfirm ? 'Cancel' : 'Close'}
           </button>
-          {isAllowed && (
+          {canConfirm && (
             <button
               type="submit"
               class={`button ${action.isDangerous ? 'danger' : 'primary'}`}

@@ -1,5 +1,5 @@
 import { type ComponentChildren, createContext } from 'preact';
-import { useContext, useEffect, useState } from 'preact/hooks';
+import { useCallback, useContext, useEffect, useState } from 'preact/hooks';
 import type { Name } from '../api/routes.ts';
 import { useServices } from '../app/services.ts';
 import { Notice } from '../ui/notice.tsx';
@@ -20,10 +20,12 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
   const { browser } = useServices();
   const [action, setAction] = useState<Action | null>(null);
   const [result, setResult] = useState<string | null>(null);
+  // A proposal that had to wait for the hub must not replace the open dialog.
+  const propose = useCallback((next: Action): void => setAction((open) => open ?? next), []);
   useEffect(() => (result === null ? undefined : browser.after(RESULT_MS, () => setResult(null))), [browser, result]);
 
   return (
-    <ProposeContext.Provider value={setAction}>
+    <ProposeContext.Provider value={propose}>
       {children}
       {action !== null && (
         <ActionDialog action={action} onDone={() => setResult(action.result)} onClose={() => setAction(null)} />

@@ -12,11 +12,15 @@ export interface Action<N extends Name = Name> {
   /** It can lock out a host or caller, or let in an attacker. */
   readonly isDangerous?: boolean;
   readonly field?: Field;
+  /** Further controls, which `input` reads by their names. */
+  readonly controls?: ComponentChildren;
+  /** The dialog only informs, and `effects` says why. */
+  readonly isUnavailable?: boolean;
   /** Asked just before sending, for facts in the dialog that the hub does not check itself. */
   readonly isOutdated?: (hub: HubClient) => Promise<boolean>;
   readonly route: N;
   /** Receives the value of the field. */
-  readonly input: (value: string) => Input<N>;
+  readonly input: (value: string, read: (control: string) => string) => Input<N>;
   readonly result: string;
 }
 

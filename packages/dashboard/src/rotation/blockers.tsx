@@ -8,7 +8,7 @@ import { resumeHost } from '../host/host-actions.tsx';
 import { counted, formatNumber } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
-import { type BlockerGroup, groupBlockers, hostOf } from './group-blockers.ts';
+import { type BlockerGroup, groupsOf, hostOf } from './group-blockers.ts';
 import { dismiss, exclude, scan } from './rotation-actions.tsx';
 
 const LISTED_NAMES = 6;
@@ -20,45 +20,88 @@ interface Props {
 
 interface ListProps {
   readonly status: RotationStatus;
-  /** By default, the blockers of `status`. */
-  readonly rows?: RotationStatus['blockers'];
+  readonly list?: 'blockers' | 'unverified';
   /** How many groups of blockers to show. */
   readonly most: number;
   /** Where to find the others. */
   readonly rest: ComponentChildren;
 }
 
-export function Blockers({ status, rows: blockers = status.blockers, most, rest }: ListProps) {
-  const groups = groupBlockers(blockers).slice(0, most);
-  const total = blockers.reduce((sum, { unlisted = 0 }) => sum + 1 + unlisted, 0);
-  const more = groups.reduce((left, { size }) => left - size, total);
+export function Blockers({ status, list = 'blockers', most, rest }: ListProps) {
+  const { groups, total } = groupsOf(status, list);
+  const shown = groups.slice(0, most);
+  const more = total - shown.length;
   return (
     <ul class="notices">
-      {groups.map((problem) => (
-        <li key={[problem.code, problem.names[0], problem.address, problem.place].join()}>
-          <Blocker problem={problem} status={status} />
+      {shown.map((problem) => (
+        <li key={[problem.code, problem.names[0], problem.address, problem.userAgent, problem.place].join()}>
+          {problem.code === 'copy_found' ? (
+            <Copy
+              problem={problem}
+              status={status}
+              isExplained={shown.find((other) => hasSameFix(other, problem)) !== problem}
+            />
+          ) : (
+            <Blocker problem={problem} status={status} />
+          )}
         </li>
       ))}
       {more > 0 && (
         <li class="card-foot muted">
-          {counted(more, blockers === status.blockers ? 'more blocker' : 'more item')}: {rest}
+          {counted(more, list === 'blockers' ? 'more blocker' : 'more item')}: {rest}
         </li>
       )}
     </ul>
   );
 }
 
-function Blocker({ problem, status }: Props) {
+function hasSameFix(a: Problem, b: Problem): boolean {
+  return templatesOf(a)[1] === templatesOf(b)[1];
+}
+
+/** Copies differ only in their place, so the place is the title, and only the first copy has the explanation. */
+function Copy({ problem, status, isExplained }: Props & { readonly isExplained: boolean }) {
   const { rotation } = status;
-  const nowMs = useNowMs();
-  const [sentence = '', fix = ''] = templatesOf(problem);
-  const fill = (part: string) => fillIn(fillInHost(part, problem, rotation), problem, rotation.secret, nowMs);
+  const place = fillIn('{place}', problem, rotation.secret, useNowMs());
+  const hasTarget = problem.isProcess !== true || problem.pid !== undefined;
+  return (
+    <Notice
+      tone="warn"
+      title={
+        <>
+          Copy in <Untrusted text={place} /> on <Names problem={problem} status={status} />
+        </>
+      }
+      action={
+        <>
+          {!isExplained && <ActionButton action={scan(rotation)} />}
+          {hasTarget && <ActionButton action={dismiss(rotation, problem)} />}
+        </>
+      }
+    >
+      {!isExplained && <Explanation problem={problem} status={status} />}
+    </Notice>
+  );
+}
+
+function Blocker({ problem, status }: Props) {
   return (
     <Notice
       tone={problem.accepted ? 'neutral' : needsFix(problem) ? 'warn' : 'busy'}
       title={<Names problem={problem} status={status} />}
       action={<Remedy problem={problem} status={status} />}
     >
+      <Explanation problem={problem} status={status} />
+    </Notice>
+  );
+}
+
+function Explanation({ problem, status: { rotation } }: Props) {
+  const nowMs = useNowMs();
+  const [sentence = '', fix = ''] = templatesOf(problem);
+  const fill = (part: string) => fillIn(fillInHost(part, problem, rotation), problem, rotation.secret, nowMs);
+  return (
+    <>
       <p>
         <Prose text={sentence} fill={fill} />
       </p>
@@ -69,7 +112,7 @@ function Blocker({ problem, status }: Props) {
           <Prose text={fix} fill={fill} />
         )}
       </p>
-    </Notice>
+    </>
   );
 }
 
@@ -118,12 +161,11 @@ function Remedy({ problem, status }: Props) {
           <ActionButton action={exclude(status, names)} />
         </>
       );
-    case 'copy_found':
     case 'path_unreadable':
       return (
         <>
           <ActionButton action={scan(rotation)} />
-          {only !== undefined && <ActionButton action={dismiss(rotation, only, problem)} />}
+          <ActionButton action={dismiss(rotation, problem)} />
         </>
       );
     case 'scan_timed_out':

@@ -1,28 +1,17 @@
-import { needsFix, type Problem } from '@rollcall/core/wording';
-import type { BlockerRow, UnverifiedRow } from '@rollcall/protocol';
+import { groupBlockers } from '@rollcall/core/internal/group-blockers';
+import type { RotationStatus } from '@rollcall/protocol';
 
 /** The query for a rotation. In a large fleet, the full list of blockers has megabytes. */
 export const fewBlockers = { perKind: '500' };
 
-export interface BlockerGroup extends Problem {
-  /** Includes blockers that the hub did not list. */
-  readonly size: number;
-  readonly accepted?: UnverifiedRow['accepted'];
-}
+export type GroupList = NonNullable<RotationStatus['grouped']>['blockers'];
+export type BlockerGroup = GroupList['groups'][number];
 
-/** Merges blockers that differ only in the affected host or program. Blockers that need an operator come first. */
-export function groupBlockers(blockers: readonly BlockerRow[]): BlockerGroup[] {
-  const groups = new Map<string, Problem & { readonly names: string[]; size: number }>();
-  for (const { who, since: _since, unlisted = 0, ...facts } of blockers) {
-    const key = JSON.stringify(facts);
-    const group = groups.get(key) ?? { ...facts, names: [], size: 0 };
-    // Unlisted blockers count only toward a group of several, because a single blocker's details may be unique.
-    group.size += group.names.length === 0 ? 1 : 1 + unlisted;
-    group.names.push(who);
-    groups.set(key, group);
-  }
-  const all = [...groups.values()];
-  return [...all.filter(needsFix), ...all.filter((group) => !needsFix(group))];
+/** During an upgrade, an older replica may respond without groups. */
+export function groupsOf(status: RotationStatus, list: 'blockers' | 'unverified'): GroupList {
+  if (status.grouped !== undefined) return status.grouped[list];
+  const groups = groupBlockers(status[list] ?? []);
+  return { groups, total: groups.length };
 }
 
 /** `web-1` for `web-1` and its service `web-1/api`. Replicas, other callers, addresses and the secret have no host. */

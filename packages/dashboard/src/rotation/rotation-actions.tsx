@@ -1,6 +1,7 @@
-import { fillIn, judgePhase, nameOf, type Problem, templatesOf } from '@rollcall/core/wording';
+import { fillIn, nameOf, type Problem, templatesOf } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { type Action, reasonField } from '../actions/action.ts';
+import { Choice } from '../actions/choice.tsx';
 import type { HubClient } from '../api/hub-client.ts';
 import { useNowMs } from '../app/live.tsx';
 import { counted, listed } from '../ui/format.ts';
@@ -8,15 +9,15 @@ import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
 import { CallerList, keyOfCaller } from './caller.tsx';
 import { oldOf, type Step, titleOf } from './describe-rotation.ts';
-import { callersAt, fewBlockers, groupBlockers } from './group-blockers.ts';
+import { callersAt, fewBlockers, groupsOf } from './group-blockers.ts';
 
 export function advance(status: RotationStatus, next: Step): Action<'advanceRotation'> {
   const { rotation, progress, callersBehind, unassignedHosts } = status;
   const phase = next.name.toLowerCase();
   const isDisable = next.phase === 'disable';
-  const { unverified } = judgePhase(status);
+  const unverified = groupsOf(status, 'unverified').groups.filter(({ accepted }) => accepted === undefined);
   // The dialog for the disable phase has its own list of callers.
-  const risks = groupBlockers(unverified.filter(({ code }) => !isDisable || code !== 'caller_not_switched'));
+  const risks = unverified.filter(({ code }) => !isDisable || code !== 'caller_not_switched');
   return {
     label: isDisable ? `Disable ${oldOf(rotation)}` : next.name === 'Final' ? 'Finish' : `Continue to ${phase}`,
     question: `Begin the ${phase} phase of ${titleOf(rotation)}?`,
@@ -152,16 +153,27 @@ export function exclude(status: RotationStatus, names: readonly string[]): Actio
     ),
     isDangerous: true,
     field: reasonField,
+    controls: names.length > 1 && (
+      <Choice name="who" label="Exclude" options={[['', `All ${names.length}`], ...optionsOf(names)]} />
+    ),
     route: 'excludeRotation',
-    input: (reason) => ({ params: { id: rotation.id }, body: { exclude: [...names], reason } }),
+    input: (reason, read) => ({
+      params: { id: rotation.id },
+      body: { exclude: read('who') === '' ? [...names] : [read('who')], reason },
+    }),
     result: 'The rotation no longer waits for them.',
   };
 }
 
-export function dismiss(rotation: RotationRow, host: string, { place = '', pid }: Problem): Action<'dismissCopy'> {
+function optionsOf(names: readonly string[]): [value: string, text: string][] {
+  return names.map((name) => [name, nameOf(name)]);
+}
+
+export function dismiss(rotation: RotationRow, { names, place = '', pid }: Problem): Action<'dismissCopy'> {
+  const only = names.length === 1 ? names[0] : undefined;
   return {
     label: 'Dismiss',
-    question: `Dismiss this ${pid === undefined ? 'path' : 'process'} on ${host}?`,
+    question: `Dismiss this ${pid === undefined ? 'path' : 'process'} on ${only ?? 'one host'}?`,
     effects: (
       <>
         <p>It stops blocking the rotation. A program that reads {oldOf(rotation)} from there will be rejected.</p>
@@ -170,8 +182,12 @@ export function dismiss(rotation: RotationRow, host: string, { place = '', pid }
     ),
     isDangerous: true,
     field: reasonField,
+    controls: only === undefined && <Choice name="who" label="Host" options={optionsOf(names)} />,
     route: 'dismissCopy',
-    input: (reason) => ({ params: { name: rotation.secret }, body: { host, place: String(pid ?? place), reason } }),
+    input: (reason, read) => ({
+      params: { name: rotation.secret },
+      body: { host: only ?? read('who'), place: String(pid ?? place), reason },
+    }),
     result: 'The copy no longer blocks the rotation.',
   };
 }

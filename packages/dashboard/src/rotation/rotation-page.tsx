@@ -1,27 +1,25 @@
-import { describeInnerToken, innerTokenFix } from '@rollcall/core/internal/inner-token';
 import { describeLeg } from '@rollcall/core/internal/leg-wording';
-import { nameOf } from '@rollcall/core/wording';
-import type { RotationRow, RotationStatus } from '@rollcall/protocol';
-import { ActionButton } from '../actions/action-button.tsx';
+import type { RotationStatus } from '@rollcall/protocol';
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
-import { formatNumber, listed } from '../ui/format.ts';
+import { formatNumber } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
-import { Notice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';
 import { Prose } from '../ui/prose.tsx';
 import { WithCharts } from '../ui/with-charts.tsx';
 import { Blockers } from './blockers.tsx';
 import { isRunning, kindOf, newOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
 import { fewBlockers } from './group-blockers.ts';
+import { Interventions } from './interventions.tsx';
 import { Issuers } from './issuers.tsx';
+import { LeftBehind } from './left-behind.tsx';
 import { NextStep } from './next-step.tsx';
 import { OldVersionUsers } from './old-version-users.tsx';
 import { RefusedCallers } from './refused-callers.tsx';
-import { pause, rollBack } from './rotation-actions.tsx';
+import { ReportHint } from './report-hint.tsx';
 import { Timeline } from './timeline.tsx';
 
 const LISTED_BLOCKERS = 25;
@@ -42,6 +40,7 @@ export function RotationPage({ id }: { readonly id: string }) {
               <Leg status={loaded} />
               {isRunning(loaded.rotation) && <Progress status={loaded} />}
               {isRunning(loaded.rotation) && <NextStep status={loaded} />}
+              <ReportHint rotation={loaded.rotation} />
             </div>
             <Issuers secrets={[{ ...loaded, name: loaded.rotation.secret }]} />
             <Loaded query={secrets}>
@@ -91,51 +90,8 @@ function headingOf(status: RotationStatus) {
         · <a href={links.audit({ target: rotation.secret })}>audit log</a>
       </>
     ),
-    actions: (
-      <>
-        {canPause(rotation) && <ActionButton action={pause(rotation)} />}
-        {canRollBack(rotation) && <ActionButton action={rollBack(status)} />}
-      </>
-    ),
+    actions: <Interventions status={status} />,
   };
-}
-
-function canPause(rotation: RotationRow): boolean {
-  return isRunning(rotation) && rotation.pausedBecause === null && rotation.reason !== 'rehearsal';
-}
-
-function canRollBack({ terms, phase }: RotationRow): boolean {
-  return terms?.deadline === null && ['accept', 'switch', 'observe'].includes(phase);
-}
-
-function LeftBehind({ status }: { readonly status: RotationStatus }) {
-  const lists = [
-    ['bad', 'Missed the deadline', status.cutOff],
-    ...(status.unconfirmed ?? []).map(
-      ({ version, hosts }) => ['bad', `These have not confirmed that they reject version ${version}`, hosts] as const,
-    ),
-    ['warn', 'The deadline will lock out these unless they switch', status.wouldCutOff],
-    ['neutral', 'Excluded from this rotation', status.rotation.excluded],
-    ['neutral', 'Silent for a long time; these update when they return', status.asleep ?? []],
-  ] as const;
-  return (
-    <>
-      {lists
-        .filter(([, , names]) => names.length > 0)
-        .map(([tone, title, names]) => (
-          <Notice key={title} tone={tone} title={title}>
-            {listed(names.map(nameOf))}
-          </Notice>
-        ))}
-      {status.innerTokens?.map(({ version, services, isRetired }) => (
-        <Notice key={version} tone={isRetired ? 'warn' : 'neutral'} title={`Version ${version} is an inner token`}>
-          <Prose
-            text={`${describeInnerToken(status.rotation.secret, version, listed(services), isRetired)} ${innerTokenFix}`}
-          />
-        </Notice>
-      ))}
-    </>
-  );
 }
 
 function Unverified({ status }: { readonly status: RotationStatus }) {
@@ -144,7 +100,7 @@ function Unverified({ status }: { readonly status: RotationStatus }) {
   const plan = <Prose text={`\`rollcall rotation plan ${rotation.secret} --json\``} />;
   return (
     <Card title="Unverified">
-      <Blockers status={status} rows={unverified} most={LISTED_BLOCKERS} rest={plan} />
+      <Blockers status={status} list="unverified" most={LISTED_BLOCKERS} rest={plan} />
     </Card>
   );
 }

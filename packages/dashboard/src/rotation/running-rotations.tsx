@@ -21,7 +21,12 @@ export function RunningRotations() {
         {({ rotations }) => {
           const running = rotations.filter(isRunning);
           if (running.length > 0) return running.map(({ id }) => <RunningRotation key={id} id={id} />);
-          return <Empty title="Nothing is rotating" text="Start a rotation: `rollcall rotation start SECRET`" />;
+          return (
+            <Empty
+              title="Nothing is rotating"
+              text="Start a rotation on the page of a secret, or run `rollcall rotation start SECRET`"
+            />
+          );
         }}
       </Loaded>
     </Card>

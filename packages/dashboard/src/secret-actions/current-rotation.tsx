@@ -1,0 +1,98 @@
+import { resultOf } from '@rollcall/core/internal/plan-wording';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import { useQuery } from '../api/use-query.ts';
+import { links } from '../app/address.ts';
+import { Blockers } from '../rotation/blockers.tsx';
+import { isRunning, stateOf } from '../rotation/describe-rotation.ts';
+import { LeftBehind } from '../rotation/left-behind.tsx';
+import { NextStep } from '../rotation/next-step.tsx';
+import { ReportHint } from '../rotation/report-hint.tsx';
+import { Timeline } from '../rotation/timeline.tsx';
+import { Age } from '../ui/age.tsx';
+import { Badge } from '../ui/badge.tsx';
+import { Card } from '../ui/card.tsx';
+import { counted } from '../ui/format.ts';
+import { Loaded } from '../ui/loaded.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { Findings } from './findings.tsx';
+import { useNewestRotation } from './use-newest-rotation.ts';
+
+const LISTED_BLOCKERS = 5;
+
+/** The running rotation of the secret `id` with all that an operator needs to finish it, or the result of the last one. */
+export function CurrentRotation({ id }: { readonly id: string }) {
+  return (
+    <Loaded query={useNewestRotation(id)}>
+      {(status) => {
+        if (status === null) return null;
+        const { rotation } = status;
+        return (
+          <>
+            <LeftBehind status={status} />
+            <Refused status={status} />
+            {rotation.reason === 'rehearsal' && !isRunning(rotation) ? (
+              <Rehearsed rotation={rotation} />
+            ) : (
+              <Rotation status={status} />
+            )}
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function Rotation({ status }: { readonly status: RotationStatus }) {
+  const { rotation, blockers, unverified = [], verifyUntil } = status;
+  const [tone, state] = stateOf(status);
+  const rest = <a href={links.rotation(rotation.id)}>open the rotation</a>;
+  return (
+    <Card
+      title={rotation.reason === 'rehearsal' ? 'Rehearsal' : `Rotation to version ${rotation.to}`}
+      aside={
+        <>
+          {isRunning(rotation) && verifyUntil !== null && (
+            <span>
+              Deadline: <Age time={verifyUntil} />
+            </span>
+          )}
+          {rotation.reason === 'leak' && <Badge tone="bad">Leak</Badge>}
+          <Badge tone={tone}>{state}</Badge>
+          <a href={links.rotation(rotation.id)}>Details</a>
+        </>
+      }
+    >
+      {isRunning(rotation) && (
+        <>
+          <Timeline rotation={rotation} isBrief />
+          <NextStep status={status} />
+          {blockers.length > 0 && <Blockers status={status} most={LISTED_BLOCKERS} rest={rest} />}
+          {unverified.length > 0 && <Blockers status={status} list="unverified" most={LISTED_BLOCKERS} rest={rest} />}
+        </>
+      )}
+      <ReportHint rotation={rotation} />
+    </Card>
+  );
+}
+
+function Refused({ status: { rotation, refusedCallers = [] } }: { readonly status: RotationStatus }) {
+  if (refusedCallers.length === 0) return null;
+  return (
+    <Notice tone="bad" title={`Rejected for sending a disabled version: ${counted(refusedCallers.length, 'caller')}`}>
+      <a href={links.rotation(rotation.id)}>Show the callers</a>
+    </Notice>
+  );
+}
+
+function Rehearsed({ rotation: { id, secret, startedAt } }: { readonly rotation: RotationRow }) {
+  return (
+    <Loaded query={useQuery('showRehearsal', null, { params: { id } })}>
+      {(report) => (
+        <Card title={`Last rehearsal: ${resultOf(report)}`} aside={<Age time={startedAt} />}>
+          <Findings label="Found" rows={report.findings} secret={secret} />
+          <Findings label="Unverified" rows={report.warnings ?? []} secret={secret} />
+        </Card>
+      )}
+    </Loaded>
+  );
+}

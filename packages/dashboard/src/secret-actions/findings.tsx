@@ -1,0 +1,55 @@
+import { groupBlockers } from '@rollcall/core/internal/group-blockers';
+import { describeFinding } from '@rollcall/core/internal/plan-wording';
+import { fillIn, nameOf, needsFix, templatesOf } from '@rollcall/core/wording';
+import type { BlockerRow, UnverifiedRow } from '@rollcall/protocol';
+import { useMemo } from 'preact/hooks';
+import { useNowMs } from '../app/live.tsx';
+import { counted, listed } from '../ui/format.ts';
+import { Notice } from '../ui/notice.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
+
+const LISTED = 6;
+
+interface Props {
+  readonly rows: readonly (BlockerRow & UnverifiedRow)[];
+  readonly secret: string;
+  /** Precedes the names. */
+  readonly label: string;
+}
+
+/** What a plan or a rehearsal has found. No rotation is running, so there is nothing to exclude or dismiss. */
+export function Findings({ rows, secret, label }: Props) {
+  const nowMs = useNowMs();
+  const groups = useMemo(() => groupBlockers(rows), [rows]);
+  if (groups.length === 0) return null;
+  return (
+    <ul class="notices">
+      {groups.slice(0, LISTED).map((group) => {
+        const { accepted, names } = group;
+        const text = describeFinding(group);
+        const [sentence = '', fix = ''] = templatesOf(group);
+        const fill = (part: string): string => fillIn(part, group, secret, nowMs);
+        return (
+          <li key={[group.code, names[0], group.address, group.userAgent, group.place].join()}>
+            <Notice
+              tone={accepted ? 'neutral' : needsFix(group) ? 'warn' : 'busy'}
+              title={<Untrusted text={`${label}: ${listed(names.map(nameOf), LISTED)}`} />}
+            >
+              <p>{text === undefined ? <Prose text={sentence} fill={fill} /> : <Untrusted text={text} />}</p>
+              <p class="muted">
+                {accepted ? (
+                  <Untrusted text={`Accepted by ${accepted.by}: ${accepted.reason}`} />
+                ) : (
+                  text === undefined && <Prose text={fix} fill={fill} />
+                )}
+              </p>
+            </Notice>
+          </li>
+        );
+      })}
+      {groups.length > LISTED && (
+        <li class="card-foot muted">The command line lists {counted(groups.length - LISTED, 'more item')}.</li>
+      )}
+    </ul>
+  );
+}

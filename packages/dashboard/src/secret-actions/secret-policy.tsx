@@ -1,0 +1,60 @@
+import { describePolicy } from '@rollcall/core/internal/plan-wording';
+import { sessionMayManage, sessionPolicyFields } from '@rollcall/core/internal/session-changes';
+import type { PolicyAnswer } from '@rollcall/protocol/internal/policy';
+import type { Action } from '../actions/action.ts';
+import { ActionButton } from '../actions/action-button.tsx';
+import { useQuery } from '../api/use-query.ts';
+import { useNowMs } from '../app/live.tsx';
+import { Card } from '../ui/card.tsx';
+import { Loaded } from '../ui/loaded.tsx';
+import { Prose } from '../ui/prose.tsx';
+import { Fields } from './fields.tsx';
+import { changesOf, type FormField, textOf } from './policy-form.ts';
+
+export function SecretPolicy({ name }: { readonly name: string }) {
+  const query = useQuery('showPolicy', 'rotations', { params: { name } });
+  const nowMs = useNowMs();
+  return (
+    <Card title="Policy" aside={query.data && sessionMayManage(name) && <ActionButton action={change(query.data)} />}>
+      <Loaded query={query}>{(answer) => <Fields fields={describePolicy(answer, nowMs)} />}</Loaded>
+    </Card>
+  );
+}
+
+const inputs: Readonly<Record<FormField, readonly [label: string, example: string]>> = {
+  owner: ['Owner', 'a team or person'],
+  every: ['Rotate every', 'such as 30d'],
+  schedule: ['Or on a cron schedule', 'such as 0 9 1 * *'],
+  allowedHours: ['Allowed hours', 'such as Mon-Fri 09:00-17:00; Sat'],
+  timeZone: ['Time zone', 'such as Europe/Berlin; UTC by default'],
+};
+
+function change({ secret, policy }: PolicyAnswer): Action<'changePolicy'> {
+  const text = `With a period or a schedule, the hub starts rotations by itself. For the quiet window and unattended rotations, use \`rollcall secret policy ${secret}\`.`;
+  return {
+    label: 'Change policy',
+    question: `Change the policy of ${secret}?`,
+    effects: (
+      <p>
+        <Prose text={text} />
+      </p>
+    ),
+    controls: sessionPolicyFields.map((field, at) => (
+      <div key={field} class="field">
+        <label for={field}>{inputs[field][0]}</label>
+        <input
+          id={field}
+          name={field}
+          defaultValue={textOf(policy, field)}
+          placeholder={inputs[field][1]}
+          autofocus={at === 0}
+          autocomplete="off"
+          spellcheck={false}
+        />
+      </div>
+    )),
+    route: 'changePolicy',
+    input: (_, read) => ({ params: { name: secret }, body: changesOf(policy, read) }),
+    result: 'The policy has changed.',
+  };
+}

@@ -1,0 +1,71 @@
+import { startOf } from '@rollcall/core/internal/plan-wording';
+import { sessionMayManage } from '@rollcall/core/internal/session-changes';
+import { formatSpan } from '@rollcall/core/wording';
+import type { PlanAnswer } from '@rollcall/protocol';
+import type { Action } from '../actions/action.ts';
+import { Choice } from '../actions/choice.tsx';
+import { Notice } from '../ui/notice.tsx';
+import { Prose } from '../ui/prose.tsx';
+import { Plan, Refusal } from './plan.tsx';
+
+const paces = [
+  ['to_disable', 'Before disabling the old version'],
+  ['off', 'Before each phase'],
+] as const;
+
+export function start(plan: PlanAnswer): Action<'startRotation'> {
+  const { secret, kind, refusal } = plan;
+  const needsTerminal = !sessionMayManage(secret) || kind === 'issued_by_hand';
+  return {
+    label: 'Start rotation',
+    question: `Rotate ${secret}?`,
+    effects: (
+      <>
+        <Plan plan={plan} />
+        {needsTerminal && (
+          <Notice tone="neutral" title="Only the command line can start this rotation.">
+            <Prose text={`\`${startOf(plan)}\``} />
+          </Notice>
+        )}
+      </>
+    ),
+    isUnavailable: needsTerminal || refusal !== undefined,
+    controls: <Choice name="auto" label="Wait for me" options={paces} />,
+    route: 'startRotation',
+    input: (_, read) => ({ body: { secret, auto: read('auto') === 'off' ? 'off' : 'to_disable' } }),
+    result: 'The rotation has started.',
+  };
+}
+
+const SHORT_WATCHES_MS = [3_600_000, 600_000];
+
+export function rehearse(plan: PlanAnswer): Action<'startRehearsal'> {
+  const { secret, kind, refusal, duration } = plan;
+  const isByHand = kind === 'issued_by_hand';
+  const shorter = SHORT_WATCHES_MS.filter((ms) => ms < duration.observeMs).map(
+    (ms) => [String(ms), formatSpan(ms)] as const,
+  );
+  return {
+    label: 'Start rehearsal',
+    question: `Rehearse a rotation of ${secret}?`,
+    effects: isByHand ? (
+      <p>This secret has no rehearsal, because a person must create and revoke each version.</p>
+    ) : (
+      <>
+        <p>
+          Hosts switch to a new version and back, so their programs reload or restart as in a rotation. The current
+          version stays valid. The result lists what a real rotation would have cut off.
+        </p>
+        {plan.destroys && <p>The issuer destroys the disabled version {plan.destroys.join(', ')} to make room.</p>}
+        <Refusal plan={plan} />
+      </>
+    ),
+    isUnavailable: isByHand || refusal !== undefined,
+    controls: (
+      <Choice name="watch" label="Watch for forgotten callers" options={[['', 'The whole quiet window'], ...shorter]} />
+    ),
+    route: 'startRehearsal',
+    input: (_, read) => ({ body: { secret, ...(read('watch') !== '' && { observeMs: Number(read('watch')) }) } }),
+    result: 'The rehearsal has started.',
+  };
+}
