@@ -1,4 +1,7 @@
 /** Formats the report of a rehearsal, the history and the calendar. */
+
+import { groupBlockers } from '@rollcall/core/internal/group-blockers';
+import { describeFinding, resultOf } from '@rollcall/core/internal/plan-wording';
 import {
   bySoonest,
   describeDelay,
@@ -6,7 +9,7 @@ import {
   nameSchedule,
   nameScheduleState,
 } from '@rollcall/core/internal/schedule-wording';
-import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
+import { formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import type { Calendar, RehearsalReport, RotationScheduleRow } from '@rollcall/protocol';
 import { formatFields, type View, wrap } from './page.ts';
 import { formatProblems, type Problem } from './problems.ts';
@@ -27,7 +30,7 @@ export function formatReport(report: RehearsalReport, view: View): string[] {
     ...formatFields([['started', formatInstant(rotation.startedAt, view.nowMs)], ...durations, ['id', id]], view),
     ...[...Map.groupBy(findings, (finding) => finding.phase)].flatMap(([foundIn, group]) => [
       view.style.warn(`Found in ${printable(foundIn)}:`),
-      ...formatProblems(group.map(toProblem), secret, view),
+      ...formatProblems(groupBlockers(group).map(toProblem), secret, view),
     ]),
     ...(found > findings.length ? [`  … and ${found - findings.length} more that the hub did not store`] : []),
     ...formatWarnings(report.warnings, secret, view),
@@ -36,19 +39,9 @@ export function formatReport(report: RehearsalReport, view: View): string[] {
   ];
 }
 
-/** The usual text for a caller says when the phase can end, which is of no use in a report. */
-function toProblem({ who, ...finding }: RehearsalReport['findings'][number]): Problem {
-  const problem = { ...finding, names: [who] };
-  if (finding.code !== 'old_version_used') return problem;
-  const caller = `${finding.userAgent || 'A program'} at ${finding.address}`;
-  const text = `${caller} still sent version ${finding.version}, and would have been cut off. Make it read a token file.`;
-  return { ...problem, text: printable(text) };
-}
-
-function resultOf({ outcome, found }: RehearsalReport): string {
-  if (outcome === 'completed') return found === 0 ? 'passed' : countOf(found, 'finding');
-  const result = printable(outcome ?? 'running');
-  return found === 0 ? result : `${result}, ${countOf(found, 'finding')}`;
+function toProblem(finding: Problem): Problem {
+  const text = describeFinding(finding);
+  return text === undefined ? finding : { ...finding, text };
 }
 
 export function formatHistory(reports: readonly RehearsalReport[], view: View): string[] {
