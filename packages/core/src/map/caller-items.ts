@@ -1,0 +1,64 @@
+/** Merges the hub's lists of callers into one item for each caller. */
+import { type Caller, callerKey, UNVERIFIED_PROBE } from '../rotation/evidence/callers.ts';
+import type { Phase } from '../rotation/model/phases.ts';
+import { isWorkload } from '../wording/workloads.ts';
+import { type MapItem, ORDINARY, type Remark } from './model.ts';
+
+export interface CallerFacts {
+  readonly recent: readonly Caller[];
+  /** Those that may still need the retiring version, whatever they have sent since. */
+  readonly unsettled: readonly Caller[];
+  readonly refused: readonly Caller[];
+  /** Of the running rotation. */
+  readonly phase: Phase | undefined;
+  /** The version that callers should send once they have switched. */
+  readonly staying: number | undefined;
+  readonly accepted: readonly number[];
+}
+
+export function callerItems(facts: CallerFacts): MapItem[] {
+  const [unsettled, refused] = [new Set(facts.unsettled), new Set(facts.refused)];
+  const uses = [...refused, ...facts.recent, ...unsettled]
+    .filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE)
+    .sort((a, b) => b.atMs - a.atMs);
+  return [...Map.groupBy(uses, callerKey).values()].flatMap((same): MapItem[] => {
+    const [latest] = same;
+    if (latest === undefined) return [];
+    const use = refused.has(latest) ? latest : (same.find((one) => unsettled.has(one)) ?? latest);
+    const { address, userAgent, host, version, atMs } = use;
+    const where = isWorkload(address)
+      ? { name: address, group: 'Kubernetes', place: userAgent }
+      : { name: userAgent || 'Unnamed caller', place: [host, address].filter(Boolean).join(' · ') };
+    const remark: Remark = refused.has(use)
+      ? { state: 'bad', note: 'Refused' }
+      : judgeUse(use, unsettled.has(use), facts);
+    return [
+      {
+        kind: 'caller',
+        ...where,
+        versions: [version],
+        ...remark,
+        calls: same.map((one) => one.verifier),
+        seenAtMs: atMs,
+      },
+    ];
+  });
+}
+
+function judgeUse(
+  { version, isAmbiguous }: Caller,
+  isUnsettled: boolean,
+  { phase, staying, accepted }: CallerFacts,
+): Remark {
+  if (version === staying) return ORDINARY;
+  const isAccepted = accepted.includes(version);
+  if (isAccepted && isSwitchOpen(phase)) return ORDINARY;
+  if (isUnsettled || (isAccepted && phase === undefined))
+    return { state: 'warn', note: isAmbiguous ? 'May not have switched' : 'Has not switched' };
+  return { state: 'unseen', note: 'Not seen since the switch' };
+}
+
+/** Whether hosts may still be told to send either version. */
+export function isSwitchOpen(phase: Phase | undefined): boolean {
+  return phase === 'planned' || phase === 'accept' || phase === 'switch';
+}

@@ -1,0 +1,185 @@
+/** How the map shows dependents, agents and the results of scans. */
+import type { Dependent } from '../dependents/dependent.ts';
+import type { IssuerEvidence } from '../issuers/dated-report.ts';
+import { issuerId } from '../issuers/evidence.ts';
+import { findScanGap } from '../rotation/evidence/host-scan.ts';
+import { type CoverageGap, type HostScan, type Probe, serviceId } from '../rotation/model/participant.ts';
+import { type MapItem, ORDINARY, type Remark } from './model.ts';
+
+export interface MappedHost {
+  readonly id: string;
+  readonly pool: string | null;
+  /** Why its last report says nothing about the present, as a dependent's problem. */
+  readonly silence: string | undefined;
+  /** What it is assigned to send and to accept. */
+  readonly wanted: { readonly send: number | null; readonly accept: readonly number[] } | undefined;
+  /** It has had enough time to apply that assignment. */
+  readonly isDue: boolean;
+}
+
+export interface ServiceFacts {
+  readonly probe: Probe | null;
+  readonly reportsUsage: boolean;
+  readonly gaps?: readonly CoverageGap[] | undefined;
+}
+
+const notes: ReadonlyMap<string | null, string> = new Map([
+  ['any_token_accepted', 'Accepts any token'],
+  ['dependents_forgotten', 'The list is incomplete'],
+  ['host_not_joined', 'Host has not joined'],
+  ['host_offline', 'Host is offline'],
+  ['host_suspended', 'Host is suspended'],
+  ['issuer_gone', 'Its host is gone'],
+  ['issuer_problem', 'Reports a failure'],
+  ['issuer_silent', 'Does not report'],
+  ['probe_missing', 'Not probed'],
+  ['report_missing', 'Host has not reported'],
+  ['service_missing', 'No longer reported'],
+  ['service_not_probed', 'Not probed yet'],
+  ['service_vanished', 'Its host is gone'],
+  ['store_orphaned', 'No agent updates it'],
+  ['store_unreadable', 'Its record is damaged'],
+  ['verifier_idle', 'Probed only in rotations'],
+  ['version_accepted', 'Accepts a disabled version'],
+  ['version_rejected', 'Rejects the version in use'],
+]);
+
+const databases: ReadonlyMap<string | undefined, string> = new Map([
+  ['postgres', 'PostgreSQL'],
+  ['mysql', 'MySQL'],
+  ['redis', 'Redis'],
+]);
+
+/** A token file or a store. */
+export function holderItem(dependent: Dependent, host: MappedHost | undefined): MapItem {
+  const { kind, uri, name, version } = dependent;
+  const remark = judgeHealth(dependent, host) ?? judgeVersion(version, host);
+  return itemAt(
+    dependent.host,
+    dependent.pool,
+    kind === 'store' ? 'store' : 'file',
+    uri ?? name,
+    listOf(version),
+    remark,
+  );
+}
+
+export function serviceItem(
+  dependent: Dependent,
+  host: MappedHost | undefined,
+  facts: ServiceFacts | undefined,
+): MapItem {
+  const { name, health } = dependent;
+  const isReporting = facts?.reportsUsage === true && !facts.gaps?.length;
+  const rejected = facts?.probe?.refuses.find((version) => host?.wanted?.accept.includes(version));
+  const remark: Remark =
+    judgeHealth(dependent, host) ??
+    (rejected !== undefined && host?.isDue ? { state: 'warn', note: `Rejects v${rejected}` } : ORDINARY);
+  return Object.assign(itemAt(dependent.host, dependent.pool, 'service', name, sorted(facts?.probe?.accepts), remark), {
+    verifier: dependent.host === null ? name : serviceId(dependent.host, name),
+    hidesCallers: !isReporting || health === 'unknown',
+  });
+}
+
+/** A listener reports only the callers of a retiring version. */
+export function listenerItem(host: MappedHost, probe: Probe | null): MapItem {
+  const problem = host.silence ?? (probe === null ? 'service_not_probed' : undefined);
+  const ofProbe: Remark = probe?.randomRefused ? ORDINARY : { state: 'bad', note: noteOf('any_token_accepted') };
+  const item = itemAt(
+    host.id,
+    host.pool,
+    'service',
+    'Agent listener',
+    sorted(probe?.accepts),
+    problem === undefined ? ofProbe : unseen(problem),
+  );
+  return { ...item, verifier: host.id, hidesCallers: true };
+}
+
+export function issuerItem(dependent: Dependent, evidence: IssuerEvidence | undefined): MapItem {
+  const remark = judgeHealth(dependent, undefined);
+  const name = databases.get(evidence?.kind) ?? 'Other system';
+  return {
+    ...itemAt(dependent.host, null, 'issuer', name, sorted(evidence?.accepts), remark ?? ORDINARY),
+    verifier: issuerId(dependent.host ?? ''),
+    hidesCallers: remark !== undefined || evidence?.usage?.gaps.length !== 0,
+  };
+}
+
+export function hubItem(verifier: string, accepted: readonly number[]): MapItem {
+  return { ...itemAt(null, null, 'service', 'Rollcall hub', sorted(accepted), ORDINARY), verifier };
+}
+
+/** The agent itself, with the version that it has proven. */
+export function agentItem(host: MappedHost, kind: 'host' | 'caller', version: number | undefined): MapItem {
+  const remark = host.silence === undefined ? judgeVersion(version, host) : unseen(host.silence);
+  return itemAt(host.id, host.pool, kind, 'Rollcall agent', listOf(version), remark);
+}
+
+export function declaredCallerItem(name: string): MapItem {
+  return itemAt(null, null, 'caller', name, [], { state: 'unseen', note: 'Declared, without an agent' });
+}
+
+/** `arriving`: the version that the running rotation keeps. Its copies do not hold that rotation. */
+export function scanItems(
+  { id, pool }: MappedHost,
+  scan: HostScan | undefined,
+  arriving: number | undefined,
+): MapItem[] {
+  // The nameless group puts these hosts in one node, whatever their pools.
+  const gap = (note: string): MapItem => ({
+    kind: 'copy',
+    name: 'Unknown copies',
+    place: id,
+    host: id,
+    group: '',
+    versions: [],
+    state: 'unseen',
+    note,
+  });
+  if (scan === undefined) return [gap('Not scanned')];
+  const items = scan.copies.map(({ version, place, pid }): MapItem => {
+    const remark: Remark = { state: version === arriving ? 'ordinary' : 'warn', note: 'Rollcall does not update it' };
+    return {
+      ...itemAt(id, pool, 'copy', pid === undefined ? place : `process ${place}`, [version], remark),
+      seenAtMs: scan.askedAtMs,
+    };
+  });
+  const isCut = scan.more > 0 && scan.moreOf?.length !== 0;
+  return isCut || findScanGap(scan) !== null || scan.gaps?.length ? [...items, gap('The scan has gaps')] : items;
+}
+
+function judgeHealth({ health, problem, isAccepted }: Dependent, host: MappedHost | undefined): Remark | undefined {
+  if (health === 'healthy') return undefined;
+  if (health === 'unknown' || isAccepted) return unseen(problem);
+  if (health === 'pending') return { state: host?.isDue ? 'late' : 'ordinary', note: notes.get(problem) ?? 'Updating' };
+  return { state: health === 'failing' ? 'bad' : 'warn', note: noteOf(problem) };
+}
+
+function judgeVersion(version: number | undefined, host: MappedHost | undefined): Remark {
+  if (!host?.isDue || (version !== undefined && version === host.wanted?.send)) return ORDINARY;
+  return version === undefined
+    ? { state: 'unseen', note: 'Version not proven' }
+    : { state: 'late', note: 'Has not switched' };
+}
+
+function itemAt(
+  host: string | null,
+  pool: string | null,
+  kind: MapItem['kind'],
+  name: string,
+  versions: readonly number[],
+  { state, note }: Remark,
+): MapItem {
+  const group = pool === null ? undefined : `pool ${pool}`;
+  return { kind, name, place: host ?? '', host: host ?? undefined, group, versions, state, note };
+}
+
+function noteOf(problem: string | null): string {
+  return notes.get(problem) ?? (problem ?? '').replaceAll('_', ' ').replace(/^./, (first) => first.toUpperCase());
+}
+
+const unseen = (problem: string | null): Remark => ({ state: 'unseen', note: noteOf(problem) });
+const listOf = (version: number | undefined): number[] => (version === undefined ? [] : [version]);
+const sorted = (versions: readonly number[] = []): readonly number[] =>
+  versions.length < 2 ? versions : versions.toSorted((a, b) => a - b);

@@ -1,0 +1,2 @@
+/** The map of a secret. */
+export type { MapAnswer, MapNodeRow } from '../secrets/map.ts';
