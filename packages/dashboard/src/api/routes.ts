@@ -24,6 +24,7 @@ export const routes = {
   listSummaries: ['GET', '/v1/secret-summaries', 'viewer'],
   planRotation: ['GET', '/v1/secrets/:name/plan', 'viewer'],
   showHost: ['GET', '/v1/hosts/:host', 'viewer'],
+  showMap: ['GET', '/v1/secrets/:name/map', 'viewer'],
   showPin: ['GET', '/v1/pins/:host', 'viewer'],
   showPolicy: ['GET', '/v1/secrets/:name/policy', 'viewer'],
   showPool: ['GET', '/v1/pools/:name', 'viewer'],

@@ -5,6 +5,7 @@ import { HostPage } from '../host/host-page.tsx';
 import { KeysPage } from '../keys/keys-page.tsx';
 import { RotationPage } from '../rotation/rotation-page.tsx';
 import { RotationsPage } from '../rotation/rotations-page.tsx';
+import { SecretPage } from '../secret/secret-page.tsx';
 import { SecretsPage } from '../secrets/secrets-page.tsx';
 import { formatUtc } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
@@ -50,7 +51,7 @@ function CurrentPage({ path: [section = 'secrets', id], filters }: Address) {
       </Page>
     );
   }
-  if (section === 'secrets' && id === undefined) return <SecretsPage filters={filters} />;
+  if (section === 'secrets') return id === undefined ? <SecretsPage filters={filters} /> : <SecretPage name={id} />;
   if (section === 'hosts') return id === undefined ? <FleetPage filters={filters} /> : <HostPage id={id} />;
   if (section === 'rotations') return id === undefined ? <RotationsPage /> : <RotationPage id={id} />;
   if (section === 'keys') return <KeysPage />;

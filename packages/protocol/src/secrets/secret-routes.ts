@@ -6,6 +6,7 @@ import { revocation } from '../schema/revocation.ts';
 import { get, nothing, post } from '../schema/route.ts';
 import { adoptFromHostsAnswer, adoptFromHostsBody } from './adopt-from-hosts.ts';
 import { retireDependentsAnswer, retireDependentsBody } from './dependents.ts';
+import { mapAnswer } from './map.ts';
 import { acceptBody, planAnswer, planQuery } from './plan.ts';
 import { policyAnswer, policyBody } from './policy.ts';
 import { previewAnswer, previewBody } from './preview.ts';
@@ -47,6 +48,7 @@ export const secretRoutes = {
     'Show a secret’s versions, without their values',
     secretRow,
   ),
+  showMap: get('operator', '/v1/secrets/:name/map', 'viewer', 'Show what sends, checks and stores a secret', mapAnswer),
   showPolicy: get('operator', '/v1/secrets/:name/policy', 'viewer', 'Show the policy of a secret', policyAnswer),
   changePolicy: post(
     'operator',

@@ -112,6 +112,7 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
     narrow: ({ secrets }, all) => ({ secrets: all.secrets.filter(({ name }) => secrets.includes(name)) }),
   },
   showSecret: ownSecret,
+  showMap: ownSecret,
   previewChange: {
     ...always,
     narrow: ({ pools, secrets }, all) => ({

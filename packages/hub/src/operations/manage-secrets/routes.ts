@@ -4,6 +4,7 @@ import { expectRefusedVersion } from '../../access/operators/confirm-revocation.
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import type { Using } from '../../hub.ts';
 import { changeOwners, showOwners } from '../../secrets/versions/owners.ts';
+import { showMap } from '../show-map/show-map.ts';
 import { changeParticipants, createSecret } from './create-secret.ts';
 import { deleteSecret } from './delete-secret.ts';
 import { destroyDisabledVersion, enableVersion, endEnabledVersion } from './disabled-versions.ts';
@@ -14,6 +15,7 @@ import { listSecretRows, showSecret } from './show-secret.ts';
 export function registerSecretRoutes(on: OperatorRegister, hub: Using<'evidence' | 'pools'>): void {
   on(routes.listSecrets, async () => ({ secrets: await withFaults(hub, await listSecretRows(hub)) }));
   on(routes.showSecret, async ({ name }) => withDependents(hub, await showSecret(hub, hub.db, name)));
+  on(routes.showMap, async ({ name }) => showMap(hub, name));
   on(routes.previewChange, async ({ body }) => ({ dependents: await previewChange(hub, body) }), {
     isOpenDuringRestore: true,
   });
