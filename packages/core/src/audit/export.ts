@@ -29,6 +29,8 @@ export interface ExpectedExport {
   readonly hosts: readonly HostCheckpoint[];
   /** The archives that precede the export, oldest first. `after` then applies to the first of them. */
   readonly archives?: readonly Chunks[];
+  /** Gets each record in order. None of them is verified before the whole export is. */
+  readonly onRecord?: (line: Uint8Array) => void;
 }
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -56,13 +58,25 @@ export async function verifyAuditExport(
   return (await readPart(chunks, expected, previous)).end();
 }
 
+/** How many records an export omits at its start, by its own header. */
+export async function readExportStart(chunks: Chunks): Promise<number> {
+  for await (const lines of readLines(chunks, limits.auditLineBytes)) {
+    const header = lines.find(({ length }) => length > 0);
+    if (header !== undefined) return withErrorCode('audit_export_unrecognized', () => parseHeader(header)).tree.size;
+  }
+  throw new RollcallError('audit_export_unrecognized');
+}
+
 async function readPart(chunks: Chunks, expected: ExpectedExport, previous?: RecordReader): Promise<RecordReader> {
   let reader: RecordReader | undefined;
   try {
     for await (const lines of readLines(chunks, limits.auditLineBytes)) {
       for (const line of lines.filter(({ length }) => length > 0)) {
         if (reader === undefined) reader = new RecordReader(line, expected, previous);
-        else reader.read(line);
+        else {
+          reader.read(line);
+          expected.onRecord?.(line);
+        }
       }
     }
   } catch (error) {

@@ -19,6 +19,8 @@ export interface IssuerEvidence
   readonly checked?: string | undefined;
   /** Versions that should be disabled, and that the issuer has not seen refused. */
   readonly unrefused?: readonly number[];
+  /** For each version in `refuses`: when the hub first saw that. */
+  readonly refusedAtMs?: Readonly<Record<number, number | undefined>>;
   /** The request for which the issuer could not create a value. */
   readonly failedRequest: string | null;
   /** Has every use from `sinceMs` to `untilMs`, apart from its gaps and its delay. */

@@ -64,6 +64,7 @@ export function dateReport(
     unrefused: versions.flatMap(({ version, goal }) =>
       goal === 'disabled' && !refuses.includes(version) ? version : [],
     ),
+    ...dateRefusals(before, { accepts, refuses }, versions, nowMs),
     rotation,
     phase,
     everyMs,
@@ -81,6 +82,21 @@ export function dateReport(
     .filter((caller) => !isNamedTest(caller, { phase, versions }))
     .map((caller) => ({ ...caller, atMs: times.get(useOf(caller)) ?? nowMs }));
   return { ...evidence, usage: { ...usage, callers, sinceMs: known?.sinceMs ?? nowMs, untilMs: atMs } };
+}
+
+/** A time outlasts a report that could not test the version. A refusal that an earlier release stored stays undated. */
+function dateRefusals(
+  before: IssuerEvidence | undefined,
+  { accepts, refuses }: Pick<IssuerReport, 'accepts' | 'refuses'>,
+  versions: IssuerOrder['versions'],
+  nowMs: number,
+): Pick<IssuerEvidence, 'refusedAtMs'> {
+  const times = versions.flatMap(({ version }) => {
+    const isNew = refuses.includes(version) && !before?.refuses.includes(version);
+    const atMs = before?.refusedAtMs?.[version] ?? (isNew ? nowMs : undefined);
+    return atMs === undefined || accepts.includes(version) ? [] : [[version, atMs] as const];
+  });
+  return times.length === 0 ? {} : { refusedAtMs: Object.fromEntries(times) };
 }
 
 export function isSilent(evidence: IssuerEvidence | undefined, nowMs: number): boolean {

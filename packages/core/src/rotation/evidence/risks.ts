@@ -121,7 +121,7 @@ export interface RiskEvidence {
   readonly poolOf?: ((host: string) => string | null | undefined) | undefined;
 }
 
-type FindRisk = (code: string, who: string) => Pick<Acceptance, 'reason' | 'by' | 'atMs'> | undefined;
+type FindRisk = (code: string, who: string) => Pick<Acceptance, 'reason' | 'by' | 'atMs' | 'inAdvance'> | undefined;
 
 /** The result finds the decision that has accepted an item in advance. */
 export function findRiskIn({ acceptances, poolOf }: RiskEvidence): FindRisk {
@@ -134,7 +134,7 @@ export function findRiskIn({ acceptances, poolOf }: RiskEvidence): FindRisk {
     if (risks === undefined) return undefined;
     const scopes = scopesOf(who, poolOf);
     const found = risks.find(({ items }) => items.some((item) => scopes.includes(item.who)));
-    return found && { reason: found.reason, by: found.by, atMs: found.atMs };
+    return found && { reason: found.reason, by: found.by, atMs: found.atMs, inAdvance: true };
   };
 }
 

@@ -31,7 +31,7 @@ export interface Unverified extends Omit<Blocker, 'code'> {
   readonly code: string;
   /** How many things the evidence has missed. */
   readonly count?: number;
-  readonly accepted?: Pick<Acceptance, 'reason' | 'by' | 'atMs'>;
+  readonly accepted?: Pick<Acceptance, 'reason' | 'by' | 'atMs' | 'inAdvance'>;
   /** No operator has accepted the item: the hub lets it pass with a warning. */
   readonly isWarning?: boolean;
 }

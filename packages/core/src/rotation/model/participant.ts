@@ -65,6 +65,8 @@ export interface Probe {
   readonly refuses: readonly number[];
   /** The control: the listener refused a random value. Otherwise it may accept anything. */
   readonly randomRefused: boolean;
+  /** When the hub first saw this answer, if it refuses a version. */
+  readonly refusedAtMs?: number;
 }
 
 export interface TokenFileState {
@@ -132,6 +134,18 @@ export interface HostScan extends ScanCoverage {
   readonly more: number;
   /** The versions of this token that have unreported copies. Absent if the host did not say, so it can be any. */
   readonly moreOf?: readonly number[] | undefined;
+  /** Absent if the agent is too old to say. */
+  readonly covered?:
+    | { readonly paths: readonly string[]; readonly files: number; readonly processes: number }
+    | undefined;
+  /** The copies that an operator has dismissed, and the skipped places, which have no version. */
+  readonly dismissed?: readonly (Partial<TokenCopy> & {
+    readonly place: string;
+    readonly reason: string;
+    readonly by?: string;
+  })[];
+  /** Copies that only an earlier search has found. */
+  readonly gone?: readonly (TokenCopy & { readonly askedAtMs: number })[] | undefined;
 }
 
 export interface TokenCopy {

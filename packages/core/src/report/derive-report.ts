@@ -1,0 +1,159 @@
+/** Derives the report of a rotation from audit records and nothing else. */
+import { findGaps } from './find-gaps.ts';
+import { type ItemRow, joinAlike } from './phase-evidence.ts';
+import { type LogRecord, numberOf, readEvidence, textOf, textOrNull, textsOf } from './read-record.ts';
+import { type Act, type Leg, REPORT_FORMAT, type Risk, type RotationReport } from './report.ts';
+import { findEnd, type RecordSelection } from './select-records.ts';
+
+const STEPS: ReadonlySet<string> = new Set(['rotation.advanced', 'rotation.rolled_back', 'rotation.superseded']);
+/** Other sections of the report show these. */
+const NO_EVENTS: ReadonlySet<string> = new Set([...STEPS, 'rotation.excluded', 'rotation.refusal_seen']);
+
+/** The report as of the record `upTo`. `undefined` if the selection lacks the start of the rotation. */
+export function deriveReport(
+  selection: RecordSelection,
+  trustDomain: string,
+  upTo: number = Infinity,
+): RotationReport | undefined {
+  const legs = selection.legs.map((leg) => leg.filter(({ seq }) => seq <= upTo));
+  const all = legs.flat().sort((a, b) => a.seq - b.seq);
+  const [first, last] = [all[0], all.at(-1)];
+  if (first === undefined || last === undefined) return undefined;
+  return {
+    format: REPORT_FORMAT,
+    trustDomain,
+    rotation: first.target,
+    secret: textOf(first.details['secret']),
+    firstRecord: first.seq,
+    lastRecord: last.seq,
+    asOf: last.at,
+    legs: legs.flatMap((records) => (records[0] === undefined ? [] : deriveLeg(records[0], records))),
+  };
+}
+
+function deriveLeg(start: LogRecord, records: readonly LogRecord[]): Leg {
+  const own = records.filter(({ target }) => target === start.target);
+  const steps = own.filter(({ action }) => STEPS.has(action));
+  const end = findEnd(records);
+  // A leak takes over a rotation that still waits for its value, with a second start.
+  const { details } = own.findLast(({ action }) => action === 'rotation.started') ?? start;
+  const facts = {
+    id: start.target,
+    kind: kindOf(textOf(details['secret'])),
+    from: numberOf(details['from']),
+    to: numberOf(details['to']),
+    reason: textOf(details['reason']),
+    outcome: outcomeOf(end),
+    started: { ...actOf(start), cause: causeOf(start) },
+    endedAt: end?.at ?? null,
+    deadline: own.flatMap(deadlineOf).at(-1) ?? null,
+    phases: own
+      .filter((record, at) => record.action !== 'rotation.refusal_seen' && (at === 0 || 'out_of' in record.details))
+      .map((record) => ({ ...actOf(record), phase: textOf(record.details['phase']), because: becauseOf(record) })),
+    refusals: findRefusals(own),
+    search: findSearch(steps),
+    risks: listRisks(steps),
+    exclusions: listExclusions(own),
+    events: records.filter((one) => one !== start && !NO_EVENTS.has(one.action)).map(toEvent),
+  };
+  return { ...facts, notProven: findGaps(facts, steps) };
+}
+
+function actOf({ seq, at, actor }: LogRecord): Act {
+  return { record: seq, at, by: actor };
+}
+
+function kindOf(secret: string): Leg['kind'] {
+  if (secret === 'master') return 'master_key';
+  if (secret === 'authority') return 'authority';
+  return secret.includes(':') ? 'auth_method' : 'secret';
+}
+
+function outcomeOf(end: LogRecord | undefined): Leg['outcome'] {
+  if (end === undefined) return 'running';
+  if (end.action === 'rotation.started' || end.action === 'rotation.superseded') return 'superseded';
+  return end.details['phase'] === 'done' ? 'completed' : 'canceled';
+}
+
+/** The hub starts a planned rotation only for a schedule, or as a second leg. */
+function causeOf({ actor, details }: LogRecord): Leg['started']['cause'] {
+  if (actor.kind !== 'hub') return 'operator';
+  if ('follows' in details) return 'first_leg';
+  return details['reason'] === 'planned' ? 'schedule' : 'hub';
+}
+
+function deadlineOf({ details: { recordedDeadline, deadline, verifyUntil, until } }: LogRecord): string | never[] {
+  return textOrNull(recordedDeadline ?? deadline ?? verifyUntil ?? until) ?? [];
+}
+
+/** The prefix keeps an operator's reason from reading as one of the hub's codes. */
+function becauseOf({ action, details: { because } }: LogRecord): string {
+  if (action === 'rotation.rolled_back') return `Canceled: ${textOf(because)}`;
+  return textOrNull(because) ?? action.replace('rotation.', '');
+}
+
+function toEvent(record: LogRecord): Leg['events'][number] {
+  const { secret: _secret, phase: _phase, from: _from, to: _to, ...details } = record.details;
+  const isStart = record.action === 'rotation.started';
+  return { ...actOf(record), action: record.action, details: isStart ? { id: record.target, ...details } : details };
+}
+
+function findRefusals(own: readonly LogRecord[]): Leg['refusals'] {
+  const evidence = own.map(readEvidence).findLast((one) => one?.refusals);
+  if (!evidence?.refusals) return null;
+  const seen = own.filter(({ action }) => action === 'rotation.refusal_seen');
+  const rows = evidence.refusals.rows.map((row) => {
+    const first = row.result === 'refused' && seen.find(({ details }) => details['verifier'] === row.names[0]);
+    return first ? { ...row, firstAt: first.at, lastAt: first.at } : row;
+  });
+  return { version: evidence.version, rows, omitted: evidence.refusals.omitted };
+}
+
+function findSearch(steps: readonly LogRecord[]): Leg['search'] {
+  for (const step of steps.toReversed()) {
+    const evidence = readEvidence(step);
+    if (evidence?.search) return { version: evidence.version, at: step.at, ...evidence.search };
+  }
+  return null;
+}
+
+/** One row for a decision that several phases relied on. */
+function listRisks(steps: readonly LogRecord[]): Risk[] {
+  const all = steps.flatMap((step) => itemsOf(step).map((item) => ({ item, phase: textOf(step.details['out_of']) })));
+  return [...Map.groupBy(all, ({ item }) => JSON.stringify(item)).values()].map((alike) => ({
+    ...(alike[0]?.item as ItemRow),
+    phases: [...new Set(alike.map(({ phase }) => phase))],
+  }));
+}
+
+function itemsOf(step: LogRecord): readonly ItemRow[] {
+  const { action, actor, at, details } = step;
+  const items = readEvidence(step)?.items.rows ?? itemsOfEarlierRelease(step);
+  // A rollback passes nothing that was still open.
+  if (action !== 'rotation.advanced') return items.filter(({ state }) => state.startsWith('accepted'));
+  if (actor.kind !== 'operator' || details['because'] !== 'unverified') return items;
+  return items.map((item) => (item.state === 'unverified' ? { ...item, state: 'confirmed', by: actor.id, at } : item));
+}
+
+/** Such a record has only lists of `CODE WHO`. */
+function itemsOfEarlierRelease({ details }: LogRecord): ItemRow[] {
+  return joinAlike(
+    ['accepted', 'warned', 'unverified'].flatMap((state) =>
+      textsOf(details[state]).map((item) => {
+        const [code = '', ...who] = item.split(' ');
+        return { who: who.join(' '), code, text: null, state, by: null, reason: null, at: null };
+      }),
+    ),
+  );
+}
+
+/** Most records repeat all exclusions, so each name belongs to the first record that has it. */
+function listExclusions(own: readonly LogRecord[]): Leg['exclusions'] {
+  const known = new Set<string>();
+  return own.flatMap((record) => {
+    const { exclude, excluded, because } = record.details;
+    const names = [...textsOf(exclude), ...textsOf(excluded).filter((name) => !known.has(name))];
+    for (const name of names) known.add(name);
+    return names.length === 0 ? [] : { ...actOf(record), names, reason: textOrNull(because) };
+  });
+}

@@ -1,0 +1,116 @@
+/** What the records of a rotation do not prove. A fact that is missing always counts as such a gap. */
+import { countOf } from '../wording/phrases.ts';
+import { nameOf } from '../wording/problems.ts';
+import { type Group, groupOf } from './phase-evidence.ts';
+import { type LogRecord, readEvidence, textOf, textsOf } from './read-record.ts';
+import type { Gap, Leg } from './report.ts';
+
+type Facts = Omit<Leg, 'notProven'>;
+
+const OUTCOMES: Readonly<Record<Leg['outcome'], string>> = {
+  completed: '',
+  running: 'The rotation has not ended. The old version may still work.',
+  canceled: 'The rotation was canceled, and did not replace the old version.',
+  superseded: 'Another rotation took over before this one had finished. See the report of that rotation.',
+};
+
+/** `steps`: the records that ended a phase. */
+export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
+  const has = (action: string): boolean => leg.events.some((event) => event.action === action);
+  const bare = steps.filter((step) => readEvidence(step) === null).map(({ details }) => textOf(details['out_of']));
+  const excluded = groupOf(leg.exclusions.flatMap(({ names }) => names));
+  const cutOff = groupOf(
+    [...steps, ...leg.events].flatMap(({ details }) => textsOf(details['cutOff'] ?? details['stranded'])),
+  );
+  const codes = [...new Set(leg.risks.map(({ code }) => code))];
+  return [
+    ...gap(leg.outcome !== 'completed', leg.outcome, OUTCOMES[leg.outcome]),
+    ...gap(
+      has('version.enabled'),
+      'enabled_again',
+      'An operator later enabled the disabled version again. See the other events.',
+    ),
+    ...gap(bare.length > 0, 'not_recorded', `The evidence of these phases was not recorded: ${bare.join(', ')}.`),
+    ...gap(
+      has('audit.adopted'),
+      'records_adopted',
+      'The hub signed some records only later. An early release or another program wrote them.',
+    ),
+    ...steps.flatMap((step) => gapsOfStep(leg, step)),
+    ...gap(
+      cutOff.count > 0,
+      'cut_off',
+      `These hosts had not switched when the old version ended: ${listGroup(cutOff)}.`,
+    ),
+    ...gap(excluded.count > 0, 'excluded', `The rotation did not wait for ${listGroup(excluded)}.`),
+    ...gap(codes.length > 0, 'risks', `Phases ended with risks, which are listed below: ${codes.join(', ')}.`),
+    ...(leg.kind === 'secret' ? [...gapsOfRefusals(leg), ...gapsOfSearch(leg)] : []),
+  ];
+}
+
+export function listGroup({ names, count }: Group): string {
+  return names.map(nameOf).join(', ') + (count > names.length ? ` and ${count - names.length} more` : '');
+}
+
+function gap(applies: boolean, code: string, text: string): Gap[] {
+  return applies ? [{ code, text }] : [];
+}
+
+function gapsOfStep({ kind }: Facts, step: LogRecord): Gap[] {
+  const [phase, because] = [textOf(step.details['out_of']), textOf(step.details['because'])];
+  const { items, refusals, search } = readEvidence(step) ?? {};
+  const omitted = (items?.omitted ?? 0) + (refusals?.omitted ?? 0) + (search?.findings.omitted ?? 0);
+  // The observe phase of the master key always ends by its deadline or by an operator.
+  const isRegular =
+    ['no_blockers', 'unverified', 'value_created'].includes(because) || (kind === 'master_key' && phase === 'observe');
+  return [
+    ...gap(
+      step.action === 'rotation.advanced' && !isRegular && items !== undefined,
+      'phase_forced',
+      `The ${phase} phase ended without waiting for its evidence (${because}).`,
+    ),
+    ...gap(
+      omitted > 0,
+      'rows_omitted',
+      `The record of the ${phase} phase had no room for ${countOf(omitted, 'more row')}.`,
+    ),
+  ];
+}
+
+function gapsOfRefusals({ refusals, outcome }: Facts): Gap[] {
+  if (refusals === null)
+    return gap(
+      outcome !== 'canceled',
+      'refusals_not_recorded',
+      'No record shows that services refuse the old version.',
+    );
+  const open = refusals.rows.filter(({ result }) => result !== 'refused');
+  const { names } = groupOf(open.flatMap((row) => row.names));
+  const count = open.reduce((sum, row) => sum + row.count, 0);
+  const hasService = refusals.rows.some((row) => row.names.some((name) => /\/|^issuer:|^verifier:/.test(name)));
+  return [
+    ...gap(
+      count > 0,
+      'refusal_unseen',
+      `Not seen to refuse version ${refusals.version}: ${listGroup({ names, count })}.`,
+    ),
+    ...gap(!hasService, 'no_service', 'No service or issuer was tested, only Rollcall’s own listeners.'),
+  ];
+}
+
+function gapsOfSearch({ search, outcome }: Facts): Gap[] {
+  if (search === null)
+    return gap(
+      outcome !== 'canceled',
+      'search_not_recorded',
+      'No record shows a search for copies of the old version.',
+    );
+  const { unsearched, incomplete, findings, version } = search;
+  const has = (...states: string[]): boolean => findings.rows.some(({ state }) => states.includes(state));
+  return [
+    ...gap(unsearched.count > 0, 'unsearched', `Not searched for copies: ${listGroup(unsearched)}.`),
+    ...gap(incomplete.count > 0, 'search_incomplete', `The search was incomplete on ${listGroup(incomplete)}.`),
+    ...gap(has('present', 'dismissed'), 'copies_remained', `Copies of version ${version} remained on hosts.`),
+    ...gap(has('unsearched'), 'places_dismissed', 'An operator dismissed places that could not be searched.'),
+  ];
+}

@@ -1,0 +1,93 @@
+/** Reads audit records of any release. What is missing or has another type reads as empty, and unknown members are dropped. */
+import type { Bounded, Group, PhaseEvidence, Search } from './phase-evidence.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export interface LogRecord {
+  readonly seq: number;
+  readonly at: string;
+  readonly actor: { readonly id: string; readonly kind: string; readonly verified: boolean };
+  readonly action: string;
+  readonly target: string;
+  readonly outcome: string;
+  readonly details: Fields;
+}
+
+export const fieldsOf = (value: unknown): Fields => (typeof value === 'object' ? { ...value } : {});
+export const textOrNull = (value: unknown): string | null => (typeof value === 'string' ? value : null);
+export const textOf = (value: unknown): string => textOrNull(value) ?? '';
+export const textsOf = (value: unknown): string[] => (Array.isArray(value) ? value.map(textOf) : []);
+export const numberOf = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
+
+export function readRecord(value: unknown): LogRecord {
+  const { seq, at, actor, action, target, outcome, details } = fieldsOf(value);
+  const { id, kind, verified } = fieldsOf(actor);
+  return {
+    seq: numberOf(seq),
+    at: textOf(at),
+    actor: { id: textOf(id), kind: textOf(kind), verified: verified === true },
+    action: textOf(action),
+    target: textOf(target),
+    outcome: textOf(outcome),
+    details: fieldsOf(details),
+  };
+}
+
+/** `null` for a record from before 0.4.0, or of a step that did not look at the evidence. */
+export function readEvidence({ details }: LogRecord): PhaseEvidence | null {
+  const { version, items, refusals, search } = fieldsOf(details['evidence']);
+  if (!items) return null;
+  return {
+    version: numberOf(version),
+    items: readBounded(items, ({ code, text, at, ...row }) => ({
+      ...readDecision(row),
+      code: textOf(code),
+      text: textOrNull(text),
+      at: textOrNull(at),
+    })),
+    refusals: refusals
+      ? readBounded(refusals, ({ result, testedBy, firstAt, lastAt, ...row }) => ({
+          ...readGroup(row),
+          result: textOf(result),
+          testedBy: textOf(testedBy),
+          firstAt: textOrNull(firstAt),
+          lastAt: textOrNull(lastAt),
+        }))
+      : null,
+    search: search ? readSearch(fieldsOf(search)) : null,
+  };
+}
+
+function readSearch(search: Fields): Search {
+  const { hosts, unsearched, incomplete, undescribed, files, processes, skipped, paths, findings } = search;
+  return {
+    hosts: numberOf(hosts),
+    unsearched: readGroup(unsearched),
+    incomplete: readGroup(incomplete),
+    undescribed: numberOf(undescribed),
+    files: numberOf(files),
+    processes: numberOf(processes),
+    skipped: numberOf(skipped),
+    paths: readBounded(paths, (row) => ({ path: textOf(row['path']), hosts: numberOf(row['hosts']) })),
+    findings: readBounded(findings, (row) => ({ ...readDecision(row), place: textOf(row['place']) })),
+  };
+}
+
+function readDecision({
+  state,
+  by,
+  reason,
+  ...row
+}: Fields): Group & { state: string; by: string | null; reason: string | null } {
+  return { ...readGroup(row), state: textOf(state), by: textOrNull(by), reason: textOrNull(reason) };
+}
+
+function readGroup(value: unknown): Group {
+  const { names, count } = fieldsOf(value);
+  return { names: textsOf(names), count: numberOf(count) };
+}
+
+function readBounded<Row>(value: unknown, readRow: (row: Fields) => Row): Bounded<Row> {
+  const { rows, omitted } = fieldsOf(value);
+  return { rows: Array.isArray(rows) ? rows.map((row) => readRow(fieldsOf(row))) : [], omitted: numberOf(omitted) };
+}

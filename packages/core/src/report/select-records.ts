@@ -1,0 +1,77 @@
+/** Picks the audit records that a report rests on. Creating and verifying a report use the same rule, so neither can omit one. */
+import { type LogRecord, numberOf, readRecord, textOf } from './read-record.ts';
+
+/** Changes of a secret that alter what a running rotation waits for. */
+const DECISIONS: ReadonlySet<string> = new Set([
+  'secret.acceptance_withdrawn',
+  'secret.copy_dismissed',
+  'secret.dependents_retired',
+  'secret.participants_changed',
+  'secret.policy_changed',
+  'secret.unverified_accepted',
+  'secret.verifiers_changed',
+]);
+const VERSION_CHANGES: ReadonlySet<string> = new Set(['version.enabled', 'version.disabled', 'version.destroyed']);
+
+/** All legs share one report, under the id of the first. */
+export function reportIdOf(rotation: string): string {
+  return rotation.replace(/-back\d*$/, '');
+}
+
+/** Takes records in the order of the log. It needs none from before the start, so older archives can be discarded. */
+export class RecordSelection {
+  /** The records of each leg. Each list begins with the start. */
+  readonly legs: [LogRecord, ...LogRecord[]][] = [];
+  readonly #id: string;
+  #isDeleted = false;
+
+  constructor(rotation: string) {
+    this.#id = reportIdOf(rotation);
+  }
+
+  /** Parses only the lines that can matter, because an export has millions. */
+  addLine(line: Uint8Array): void {
+    const text = Buffer.from(line.buffer, line.byteOffset, line.length).toString();
+    if (!/"action":"(?:rotation|secret|version|audit)\./.test(text)) return;
+    try {
+      this.add(readRecord(JSON.parse(text)));
+    } catch (error) {
+      // The hub signs only JSON, so the verification of the export reports this line.
+      if (!(error instanceof SyntaxError)) throw error;
+    }
+  }
+
+  add(record: LogRecord): void {
+    const { action, target, outcome } = record;
+    if (outcome !== 'done' || action === 'rotation.batch') return;
+    if (reportIdOf(target) === this.#id && 'phase' in record.details) {
+      const leg = this.legs.find(([start]) => start.target === target);
+      if (leg !== undefined) leg.push(record);
+      else if (action === 'rotation.started' && (target === this.#id || this.legs.length > 0)) this.legs.push([record]);
+      return;
+    }
+    for (const leg of this.legs) if (this.#concerns(leg, record)) leg.push(record);
+    // A new secret with the same name counts its versions anew.
+    this.#isDeleted ||= action === 'secret.deleted' && target === this.legs[0]?.[0].details['secret'];
+  }
+
+  #concerns(leg: readonly [LogRecord, ...LogRecord[]], { action, target, details }: LogRecord): boolean {
+    if (action === 'audit.adopted')
+      return leg.some(({ seq }) => seq >= numberOf(details['from']) && seq <= numberOf(details['to']));
+    const { secret, from, to } = leg[0].details;
+    if (this.#isDeleted || (action === 'rotation.started' ? details['secret'] : target) !== secret) return false;
+    const end = findEnd(leg);
+    if (VERSION_CHANGES.has(action))
+      return details['version'] === (end?.details['phase'] === 'rolled_back' ? to : from);
+    return end === undefined && (DECISIONS.has(action) || action === 'rotation.started');
+  }
+}
+
+/** A superseded rotation of the master key has no last record. The start of the next rotation ends it. */
+export function findEnd(leg: readonly LogRecord[]): LogRecord | undefined {
+  return leg.find(({ action, target, details }) =>
+    target === leg[0]?.target
+      ? ['done', 'rolled_back'].includes(textOf(details['phase']))
+      : action === 'rotation.started',
+  );
+}

@@ -1,0 +1,79 @@
+import { expect, it } from 'vitest';
+import { dateReport, type IssuerEvidence } from '../issuers/evidence.ts';
+import type { IssuerOrder } from '../issuers/order.ts';
+import { dateRefusal } from '../rotation/evidence/date-refusal.ts';
+import { acceptsBoth, participant, refusesOld, service, tokenRotation } from '../rotation/model/participant.fixture.ts';
+import { summarizePhase } from './summarize-phase.ts';
+
+const disable = { rotation: tokenRotation('disable'), blockers: [] };
+const time = (ms: number): string => new Date(ms).toISOString();
+
+it.each([
+  ['refused', refusesOld],
+  ['accepted', acceptsBoth],
+  ['unknown', null],
+  ['unknown', { ...refusesOld, accepts: [], refuses: [1, 2] }],
+  ['unknown', { ...refusesOld, randomRefused: false }],
+])('records %s for the probe %j', (result, probe) => {
+  const { refusals } = summarizePhase({ ...disable, participants: [service('a/api', { probe })] });
+  expect(refusals?.rows).toMatchObject([{ result }]);
+});
+
+it('dates a new refusal, but not one that an earlier release stored', () => {
+  expect(dateRefusal(refusesOld, acceptsBoth, 5).refusedAtMs).toBe(5);
+  expect(dateRefusal(refusesOld, refusesOld, 5)).toEqual(refusesOld);
+});
+
+it('keeps the time of an issuer’s first refusal until it accepts the version again', () => {
+  const order = { rotation: disable.rotation.id, phase: 'disable', versions: [{ version: 1, goal: 'disabled' }] };
+  let evidence: IssuerEvidence | undefined;
+  const report = (atMs: number, accepts: number[], refuses: number[]) => {
+    evidence = dateReport(
+      evidence,
+      { kind: 'postgres', accepts, refuses, ageMs: 0 },
+      order as unknown as IssuerOrder,
+      atMs,
+    );
+    return summarizePhase({ ...disable, participants: [], issuer: { host: 'db', evidence } }).refusals?.rows[0]
+      ?.firstAt;
+  };
+  expect([report(1, [], [1]), report(2, [], []), report(3, [], [1])]).toEqual([time(1), null, time(1)]);
+  expect([report(4, [1], []), report(5, [], [1])]).toEqual([null, time(5)]);
+});
+
+it('stays small for 10,000 hosts, and keeps the exception and the acceptance', () => {
+  const participants = Array.from({ length: 10_000 }, (_, at) =>
+    service(`web-${at}/api`, { probe: at === 7_000 ? acceptsBoth : { ...refusesOld, refusedAtMs: at } }),
+  );
+  const unverified = [
+    ...participants.slice(0, 300).map(({ id }, at) => ({ who: id, code: `gap_${at}`, sinceMs: 0 })),
+    { who: 'caller:ci', code: 'caller_unseen', sinceMs: 0, accepted: { by: 'ana', reason: 'hook', atMs: 1 } },
+  ];
+  const evidence = summarizePhase({ ...disable, participants, unverified });
+  expect(evidence.refusals?.rows).toMatchObject([
+    { names: ['web-7000/api'], result: 'accepted' },
+    { count: 9_999, firstAt: time(0), lastAt: time(9_999) },
+  ]);
+  expect([evidence.items.rows[0]?.by, evidence.items.omitted]).toEqual(['ana', 101]);
+  expect(JSON.stringify(evidence).length).toBeLessThan(30_000);
+});
+
+it('counts no search from before the phase', () => {
+  const { scan } = participant('a');
+  const participants = [participant('a'), participant('b', { scan: scan && { ...scan, askedAtMs: 0 } })];
+  const { search } = summarizePhase({ rotation: tokenRotation('observe'), blockers: [], participants });
+  expect(search).toMatchObject({ hosts: 2, unsearched: { names: ['b'] } });
+});
+
+it('keeps the output of other programs out of the log, and survives an invalid time', () => {
+  const blocker = {
+    who: 'issuer:db',
+    code: 'issuer_problem',
+    place: 'password hunter2',
+    sinceMs: 0,
+    atMs: Number.NaN,
+  } as const;
+  const text = JSON.stringify(summarizePhase({ ...disable, blockers: [blocker] }));
+  expect(text).toContain('issuer_problem');
+  expect(text).not.toContain('hunter2');
+});
