@@ -35,11 +35,12 @@ export function AuditTable({ records }: { readonly records: readonly AuditRecord
   );
 }
 
+/** Omits the evidence of a phase, which can fill pages. `rotation report` and the export have it. */
 function Details({ details }: Pick<AuditRecord, 'details'>) {
   return (
     <ul class="pairs">
       {Object.entries(details)
-        .filter(([, value]) => value !== null)
+        .filter(([name, value]) => value !== null && name !== 'evidence')
         .map(([name, value]) => (
           <li key={name}>
             <span class="muted">{name}</span> <Untrusted text={shorten(value)} />

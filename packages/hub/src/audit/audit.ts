@@ -1,5 +1,7 @@
 /** Audit records, written in the transaction of the change that they record. */
+
 import { RollcallError } from '@rollcall/core/errors';
+import type { PhaseEvidence } from '@rollcall/core/internal/phase-evidence';
 import { parseJson, readObject } from '@rollcall/core/json';
 import type { AuditRecord } from '@rollcall/protocol';
 import { inBatches } from '../database/batches.ts';
@@ -27,7 +29,7 @@ export interface AuditEntry {
   readonly target: string;
   readonly outcome: 'done' | 'refused';
   /** Must not contain secrets or tokens, even hashed. */
-  readonly details?: Readonly<Record<string, string | number | boolean | null | readonly string[]>>;
+  readonly details?: Readonly<Record<string, string | number | boolean | null | readonly string[] | PhaseEvidence>>;
 }
 
 const vaults = new WeakMap<Tx, Vault>();

@@ -124,8 +124,9 @@ export async function dismissCopy(
     ...copy,
     host,
     reason,
+    by: actor.id,
   }));
-  if (skipped.some((one) => one.place === place)) dismissed.push({ host, place, reason });
+  if (skipped.some((one) => one.place === place)) dismissed.push({ host, place, reason, by: actor.id });
   if (dismissed.length === 0) throw new RollcallError('copy_unknown', { host, secret });
   await transact(hub.db, async (tx) => {
     await addDismissed(tx, hub.vault, secret, dismissed);

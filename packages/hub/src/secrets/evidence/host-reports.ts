@@ -69,6 +69,8 @@ export interface ReportedService {
   readonly secret: string;
   /** Which tokens the service accepted, and for which revision. */
   readonly probe: (Probe & { readonly revision: number }) | null;
+  /** While `probe` is `null`: the last one, if it refused a version. A restart of the service then keeps that time. */
+  readonly lastRefusal?: Probe;
   readonly problem: string | null;
   readonly innerVersion?: number;
   /** Whether the agent learns who calls the service. */

@@ -1,5 +1,6 @@
 /** Records an agent's report on its listener, token files, services and their callers. */
 
+import { dateRefusal } from '@rollcall/core/internal/phase-evidence';
 import { limits } from '@rollcall/core/limits';
 import { classifyAssignment, copyGap, mayHaveReverted, possiblyAccepted, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
@@ -37,7 +38,7 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   // Fast path: most hosts have nothing to report.
   const hadNothing = (hub.reports.last(id)?.report ?? emptyReport) === emptyReport;
   if (hadNothing && isEmpty(body) && ahead === undefined && !hub.reports.isDamaged(id)) return;
-  const services = followServices(hub, entry, last.services, body.services);
+  const services = followServices(hub, entry, last.services, heartbeat);
   // The witness, or a replica that has crashed, did not store the time of every heartbeat.
   const previousAt =
     entry.witness === null && entry.seenMonotonic !== null ? nullIfNever(entry.lastSeenAt) : heartbeat.time.nowMs;
@@ -58,12 +59,18 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
     recordCallers(hub, serviceId(id, name), usage, heartbeat);
   }
   const epochs = findReusableRevisions(entry, body);
+  const lastProbes = new Map(Object.entries(last.probes));
   const report: HostReport = {
     ...before,
     ...findOpenLoginTests(body),
     ...(epochs.length > 0 && { epochs }),
     ...(body.listener === undefined ? {} : { listener: isClosed ? 'closed' : 'open', hadListenerUntilMs: null }),
-    probes: Object.fromEntries((body.probes ?? []).map((probe) => [probe.secret, toProbe(probe)])),
+    probes: Object.fromEntries(
+      (body.probes ?? []).map((probe) => [
+        probe.secret,
+        dateRefusal(toProbe(probe), lastProbes.get(probe.secret), heartbeat.time.nowMs),
+      ]),
+    ),
     tokenFiles: (body.tokenFiles ?? []).map((file) =>
       toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))),
     ),
@@ -167,7 +174,7 @@ function followServices(
   { secrets }: Caches,
   entry: HostTrust,
   before: readonly ReportedService[],
-  reported: HeartbeatBody['services'] = [],
+  { body: { services: reported = [] }, time }: ReceivedHeartbeat,
 ): readonly ReportedService[] {
   if (before.length === 0 && reported.length === 0) return before;
   const isRotating = (secret: string) => secrets.retiring(secret) !== null || secrets.unreadable().includes(secret);
@@ -175,16 +182,27 @@ function followServices(
   for (const service of before) {
     if (isRotating(service.secret)) services.set(`${service.secret} ${service.name}`, { ...service, isGone: true });
   }
+  const lastProbes = new Map(before.map((one) => [`${one.secret} ${one.name}`, one.probe ?? one.lastRefusal]));
   for (const { name, secret, probe, problem = null, usage, gaps, innerVersion } of reported) {
     if (!hasToken(entry, secret)) continue;
     const reportsUsage = usage !== null;
-    const service = { name, secret, probe: probe && toProbe(probe), problem, reportsUsage, isGone: false };
+    const probed = followProbe(probe, lastProbes.get(`${secret} ${name}`), time.nowMs);
+    const service = { name, secret, ...probed, problem, reportsUsage, isGone: false };
     const inner = innerVersion === undefined ? {} : { innerVersion };
     services.set(`${secret} ${name}`, { ...service, ...inner, ...(gaps && { gaps: gaps.map(copyGap) }) });
   }
   // Room to replace every service once. Changing names in each report gains a host no more.
   const room = Math.max(limits.servicesPerHost, before.length, 2 * reported.length);
   return [...services.values()].slice(0, room);
+}
+
+function followProbe(
+  probe: ProbeReport | null,
+  last: ReportedService['lastRefusal'],
+  nowMs: number,
+): Pick<ReportedService, 'probe' | 'lastRefusal'> {
+  if (probe !== null) return { probe: dateRefusal(toProbe(probe), last, nowMs) };
+  return last?.refusedAtMs === undefined ? { probe } : { probe, lastRefusal: last };
 }
 
 function toProbe({ revision, accepts, refuses, randomRefused }: ProbeReport): HostReport['probes'][string] {

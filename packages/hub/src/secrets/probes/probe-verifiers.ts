@@ -2,12 +2,16 @@
  * Sends both versions of a shared token to each verifier that the hub can reach, to see which ones it accepts. A random
  * token is the control: it must be rejected.
  */
+
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
+import { dateRefusal } from '@rollcall/core/internal/phase-evidence';
 import { mayReturn } from '@rollcall/core/internal/return-hosts';
 import { encodeToken, verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Participant, Phase, Probe, Rotation } from '@rollcall/core/rotation';
+import { hubActor } from '../../audit/audit.ts';
+import { transact } from '../../database/transaction.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { assignmentOf } from '../assignments/assignment-entries.ts';
 import type { AssignmentRecord } from '../assignments/assignments.ts';
@@ -15,6 +19,7 @@ import { lostSwitchOf } from '../assignments/hosts-ahead.ts';
 import { readMembership } from '../assignments/participants.ts';
 import { REPLICA } from '../evidence/evidence.ts';
 import type { HostReport } from '../evidence/host-reports.ts';
+import { recordRotation } from '../rotation/write.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { listVerifiers } from './verifiers.ts';
 
@@ -66,14 +71,15 @@ async function probeOne(
   hub: Using<'evidence'>,
   rotation: Rotation,
   values: ReadonlyMap<number, string>,
-  { participant, state, ask }: Target,
+  { participant, state, ask, isService }: Target,
 ): Promise<void> {
   const { secret } = rotation;
   let problem: string | undefined;
   try {
     const isRepeated = mayReturn(rotation);
     const found = await (isRepeated ? probeNewFirst(hub, rotation, values, ask) : probe(hub, values, ask));
-    hub.probes.write(secret, participant, state, found);
+    if (isService) await recordRefusal(hub, rotation, participant, found);
+    hub.probes.write(secret, participant, state, dateRefusal(found, null, hub.clock.now()));
     if (isRepeated) {
       hub.probes.repeatAt(
         secret,
@@ -92,6 +98,12 @@ async function probeOne(
   hub.probes.noteFailure(secret, participant, state, hub.clock.monotonic(), problem);
 }
 
+/** The results of probes are only in memory. Without this record, a restart would lose the time of the first refusal. */
+async function recordRefusal(hub: Basics, rotation: Rotation, verifier: string, found: Probe): Promise<void> {
+  if ((rotation.phase !== 'disable' && rotation.phase !== 'withdrawing') || !hasPassed(found, rotation)) return;
+  await transact(hub.db, (tx) => recordRotation(hub, tx, rotation, hubActor, 'rotation.refusal_seen', { verifier }));
+}
+
 /** Includes the reason, because the code alone does not explain why the hub rejected a listener. */
 function describeError(error: unknown): { readonly code: string; readonly reason?: string } {
   if (!isRollcallError(error)) return { code: 'internal' };
@@ -102,6 +114,7 @@ function describeError(error: unknown): { readonly code: string; readonly reason
 interface Target {
   readonly participant: string;
   readonly state: string;
+  readonly isService?: true;
   readonly ask: (token: string) => Promise<'accepted' | 'refused'>;
 }
 
@@ -118,6 +131,7 @@ async function urlTargets(hub: Using<'evidence'>, rotation: Rotation): Promise<T
   return awaited.map((verifier) => ({
     participant: verifierId(verifier.name),
     state,
+    isService: true,
     ask: (token) => hub.ask.url(verifier, token),
   }));
 }

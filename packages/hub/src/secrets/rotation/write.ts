@@ -1,6 +1,7 @@
 /** Writes that all kinds of rotation share. Call them in the transaction of the change. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { summarizePhase } from '@rollcall/core/internal/phase-evidence';
 import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
@@ -58,6 +59,7 @@ export async function enterPhase<View extends ObservedRotation>(
     notProven: kind.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
     ...describeUnverified(view),
+    ...(!isRehearsal(after) && { evidence: summarizePhase(view) }),
   });
 }
 

@@ -5,6 +5,7 @@ import type { ScanReport } from '@rollcall/protocol';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Vault } from '../../database/vault.ts';
+import type { StoredScan } from './host-scans.ts';
 
 interface FoundCopy {
   readonly place: string;
@@ -16,6 +17,8 @@ interface FoundCopy {
 export interface DismissedCopy extends FoundCopy {
   readonly host: string;
   readonly reason: string;
+  /** The operator. Absent before 0.4.0. */
+  readonly by?: string;
 }
 
 const dismissedCopies = keyedRecord<readonly DismissedCopy[]>('dismissed');
@@ -49,7 +52,7 @@ export function findDismissed(
 
 /** Returns a host's scan result for one secret, without dismissed copies and inner tokens. */
 export function withoutDismissed(
-  report: ScanReport,
+  report: StoredScan,
   host: string,
   secret: string,
   dismissed: readonly DismissedCopy[],
@@ -67,6 +70,13 @@ export function withoutDismissed(
     skipped: markDismissed(skipped, host, dismissed),
     isComplete,
     gaps: gapsOf(report, secret),
+    covered: report.covered,
+    gone: report.gone?.filter((copy) => copy.secret === secret),
+    ...(dismissed.length > 0 && {
+      dismissed: [...copies.filter((copy) => copy.secret === secret), ...skipped].flatMap(
+        (one) => findDismissed(dismissed, host, one) ?? [],
+      ),
+    }),
   };
 }
 

@@ -15,6 +15,11 @@ import { readSnapshot, transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable, openRow, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
 import { WriteBehindMap } from '../../database/write-behind-map.ts';
 
+export interface StoredScan extends ScanReport {
+  /** The newest copies that only earlier searches have found, for the report of a rotation. */
+  readonly gone?: readonly (ScanReport['copies'][number] & { readonly askedAtMs: number })[] | undefined;
+}
+
 export interface HostScans {
   /** Requests a scan no older than `sinceMs` from every host that has this token. */
   ask(secret: string, sinceMs: number): void;
@@ -30,7 +35,7 @@ export interface HostScans {
    */
   due(host: SearchedHost): number | undefined;
   /** Returns this incarnation's last result. Its `id` is the timestamp of the request it answers. */
-  of(host: Omit<SearchedHost, 'assignments'>): ScanReport | undefined;
+  of(host: Omit<SearchedHost, 'assignments'>): StoredScan | undefined;
   write(host: Omit<SearchedHost, 'assignments'>, report: ScanReport): void;
   /** Call when a rotation of the token has ended. */
   forget(tx: Tx, secret: string): Promise<void>;
@@ -52,13 +57,13 @@ export async function createHostScans(
 ): Promise<HostScans> {
   const { db, vault, clock } = deps;
   const asked = new Map<string, number>();
-  const held = new WriteBehindMap<{ readonly incarnation: number; readonly report: ScanReport }>();
+  const held = new WriteBehindMap<{ readonly incarnation: number; readonly report: StoredScan }>();
 
   deps.registry?.onDeparted((host) => held.delete(host));
   await deps.updates.follow('host_scans', (stored, isRecent) => {
     const row = readOrUnreadable(() => openRow<HostScansTable>(vault, 'host_scans', stored));
     if (row === 'unreadable' || held.isUnwritten(row.host)) return;
-    const report = JSON.parse(row.report) as ScanReport;
+    const report = JSON.parse(row.report) as StoredScan;
     // If the clock was set back, a result from the future would satisfy later requests.
     if (isRecent || report.id <= clock.now()) held.set(row.host, { incarnation: row.incarnation, report });
   });
@@ -104,7 +109,8 @@ export async function createHostScans(
       return sinceMs > (find(host)?.id ?? 0) ? sinceMs : undefined;
     },
     of: find,
-    write: ({ id, incarnation }, report) => held.change(id, { incarnation, report }),
+    write: ({ id, incarnation }, report) =>
+      held.change(id, { incarnation, report: { ...report, gone: findGone(held.get(id)?.report, report) } }),
     async forget(tx, secret) {
       await deleteMeta(tx, `scan ${secret}`);
       asked.delete(secret);
@@ -122,6 +128,15 @@ export async function createHostScans(
         }),
       ),
   };
+}
+
+function findGone(before: StoredScan | undefined, { copies }: ScanReport): StoredScan['gone'] {
+  if (before === undefined) return undefined;
+  const keyOf = ({ secret, version, place }: ScanReport['copies'][number]): string => `${secret} ${version} ${place}`;
+  const present = new Set(copies.map(keyOf));
+  const earlier = [...before.copies.map((copy) => ({ ...copy, askedAtMs: before.id })), ...(before.gone ?? [])];
+  const gone = earlier.filter((copy) => copy.innerOf === undefined && !present.has(keyOf(copy)));
+  return gone.length === 0 ? undefined : gone.slice(0, limits.copiesPerHost);
 }
 
 /** Another replica's time may be slightly ahead. A time far ahead is from before the clock was set back. */

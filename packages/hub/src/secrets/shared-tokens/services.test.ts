@@ -1,11 +1,16 @@
 /** Services: programs on hosts that check a shared token, as their agents report them. */
+
+import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
 import { limits } from '@rollcall/core/limits';
 import type { ServiceReport, TokenReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { listAudit } from '../../audit/audit.ts';
 import { heartbeatBody, joinNew, requestWith, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { receiveHeartbeat } from '../../operations/heartbeat/heartbeat.ts';
+import { dismissCopy } from '../../operations/manage-secrets/scan-hosts.ts';
 import { showSecret } from '../../operations/manage-secrets/show-secret.ts';
+import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
 import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import {
@@ -598,4 +603,40 @@ describe('after a clean restart and one heartbeat interval', () => {
     await rounds(1, services);
     expect([await phase(), await blockers()]).toEqual([expected, before]);
   });
+});
+
+it('records first refusals and found copies for the report, across restarts of the hub and the service', async () => {
+  const billing = { name: 'billing', url: 'https://billing.example/nodes', header: 'X-Node-Token' };
+  await changeVerifiers(hub, 'fleet', { add: billing }, operator);
+  const risk = { code: 'usage_unreported', who: ['verifier:billing'], reason: 'no log', inAdvance: true };
+  await acceptUnverified(hub, 'fleet', risk, operator);
+  accepted = [1, 2];
+  cron.copies = ['/etc/old.bak', '/etc/cron.d/job'].map((place) => ({ secret: 'fleet', version: 1, place }));
+  await reachObserve();
+  await dismissCopy(hub, 'fleet', { host: 'cron-1', place: '/etc/old.bak', reason: 'unused' }, operator);
+  cron.copies = cron.copies.slice(0, 1);
+  await rounds(quiet, () => [api()]);
+  await advanceRotation(hub, 'fleet', 'observe', operator);
+  accepted = [2];
+  const slow = () => api({ name: 'slow', probe: null });
+  await rounds(3, () => [api(), slow()]);
+  await rounds(1, () => [api({ probe: null }), slow()]);
+  const restartedAt = new Date(hub.clock.now()).toISOString();
+  hub = await hub.restart();
+  await rounds(3, () => [api(), api({ name: 'slow' })]);
+
+  const selection = new RecordSelection((await showRotation(hub, 'fleet')).rotation.id);
+  for (const record of await listAudit(hub.db, 0, 500)) selection.add(record);
+  const [leg] = deriveReport(selection, 'test')?.legs ?? [];
+  const isEarly = leg?.refusals?.rows.map(({ names, firstAt }) => [names[0], firstAt && firstAt < restartedAt]);
+  expect(Object.fromEntries(isEarly ?? [])).toMatchObject({
+    'web-1/api': true,
+    'verifier:billing': true,
+    'web-1/slow': false,
+  });
+  expect(leg?.risks).toMatchObject([{ state: 'accepted_in_advance', by: operator.id, reason: 'no log' }]);
+  expect(leg?.search?.findings.rows).toMatchObject([
+    { place: '/etc/old.bak', state: 'dismissed', by: operator.id, reason: 'unused' },
+    { place: '/etc/cron.d/job', state: 'gone', names: ['cron-1'] },
+  ]);
 });
