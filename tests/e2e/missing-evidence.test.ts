@@ -3,6 +3,7 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import type { RotationReport } from '@rollcall/core/internal/report';
 import type { PlanAnswer, RotationStatus } from '@rollcall/protocol';
 import { afterAll, expect, it } from 'vitest';
 import { root } from './harness/child.ts';
@@ -194,4 +195,47 @@ it('keeps naming one of two curl jobs at an address after the other has switched
   ]);
   expect((await rotation('accept', 'caller_ambiguous', '--reason', 'checked')).code).toBe(0);
   expect((await rotation('status')).stdout).toMatch(/but accepted:.*Both versions came from curl/s);
+});
+
+// Last, because it archives the audit log.
+it('reports a rotation to an auditor, who verifies it offline, also after the records were archived', async () => {
+  const { ask, dir, rollcall, waitUntil, write } = fleet();
+  const port = await freePort();
+  const settings = { probe_url: `http://127.0.0.1:${port}/nodes`, socket: join(dir, 'audited.sock') };
+  const { path, token, rotation, reaches, status } = await setUp('audited', settings, ['caller:ci']);
+  const old = token();
+  await startService(port, path);
+  await rotation('accept', 'caller_unseen', '--for', 'caller:ci', '--reason', 'a hook updates it');
+  await ask('POST', '/v1/rotations', { secret: 'audited', auto: 'to_disable' });
+  await reaches('observe');
+  await waitUntil(
+    'observe ends',
+    async () => (await status()).blockers.length === 0 && (await rotation('advance', '--yes')).code === 0,
+  );
+  await reaches('done');
+
+  const [page, json] = [(await rotation('report')).stdout, await rotation('report', '--json')];
+  const [leg] = json.json<RotationReport>().legs;
+  expect(leg).toMatchObject({ outcome: 'completed', search: { hosts: 1, unsearched: { count: 0 } } });
+  expect(leg?.refusals?.rows).toContainEqual(
+    expect.objectContaining({ names: ['audited-host/app'], result: 'refused', firstAt: expect.any(String) }),
+  );
+  expect(page).toMatch(/Accepted in advance.*a hook updates it/);
+  for (const value of [old, token()]) expect(page + json.stdout).not.toContain(value);
+
+  const archive = join(dir, 'archive.jsonl');
+  expect((await rollcall('audit', 'archive', archive, '--before', '0s')).code).toBe(0);
+  expect((await rotation('report')).stderr).toContain('audit_records_archived');
+  expect((await rotation('report', '--archive', archive)).stdout).toBe(page);
+
+  const log = write('audit.jsonl', (await rollcall('audit', 'export')).stdout);
+  const trust = write('trust.json', JSON.stringify((await ask<{ hubRoot: object }>('GET', '/v1/status')).hubRoot));
+  const verify = (text: string) =>
+    rollcall('audit', 'verify', log, '--archive', archive, '--hub-root-file', trust, '--report', write('report', text));
+  for (const text of [page, json.stdout])
+    expect((await verify(`\ufeff${text.replaceAll('\n', '\r\n')}`)).stdout).toContain('The report of audited');
+  expect(await verify(page.replace(/.*a hook updates it.*\n/, ''))).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('audit_report_differs'),
+  });
 });

@@ -81,6 +81,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'rotation list': ['listRotations'],
   'rotation status': ['showRotation'],
   'rotation watch': ['showRotation'],
+  'rotation report': ['listAudit'],
   'rotation advance': ['advanceRotation'],
   'rotation pause': ['pauseRotation'],
   'rotation resume': ['resumeRotation'],

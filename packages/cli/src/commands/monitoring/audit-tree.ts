@@ -12,10 +12,17 @@ import {
 } from '@rollcall/core/audit';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import {
+  describeLeg,
+  parseReport,
+  REPORT_MAX_BYTES,
+  type VerifiedReport,
+  verifyReport,
+} from '@rollcall/core/internal/report';
 import { parseJson, readMember, readObject } from '@rollcall/core/json';
 import { parseHostId, parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import { countOf } from '@rollcall/core/wording';
+import { countOf, printable } from '@rollcall/core/wording';
 import { routes } from '@rollcall/protocol';
 import { readPlainFile, readPlainText, streamFile } from '../../input-file.ts';
 import { formatFields, wrap } from '../../output/page.ts';
@@ -74,7 +81,7 @@ const exportLog = defineVerb<{ readonly after?: string }>({
   },
 });
 
-const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly string[] }>({
+const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly string[]; readonly report?: string }>({
   usage: 'verify <export> [host-status...]',
   summary: 'Verify an export offline',
   details:
@@ -83,6 +90,7 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
   options: [
     { flags: '--after <seq>', description: 'accept an export that was made with this --after' },
     { flags: '--archive <file...>', description: 'the archives that precede the export, oldest first' },
+    { flags: '--report <file>', description: 'also check this output of `rollcall rotation report`' },
   ],
   run: async (context, [file = '', ...statusFiles], options) => {
     const after = wholeNumber('--after', options.after ?? '0', 0);
@@ -90,25 +98,54 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
     const hosts: HostStatus[] = [];
     for (const path of statusFiles) hosts.push(await readHostStatus(context, path, trust));
     const archives = (options.archive ?? []).map((path) => streamFile(context, path));
-    const { size, root } = await verifyAuditExport(streamFile(context, file), { trust, after, hosts, archives });
+    const saved =
+      options.report === undefined
+        ? undefined
+        : parseReport(await readPlainText(context, options.report, REPORT_MAX_BYTES));
+    const onRecord = (line: Uint8Array): void => saved?.selection.addLine(line);
+    const { size, root } = await verifyAuditExport(streamFile(context, file), {
+      trust,
+      after,
+      hosts,
+      archives,
+      onRecord,
+    });
     // A hub that has returned to the true log matches again, but the host has seen otherwise.
     for (const { host, alarm } of hosts) {
       if (alarm !== undefined) throw new RollcallError(`audit_log_${alarm}`, { host });
     }
+    const verified = saved && verifyReport(saved, { trustDomain: trust.trustDomain, size });
     const witnessed = hosts.reduce((most, host) => Math.max(most, host.size), 0);
     const byHosts =
       hosts.length === 0
         ? 'No host was compared, so the hub itself could have rewritten them. Add the output of `rollcall agent status --json`.'
         : `They match the audit checkpoints of ${countOf(hosts.length, 'host')}, up to record ${witnessed}.`;
     return {
-      json: { after, size, root: encodeBase64url(root), witnessed, hosts: hosts.map(({ host }) => host) },
+      json: {
+        after,
+        size,
+        root: encodeBase64url(root),
+        witnessed,
+        hosts: hosts.map(({ host }) => host),
+        ...(verified && { report: { rotation: verified.report.rotation, laterRecords: verified.later.length } }),
+      },
       text: [
         `Verified ${countOf(size - after, 'record')}, signed by the hub of ${trust.trustDomain}.`,
         ...wrap(byHosts, context.view.width),
+        ...(verified ? describeReport(verified).flatMap((line) => wrap(printable(line), context.view.width)) : []),
       ],
     };
   },
 });
+
+function describeReport({ report, later }: VerifiedReport): string[] {
+  const newer = `${countOf(later.length, 'newer record')} of this rotation (${[...new Set(later)].join(', ')})`;
+  return [
+    `The report of ${report.secret} (${report.rotation}) matches the log up to record ${report.lastRecord}.`,
+    ...report.legs.map((leg) => `${describeLeg(leg)}.`),
+    ...(later.length === 0 ? [] : [`The report is outdated: the log has ${newer}. Ask for a new report.`]),
+  ];
+}
 
 const signReset = defineVerb<{ readonly rootKeyFile: string }>({
   usage: 'sign-reset <head>',

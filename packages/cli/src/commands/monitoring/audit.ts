@@ -107,7 +107,9 @@ async function readRecords(
 function formatRecords(records: readonly AuditRecord[], view: View): string[] {
   if (records.length === 0) return ['No audit records found.'];
   const rows = records.map((record) => {
-    const details = Object.entries(record.details).map(([name, value]) => `${name}=${detailText(value)}`);
+    // The evidence of a phase can fill pages. `rotation report` and --json show it.
+    const { evidence: _evidence, ...shown } = record.details;
+    const details = Object.entries(shown).map(([name, value]) => `${name}=${detailText(value)}`);
     return {
       cells: [
         String(record.seq),

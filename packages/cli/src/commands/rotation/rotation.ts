@@ -16,6 +16,7 @@ import { type Context, defineVerb, type Noun, type Verb, yesOption } from '../..
 import { followLegs } from './follow-legs.ts';
 import { exclude, pause, resume, rollback, setDeadline } from './rotation-control.ts';
 import { calendar, rehearsals, rehearse } from './rotation-rehearse.ts';
+import { report } from './rotation-report.ts';
 import {
   chooseRotation,
   chooseRunningRotation,
@@ -225,6 +226,7 @@ export const rotationNoun: Noun = {
     list,
     status,
     watch,
+    report,
     advance,
     accept,
     pause,
