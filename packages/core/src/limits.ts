@@ -62,6 +62,8 @@ const table = {
   tokenFilesPerHost: 1_000,
   /** Services that a host reports, and those that it reported earlier in the running rotation. Grows with its reports. */
   servicesPerHost: 32,
+  /** Names of services that the metrics of one secret have. Hosts choose them, so further ones share one label. */
+  servicesInMetrics: 20,
   /** In one report: two accepted versions, the refused ones, and two that were accepted before. */
   countedVersions: 8,
   useSamplesPerToken: 8,

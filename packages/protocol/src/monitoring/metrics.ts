@@ -5,6 +5,8 @@
 
 import { authMethods, disablings } from '@rollcall/core/auth-methods';
 import { faults } from '@rollcall/core/internal/faults';
+import { reservedServices } from '@rollcall/core/internal/old-uses';
+import { limits } from '@rollcall/core/limits';
 import { leaseStates } from '@rollcall/core/liveness';
 import { poolMetrics } from './pool-metrics.ts';
 
@@ -45,6 +47,7 @@ const job = [
 const secret = ['master', anySecret];
 /** Everything that can have a rotation. */
 const rotated = [...secret, 'authority', ...disablings];
+const service = [`the names of up to ${limits.servicesInMetrics} services`, ...Object.values(reservedServices)];
 const auth_method = authMethods;
 /** docs/reference/protocol.md, 8.3. */
 const deliveryReasons = [
@@ -282,6 +285,36 @@ export const metricTable = {
     type: 'gauge',
     help: 'Time since the current version was created, imported or adopted.',
     labels: { secret },
+  },
+  rollcall_secret_period_seconds: {
+    type: 'gauge',
+    help: 'The time between rotations that the policy sets with `every`. Missing with a cron schedule, or without a schedule.',
+    labels: { secret },
+  },
+  rollcall_secret_overdue: {
+    type: 'gauge',
+    help: '1 if `rollcall secret list` calls the secret overdue: its scheduled rotation is late, or it is older than its period and no rotation is replacing it.',
+    labels: { secret },
+  },
+  rollcall_rotation_observed_windows: {
+    type: 'gauge',
+    help: 'Time that the running rotation has spent in the phase observe, in whole quiet windows; 0 in other phases.',
+    labels: { secret: [anySecret] },
+  },
+  rollcall_old_version_uses: {
+    type: 'gauge',
+    help: 'Uses of the version that the running rotation or rehearsal retires, summed over all hosts of a service. Missing for a service that reports no uses.',
+    labels: { secret: [anySecret], service },
+  },
+  rollcall_old_version_last_use_timestamp_seconds: {
+    type: 'gauge',
+    help: 'When the hub learned of the latest use in `rollcall_old_version_uses`, in Unix time. Missing before the first use.',
+    labels: { secret: [anySecret], service },
+  },
+  rollcall_dependents: {
+    type: 'gauge',
+    help: 'Services, programs, stores and issuers by health. `unknown` means no recent evidence, as on an offline host.',
+    labels: { secret: [anySecret], health: ['healthy', 'pending', 'failing', 'unknown', 'orphaned'] },
   },
   rollcall_dependents_unhealthy: {
     type: 'gauge',

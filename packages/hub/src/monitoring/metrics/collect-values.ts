@@ -21,7 +21,9 @@ import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { findHostProblems } from '../health/host-checks.ts';
 import { isDatabaseSilent, type SelfChecks } from '../health/self-checks.ts';
-import type { FaultWatch } from '../health/watch-faults.ts';
+import type { DependentsWatch } from '../health/watch-faults.ts';
+import { ageValues } from './age-values.ts';
+import { oldUseValues } from './old-use-values.ts';
 import { poolValues } from './pool-values.ts';
 import {
   readNamedRotations,
@@ -65,7 +67,7 @@ export type MetricValues = Readonly<Record<MetricName, readonly Sample[]>>;
 export async function collectValues(
   hub: Using<'liveness' | 'leases' | 'evidence' | 'keys' | 'replicas' | 'audit'>,
   sources: MetricSources,
-  readFaults: FaultWatch,
+  readDependents: DependentsWatch,
 ): Promise<MetricValues> {
   const checks = await sources.checks();
   const isSilent = isDatabaseSilent(checks);
@@ -83,7 +85,7 @@ export async function collectValues(
     ...countValues(hub),
     ...poolValues(hub),
     rollcall_heartbeat_interval_seconds: [{ value: hub.pacing.intervalMs() / 1_000 }],
-    ...(isSilent ? unreadableRegistry : await registryValues(hub, readFaults).catch(() => unreadableRegistry)),
+    ...(isSilent ? unreadableRegistry : await registryValues(hub, readDependents).catch(() => unreadableRegistry)),
     rollcall_certificates_expiring: expiring([...sources.certificates, ...authorityEnds(hub)], hub.clock.now()),
     rollcall_audit_checkpoint_records: [{ value: hub.auditCheckpoints.signed?.tree.size ?? 0 }],
     rollcall_replicas: metricTable.rollcall_replicas.labels.state.map((state) => ({
@@ -128,7 +130,7 @@ function countValues({ counts, secrets, refused, clock }: Using<'evidence'>) {
 
 async function registryValues(
   hub: Using<'leases' | 'evidence' | 'replicas'>,
-  readFaults: FaultWatch,
+  readDependents: DependentsWatch,
 ): Promise<Pick<MetricValues, RegistryMetric>> {
   const rotation = (await findRunning(hub.db, hub.vault, MASTER)) ?? null;
   const ofRunning = rotation === null ? undefined : await viewRotation(hub, hub.db, rotation);
@@ -165,7 +167,9 @@ async function registryValues(
     rollcall_frozen_host_keys: [{ value: copied.length }],
     rollcall_pending_pins: [{ value: sweep.pendingPins }],
     rollcall_deliveries_due: samples('secret', secrets, (secret) => hosts.deliveriesDue.get(secret)),
-    ...(await secretValues(hub, await readFaults())),
+    ...(await secretValues(hub, await readDependents())),
+    ...(await ageValues(hub)),
+    ...(await oldUseValues(hub)),
     ...(await rehearsalValues(hub)),
     rollcall_rotation_phase: rotations.flatMap(({ secret, view }) => phaseValues(secret, view?.rotation)),
     ...rotationValues(rotations, hub.clock.now()),
@@ -261,6 +265,12 @@ const unreadableRegistry = {
   rollcall_frozen_host_keys: [],
   rollcall_deliveries_due: [],
   rollcall_secret_age_seconds: [],
+  rollcall_secret_period_seconds: [],
+  rollcall_secret_overdue: [],
+  rollcall_rotation_observed_windows: [],
+  rollcall_old_version_uses: [],
+  rollcall_old_version_last_use_timestamp_seconds: [],
+  rollcall_dependents: [],
   rollcall_dependents_unhealthy: [],
   rollcall_dependent_fault_seconds: [],
   rollcall_issuer_silent: [],

@@ -9,7 +9,7 @@ import { prepare, register } from '../../http/register.ts';
 import { fastifyOptions, httpOptions } from '../../http/server-options.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { withOldMetrics } from '../../legacy/metrics.ts';
-import { watchFaults } from '../health/watch-faults.ts';
+import { watchDependents } from '../health/watch-faults.ts';
 import { collectValues, type MetricSources, type MetricValues, type Sample } from './collect-values.ts';
 
 /** The returned function renders the Prometheus text format. */
@@ -17,10 +17,10 @@ export function createMetrics(
   hub: Using<'liveness' | 'leases' | 'evidence' | 'keys' | 'replicas' | 'audit'>,
   sources: MetricSources,
 ): () => Promise<string> {
-  const readFaults = watchFaults(hub);
+  const readDependents = watchDependents(hub);
   const collect = async () => {
     await hub.registry.loadAll();
-    const values = await collectValues(hub, sources, readFaults);
+    const values = await collectValues(hub, sources, readDependents);
     const registry = new Registry();
     for (const name of names) registry.registerMetric(toMetric(name, values));
     return registry.metrics();

@@ -8,7 +8,7 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { hostsDeadlineWouldCutOff, kindOf, NAMED_ROTATIONS } from '../../operations/rotate/kind-of.ts';
 import { type PolicyView, withPolicy } from '../../operations/rotate/policy-kind.ts';
-import { listRehearsalRows, listRotationRows } from '../../operations/schedule/calendar.ts';
+import { listRehearsalRows } from '../../operations/schedule/calendar.ts';
 import { showRehearsals } from '../../operations/schedule/show-rehearsals.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
@@ -17,7 +17,7 @@ import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { listUnconfirmedAfterRotation } from '../../secrets/versions/unconfirmed-hosts.ts';
 
-interface Count {
+export interface Count {
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
 }
@@ -58,9 +58,9 @@ function listWaits(view: PolicyView): number[] {
   return times.filter((ms) => ms !== undefined);
 }
 
-/** The metrics of rehearsals and schedules. */
+/** The metrics of rehearsals and their schedules. */
 export async function rehearsalValues(hub: Caches) {
-  const [schedules, rotations] = [await listRehearsalRows(hub), await listRotationRows(hub)];
+  const schedules = await listRehearsalRows(hub);
   const names = await listTokenNames(hub.db);
   const rows = await hub.db
     .selectFrom('rotations')
@@ -76,9 +76,6 @@ export async function rehearsalValues(hub: Caches) {
     if (reports !== 'unreadable') tokens.push({ labels: { secret }, reports });
   }
   return {
-    rollcall_rotation_overdue: samples('secret', [MASTER, ...names], (name) =>
-      rotations.some(({ secret, overdue }) => secret === name && overdue),
-    ),
     rollcall_rehearsal_running: tokens.map(({ labels, reports: [newest] }) => ({
       labels,
       value: Number(newest !== undefined && newest.rotation.phase !== 'rolled_back'),

@@ -37,9 +37,14 @@ export async function listDependentsOfHosts(
   return all.filter(({ host }) => wanted.has(host)).map(toDependentRow);
 }
 
-/** Those that need an operator. Takes one pass over the hosts in memory, and a few statements. */
-export async function listUnhealthyDependents(hub: DependentsHub, db: Db): Promise<DependentRow[]> {
+/** Those that need an operator. Takes one pass over the hosts in memory, and a few statements. `visit` sees all. */
+export async function listUnhealthyDependents(
+  hub: DependentsHub,
+  db: Db,
+  visit?: (one: Dependent) => void,
+): Promise<DependentRow[]> {
   const all = [...(await collect(hub, db, undefined, () => true)), ...(await listDeclared(hub, db))];
+  if (visit !== undefined) all.forEach(visit);
   return all.filter(isUnhealthy).map(toDependentRow);
 }
 

@@ -9,9 +9,9 @@ import { reportedDependents } from './reported.ts';
 
 export type FaultRow = DependentRow & { readonly fault: Fault };
 
-/** The most urgent first. */
-export async function listFaults(hub: DependentsHub, db: Db): Promise<FaultRow[]> {
-  return (await listUnhealthyDependents(hub, db))
+/** The most urgent first. `visit` also sees the dependents without a fault. */
+export async function listFaults(hub: DependentsHub, db: Db, visit?: (one: Dependent) => void): Promise<FaultRow[]> {
+  return (await listUnhealthyDependents(hub, db, visit))
     .flatMap((row) => {
       const fault = faultOf(hub, row);
       return fault === undefined ? [] : { ...row, fault };

@@ -44,6 +44,13 @@ interface Report {
   readonly bornAtMs?: number | undefined;
 }
 
+interface EvidenceRecord {
+  readonly verifier: string;
+  readonly secret: string;
+  readonly version: number;
+  readonly seen: Evidence;
+}
+
 export interface EvidenceRecorder {
   /** Records that a request to this hub used the version. */
   note(secret: string, version: number, source: UseSource): void;
@@ -55,6 +62,8 @@ export interface EvidenceRecorder {
   of(host: string, secret: string, version: number): Evidence | null;
   /** The secret and the number of uses in each record. */
   uses(): Iterable<readonly [string, number]>;
+  /** What every verifier has seen, including those that are gone. */
+  records(): Iterable<EvidenceRecord>;
   /** Call when a rotation has ended. */
   forget(tx: Tx, secret: string): Promise<void>;
   /** Call once a second. A longer gap means that the process was paused and may have missed uses. */
@@ -241,6 +250,13 @@ export async function createEvidenceRecorder(
 
     *uses() {
       for (const [key, { uses }] of held) yield [key.slice(key.lastIndexOf(',') + 1), uses];
+    },
+
+    *records() {
+      for (const [key, seen] of held) {
+        const [verifier = '', version, secret = ''] = key.split(',');
+        yield { verifier, secret, version: Number(version), seen };
+      }
     },
 
     async forget(tx, secret) {

@@ -1,0 +1,1 @@
+export * from '../dependents/old-uses.ts';
