@@ -404,7 +404,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The rotation of {{ $labels.secret }} is blocked and makes no progress."
-          description: "`rollcall rotation status {{ $labels.secret }}` lists each blocker and the fix."
+          # A forgotten job blocks the rotation, so a separate alert for its service would report the same cause twice.
+          description: >-
+            `rollcall rotation status {{ $labels.secret }}` lists each blocker and the fix.
+            {{- range printf `topk(1, rollcall_old_version_last_use_timestamp_seconds{job=%q,secret=%q}
+            and on (job, secret) rollcall_rotation_phase{phase="observe"} == 1)` $labels.job $labels.secret | query }}
+            The old version was last sent to {{ .Labels.service }}, at {{ .Value | humanizeTimestamp }}.{{ end }}
           runbook: docs/runbooks/RollcallRotationHeldUp.md
 
       - alert: RollcallRotationWaiting
@@ -424,6 +429,22 @@ groups:
           summary: "The scheduled rotation of {{ $labels.secret }} has not started, has stalled or was rolled back."
           description: "`rollcall rotation calendar` shows the reason."
           runbook: docs/runbooks/RollcallRotationOverdue.md
+
+      - alert: RollcallSecretTooOld
+        # A rotation starts when the period ends, so age alone would alert every time. The alerts above cover one that is late
+        # or blocked. This one covers a quiet window that keeps restarting, unless one of them fired in the last week.
+        expr: |-
+          max by (job, secret) (rollcall_secret_age_seconds > rollcall_secret_period_seconds)
+          and on (job, secret) rollcall_rotation_observed_windows >= 5
+          and on (job, secret) rollcall_rotation_items{verdict="waiting"} > 0
+          unless on (job, secret) min_over_time(rollcall_rotation_actionable_blockers[1h]) > 0
+          unless on (job, secret) last_over_time(ALERTS{alertname=~"RollcallRotation.+|RollcallOldMasterVersionInUse",alertstate="firing"}[7d])
+        for: 2h
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.secret }} is older than its policy allows, and its rotation keeps waiting."
+          description: "The quiet window keeps restarting. `rollcall rotation status {{ $labels.secret }}` shows where."
+          runbook: docs/runbooks/RollcallSecretTooOld.md
 
       - alert: RollcallRehearsalOverdue
         # The metric already allows an hour.

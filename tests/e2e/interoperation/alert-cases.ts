@@ -19,6 +19,8 @@ export interface AlertCase {
   readonly at: string;
   /** The evaluation interval, if a minute would make the test slow. */
   readonly every?: string;
+  /** The expanded texts, if they are more than labels. */
+  readonly annotations?: { readonly summary: string; readonly description: string };
   readonly fires: Scenario;
   readonly silent: Scenario;
 }
@@ -63,6 +65,16 @@ export const healthy: SeriesByName = {
   'rollcall_clock_skew_seconds_bucket{le="60"}': '0+600x1500',
   'rollcall_clock_skew_seconds_bucket{le="300"}': '0+600x1500',
   'rollcall_clock_skew_seconds_bucket{le="+Inf"}': '0+600x1500',
+};
+
+/** A secret past its period, whose rotation has waited for five quiet windows. */
+const endlessWait: SeriesByName = {
+  'rollcall_secret_age_seconds{secret="api"}': '3500000+60x500',
+  'rollcall_secret_period_seconds{secret="api"}': '2592000x500',
+  'rollcall_rotation_observed_windows{secret="api"}': '5x500',
+  'rollcall_rotation_items{secret="api",verdict="waiting"}': '1x500',
+  'rollcall_rotation_blockers{secret="api"}': '1x500',
+  'rollcall_rotation_phase{secret="api",phase="observe"}': '1x500',
 };
 
 export const alertCases: readonly AlertCase[] = [
@@ -593,6 +605,56 @@ export const alertCases: readonly AlertCase[] = [
     at: '20m',
     fires: { when: 'a rotation is late', series: { 'rollcall_rotation_overdue{secret="api"}': '1x30' } },
     silent: { when: 'it starts after all', series: { 'rollcall_rotation_overdue{secret="api"}': '1x5 0x25' } },
+  },
+  {
+    alert: 'RollcallSecretTooOld',
+    labels: { severity: 'ticket', secret: 'api' },
+    at: '3h',
+    every: '30m',
+    fires: { when: 'the quiet window keeps restarting', series: endlessWait },
+    silent: {
+      when: 'a punctual rotation waits for its quiet window',
+      series: { ...endlessWait, 'rollcall_rotation_observed_windows{secret="api"}': '1x500' },
+    },
+  },
+  {
+    alert: 'RollcallRotationOverdue',
+    labels: { severity: 'ticket', secret: 'api' },
+    at: '3h',
+    every: '30m',
+    fires: {
+      when: 'the secret is also too old',
+      series: { ...endlessWait, 'rollcall_rotation_overdue{secret="api"}': '1x500' },
+    },
+    silent: {
+      when: 'its rotation waits for a monthly job',
+      series: { ...endlessWait, 'rollcall_rotation_items{secret="api",verdict="waiting"}': '0x500' },
+    },
+  },
+  {
+    alert: 'RollcallRotationHeldUp',
+    labels: { severity: 'ticket', secret: 'api' },
+    at: '7h',
+    every: '30m',
+    annotations: {
+      summary: 'The rotation of api is blocked and makes no progress.',
+      description:
+        '`rollcall rotation status api` lists each blocker and the fix. The old version was last sent to billing, at 1970-01-01 01:00:00 +0000 UTC.',
+    },
+    fires: {
+      when: 'a forgotten job keeps a secret too old',
+      series: {
+        ...endlessWait,
+        'rollcall_rotation_actionable_blockers{secret="api"}': '1x500',
+        'rollcall_old_version_last_use_timestamp_seconds{secret="api",service="admin"}': '60x500',
+        'rollcall_old_version_last_use_timestamp_seconds{secret="api",service="billing"}': '3600x500',
+        'rollcall_old_version_last_use_timestamp_seconds{secret="other",service="search"}': '7200x500',
+      },
+    },
+    silent: {
+      when: 'an early rotation waits within the period',
+      series: { ...endlessWait, 'rollcall_secret_age_seconds{secret="api"}': '1000000+60x500' },
+    },
   },
   {
     alert: 'RollcallIssuerFails',

@@ -114,8 +114,10 @@ describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => 
   });
 
   it('answers every query of the dashboard while an alert fires and a rotation runs', async () => {
+    await rollcall('secret', 'policy', 'fleet-token', '--every', '30d');
     await rollcall('rotation', 'start', 'fleet-token');
     await until('the rotation is scraped', async () => (await valuesOf('Running rotations')).length > 0);
+    await until('it is scraped twice', async () => (await valuesOf('Old versions by service')).length > 0);
     const charts = panels.filter(({ targets }) => targets !== undefined);
     expect(charts.length).toBeGreaterThan(15);
     for (const { title, datasource, targets = [] } of charts) {

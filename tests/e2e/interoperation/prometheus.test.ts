@@ -7,8 +7,10 @@ import { agentMetricTable } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { root } from '../harness/child.ts';
 import { findPromtool } from '../harness/debian-tools.ts';
+import { exchange } from '../harness/exchange.ts';
 import { freePort } from '../harness/fleet.ts';
 import { joinRawHost } from '../harness/raw-host.ts';
+import { createRecorder } from '../harness/recorder.ts';
 import { runTool, type ToolRan } from '../harness/tool.ts';
 import { useFleet } from '../harness/use-fleet.ts';
 import { type AlertCase, alertCases, healthy, type SeriesByName } from './alert-cases.ts';
@@ -36,6 +38,17 @@ describe.skipIf(program === '')('a scrape, as Prometheus reads it', () => {
     expect((await fleet().rollcall('secret', 'create', 'shared-token', '--used-by', 'caller:deploy')).code).toBe(0);
     for (const verb of ['add', 'token']) expect((await fleet().rollcall('pool', verb, 'web')).code).toBe(0);
     expect((await fleet().rollcall('rotation', 'start', 'master')).code).toBe(0);
+    // Some series exist only with a policy, or after a use of an old version.
+    const token = randomBytes(32).toString('hex');
+    await fleet().ask('POST', '/v1/secrets', {
+      name: 'api',
+      value: Buffer.from(token).toString('base64url'),
+      usedBy: ['web-1'],
+    });
+    expect((await fleet().rollcall('secret', 'policy', 'api', '--every', '30d')).code).toBe(0);
+    await fleet().ask('POST', '/v1/rotations', { secret: 'api' });
+    const call = { method: 'GET', path: '/v1/whoami', headers: [['X-Node-Token', token]] } as const;
+    expect((await exchange({ port: fleet().port }, call, createRecorder())).status).toBe(200);
   });
 
   it('passes the linter, which rejects malformed metrics', async () => {
@@ -95,7 +108,7 @@ function promtool(args: readonly string[], input = ''): Promise<ToolRan> {
 }
 
 /** Asserts the complete set of firing alerts. The file is JSON, which is valid YAML. */
-async function testRules({ alert, labels, at, every = '1m', fires, silent }: AlertCase): Promise<ToolRan> {
+async function testRules({ alert, labels, at, every = '1m', annotations, fires, silent }: AlertCase): Promise<ToolRan> {
   const expected = Object.entries({ alertname: alert, alertstate: 'firing', job: 'rollcall', ...labels })
     .filter(([, value]) => value !== '')
     .map(([label, value]) => `${label}="${value}"`);
@@ -107,8 +120,15 @@ async function testRules({ alert, labels, at, every = '1m', fires, silent }: Ale
     })),
     promql_expr_test: [{ expr, eval_time: at, exp_samples: samples }],
   });
+  const texts = {
+    exp_labels: { job: 'rollcall', ...labels },
+    exp_annotations: { ...annotations, runbook: `docs/runbooks/${alert}.md` },
+  };
   const tests = [
-    test(fires.series, 'ALERTS{alertstate="firing"}', [{ labels: `ALERTS{${expected.join(',')}}`, value: 1 }]),
+    {
+      ...test(fires.series, 'ALERTS{alertstate="firing"}', [{ labels: `ALERTS{${expected.join(',')}}`, value: 1 }]),
+      ...(annotations && { alert_rule_test: [{ alertname: alert, eval_time: at, exp_alerts: [texts] }] }),
+    },
     // The range also finds an alert that fired earlier and has resolved.
     test(silent.series, `last_over_time(ALERTS{alertstate="firing"}[${at}])`, []),
   ];
