@@ -57,6 +57,7 @@ const answers: Answers = {
   exposure: given.exposure,
   acceptFirstUse: given.accepted,
   listSecrets: { secrets: [given.secret] },
+  listSummaries: { summaries: [] },
   showSecret: given.secret,
   changeParticipants: given.secret,
   listOwners: owners,
@@ -166,7 +167,8 @@ describe.each(runs)('rollcall %s', (line, route, exit) => {
   it('calls its route and identifies the user', async () => {
     const { hubStatus: _, ...others } = answers;
     const run = await transcript(words, { answers: route === 'hubStatus' ? answers : others, stdin, files });
-    expect(run).toMatchObject({ exit, asked: [{ route }] });
+    const further = line === 'secret list' ? [{ route: 'listSummaries' }] : [];
+    expect(run).toMatchObject({ exit, asked: [{ route }, ...further] });
     expect(run.asked[0]?.headers).toMatchObject({ 'x-rollcall-actor': 'ada' });
   });
 

@@ -14,7 +14,7 @@ import { formatFields, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatReverted } from './reverted.ts';
 import { formatStores } from './stores.ts';
-import { type Cell, formatTable } from './table.ts';
+import { type Cell, type Column, formatTable } from './table.ts';
 import { formatUnconfirmed } from './unconfirmed.ts';
 
 type VersionRow = SecretRow['versions'][number];
@@ -133,24 +133,27 @@ export function formatSecrets(secrets: readonly SecretRow[], view: View): string
   if (secrets.length === 0)
     return ['No secrets yet. Import your fleet’s token:', '  rollcall secret import NAME --file FILE'];
   const rows = secrets.flatMap(({ name, versions }) =>
-    versions.map((row) => ({
-      cells: [
-        name,
-        String(row.version),
-        row.scheme,
-        row.state === 'current' ? { text: row.state, paint: view.style.good } : row.state,
-        formatAge(row.createdAt, view.nowMs),
-        formatUntil(row, view),
-      ],
-    })),
+    versions.map((row) => ({ cells: versionCells(name, row, view) })),
   );
-  const columns = [
-    { title: 'SECRET', elastic: 10 },
-    { title: 'VERSION', align: 'right' as const },
-    { title: 'SCHEME', elastic: 8 },
-    { title: 'STATE' },
-    { title: 'CREATED' },
-    { title: 'UNTIL' },
-  ];
-  return formatTable(columns, rows, view.width);
+  return formatTable(versionColumns, rows, view.width);
 }
+
+export function versionCells(name: string, row: VersionRow, view: View): Cell[] {
+  return [
+    name,
+    String(row.version),
+    row.scheme,
+    row.state === 'current' ? { text: row.state, paint: view.style.good } : row.state,
+    formatAge(row.createdAt, view.nowMs),
+    formatUntil(row, view),
+  ];
+}
+
+export const versionColumns: readonly Column[] = [
+  { title: 'SECRET', elastic: 10 },
+  { title: 'VERSION', align: 'right' as const },
+  { title: 'SCHEME', elastic: 8 },
+  { title: 'STATE' },
+  { title: 'CREATED' },
+  { title: 'UNTIL' },
+];

@@ -142,12 +142,15 @@ describe('rollcall secret create and list', () => {
   });
 
   it('lists versions by number', async () => {
-    const { stdout } = await transcript(['secret', 'list'], { answers: { listSecrets: { secrets: [secret] } } });
+    const listSummaries = { summaries: [] };
+    const { stdout } = await transcript(['secret', 'list'], {
+      answers: { listSummaries, listSecrets: { secrets: [secret] } },
+    });
     expect(stdout).toMatch(/master +3 +hkdf +previous +104 d ago +2026-12-05T12:00:00Z \(in 6 d\)\n/);
     expect(stdout).not.toContain('latest');
-    expect((await transcript(['secret', 'list'], { answers: { listSecrets: { secrets: [] } } })).stdout).toContain(
-      'secret import NAME',
-    );
+    expect(
+      (await transcript(['secret', 'list'], { answers: { listSummaries, listSecrets: { secrets: [] } } })).stdout,
+    ).toContain('secret import NAME');
   });
 });
 

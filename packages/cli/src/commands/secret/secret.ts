@@ -9,13 +9,13 @@ import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } 
 import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
-import { isUntouchedMaster, type VerboseOptions, verboseOption } from '../../output/internals.ts';
 import { formatSecret, formatSecrets } from '../../output/secrets.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Result, yesOption } from '../../verb.ts';
 import { withRotationHints } from '../rotation/rotation-results.ts';
 import { adopt } from './secret-adopt.ts';
 import { importIssued, issuer, issuerOption } from './secret-issuer.ts';
+import { list } from './secret-list.ts';
 import { owner } from './secret-owner.ts';
 import { policy } from './secret-policy.ts';
 import { retireDependent } from './secret-retire-dependent.ts';
@@ -92,21 +92,6 @@ const importSecret = defineVerb<ImportOptions>({
     const length = Buffer.byteLength(body.value ?? '', 'base64url');
     const size = `The value has ${countOf(length, name === 'master' ? 'byte' : 'character')}.`;
     return { json: { ...secret, length }, text: [...formatCreated('Imported', secret), size] };
-  },
-});
-
-const list = defineVerb<VerboseOptions>({
-  usage: 'list',
-  summary: 'List secrets and their versions',
-  examples: ['rollcall secret list'],
-  options: [verboseOption],
-  run: async (context, _args, { verbose }) => {
-    const answer = await context.hub().call(routes.listSecrets);
-    const shown = answer.secrets.filter(
-      ({ name, versions }) => verbose === true || !versions.every(({ version }) => isUntouchedMaster(name, version)),
-    );
-    const none = ['No shared tokens yet. Import one: rollcall secret import NAME --file FILE'];
-    return { json: answer, text: shown.length === 0 ? none : formatSecrets(shown, context.view) };
   },
 });
 

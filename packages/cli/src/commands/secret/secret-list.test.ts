@@ -1,0 +1,52 @@
+import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
+import { expect, it } from 'vitest';
+import { secret } from '../../answers.fixture.ts';
+import type { Answers } from '../../fake-operator.fixture.ts';
+import { at, transcript } from '../../transcript.fixture.ts';
+
+const summary: SecretSummary = {
+  name: 'fleet-token',
+  kind: 'shared_token',
+  owner: 'payments',
+  age: { version: 4, since: at(-45 * 86_400), isExact: false },
+  overdue: true,
+  schedule: { every: '30d', due: at(-15 * 86_400) },
+  running: null,
+  readiness: 'blocked',
+  plannedAt: at(0),
+  needs: [{ text: 'A service rejects the current version of fleet-token: `web-1/api`.' }],
+};
+const listSecrets = { secrets: [{ ...secret, name: 'fleet-token' }] };
+const answers: Answers = { listSecrets, listSummaries: { summaries: [summary] } };
+const words = ['secret', 'list'];
+
+it('shows the summary in 80 columns of a terminal', async () => {
+  const { stdout } = await transcript([...words, '--no-color'], { answers, terminal: [] });
+  expect(stdout.split('\n\n')[1]?.split('\n')).toEqual([
+    'SECRET       KIND          OWNER     AGE                   NEXT ROTATION',
+    'fleet-token  shared token  payments  at least 45 d of 30d  due 15 d ago',
+    '  rotation now: would be blocked',
+    '  Overdue.',
+    '  A service rejects the current version of fleet-token: `web-1/api`.',
+    '',
+  ]);
+});
+
+it('only extends the lines in a pipe, and works with an older hub', async () => {
+  const listSummaries = { refusal: { status: 404, code: 'not_found' } };
+  const older = await transcript(words, { answers: { listSecrets, listSummaries } });
+  const { stdout } = await transcript(words, { answers });
+  const firstColumns = (text: string): string[][] => text.split('\n').map((line) => line.split(/ {2,}/).slice(0, 6));
+  expect(firstColumns(stdout)).toEqual(firstColumns(older.stdout));
+  expect(stdout).toMatch(/current .* payments .* would be blocked +Overdue\. A service rejects/);
+});
+
+it.each([
+  [['unplanned', 'ready'], 'ready'],
+  [['unplanned', 'unplanned', 'ready'], 'unplanned'],
+] as const)('asks again only while the hub makes progress: %j', async (turns, readiness) => {
+  const left = [...turns];
+  const listSummaries = () => ({ summaries: [{ ...summary, readiness: left.shift() ?? 'unknown' }] });
+  const { json } = await transcript([...words, '--json'], { answers: { listSecrets, listSummaries } });
+  expect(json).toEqual({ ...listSecrets, summaries: [{ ...summary, readiness }] });
+});

@@ -1,0 +1,68 @@
+/** The output of `secret list`. */
+import { countUnplanned, describeSummary } from '@rollcall/core/internal/summary';
+import type { SecretRow } from '@rollcall/protocol';
+import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
+import { indented, type View, wrap } from './page.ts';
+import { versionCells, versionColumns } from './secrets.ts';
+import { type Cell, type Column, formatTable } from './table.ts';
+
+const columns: readonly Column[] = [
+  { title: 'KIND' },
+  { title: 'OWNER', elastic: 6 },
+  { title: 'AGE' },
+  { title: 'NEXT ROTATION' },
+];
+const WIDE_COLUMNS = 120;
+const READINESS: Column = { title: 'ROTATION NOW' };
+
+/** For a terminal. In a narrow one, the last column moves below its row. */
+export function formatSummaries(summaries: readonly SecretSummary[], view: View): string[] {
+  const isWide = view.width >= WIDE_COLUMNS;
+  const rows = summaries.map((summary) => {
+    const { readiness } = describeSummary(summary, view.nowMs);
+    return {
+      cells: [summary.name, ...cellsOf(summary, view), readiness],
+      below: [
+        ...(isWide ? [] : [`  rotation now: ${readiness}`]),
+        ...warningsOf(summary)
+          .flatMap((text) => indented(text, view, 2))
+          .map(view.style.warn),
+      ],
+    };
+  });
+  const first = [{ title: 'SECRET', elastic: 12 }, ...columns];
+  const table = formatTable(isWide ? [...first, READINESS] : first, rows, view.width);
+  const hint = 'The hub has not checked every secret yet. Run this again, or `rollcall rotation plan SECRET`.';
+  return [...table, ...(countUnplanned(summaries) > 0 ? wrap(hint, view.width) : [])];
+}
+
+/** For a pipe. Scripts expect one line for each version and no others, so the summary extends the current version's line. */
+export function formatExtendedVersions(
+  secrets: readonly SecretRow[],
+  summaries: readonly SecretSummary[],
+  view: View,
+): string[] {
+  const byName = new Map(summaries.map((summary) => [summary.name, summary]));
+  const extend = (summary: SecretSummary): Cell[] => [
+    ...cellsOf(summary, view),
+    describeSummary(summary, view.nowMs).readiness,
+    warningsOf(summary).join(' ') || '-',
+  ];
+  const rows = secrets.flatMap(({ name, versions }) =>
+    versions.map((version) => {
+      const summary = version.state === 'current' ? byName.get(name) : undefined;
+      return { cells: [...versionCells(name, version, view), ...(summary === undefined ? [] : extend(summary))] };
+    }),
+  );
+  return formatTable([...versionColumns, ...columns, READINESS, { title: 'ATTENTION' }], rows, Infinity);
+}
+
+function cellsOf(summary: SecretSummary, view: View): Cell[] {
+  const { kind, age, next } = describeSummary(summary, view.nowMs);
+  const every = summary.schedule?.every;
+  return [kind, summary.owner ?? '-', every ? `${age} of ${every}` : age, next];
+}
+
+function warningsOf({ overdue, needs }: SecretSummary): string[] {
+  return [...(overdue ? ['Overdue.'] : []), ...needs.map(({ text }) => text)];
+}
