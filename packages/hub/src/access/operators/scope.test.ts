@@ -50,7 +50,16 @@ async function useSession(): Promise<void> {
   headers = await openSession(app, link.json<{ url: string }>().url.split('=')[1] ?? '');
 }
 
-const lists = ['/v1/setup', '/v1/hosts', '/v1/fleet', '/v1/pools', '/v1/secrets', '/v1/rotations', '/v1/schedules'];
+const lists = [
+  '/v1/setup',
+  '/v1/hosts',
+  '/v1/fleet',
+  '/v1/pools',
+  '/v1/secrets',
+  '/v1/secret-summaries',
+  '/v1/rotations',
+  '/v1/schedules',
+];
 
 it.each(['token', 'session'])('a limited %s reaches no route for another host, pool or secret', async (kind) => {
   if (kind === 'session') await useSession();

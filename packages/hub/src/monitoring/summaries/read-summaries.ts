@@ -1,6 +1,6 @@
 /** Summarizes all secrets, except for their plans. An idle secret adds no statement and no visit of a host. */
 import { byUrgency, judgeAge } from '@rollcall/core/internal/summary';
-import { isRunning, type Rotation } from '@rollcall/core/rotation';
+import type { Rotation } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import type { Db } from '../../database/schema.ts';
@@ -11,6 +11,7 @@ import { type JudgedSchedule, listSchedules } from '../../operations/schedule/sc
 import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
 import { type IssuerRecord, listIssuers } from '../../secrets/issuers/issuer-record.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
+import { listRunning } from '../../secrets/rotation/rotations.ts';
 import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { listNeeds } from './list-needs.ts';
 
@@ -19,12 +20,14 @@ const DAMAGED = { text: 'A record of this secret is damaged. See `rollcall docto
 export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promise<SecretSummary[]> {
   const issuers = new Map(await listIssuers(hub.db, hub.vault));
   const schedules = new Map(await listSchedules(hub, 'rotation'));
+  // The cache does not follow a pause.
+  const runs = await listRunning(hub.db, hub.vault);
   const generated = await listGenerated(hub.db);
   const needs = await listNeeds(hub);
   const summaries = (await listSecretNames(hub.db)).map((name): SecretSummary => {
     const { owner = null, isUnreadable } = policyOf(hub, name);
-    const isDamaged = hub.secrets.unreadable().includes(name);
-    const running = showRunning(hub.secrets.rotation(name));
+    const isDamaged = runs.get(name) === 'unreadable' || hub.secrets.unreadable().includes(name);
+    const running = showRunning(runs.get(name));
     const texts = (needs.get(name) ?? []).map(({ text }) => ({ text }));
     return {
       name,
@@ -50,8 +53,8 @@ function showKind(
   return issuer === 'unreadable' ? null : kindOfToken(issuer, secrets.versions(name));
 }
 
-function showRunning(rotation: Rotation | undefined): SecretSummary['running'] {
-  if (rotation === undefined || !isRunning(rotation)) return null;
+function showRunning(rotation: Readable<Rotation> | undefined): SecretSummary['running'] {
+  if (rotation === undefined || rotation === 'unreadable') return null;
   const { id, phase, reason, pausedBecause } = rotation;
   return { id, phase, reason, isPaused: pausedBecause !== null };
 }
