@@ -68,7 +68,7 @@ export async function enter(field: Locator, text: string): Promise<void> {
   await keyboard.press('Enter');
 }
 
-export async function goTo(page: Page, name: 'Fleet' | 'Rotations' | 'Keys' | 'Audit'): Promise<void> {
+export async function goTo(page: Page, name: string): Promise<void> {
   await press(page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name }));
   await page.getByRole('heading', { level: 1, name }).waitFor();
 }

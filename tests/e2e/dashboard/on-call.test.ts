@@ -22,10 +22,12 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
 
   it('signs in, and watches the first hosts arrive', async () => {
     const { fleet, page } = dashboard();
-    await page.getByText('No hosts are registered').first().waitFor();
+    await page.getByText('No secrets yet').waitFor();
     expect(page.url()).not.toContain('sign-in');
     expect(await findBarriers(page)).toEqual([]);
 
+    await goTo(page, 'Fleet');
+    await page.getByText('No hosts are registered').first().waitFor();
     const link = page.getByRole('link', { name: 'Audit' });
     await tabTo(link);
     await joinWithToken(fleet, ['web-1', 'web-2']);
@@ -34,9 +36,20 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
     expect(await hasFocus(link)).toBe(true);
   });
 
-  it('follows a rotation from the first screen', async () => {
+  it('sees on the first page that a secret needs a person', async () => {
     const { fleet, page } = dashboard();
+    await goTo(page, 'Secrets');
+    await page.getByRole('row', { name: `${SECRET} shared token none at least` }).waitFor();
+    await fleet.ask('POST', `/v1/secrets/${SECRET}/policy`, { set: { owner: '<b>ops</b>' } });
+    await page.getByRole('cell', { name: '<b>ops</b>' }).waitFor();
     await fleet.ask('POST', '/v1/rotations', { secret: SECRET });
+    await page.getByText('waits for an operator to advance it').waitFor();
+    expect(await findBarriers(page)).toEqual([]);
+  });
+
+  it('follows the rotation from the page of the fleet', async () => {
+    const { page } = dashboard();
+    await goTo(page, 'Fleet');
     await page.getByText('Ready to continue').waitFor();
     expect(await findBarriers(page)).toEqual([]);
 
@@ -106,7 +119,8 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
   it('approves a key only with the right fingerprint', async () => {
     const { fleet, page } = dashboard();
     const fingerprint = await changeKey(fleet, 'db-1');
-    await goTo(page, 'Keys');
+    await goTo(page, 'Secrets');
+    await press(page.getByRole('link', { name: 'Review keys' }));
     await page.getByRole('heading', { name: 'New key for db-1' }).waitFor();
     expect(await page.content()).not.toContain(fingerprint);
     expect(await findBarriers(page)).toEqual([]);

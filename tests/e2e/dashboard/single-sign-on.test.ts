@@ -70,6 +70,6 @@ it.skipIf(chromiumPath === undefined)('single sign-on admits only a group that h
   expect(await findBarriers(refused)).toEqual([]);
 
   const admitted = await signIn(browser, dashboardUrl, 'sre');
-  await admitted.getByRole('heading', { level: 1, name: 'Fleet' }).waitFor();
+  await admitted.getByRole('heading', { level: 1, name: 'Secrets' }).waitFor();
   expect(await admitted.getByRole('banner').textContent()).toContain('oidc-subject:sre');
 });

@@ -17,7 +17,6 @@ export const routes = {
   listAudit: ['GET', '/v1/audit', 'viewer'],
   listPins: ['GET', '/v1/pins', 'viewer'],
   listPools: ['GET', '/v1/pools', 'viewer'],
-  listRehearsals: ['GET', '/v1/rehearsals', 'viewer'],
   listRotations: ['GET', '/v1/rotations', 'viewer'],
   listSchedules: ['GET', '/v1/schedules', 'viewer'],
   listSecrets: ['GET', '/v1/secrets', 'viewer'],
@@ -28,6 +27,7 @@ export const routes = {
   showPin: ['GET', '/v1/pins/:host', 'viewer'],
   showPolicy: ['GET', '/v1/secrets/:name/policy', 'viewer'],
   showPool: ['GET', '/v1/pools/:name', 'viewer'],
+  showRehearsal: ['GET', '/v1/rehearsals/:id', 'viewer'],
   showRevocations: ['GET', '/v1/revocations', 'viewer'],
   showRotation: ['GET', '/v1/rotations/:id', 'viewer'],
 

@@ -1,8 +1,12 @@
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { AuditPage } from '../audit/audit-page.tsx';
+import { CalendarPage } from '../calendar/calendar-page.tsx';
 import { FleetPage } from '../fleet/fleet-page.tsx';
 import { HostPage } from '../host/host-page.tsx';
 import { KeysPage } from '../keys/keys-page.tsx';
+import { PoolPage } from '../pools/pool-page.tsx';
+import { PoolsPage } from '../pools/pools-page.tsx';
+import { RevocationsPage } from '../revocations/revocations-page.tsx';
 import { RotationPage } from '../rotation/rotation-page.tsx';
 import { RotationsPage } from '../rotation/rotations-page.tsx';
 import { SecretPage } from '../secret/secret-page.tsx';
@@ -54,6 +58,9 @@ function CurrentPage({ path: [section = 'secrets', id], filters }: Address) {
   if (section === 'secrets') return id === undefined ? <SecretsPage filters={filters} /> : <SecretPage name={id} />;
   if (section === 'hosts') return id === undefined ? <FleetPage filters={filters} /> : <HostPage id={id} />;
   if (section === 'rotations') return id === undefined ? <RotationsPage /> : <RotationPage id={id} />;
+  if (section === 'calendar') return <CalendarPage />;
+  if (section === 'pools') return id === undefined ? <PoolsPage /> : <PoolPage name={id} />;
+  if (section === 'revocations') return <RevocationsPage />;
   if (section === 'keys') return <KeysPage />;
   if (section === 'audit') return <AuditPage filters={filters} />;
   return (

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { certificateData, oldVersionData } from './chart-data.ts';
+import { authMethodData, certificateData, oldVersionData } from './chart-data.ts';
 
 const points = [{}, { fleet: 0.5 }, { fleet: 0, master: 3 }, { master: 3 }].map((oldUses, at) => ({
   at: new Date(10_000 * at).toISOString(),
@@ -30,4 +30,12 @@ it('counts certificates in the last quarter of their lifetime as overdue', () =>
   const { series, columns } = certificateData({ lifetimeMs: 4 * 3_600_000, expired: 1, expiring: [2, 30, 400, 5_000] });
   expect(series.map(({ label, figure }) => `${label} ${figure}`)).toEqual(['Expired 1', 'Overdue 2', 'On time 5,430']);
   expect(columns.slice(0, 3).map(({ label }) => label)).toEqual(['Expired', 'Under 1 h left', '1 h to 2 h left']);
+});
+
+it('omits an auth method that no agent has used, but not one that the last agent has left', () => {
+  const history = points.map((point, at) => ({ ...point, authMethods: { mtls: 2, 'host-token': at === 0 ? 1 : 0 } }));
+  expect(authMethodData(history).series.map(({ label, figure }) => `${label} ${figure}`)).toEqual([
+    'mTLS 2',
+    'Host token 0',
+  ]);
 });

@@ -20,13 +20,12 @@ export function SecretsPage({ filters: { find = '' } }: { readonly filters: Filt
   const isFiltered = Boolean(query.input?.query?.search);
   const summaries = query.data?.summaries.filter((one) => isFiltered || isWorthListing(one)) ?? [];
 
-  // The hub plans only some secrets for each request.
+  // The hub plans only some secrets for each request, so ask again while that helps.
   const unplanned = countUnplanned(summaries.slice(0, FIRST_ROWS));
-  const fewestUnplanned = useRef(Infinity);
+  const unplannedBefore = useRef(Infinity);
   useEffect(() => {
-    if (unplanned === 0 || unplanned >= fewestUnplanned.current) return;
-    fewestUnplanned.current = unplanned;
-    query.reload();
+    if (unplanned > 0 && unplanned < unplannedBefore.current) query.reload();
+    unplannedBefore.current = unplanned || Infinity;
   }, [unplanned, query.reload]);
 
   // The field stays once it has appeared, so that emptying it keeps the focus.

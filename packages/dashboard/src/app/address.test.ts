@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { links, parseFragment } from './address.ts';
+
+it.each([
+  ['#/', [], {}],
+  ['#/?find=db', [], { find: 'db' }],
+  ['#/?state=stale&search=web', ['hosts'], { state: 'stale', search: 'web' }],
+  [links.secret('-odd'), ['secrets', '-odd'], {}],
+  ['#/secrets/..', ['secrets'], {}],
+])('reads %s', (fragment, path, filters) => {
+  expect(parseFragment(fragment)).toEqual({ path, filters });
+});
