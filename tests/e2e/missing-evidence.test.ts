@@ -213,6 +213,7 @@ it('reports a rotation to an auditor, who verifies it offline, also after the re
     async () => (await status()).blockers.length === 0 && (await rotation('advance', '--yes')).code === 0,
   );
   await reaches('done');
+  expect((await rotation('status')).stdout).toContain(`rollcall rotation report ${(await status()).rotation.id}`);
 
   const [page, json] = [(await rotation('report')).stdout, await rotation('report', '--json')];
   const [leg] = json.json<RotationReport>().legs;

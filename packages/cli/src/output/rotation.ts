@@ -76,7 +76,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
   const { rotation } = status;
   return [
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
-    ...formatFields([...fields, ...formatIssuerNotes(status, view)], view),
+    ...formatFields([...fields, ...formatIssuerNotes(status, view), ...reportField(rotation)], view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...formatVerdict(status, view, detail),
@@ -90,6 +90,11 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
   ];
+}
+
+function reportField(rotation: RotationRow): Field[] {
+  if (!isEnded(rotation.phase) || isRehearsal(rotation)) return [];
+  return [['report', `\`rollcall rotation report ${rotation.id} > report.html\``]];
 }
 
 function headlineOf(status: RotationStatus): string {

@@ -14,7 +14,7 @@ export function tag(name: string, content: Content, attributes: Readonly<Record<
   return { html: `<${name}${listed.join('')}>${toHtml(content)}</${name}>${BLOCKS.test(name) ? '\n' : ''}` };
 }
 
-/** Each cell repeats its column's title, which a narrow screen shows beside it. */
+/** Each cell repeats its column's title, because a narrow screen has no header row. */
 export function table(titles: readonly string[], rows: readonly (readonly Content[])[]): Markup {
   const head = titles.map((title) => tag('th', title, { scope: 'col' }));
   const toCell = (cell: Content, at: number): Markup => tag('td', tag('div', cell), { 'data-title': titles[at] ?? '' });

@@ -51,7 +51,7 @@ export class RecordSelection {
       return;
     }
     for (const leg of this.legs) if (this.#concerns(leg, record)) leg.push(record);
-    // A new secret with the same name counts its versions anew.
+    // A new secret with the same name starts at version 1 again.
     this.#isDeleted ||= action === 'secret.deleted' && target === this.legs[0]?.[0].details['secret'];
   }
 
