@@ -2,25 +2,41 @@ import { useQuery } from '../api/use-query.ts';
 import { CurrentRotation } from '../secret-actions/current-rotation.tsx';
 import { SecretActions } from '../secret-actions/secret-actions.tsx';
 import { SecretPolicy } from '../secret-actions/secret-policy.tsx';
-import { Age } from '../ui/age.tsx';
+import { SecretAge } from '../secrets/summary-cells.tsx';
 import { Page } from '../ui/page.tsx';
+import { Untrusted } from '../ui/prose.tsx';
 import { MapCard } from './map-card.tsx';
 
-export function SecretPage({ name }: { readonly name: string }) {
-  const query = useQuery('showMap', 'rotations', { params: { name } });
-  // An unknown or forbidden secret gets one error, not one for each part.
-  const isKnown = query.data !== undefined || ![undefined, 403, 404].includes(query.error?.status);
-  const newest = query.data?.versions.at(-1);
-  const subtitle = newest && (
-    <>
-      Version {newest.version}, created <Age time={newest.createdAt} />
-    </>
-  );
+interface Props {
+  readonly name: string;
+}
+
+/** These would be the answer to every part of the page. After any other failure of the map, the actions may still work. */
+const REFUSALS: ReadonlySet<string> = new Set(['secret_unknown', 'out_of_scope']);
+
+export function SecretPage({ name }: Props) {
+  const query = useQuery('showMap', ['rotations', 'hosts'], { params: { name } });
+  const isKnown = query.error === undefined ? query.data !== undefined : !REFUSALS.has(query.error.code);
   return (
-    <Page title={name} subtitle={subtitle} actions={isKnown && <SecretActions name={name} />}>
+    <Page title={name} subtitle={isKnown && <Summary name={name} />} actions={isKnown && <SecretActions name={name} />}>
       {isKnown && <CurrentRotation id={name} />}
       <MapCard query={query} />
       {isKnown && <SecretPolicy name={name} />}
     </Page>
+  );
+}
+
+function Summary({ name }: Props) {
+  const summary = useQuery('listSummaries', 'audit', { query: { name } }).data?.summaries[0];
+  if (summary === undefined) return <>&nbsp;</>;
+  return (
+    <>
+      {summary.owner && (
+        <>
+          Owner: <Untrusted text={summary.owner} /> ·{' '}
+        </>
+      )}
+      Age: <SecretAge summary={summary} />
+    </>
   );
 }
