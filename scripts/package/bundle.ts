@@ -53,11 +53,17 @@ export async function createBundle(scratch: string): Promise<Bundle> {
   return { chunks, pageFiles, packages: bundledPackages([...output, ...page.output]) };
 }
 
+/** Packages whose published files already contain other packages. */
+const inlined: Readonly<Record<string, readonly string[]>> = {
+  'node_modules/@dagrejs/dagre': ['node_modules/@dagrejs/graphlib'],
+};
+
 /** The third-party packages that contributed code to these files. */
 export function bundledPackages(files: readonly (OutputChunk | OutputAsset)[]): LockedPackage[] {
   const paths = files
     .flatMap((file) => (file.type === 'chunk' ? Object.entries(file.modules) : []))
     .filter(([, module]) => module.renderedLength > 0)
-    .flatMap(([id]) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(relative(root, id))?.[0] ?? []);
+    .flatMap(([id]) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(relative(root, id))?.[0] ?? [])
+    .flatMap((path) => [path, ...(inlined[path] ?? [])]);
   return [...new Set(paths)].sort().map(lockedPackage);
 }

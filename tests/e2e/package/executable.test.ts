@@ -42,6 +42,7 @@ describe.skipIf(process.platform !== 'linux')('the single executable', () => {
     );
     expect(names).toEqual(expect.arrayContaining(['@aws-sdk/client-kms', 'google-auth-library', 'jose', 'ws']));
     expect(readFileSync(join(dir, 'LICENSES.txt'), 'utf8')).toMatch(/==== data-uri-to-buffer .*\n[^=]*Copyright/);
+    expect(names).toEqual(expect.arrayContaining(['@dagrejs/dagre', '@dagrejs/graphlib']));
     expect(names).not.toContain('vitest');
   });
 
