@@ -63,7 +63,7 @@ function Runs({ runs }: { readonly runs: readonly Run[] }): JSX.Element {
       keyOf={({ kind, secret }) => `${kind} ${secret}`}
       columns={{
         Secret: ({ secret }) => <SecretLink name={secret} />,
-        'Next run': ({ due }) =>
+        Due: ({ due }) =>
           due === null ? (
             '-'
           ) : (

@@ -32,7 +32,7 @@ export function Connection({ answer: { host, seenFrom, agentVersion, addedAt } }
           Ceilings: pairs(host.ceilings),
           Attributes: pairs(inventory?.attributes),
           Added: addedAt && <Age time={addedAt} />,
-          Flags: list(host.flags.filter((flag) => !Object.hasOwn(attentions, flag))),
+          Flags: list(host.flags.filter((flag) => flag !== 'service_problem' && !Object.hasOwn(attentions, flag))),
         }}
       />
     </Card>
