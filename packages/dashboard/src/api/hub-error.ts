@@ -35,7 +35,10 @@ export function toHubError(error: unknown): HubError {
 /** A proxy in front of the hub may respond with anything. */
 export async function readHubError(response: Response): Promise<HubError> {
   if (response.headers.get('content-type')?.startsWith('application/problem+json')) {
-    return new HubError((await response.json()) as Problem);
+    const { details, ...problem } = (await response.json()) as Description & Partial<Problem>;
+    // The hint in the details is about this request, and the other one about its error code.
+    const hint = details?.['hint'];
+    return new HubError(typeof hint === 'string' ? { ...problem, hint } : problem);
   }
   if (response.status === 401) return sessionEnded;
   return new HubError({
