@@ -35,7 +35,7 @@ export function SecretsPage({ filters: { find = '' } }: { readonly filters: Filt
     <input
       type="search"
       aria-label="Search secrets"
-      placeholder="Search by name or owner"
+      placeholder="Name or owner"
       maxLength={200}
       value={find}
       onInput={({ currentTarget }) => setFilters({ find: currentTarget.value })}

@@ -46,7 +46,9 @@ it.each([
   [['unplanned', 'unplanned', 'ready'], 'unplanned'],
 ] as const)('asks again only while the hub makes progress: %j', async (turns, readiness) => {
   const left = [...turns];
-  const listSummaries = () => ({ summaries: [{ ...summary, readiness: left.shift() ?? 'unknown' }] });
+  const listSummaries = (): { summaries: SecretSummary[] } => ({
+    summaries: [{ ...summary, readiness: left.shift() ?? 'unknown' }],
+  });
   const { json } = await transcript([...words, '--json'], { answers: { listSecrets, listSummaries } });
   expect(json).toEqual({ ...listSecrets, summaries: [{ ...summary, readiness }] });
 });
