@@ -1,10 +1,11 @@
 /** The plan of a rotation in words, for the command line and the dashboard. */
-import { readinessWords } from '../summary/describe.ts';
+
 import { judgePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
 import { countOf } from './phrases.ts';
 import { printable } from './printable.ts';
 import { nameOf } from './problems.ts';
+import { readinessWords } from './summary.ts';
 
 /** `planAnswer` in protocol describes the fields. */
 export interface Plan {

@@ -1,6 +1,7 @@
 /** The words for the summary of a secret. */
-import { formatAge, formatSpan } from '../wording/age.ts';
-import type { Readiness, Summary } from './summary.ts';
+
+import type { Readiness, Summary } from '../summary/summary.ts';
+import { formatAge, formatSpan } from './age.ts';
 
 const kinds: Readonly<Record<string, string>> = {
   shared_token: 'shared token',
