@@ -1,5 +1,5 @@
 /** The map of a secret. */
-export { buildMap } from '../map/build-map.ts';
+export { addUnknownServices, buildMap } from '../map/build-map.ts';
 export { type CallerFacts, callerItems, isSwitchOpen } from '../map/caller-items.ts';
 export { Census } from '../map/census.ts';
 export {

@@ -18,11 +18,23 @@ const UNKNOWN_SERVICES: MapItem = {
   note: 'None is declared',
   hidesCallers: true,
 };
-const UNKNOWN_CALLERS: MapItem = { ...unknown, kind: 'caller', name: 'Unknown callers', note: 'Usage is not reported' };
+const UNKNOWN_CALLERS: MapItem = {
+  ...unknown,
+  kind: 'caller',
+  name: 'Unknown callers',
+  note: 'Not every use is reported',
+};
+
+/** Something checks every token, even if no operator has declared it. */
+export function addUnknownServices(census: Census): void {
+  const hasService = [...census.families.values()].some(
+    ([first]) => first && columnOf(first.members[0].kind) === 'services',
+  );
+  if (!hasService) census.add(UNKNOWN_SERVICES);
+}
 
 export function buildMap({ families }: Census): MapNode[] {
   const all = [...families].flatMap(([key, cohorts]) => splitFamily(key, cohorts));
-  if (!all.some(({ column }) => column === 'services')) all.push(alone('unknown services', UNKNOWN_SERVICES));
   const drafts = mapColumns.flatMap((column) =>
     bound(
       column,
@@ -79,7 +91,8 @@ function alone(id: string, item: MapItem): Draft {
 
 function merged(id: string, cohorts: readonly Cohort[]): Draft[] {
   const examples = cohorts.map(({ members }) => members[0]);
-  const item = examples.find(({ note }) => note !== undefined) ?? examples[0];
+  // A note must hold for all members.
+  const item = examples.find(({ note }) => note === undefined) ?? examples[0];
   if (item === undefined) return [];
   if (total(cohorts) === 1) return [alone(id, item)];
   const areHosts = item.kind !== 'copy' || item.state === 'unseen';

@@ -122,7 +122,7 @@ export function declaredCallerItem(name: string): MapItem {
 
 /** `arriving`: the version that the running rotation keeps. Its copies do not hold that rotation. */
 export function scanItems(
-  { id, pool }: MappedHost,
+  { id, pool, wanted }: MappedHost,
   scan: HostScan | undefined,
   arriving: number | undefined,
 ): MapItem[] {
@@ -139,7 +139,11 @@ export function scanItems(
   });
   if (scan === undefined) return [gap('Not scanned')];
   const items = scan.copies.map(({ version, place, pid }): MapItem => {
-    const remark: Remark = { state: version === arriving ? 'ordinary' : 'warn', note: 'Rollcall does not update it' };
+    // A process may have its value from a token file, and get the next one at its restart.
+    const remark: Remark =
+      pid === undefined
+        ? { state: version === arriving ? 'ordinary' : 'warn', note: 'Rollcall does not update it' }
+        : { state: version === wanted?.send ? 'ordinary' : 'warn', note: 'Keeps it until a restart' };
     return {
       ...itemAt(id, pool, 'copy', pid === undefined ? place : `process ${place}`, [version], remark),
       seenAtMs: scan.askedAtMs,

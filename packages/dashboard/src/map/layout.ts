@@ -2,7 +2,7 @@
 import { Graph, layout, type NodeLabel } from '@dagrejs/dagre';
 import type { MapNodeRow } from '@rollcall/protocol/internal/map';
 
-export const NODE_HEIGHT = 76;
+export const NODE_HEIGHT = 80;
 const NODE_GAP = 12;
 
 export interface Layout {
@@ -43,13 +43,10 @@ export function layOut(nodes: readonly Node[], before?: Layout): Layout {
 function propose(nodes: readonly Node[]): ReadonlyMap<string, number> {
   const linked = nodes.filter(({ column }) => column !== 'places');
   const numbers = new Map(linked.map(({ id }, at) => [id, String(at)]));
-  const secret = String(linked.length);
   const graph = new Graph<object, NodeLabel, object>().setGraph({ rankdir: 'LR' }).setDefaultEdgeLabel(() => ({}));
-  for (const number of [...numbers.values(), secret]) graph.setNode(number, { width: 1, height: NODE_HEIGHT });
-  for (const [at, { column, calls }] of linked.entries()) {
-    const targets = column === 'services' ? [secret] : calls.flatMap((id) => numbers.get(id) ?? []);
-    for (const target of targets) graph.setEdge(String(at), target);
-  }
+  for (const number of numbers.values()) graph.setNode(number, { width: 1, height: NODE_HEIGHT });
+  for (const [at, { calls }] of linked.entries())
+    for (const target of calls.flatMap((id) => numbers.get(id) ?? [])) graph.setEdge(String(at), target);
   layout(graph);
   return new Map([...numbers].map(([id, number]) => [id, graph.node(number).y ?? 0]));
 }

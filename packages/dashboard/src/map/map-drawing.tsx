@@ -51,7 +51,7 @@ function Column({ map, layout, column }: Props & Pick<MapNodeRow, 'column'>) {
         {nodes.map((node) => (
           <Node key={node.id} map={map} node={node} center={centerOf(node)} />
         ))}
-        {nodes.length === 0 && <li class="map-nobody muted">No caller seen yet</li>}
+        {nodes.length === 0 && <li class="map-empty muted">No caller seen yet</li>}
       </ul>
     </div>
   );
@@ -109,7 +109,7 @@ function Secret({ map }: Pick<Props, 'map'>) {
     <div class="map-secret">
       <Icon name="lock" />
       <strong>{secret}</strong>
-      {versions.map(({ version }, at) => (
+      {versions.map((version, at) => (
         <span key={version} class="map-share">
           <Version map={map} version={version} /> {versions.length === 1 ? 'current' : roleAt(at)}
         </span>

@@ -25,9 +25,9 @@ const tones: Partial<Record<MapNodeRow['state'], Tone>> = { bad: 'bad', warn: 'w
 
 /** A version keeps its color, unless the oldest accepted version has the same. */
 export function colorOf({ versions }: MapAnswer, version: number | undefined): string {
-  const at = versions.findIndex((one) => one.version === version);
+  const at = versions.indexOf(version ?? 0);
   if (version === undefined || at < 0) return 'hue-none';
-  const isTaken = at > 0 && (version - (versions[0]?.version ?? 0)) % 3 === 0;
+  const isTaken = at > 0 && (version - (versions[0] ?? 0)) % 3 === 0;
   return `hue-${(version + Number(isTaken)) % 3}`;
 }
 

@@ -29,7 +29,7 @@ export type MapNodeRow = Static<typeof mapNode>;
 export const mapAnswer = Type.Object({
   secret: name(),
   /** The versions that the hub accepts, oldest first. */
-  versions: Type.Array(Type.Object({ version: count(1), createdAt: time() })),
+  versions: Type.Array(count(1)),
   nodes: Type.Array(mapNode),
   /** The hub's list of callers is full, so there may be others. */
   hasMoreCallers: Type.Boolean(),

@@ -24,10 +24,11 @@ export async function readCallers(
   const staying = running ? stayingVersion(running) : versions.find(({ state }) => state === 'current')?.version;
   const recent = await hub.recentCallers.of(hub.db, secret);
   const { unsettled, hasLost } = await judgeCallers(hub, hub.db, running ?? null, issuer);
+  const sessions = openSessions(issuer);
   const ofListeners = running === undefined ? [] : callersOfListeners(hub, running, listeners);
   return {
-    recent,
-    unsettled: [...unsettled, ...ofListeners, ...openSessions(issuer).filter(({ version }) => version !== staying)],
+    recent: [...recent, ...sessions],
+    unsettled: [...unsettled, ...ofListeners, ...sessions.filter(({ version }) => version !== staying)],
     refused: versions.flatMap(({ version }) =>
       hub.refused.of(secret, version).map((use) => ({ ...use, version, atMs: use.lastMs })),
     ),
@@ -50,13 +51,11 @@ function callersOfListeners(hub: Using<'evidence'>, rotation: Rotation, listener
   if (isSwitchOpen(phase)) return [];
   const version = retiringVersion(rotation);
   const sinceMs = Math.max(phaseStartedAtMs, hub.clock.now() - timingOf(hub, secret).quietWindowMs);
-  return listeners
-    .values()
-    .flatMap((verifier) =>
-      (hub.evidence.of(verifier, secret, version)?.sources ?? [])
-        .filter(({ atMs }) => atMs > sinceMs)
-        .map((use) => ({ ...use, version, verifier })),
-    )
-    .take(limits.callersPerSecret)
-    .toArray();
+  const callers: Caller[] = [];
+  for (const verifier of listeners) {
+    if (callers.length >= limits.callersPerSecret) break;
+    for (const use of hub.evidence.of(verifier, secret, version)?.sources ?? [])
+      if (use.atMs > sinceMs) callers.push({ ...use, version, verifier });
+  }
+  return callers;
 }

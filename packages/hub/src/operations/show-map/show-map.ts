@@ -1,7 +1,15 @@
 /** Serves the map of a secret, from a pass over the hosts in memory. */
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
-import { buildMap, Census, callerItems, declaredCallerItem, hubItem, issuerItem } from '@rollcall/core/internal/map';
+import {
+  addUnknownServices,
+  buildMap,
+  Census,
+  callerItems,
+  declaredCallerItem,
+  hubItem,
+  issuerItem,
+} from '@rollcall/core/internal/map';
 import { CALLER_PREFIX } from '@rollcall/core/keys';
 import { isRunning, type Rotation, secretKind } from '@rollcall/core/rotation';
 import type { MapAnswer } from '@rollcall/protocol/internal/map';
@@ -33,11 +41,7 @@ async function readMap(hub: Using<'evidence'>, secret: string): Promise<MapAnswe
   else await countAgents(hub, census, secret);
   return {
     secret,
-    versions: hub.secrets
-      .versions(secret)
-      .filter(({ version }) => accepted.includes(version))
-      .map(({ version, createdAtMs }) => ({ version, createdAt: toTime(createdAtMs) }))
-      .sort((a, b) => a.version - b.version),
+    versions: accepted.toSorted((a, b) => a - b),
     nodes: buildMap(census).map(({ id, calls, seenAtMs, ...node }) => ({
       id: shorten(id),
       ...node,
@@ -65,7 +69,10 @@ async function countToken(
   const facts = await readCallers(hub, secret, running, { issuer, listeners });
   const callers = callerItems(facts);
   for (const item of callers) census.add(item);
-  if (callers.some(({ calls }) => calls?.includes(REPLICA))) census.add(hubItem(REPLICA, facts.accepted));
+  addUnknownServices(census);
+  // The hub keeps only those of its own callers that sent a retiring or disabled version.
+  if (callers.some(({ calls }) => calls?.includes(REPLICA)))
+    census.add({ ...hubItem(REPLICA, facts.accepted), hidesCallers: true });
   return { hasMoreCallers: facts.isCut };
 }
 
