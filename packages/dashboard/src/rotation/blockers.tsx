@@ -21,14 +21,17 @@ interface Props {
 interface ListProps {
   readonly status: RotationStatus;
   readonly list?: 'blockers' | 'unverified';
+  /** Precedes each title, where no heading says what the list is. */
+  readonly prefix?: string;
   /** How many groups of blockers to show. */
   readonly most: number;
   /** Where to find the others. */
   readonly rest: ComponentChildren;
 }
 
-export function Blockers({ status, list = 'blockers', most, rest }: ListProps) {
+export function Blockers({ status, list = 'blockers', prefix = '', most, rest }: ListProps) {
   const { groups, total } = groupsOf(status, list);
+  if (total === 0) return null;
   const shown = groups.slice(0, most);
   const more = total - shown.length;
   return (
@@ -42,7 +45,7 @@ export function Blockers({ status, list = 'blockers', most, rest }: ListProps) {
               isExplained={shown.find((other) => hasSameFix(other, problem)) !== problem}
             />
           ) : (
-            <Blocker problem={problem} status={status} />
+            <Blocker problem={problem} status={status} prefix={prefix} />
           )}
         </li>
       ))}
@@ -59,17 +62,19 @@ function hasSameFix(a: Problem, b: Problem): boolean {
   return templatesOf(a)[1] === templatesOf(b)[1];
 }
 
-/** Copies differ only in their place, so the place is the title, and only the first copy has the explanation. */
+/** Copies differ only in their place, so the place is the title, and only the first copy has the fix. */
 function Copy({ problem, status, isExplained }: Props & { readonly isExplained: boolean }) {
   const { rotation } = status;
-  const place = fillIn('{place}', problem, rotation.secret, useNowMs());
+  const nowMs = useNowMs();
+  const fill = (part: string): string => fillIn(part, problem, rotation.secret, nowMs);
   const hasTarget = problem.isProcess !== true || problem.pid !== undefined;
   return (
     <Notice
       tone="warn"
       title={
         <>
-          Copy in <Untrusted text={place} /> on <Names problem={problem} status={status} />
+          <Untrusted text={fill('There is a copy of {version} in {place}{more}')} /> on{' '}
+          <Names problem={problem} status={status} />
         </>
       }
       action={
@@ -79,29 +84,31 @@ function Copy({ problem, status, isExplained }: Props & { readonly isExplained: 
         </>
       }
     >
-      {!isExplained && <Explanation problem={problem} status={status} />}
+      {!isExplained && (
+        <p class="muted">
+          <Prose text={templatesOf(problem)[1] ?? ''} fill={fill} />
+        </p>
+      )}
     </Notice>
   );
 }
 
-function Blocker({ problem, status }: Props) {
-  return (
-    <Notice
-      tone={problem.accepted ? 'neutral' : needsFix(problem) ? 'warn' : 'busy'}
-      title={<Names problem={problem} status={status} />}
-      action={<Remedy problem={problem} status={status} />}
-    >
-      <Explanation problem={problem} status={status} />
-    </Notice>
-  );
-}
-
-function Explanation({ problem, status: { rotation } }: Props) {
+function Blocker({ problem, status, prefix }: Props & { readonly prefix: string }) {
+  const { rotation } = status;
   const nowMs = useNowMs();
   const [sentence = '', fix = ''] = templatesOf(problem);
   const fill = (part: string) => fillIn(fillInHost(part, problem, rotation), problem, rotation.secret, nowMs);
   return (
-    <>
+    <Notice
+      tone={problem.accepted ? 'neutral' : needsFix(problem) ? 'warn' : 'busy'}
+      title={
+        <>
+          {prefix}
+          <Names problem={problem} status={status} />
+        </>
+      }
+      action={<Remedy problem={problem} status={status} />}
+    >
       <p>
         <Prose text={sentence} fill={fill} />
       </p>
@@ -112,7 +119,7 @@ function Explanation({ problem, status: { rotation } }: Props) {
           <Prose text={fix} fill={fill} />
         )}
       </p>
-    </>
+    </Notice>
   );
 }
 

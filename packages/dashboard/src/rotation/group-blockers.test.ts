@@ -1,5 +1,6 @@
+import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
-import { callersAt, hostOf } from './group-blockers.ts';
+import { callersAt, groupsOf, hostOf } from './group-blockers.ts';
 
 it.each([
   ['web-1', 'web-1'],
@@ -18,4 +19,16 @@ it.each([
 ])('finds the callers that an exclusion of %s affects', (who, expected) => {
   const callers = ['h2', 'h2/api', 'h20/api'].map((verifier) => ({ verifier }));
   expect(callersAt([who], callers).map(({ verifier }) => verifier)).toEqual(expected);
+});
+
+it('does not repeat a blocking caller as an unverified item', () => {
+  const job = { who: 'web-1/api', address: '10.0.0.7', userAgent: 'job/1', code: 'caller_not_switched' };
+  const status = {
+    blockers: [{ ...job, code: 'old_version_used' }],
+    unverified: [job, { ...job, userAgent: 'other/1' }],
+  };
+  expect(groupsOf(status as RotationStatus, 'unverified')).toMatchObject({
+    groups: [{ userAgent: 'other/1' }],
+    total: 1,
+  });
 });

@@ -12,7 +12,7 @@ import { Prose } from '../ui/prose.tsx';
 import { WithCharts } from '../ui/with-charts.tsx';
 import { Blockers } from './blockers.tsx';
 import { isRunning, kindOf, newOf, oldOf, stateOf, titleOf } from './describe-rotation.ts';
-import { fewBlockers } from './group-blockers.ts';
+import { fewBlockers, groupsOf } from './group-blockers.ts';
 import { Interventions } from './interventions.tsx';
 import { Issuers } from './issuers.tsx';
 import { LeftBehind } from './left-behind.tsx';
@@ -95,8 +95,8 @@ function headingOf(status: RotationStatus) {
 }
 
 function Unverified({ status }: { readonly status: RotationStatus }) {
-  const { rotation, unverified = [] } = status;
-  if (unverified.length === 0) return null;
+  const { rotation } = status;
+  if (groupsOf(status, 'unverified').total === 0) return null;
   const plan = <Prose text={`\`rollcall rotation plan ${rotation.secret} --json\``} />;
   return (
     <Card title="Unverified">

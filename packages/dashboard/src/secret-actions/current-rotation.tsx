@@ -43,7 +43,7 @@ export function CurrentRotation({ id }: { readonly id: string }) {
 }
 
 function Rotation({ status }: { readonly status: RotationStatus }) {
-  const { rotation, blockers, unverified = [], verifyUntil } = status;
+  const { rotation, verifyUntil } = status;
   const [tone, state] = stateOf(status);
   const rest = <a href={links.rotation(rotation.id)}>open the rotation</a>;
   return (
@@ -66,8 +66,8 @@ function Rotation({ status }: { readonly status: RotationStatus }) {
         <>
           <Timeline rotation={rotation} isBrief />
           <NextStep status={status} />
-          {blockers.length > 0 && <Blockers status={status} most={LISTED_BLOCKERS} rest={rest} />}
-          {unverified.length > 0 && <Blockers status={status} list="unverified" most={LISTED_BLOCKERS} rest={rest} />}
+          <Blockers status={status} most={LISTED_BLOCKERS} rest={rest} />
+          <Blockers status={status} list="unverified" prefix="Unverified: " most={LISTED_BLOCKERS} rest={rest} />
         </>
       )}
       <ReportHint rotation={rotation} />

@@ -30,7 +30,7 @@ const inputs: Readonly<Record<FormField, readonly [label: string, example: strin
 };
 
 function change({ secret, policy }: PolicyAnswer): Action<'changePolicy'> {
-  const text = `With a period or a schedule, the hub starts rotations by itself. For the quiet window and unattended rotations, use \`rollcall secret policy ${secret}\`.`;
+  const text = `With a period or a schedule, the hub starts rotations by itself. Only the command line changes the quiet window and allows unattended rotations: \`rollcall secret policy ${secret}\`.`;
   return {
     label: 'Change policy',
     question: `Change the policy of ${secret}?`,
