@@ -1,6 +1,7 @@
 /** The revocation list in words. Commands are in backticks. */
-import { REPLACE_ROOT } from './lost-certificates.ts';
+
 import { countOf } from '../wording/phrases.ts';
+import { REPLACE_ROOT } from './lost-certificates.ts';
 
 interface List {
   readonly current: number;
