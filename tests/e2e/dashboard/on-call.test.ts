@@ -70,6 +70,7 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
 
   it('lets a viewer see why they cannot act', async () => {
     const viewer = await dashboard().signIn('viewer');
+    await goTo(viewer, 'Fleet');
     const dialog = await openDialog(viewer, 'Disable version 1');
     expect(await dialog.textContent()).toContain('You have the viewer role');
     expect(await dialog.getByRole('button', { name: 'Disable' }).count()).toBe(0);
