@@ -1,6 +1,13 @@
 /** A dependent of a secret in words. */
 import { type Dependent, dependentId, UNLISTED } from '../dependents/dependent.ts';
-import { type ErrorCode, errorTable } from '../errors.ts';
+import { agentRows } from '../error-rows/agent.ts';
+import { hubRows } from '../error-rows/hub.ts';
+import { issuerRows } from '../error-rows/issuers.ts';
+import { kubernetesRows } from '../error-rows/kubernetes.ts';
+import { requestRows } from '../error-rows/requests.ts';
+import { runRows } from '../error-rows/run.ts';
+import { serviceRows } from '../error-rows/services.ts';
+import { storeRows } from '../error-rows/stores.ts';
 
 type Row = Omit<Dependent, 'sinceMs'>;
 
@@ -70,13 +77,26 @@ const texts: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new
   ['report_missing', ['Its host has not reported since it rejoined.', askAgent]],
 ]);
 
+/** The errors that a dependent can have. The whole table would be a fifth of the dashboard's size. */
+const reported: ReadonlyMap<string, readonly [sentence: string, fix: string]> = new Map(
+  Object.entries({
+    ...agentRows,
+    ...hubRows,
+    ...issuerRows,
+    ...kubernetesRows,
+    ...requestRows,
+    ...runRows,
+    ...serviceRows,
+    ...storeRows,
+  }).map(([code, row]) => [code, [row[2], row[3]]]),
+);
+
 /** What is wrong, and the next step; `undefined` if nothing is. Commands are in backticks. */
 export function describeDependent(row: Row): { readonly sentence: string; readonly fix: string } | undefined {
   const { problem, cause, health } = row;
   if (problem === null) return undefined;
-  const error = Object.hasOwn(errorTable, problem) ? errorTable[problem as ErrorCode] : undefined;
   const other = health === 'pending' ? 'The agent is updating it.' : `The agent reports ${problem}.`;
-  const [sentence, fix] = texts.get(problem) ?? [error?.text ?? other, error?.hint ?? askAgent];
+  const [sentence, fix] = texts.get(problem) ?? reported.get(problem) ?? [other, askAgent];
   const facts: Record<string, string | null> = { SECRET: row.secret, HOST: row.host, DEPENDENT: dependentId(row) };
   return {
     sentence: cause === undefined ? sentence : `${sentence.slice(0, -1)} (${cause.replaceAll('`', "'")}).`,
