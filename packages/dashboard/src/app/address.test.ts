@@ -6,7 +6,7 @@ it.each([
   ['#/?find=db', [], { find: 'db' }],
   ['#/?state=stale&search=web', ['hosts'], { state: 'stale', search: 'web' }],
   [links.secret('-odd'), ['secrets', '-odd'], {}],
-  ['#/secrets/..', ['secrets'], {}],
+  ['#/secrets/..', ['not-found'], {}],
 ])('reads %s', (fragment, path, filters) => {
   expect(parseFragment(fragment)).toEqual({ path, filters });
 });

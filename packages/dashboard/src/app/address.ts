@@ -40,10 +40,11 @@ export function setFilters(filters: Filters): void {
   dispatchEvent(new Event('hashchange'));
 }
 
-/** The ids of hosts and rotations need no escaping. Segments such as `..` are dropped, because ids go into requests. */
+/** The ids of hosts and rotations need no escaping. A segment such as `..` finds no page, because ids go into requests. */
 export function parseFragment(fragment: string): Address {
   const [path = '', search = ''] = fragment.startsWith('#/') ? fragment.split('?') : [];
-  const segments = path.split('/').filter((segment) => /^[\w-][\w.:-]*$/.test(segment));
+  const given = path.split('/').slice(1).filter(Boolean);
+  const segments = given.every((segment) => /^[\w-][\w.:-]*$/.test(segment)) ? given : ['not-found'];
   const filters = Object.fromEntries(new URLSearchParams(search));
   // Up to 0.3, the hosts were on the first page. The list of secrets has only the filter `find`.
   const isOldLink = segments.length === 0 && Object.keys(filters).some((name) => name !== 'find');
