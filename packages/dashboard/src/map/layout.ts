@@ -1,5 +1,5 @@
 /** Places the nodes of a map in their columns. */
-import { Graph, layout, type NodeLabel } from '@dagrejs/dagre';
+import { Graph, type GraphLabel, graphlib, layout, type NodeLabel } from '@dagrejs/dagre';
 import type { MapNodeRow } from '@rollcall/protocol/internal/map';
 
 export const NODE_HEIGHT = 80;
@@ -43,12 +43,16 @@ export function layOut(nodes: readonly Node[], before?: Layout): Layout {
 function propose(nodes: readonly Node[]): ReadonlyMap<string, number> {
   const linked = nodes.filter(({ column }) => column !== 'places');
   const numbers = new Map(linked.map(({ id }, at) => [id, String(at)]));
-  const graph = new Graph<object, NodeLabel, object>().setGraph({ rankdir: 'LR' }).setDefaultEdgeLabel(() => ({}));
+  const graph = new Graph<GraphLabel, NodeLabel, object>().setGraph({ rankdir: 'LR' }).setDefaultEdgeLabel(() => ({}));
   for (const number of numbers.values()) graph.setNode(number, { width: 1, height: NODE_HEIGHT });
   for (const [at, { calls }] of linked.entries())
     for (const target of calls.flatMap((id) => numbers.get(id) ?? [])) graph.setEdge(String(at), target);
   layout(graph);
-  return new Map([...numbers].map(([id, number]) => [id, graph.node(number).y ?? 0]));
+  // Dagre can interleave parts that share no call, so each part goes below the previous one.
+  const parts = graphlib.alg.components(graph);
+  const topOf = (number: string): number =>
+    parts.findIndex((part) => part.includes(number)) * (graph.graph().height ?? 0);
+  return new Map([...numbers].map(([id, number]) => [id, topOf(number) + (graph.node(number).y ?? 0)]));
 }
 
 function sortBy(ids: readonly string[], heights: ReadonlyMap<string, number> | undefined): string[] {
