@@ -61,6 +61,26 @@ describe.skipIf(chromiumPath === undefined)('hostile text (needs chromium on the
     expect(await page.evaluate('navigator.clipboard.readText()')).toBe(`rollcall secret scan ${SECRET}`);
   });
 
+  it('stays text in the map of a secret, and in its table', async () => {
+    const { page } = dashboard();
+    const map = page.getByRole('region', { name: 'Map' });
+    await page.goto(new URL(`#/secrets/${SECRET}`, page.url()).href);
+    for (const [role, other] of [
+      ['listitem', 'table'],
+      ['row', 'map'],
+    ] as const) {
+      for (const hasText of [USER_AGENT, FILE_NAME.replace(RIGHT_TO_LEFT, '<202e>')])
+        await map.getByRole(role).filter({ hasText }).first().waitFor();
+      await expectHarmless(page);
+      // Tooltips are not part of the page's text.
+      expect(await map.innerHTML()).not.toContain(RIGHT_TO_LEFT);
+      if (role === 'row') expect(await findBarriers(page)).toEqual([]);
+      await press(map.getByRole('button', { name: `Show as ${other}` }));
+    }
+    await page.goBack();
+    await map.waitFor({ state: 'detached' });
+  });
+
   it('stays text in a dialog, and reaches the hub unchanged', async () => {
     const { page } = dashboard();
     const dialog = await openDialog(page, 'Dismiss');
