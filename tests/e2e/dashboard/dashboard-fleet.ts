@@ -12,7 +12,7 @@ import { createRecorder } from '../harness/recorder.ts';
 import { whileBlocked } from '../harness/wait-until.ts';
 
 export const SECRET = 'fleet-token';
-const OLD_TOKEN = 'what-the-fleet-has-always-had';
+export const OLD_TOKEN = 'what-the-fleet-has-always-had';
 
 export async function createDashboardFleet(quietWindow: string): Promise<Fleet> {
   const dashboard = `127.0.0.1:${await freePort()}`;
@@ -26,9 +26,20 @@ export async function signInLink(fleet: Fleet, role: OperatorRole): Promise<stri
 /** Starts an agent for each host, and gives them the shared token. */
 export async function joinWithToken(fleet: Fleet, hosts: readonly string[]): Promise<Child[]> {
   const agents = await Promise.all(hosts.map(fleet.joinAgent));
-  const value = Buffer.from(OLD_TOKEN).toString('base64url');
-  await fleet.ask('POST', '/v1/secrets', { name: SECRET, value, usedBy: hosts });
+  await importToken(fleet, hosts);
   return agents;
+}
+
+export async function importToken(fleet: Fleet, usedBy: readonly string[]): Promise<void> {
+  const value = Buffer.from(OLD_TOKEN).toString('base64url');
+  await fleet.ask('POST', '/v1/secrets', { name: SECRET, value, usedBy });
+}
+
+/** The allowed hours are days away, so that the hub does not start the rotation itself. */
+export async function makeOverdue(fleet: Fleet): Promise<void> {
+  const weekday = new Date(Date.now() + 3 * 86_400_000).toUTCString().slice(0, 3);
+  const set = { owner: 'platform', every: '1s', allowedHours: [weekday] };
+  await fleet.ask('POST', `/v1/secrets/${SECRET}/policy`, { set });
 }
 
 /** A forgotten job calls the hub. Returns the HTTP status. */
