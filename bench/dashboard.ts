@@ -31,7 +31,11 @@ export async function benchDashboard(): Promise<BenchResult[]> {
     const large = await measureFleet(browser, HOSTS);
     const unit = 'times that with a tenth of the hosts';
     return [
-      figure('dashboard.first_rows', large.firstRows, 'ms from opening the link, with empty caches'),
+      figure(
+        'dashboard.first_rows',
+        large.firstRows,
+        'ms from opening the link and going to the fleet, with empty caches',
+      ),
       figure('dashboard.longest_frame', large.longestFrame, 'ms while scrolling'),
       figure('dashboard.search', large.search, 'ms'),
       // The page draws only the visible rows. A search reads every host, and so does the first visitor's survey.
@@ -115,6 +119,7 @@ async function signIn(browser: Browser, hub: HubAddress): Promise<Page> {
     return performance.now();
   })()`);
   await page.goto(url);
+  await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Fleet' }).click();
   await page.locator(ROW).first().waitFor();
   return page;
 }
@@ -136,12 +141,12 @@ const SCROLL = `(async () => {
 async function photograph(browser: Browser, hub: HubAddress, dir: string): Promise<void> {
   await askOperator(hub, '/v1/rotations', { secret: 'master' });
   const page = await signIn(browser, hub);
-  for (const path of ['hosts/worker-eu1-099999', 'keys', 'audit', 'rotations', '', 'rotations/master']) {
+  for (const path of ['hosts/worker-eu1-099999', 'keys', 'audit', 'rotations', 'hosts', 'rotations/master']) {
     await page.evaluate(`location.hash = '/${path}'`);
     await sleep(5_000);
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
-      const name = `${path.replace('/', '-') || 'fleet'}-${colorScheme}.png`;
+      const name = `${path.replace('/', '-')}-${colorScheme}.png`;
       await page.screenshot({ path: join(dir, name), fullPage: true, animations: 'disabled' });
     }
   }

@@ -18,6 +18,7 @@ import { benchVaultCertificates } from './issuing/beside-vault.ts';
 import { benchKms } from './issuing/kms.ts';
 import { benchJwtJoin } from './jwt-join.ts';
 import { benchLibraries } from './libraries.ts';
+import { benchMap } from './map.ts';
 import { type BenchResult, medianResults } from './measure.ts';
 import { benchMtls } from './mtls.ts';
 import { benchProxies } from './proxies.ts';
@@ -68,6 +69,7 @@ const benches: Readonly<Record<string, () => Promise<BenchResult[]>>> = {
   reads: benchReads,
   audit: benchAudit,
   dashboard: benchDashboard,
+  map: benchMap,
   'slow-senders': benchSlowSenders,
   proxies: benchProxies,
   run: benchRun,

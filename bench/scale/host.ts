@@ -2,6 +2,7 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { deriveHostKey, encodeToken } from '@rollcall/core/keys';
 import { systemRandom } from '@rollcall/hub/parts';
+import type { HeartbeatBody } from '@rollcall/protocol';
 import { toRequest } from '../heartbeat/registry.ts';
 import type { Connections } from './connections.ts';
 import { firstRevision, hostKey, master } from './seed.ts';
@@ -19,7 +20,7 @@ export function createHost(id: string) {
 }
 
 /** Sends the full body, because a digest needs a connection for each host. */
-export function sendHeartbeat(host: Host, hub: Connections): Promise<string> {
+export function sendHeartbeat(host: Host, hub: Connections, reports?: Partial<HeartbeatBody>): Promise<string> {
   host.seq += 1;
   return hub.send(
     toRequest(hub, host.id, host.bearer, {
@@ -31,6 +32,7 @@ export function sendHeartbeat(host: Host, hub: Connections): Promise<string> {
       agent: { version: '0.1.0' },
       startup: 'restored',
       sentAt: new Date().toISOString(),
+      ...reports,
     }),
   );
 }
