@@ -36,7 +36,17 @@ export const proven: readonly object[] = [
   start(),
   ...switched,
   step('observe', 'disable', evidence([], { search })),
-  step('disable', 'done', evidence([], { refusals: rows(refused) })),
+  step(
+    'disable',
+    'done',
+    evidence([], {
+      refusals: rows(
+        refused,
+        { ...refused, ...named('issuer:db-1') },
+        { ...refused, ...named('replica:local'), testedBy: 'hub' },
+      ),
+    }),
+  ),
 ];
 
 const risks = [
