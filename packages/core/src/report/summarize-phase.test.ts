@@ -58,6 +58,12 @@ it('stays small for 10,000 hosts, and keeps the exception and the acceptance', (
   expect(JSON.stringify(evidence).length).toBeLessThan(30_000);
 });
 
+it('records the wait for an issuer as a risk, unless the arrival of its value ends the phase', () => {
+  const blockers = [{ who: 'issuer:db', code: 'issuer_report_pending', sinceMs: 0 }] as const;
+  const rotations = [tokenRotation('planned', { lacksValue: true }), tokenRotation('observe')];
+  expect(rotations.map((rotation) => summarizePhase({ rotation, blockers }).items.rows.length)).toEqual([0, 1]);
+});
+
 it('counts no search from before the phase', () => {
   const { scan } = participant('a');
   const participants = [participant('a'), participant('b', { scan: scan && { ...scan, askedAtMs: 0 } })];

@@ -64,9 +64,13 @@ function listItems({ rotation, blockers, unverified = [] }: PhaseView): ItemRow[
     reason: item.accepted?.reason ?? null,
     at: item.isWarning ? null : toTime(item.accepted?.atMs),
   });
+  // A deadline and an issuer's new value end their phase while the view still waits for them.
+  const open = blockers.filter(
+    ({ code, who }) => code !== 'deadline_pending' && !(rotation.lacksValue && who.startsWith('issuer:')),
+  );
   const entries = [
     ...unverified.map((item) => toEntry(item, stateOf(item))),
-    ...blockers.filter(({ code }) => code !== 'deadline_pending').map((one) => toEntry(withoutOutput(one), 'blocker')),
+    ...open.map((one) => toEntry(withoutOutput(one), 'blocker')),
   ].sort((a, b) => Number(a.at === null) - Number(b.at === null));
   const rows = joinAlike(entries);
   return rows.length <= MAX_ROWS ? rows : joinAlike(entries.map((entry) => ({ ...entry, text: null })));
