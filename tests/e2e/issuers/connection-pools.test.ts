@@ -119,6 +119,13 @@ describe.runIf(findPostgres(15) && hasMysql('mariadb') && findRedis('redis'))('a
       });
       expect(users).toEqual(system.users);
       expect(await runJob(old)).toBe(false);
+      if (name === 'postgres') {
+        const refusal = expect.objectContaining({ names: ['issuer:db-1'], firstAt: expect.any(String) });
+        const leg = { outcome: 'completed', risks: [], refusals: { rows: expect.arrayContaining([refusal]) } };
+        expect((await fleet().rollcall('rotation', 'report', name, '--json')).json()).toMatchObject({
+          legs: [leg, leg],
+        });
+      }
 
       if (name === 'redis') {
         const plan = await fleet().ask<{ unverified: unknown }>('GET', '/v1/secrets/redis/plan');
