@@ -113,6 +113,7 @@ describe('verification', () => {
 
   it('passes both forms, and names newer records', () => {
     expect([verify(page), verify(json), verify(JSON.stringify(report, null, 4))]).toEqual([[], [], []]);
+    expect(verify(page.replaceAll('\n', ' \n'))).toEqual([]);
     expect(verify(page, [...eventful, enabled])).toEqual(['version.enabled']);
   });
 

@@ -27,7 +27,11 @@ export interface VerifiedReport {
 
 /** `source` has `\n` as its line end. Throws `audit_report_unrecognized`. */
 export function parseReport(source: string): SavedReport {
-  const text = source.trim();
+  const text = source
+    .trim()
+    .split('\n')
+    .map((line) => line.trimEnd())
+    .join('\n');
   const json = text.startsWith('{') ? withErrorCode('audit_report_unrecognized', () => parseJson(text)) : undefined;
   const meta = /<meta name="rollcall-report" content="(?<format>\S+) (?<rotation>\S+) (?<last>\d+)">/.exec(
     text,
