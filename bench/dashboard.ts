@@ -31,11 +31,7 @@ export async function benchDashboard(): Promise<BenchResult[]> {
     const large = await measureFleet(browser, HOSTS);
     const unit = 'times that with a tenth of the hosts';
     return [
-      figure(
-        'dashboard.first_rows',
-        large.firstRows,
-        'ms from opening the link and going to the fleet, with empty caches',
-      ),
+      figure('dashboard.first_rows', large.firstRows, 'ms from opening the link, with empty caches'),
       figure('dashboard.longest_frame', large.longestFrame, 'ms while scrolling'),
       figure('dashboard.search', large.search, 'ms'),
       // The page draws only the visible rows. A search reads every host, and so does the first visitor's survey.
@@ -118,8 +114,9 @@ async function signIn(browser: Browser, hub: HubAddress): Promise<Page> {
     await new Promise(requestAnimationFrame);
     return performance.now();
   })()`);
+  // Signing in replaces the link with the address of the secrets, whose plans are not what this measures.
+  await page.addInitScript(`history.replaceState = history.replaceState.bind(history, null, '', '#/hosts')`);
   await page.goto(url);
-  await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Fleet' }).click();
   await page.locator(ROW).first().waitFor();
   return page;
 }
