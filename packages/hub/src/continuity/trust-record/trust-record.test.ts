@@ -15,8 +15,9 @@ import { resumeHost, suspendHost } from '../../operations/manage-hosts/suspend-h
 import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
 import { acceptRestore, showRestore } from '../../operations/restore/accept-restore.ts';
 import { setDeadline } from '../../operations/rotate/change-rotation.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { observeRotations, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
+import { rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { createOperatorSocket, createOperatorTcp } from '../../server/operator-listener.ts';

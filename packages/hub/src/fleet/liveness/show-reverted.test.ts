@@ -9,13 +9,9 @@ import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { whoAmI } from '../../operations/heartbeat/who-am-i.ts';
 import { destroyDisabledVersion } from '../../operations/manage-secrets/disabled-versions.ts';
 import { showSecret } from '../../operations/manage-secrets/show-secret.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import {
-  advanceRotation,
-  observeRotations,
-  rollBackRotation,
-  stepRotations,
-} from '../../operations/rotate/rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { showHost } from '../../operations/show-fleet/show-host.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';

@@ -1,6 +1,6 @@
 import { limits } from '@rollcall/core/limits';
 import type { TestHub } from '../../hub.fixture.ts';
-import { observeRotations } from '../rotate/rotation.ts';
+import { observeRotations } from '../rotate/observe-rotations.ts';
 import { syncReplica } from './sync-replica.ts';
 
 /** Lets time pass while only these replicas run the jobs that keep them in step. */

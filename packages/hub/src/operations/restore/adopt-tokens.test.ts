@@ -10,8 +10,9 @@ import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
 import { showSecret } from '../manage-secrets/show-secret.ts';
+import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../rotate/rotation.ts';
+import { stepRotations } from '../rotate/rotation.ts';
 import { adoptTokens } from './adopt-tokens.ts';
 
 interface Version {

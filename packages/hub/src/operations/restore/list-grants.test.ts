@@ -17,8 +17,9 @@ import { addOperator, removeOperator } from '../manage-access/manage-operators.t
 import { changeParticipants } from '../manage-secrets/create-secret.ts';
 import { showSecret } from '../manage-secrets/show-secret.ts';
 import { approvePin, rejectPin } from '../pin-keys/decide-pin.ts';
+import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, rotateSecret } from '../rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../rotate/rotation.ts';
+import { stepRotations } from '../rotate/rotation.ts';
 import { showReadiness, showRotation } from '../rotate/show-rotation.ts';
 import { showPin } from '../show-fleet/show-pins.ts';
 import { acceptRestore, showRestore } from './accept-restore.ts';

@@ -32,9 +32,10 @@ import { startRehearsal } from '../schedule/rehearse.ts';
 import { showRehearsal } from '../schedule/show-rehearsals.ts';
 import { showHost } from '../show-fleet/show-host.ts';
 import { excludeRotation, resumeRotation, setDeadline } from './change-rotation.ts';
+import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
 import { importToken, OLD_TOKEN, probeHost, probeHub, rotateSecret } from './rotation.fixture.ts';
-import { advanceRotation, observeRotations, stepRotations } from './rotation.ts';
+import { advanceRotation, stepRotations } from './rotation.ts';
 import { showReadiness, showRotation } from './show-rotation.ts';
 
 const ROUND_MS = 10_000;

@@ -13,8 +13,9 @@ import { listAuthMethodRows } from '../manage-access/show-auth-methods.ts';
 import { removeHost } from '../manage-hosts/end-host.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
+import { observeRotations } from './observe-rotations.ts';
 import { importToken, OLD_TOKEN, rotateSecret } from './rotation.fixture.ts';
-import { advanceRotation, observeRotations, rollBackRotation, stepRotations } from './rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
 
 const AUTH_METHOD = 'auth-method:shared-token';

@@ -5,8 +5,9 @@ import { readRotation } from '../../secrets/master-key/view.ts';
 import { enableVersion, endEnabledVersion } from '../manage-secrets/disabled-versions.ts';
 import { startRehearsal } from '../schedule/rehearse.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
+import { observeRotations } from './observe-rotations.ts';
 import { importToken, probeHost, probeHub, rotateSecret } from './rotation.fixture.ts';
-import { observeRotations, rollBackRotation, stepRotation } from './rotation.ts';
+import { rollBackRotation, stepRotation } from './rotation.ts';
 
 const ROUND_MS = 10_000;
 const DEADLINE_MS = 40 * ROUND_MS;

@@ -24,10 +24,11 @@ import { showRehearsal } from '../schedule/show-rehearsals.ts';
 import { startDueRuns } from '../schedule/start-due-runs.ts';
 import { awaitValue } from './await-issuer.ts';
 import { excludeRotation, pauseRotation, resumeRotation } from './change-rotation.ts';
+import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
 import { retireDependents } from './retire-dependents.ts';
 import { rotateSecret } from './rotation.fixture.ts';
-import { advanceRotation, observeRotations, rollBackRotation, stepRotation } from './rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotation } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
 
 const ROUND_MS = 10_000;

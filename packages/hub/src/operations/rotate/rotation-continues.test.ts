@@ -4,8 +4,9 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, createTestHub, DAY_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
+import { observeRotations } from './observe-rotations.ts';
 import { probeHost, probeHub, rotateSecret } from './rotation.fixture.ts';
-import { advanceRotation, observeRotations, stepRotations } from './rotation.ts';
+import { advanceRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
 
 let hub: TestHub;

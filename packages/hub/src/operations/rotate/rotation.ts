@@ -40,13 +40,16 @@ import { disableAtOnce, enterPhase, recordRotation, storeRotation } from '../../
 import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
-import { catchUp, commitChange, refresh } from '../../transactions/refresh.ts';
+import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { wakeIssuer } from './await-issuer.ts';
+import { forEachSecret } from './for-each-secret.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { askIssuer, makeRoom } from './obtain-value.ts';
 import { waitsAfterRestore } from './restored-kind.ts';
 import { startWayBack } from './way-back.ts';
+
+export { observeRotations } from './observe-rotations.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
@@ -115,39 +118,6 @@ export async function stepRotations(hub: Deps, fence?: Fence): Promise<boolean> 
   return forEachSecret([...(await listSecretNames(hub.db)), ...NAMED_ROTATIONS], async (secret) => {
     return (await changeDueVersions(hub, secret, fence)) || (running.has(secret) && stepRotation(hub, secret, fence));
   });
-}
-
-/**
- * Collects evidence over the network for every running rotation. This can be slow, so it runs separately from
- * `stepRotations`.
- */
-export async function observeRotations(hub: Deps, signal: AbortSignal): Promise<void> {
-  await forEachSecret([...(await listRunning(hub.db, hub.vault)).keys()], async (secret) => {
-    const rotation = await findRunning(hub.db, hub.vault, secret);
-    if (rotation === undefined) return false;
-    // Another replica may have begun this phase, and a probe of the old state would fail.
-    if (hub.replicas.others().length > 0) await catchUp(hub);
-    await kindOf(secret).observe(hub, rotation, signal);
-    return false;
-  });
-}
-
-/**
- * Calls `act` for each secret, even after one failed, and throws the first error at the end. Returns whether any call
- * returned `true`.
- */
-async function forEachSecret(secrets: readonly string[], act: (secret: string) => Promise<boolean>): Promise<boolean> {
-  let changed = false;
-  let failure: Error | undefined;
-  for (const secret of secrets) {
-    try {
-      changed = (await act(secret)) || changed;
-    } catch (error) {
-      failure ??= error as Error;
-    }
-  }
-  if (failure !== undefined) throw failure;
-  return changed;
 }
 
 /**

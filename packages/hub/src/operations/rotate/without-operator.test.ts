@@ -9,9 +9,10 @@ import { commitChange } from '../../transactions/refresh.ts';
 import { writePolicy } from '../schedule/policies.ts';
 import { acceptUnverified } from './accept-unverified.ts';
 import { excludeRotation, pauseRotation, resumeRotation } from './change-rotation.ts';
+import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from './rotation.fixture.ts';
-import { observeRotations, rollBackRotation, stepRotations } from './rotation.ts';
+import { rollBackRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
 
 const heartbeatMs = 10_000;

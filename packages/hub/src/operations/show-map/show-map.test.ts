@@ -4,8 +4,9 @@ import { transact } from '../../database/transaction.ts';
 import { addExisting, joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, MINUTE_MS, type TestHub } from '../../hub.fixture.ts';
 import { writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../rotate/rotation.ts';
+import { stepRotations } from '../rotate/rotation.ts';
 import { showMap } from './show-map.ts';
 
 const heartbeatMs = 10_000;

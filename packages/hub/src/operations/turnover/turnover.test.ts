@@ -7,8 +7,9 @@ import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { issueJoinToken } from '../join/add-host.ts';
 import { changeParticipants } from '../manage-secrets/create-secret.ts';
 import { acceptUnverified } from '../rotate/accept-unverified.ts';
+import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../rotate/rotation.ts';
+import { stepRotations } from '../rotate/rotation.ts';
 import { showRotation } from '../rotate/show-rotation.ts';
 import { expireSilentHosts } from './expire-hosts.ts';
 

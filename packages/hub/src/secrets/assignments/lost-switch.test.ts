@@ -6,8 +6,9 @@ import { describe, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { acceptRestore } from '../../operations/restore/accept-restore.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { advanceRotation, observeRotations, stepRotations } from '../../operations/rotate/rotation.ts';
+import { advanceRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 
 let hub: TestHub;

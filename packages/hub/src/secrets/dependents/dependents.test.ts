@@ -13,14 +13,10 @@ import { setPool } from '../../operations/manage-pools/manage-pools.ts';
 import { changeParticipants } from '../../operations/manage-secrets/create-secret.ts';
 import { deleteSecret } from '../../operations/manage-secrets/delete-secret.ts';
 import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { retireDependents } from '../../operations/rotate/retire-dependents.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import {
-  advanceRotation,
-  observeRotations,
-  rollBackRotation,
-  stepRotations,
-} from '../../operations/rotate/rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { startRehearsal } from '../../operations/schedule/rehearse.ts';
 import { expireSilentHosts } from '../../operations/turnover/expire-hosts.ts';

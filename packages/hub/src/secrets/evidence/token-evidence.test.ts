@@ -4,13 +4,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, DAY_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { acceptTime } from '../../operations/restore/accept-time.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHost, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import {
-  advanceRotation,
-  observeRotations,
-  rollBackRotation,
-  stepRotations,
-} from '../../operations/rotate/rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { observeParticipants } from '../shared-tokens/observe-participants.ts';

@@ -5,8 +5,9 @@ import { beforeEach, expect, it } from 'vitest';
 import { joinNew } from '../../host.fixture.ts';
 import { codeOf, createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../../operations/rotate/rotation.ts';
+import { stepRotations } from '../../operations/rotate/rotation.ts';
 import { changeVerifiers } from './change-verifiers.ts';
 
 let hub: TestHub;

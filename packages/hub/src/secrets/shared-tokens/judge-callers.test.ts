@@ -3,8 +3,9 @@ import { beforeEach, expect, it } from 'vitest';
 import { addWebPool, joinWith, leave } from '../../fleet/pools/pool.fixture.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../../operations/rotate/rotation.ts';
+import { stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { changePolicy } from '../../operations/schedule/policies.ts';
 

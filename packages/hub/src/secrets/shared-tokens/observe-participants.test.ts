@@ -5,8 +5,9 @@ import { createHostKey, joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
 import { approvePin } from '../../operations/pin-keys/decide-pin.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { advanceRotation, observeRotations, stepRotations } from '../../operations/rotate/rotation.ts';
+import { advanceRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { observeParticipants } from './observe-participants.ts';
 

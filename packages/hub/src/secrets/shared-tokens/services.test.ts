@@ -12,13 +12,9 @@ import { dismissCopy } from '../../operations/manage-secrets/scan-hosts.ts';
 import { showSecret } from '../../operations/manage-secrets/show-secret.ts';
 import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
 import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import {
-  advanceRotation,
-  observeRotations,
-  rollBackRotation,
-  stepRotations,
-} from '../../operations/rotate/rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { RECENT_CALLERS_FLUSH_MS } from '../evidence/recent-callers.ts';
 import { changeVerifiers, showVerifiers } from '../probes/change-verifiers.ts';

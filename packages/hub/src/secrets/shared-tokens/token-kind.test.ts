@@ -16,13 +16,9 @@ import {
   resumeRotation,
   setDeadline,
 } from '../../operations/rotate/change-rotation.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, OLD_TOKEN, probeHost, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import {
-  advanceRotation,
-  observeRotations,
-  rollBackRotation,
-  stepRotations,
-} from '../../operations/rotate/rotation.ts';
+import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { retireRotation } from '../master-key/retire.ts';
 import { readRotation } from '../master-key/view.ts';

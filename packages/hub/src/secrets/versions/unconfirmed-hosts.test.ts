@@ -5,8 +5,9 @@ import { createTestHub, HOUR_MS, type TestHub } from '../../hub.fixture.ts';
 import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { unconfirmedValues } from '../../monitoring/metrics/rotation-values.ts';
 import { showSecret } from '../../operations/manage-secrets/show-secret.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../../operations/rotate/rotation.ts';
+import { stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { showHost } from '../../operations/show-fleet/show-host.ts';
 
