@@ -6,8 +6,9 @@ import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, DAY_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { certify, leafOf, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { decideAuthMethodRule } from '../manage-access/decide-auth-method.ts';
+import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
-import { observeRotations, stepRotations } from '../rotate/rotation.ts';
+import { stepRotations } from '../rotate/rotation.ts';
 import { showRotation } from '../rotate/show-rotation.ts';
 import { showHost } from '../show-fleet/show-host.ts';
 

@@ -49,8 +49,6 @@ import { askIssuer, makeRoom } from './obtain-value.ts';
 import { waitsAfterRestore } from './restored-kind.ts';
 import { startWayBack } from './way-back.ts';
 
-export { observeRotations } from './observe-rotations.ts';
-
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
 interface Started extends Rotation {
