@@ -11,7 +11,7 @@ const units: readonly (readonly [RegExp, number])[] = [
 ];
 
 const DURATION_PART = /(\d{1,15})(?:\.(\d{1,6}))? ?([a-z]{1,12}) ?/g;
-export const DURATION_PATTERN = new RegExp(`^(?:${DURATION_PART.source}){1,${units.length}}$`);
+export const DURATION_PATTERN: RegExp = new RegExp(`^(?:${DURATION_PART.source}){1,${units.length}}$`);
 
 export function durationMsOf(text: string): number | undefined {
   if (!DURATION_PATTERN.test(text.trim())) return undefined;

@@ -52,8 +52,8 @@ export const hubRows = {
   audit_log_truncated: [409, 1, 'The hub signed an audit log that is shorter than an earlier one.', 'Save `rollcall agent status --json` as evidence. Unless a restore explains it, treat the hub as compromised. After a restore, see `rollcall audit reset --help`.'],
   audit_log_withheld: [409, 1, 'The hub does not prove that its audit log is unchanged.', 'Run `rollcall hub status` on the hub, and upgrade a hub that went back to version 0.1.0. If the hub is healthy and current, treat it as compromised.'],
   audit_records_archived: [409, 1, 'The audit records of this rotation are archived.', 'Add --archive with every archive since the start of the rotation, oldest first. `rollcall audit list --action audit.archived` lists them.'],
-  audit_report_differs: [409, 1, 'The report does not match the audit log.', 'Do not rely on this file. Create the report again with `rollcall rotation report`, and compare the two.'],
+  audit_report_differs: [409, 1, 'The report does not match the audit log.', 'Do not rely on this file. Create the report again with `rollcall rotation report ROTATION`, and compare the two.'],
   audit_report_uncovered: [400, 1, 'The export lacks records that the report needs.', 'Use an export of the same hub that is newer than the report. Pass every archive since the start of the rotation to --archive.'],
-  audit_report_unrecognized: [400, 1, 'The file is not a rotation report that this release can read.', 'Pass the unchanged file that `rollcall rotation report` wrote. A browser changes a page when it saves it.'],
+  audit_report_unrecognized: [400, 1, 'The file is not a rotation report that this release can read.', 'Pass the unchanged file that `rollcall rotation report ROTATION` wrote. A browser changes a page when it saves it.'],
   audit_reset_invalid: [400, 2, 'The audit reset is damaged, is for another log, or was not signed by the hub root.', 'Start again with `rollcall audit checkpoint`.'],
 } as const;

@@ -1,14 +1,7 @@
 /** What a dashboard session may ask of a secret. The page offers exactly this, and the hub refuses any other field. */
-import type { PolicyField } from './policy.ts';
 
 /** The other fields lower the proof that a rotation needs, which would outlast a stolen session. */
-export const sessionPolicyFields = [
-  'owner',
-  'every',
-  'schedule',
-  'allowedHours',
-  'timeZone',
-] as const satisfies readonly PolicyField[];
+export const sessionPolicyFields = ['owner', 'every', 'schedule', 'allowedHours', 'timeZone'] as const;
 
 /** Rollcall's own credentials decide which hosts can reach the hub, and the master key has no rollback. */
 export function sessionMayManage(secret: string): boolean {

@@ -79,7 +79,7 @@ it('calls nobody for an unattended rotation that only needs time', async () => {
 });
 
 it('shows a damaged secret as unknown, beside the others', async () => {
-  await hub.tamper(`update secret_versions set created_at = 1 where secret = 'fleet'`);
+  hub.tamper(`update secret_versions set created_at = 1 where secret = 'fleet'`);
   await hub.secrets.reload();
   const [damaged, other] = await list.read({});
   expect(damaged).toMatchObject({ name: 'fleet', age: null, readiness: 'unknown', needs: [{}] });

@@ -88,7 +88,7 @@ it.each([
   ['postgres', [], ['shop [1] ordinary > PostgreSQL', 'PostgreSQL [1] ordinary']],
   [
     'redis',
-    [{ code: 'logins_unseen' }],
+    [{ code: 'logins_unseen' as const }],
     ['shop [1] ordinary > Redis', 'Unknown callers [] unseen > Redis', 'Redis [1] ordinary'],
   ],
 ])('shows the sessions at a %s issuer', async (kind, gaps, expected) => {
