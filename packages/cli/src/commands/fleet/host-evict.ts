@@ -13,7 +13,7 @@ export const evict: Verb = defineVerb<{ readonly yes?: boolean; readonly ban?: b
   usage: 'evict <host>',
   summary: 'Revoke all credentials of a host',
   details:
-    'The hub refuses the host at once, and deletes the pinned key. Your programs still accept its shared tokens until you rotate them, and its certificates until they expire. The host stays in the registry, and needs a new join token to return. So do hosts that share its join token and have not joined yet. For a stolen host, use `rollcall host compromised HOST` instead.',
+    'The hub refuses the host at once, and deletes the pinned key. Your programs still accept its shared tokens until you rotate them. Programs that check no revocation list accept its certificates until they expire. The host stays in the registry, and needs a new join token to return. So do hosts that share its join token and have not joined yet. For a stolen host, use `rollcall host compromised HOST` instead.',
   examples: ['rollcall host evict agent-7', 'rollcall host evict agent-7 --ban --yes'],
   options: [{ flags: '--ban', description: 'also prevent the host from rejoining' }, yesOption],
   run: async (context, [id], options) => {
