@@ -228,6 +228,7 @@ const withReplicas: MustOccur = {
 const withWakeups: MustOccur = {
   minSeeds: 4,
   events: [
+    'a sample was compared with all hosts',
     ...['lost', 'repeated', 'forged'].map((fault) => `a wake-up was ${fault}`),
     ...['arrived', 'were repeated and forged', 'were all lost', 'met every fault'].map(
       (fate) => `hosts switched while wake-ups ${fate}`,
@@ -238,6 +239,7 @@ const withWakeups: MustOccur = {
 const withTurnover: MustOccur = {
   minSeeds: 4,
   events: [
+    'a sample was compared with all hosts',
     'a host left',
     'a host vanished',
     'a partition paused expiry',

@@ -17,6 +17,7 @@ import { HubKeyHistory } from './hub-keys.ts';
 import type { InitialHub } from './init-hub.ts';
 import { checks } from './invariants/index.ts';
 import type { Check, Handling } from './invariants/invariant.ts';
+import { watchSamples } from './invariants/samples.ts';
 import type { Knobs } from './knobs.ts';
 import { Ledger } from './ledger.ts';
 import { AgentMachine } from './machines/agent-machine.ts';
@@ -314,6 +315,7 @@ export class World {
 
   #hubStarted(hub: Hub, before: StoreSnapshot): void {
     this.record(`${this.hub.name} listens`);
+    watchSamples(this, hub);
     for (const check of this.checks) this.#examine(() => check.onHubStarted?.(this, hub, before));
   }
 

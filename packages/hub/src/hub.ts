@@ -41,6 +41,7 @@ import type { RecentCallers } from './secrets/evidence/recent-callers.ts';
 import type { RefusedCallers } from './secrets/evidence/refused-callers.ts';
 import type { Rhythms } from './secrets/evidence/rhythms.ts';
 import type { AskVerifier, Probes } from './secrets/probes/probes.ts';
+import type { Samples } from './secrets/rotation/samples.ts';
 import type { HostScans } from './secrets/scans/host-scans.ts';
 import type { LiveSecrets } from './secrets/versions/live-secrets.ts';
 
@@ -130,6 +131,7 @@ interface Subjects {
     readonly pools: Pools;
     readonly scans: HostScans;
     readonly probes: Probes;
+    readonly samples: Samples;
     readonly ask: AskVerifier;
   };
   keys: {
@@ -141,7 +143,7 @@ interface Subjects {
     readonly withBundle: WithBundle;
     readonly challenges: Challenges;
   };
-  liveness: { readonly liveness: SharedLiveness; readonly pacing: Pacing };
+  liveness: { readonly liveness: SharedLiveness; readonly pacing: Pacing; readonly samples: Samples };
   wakeups: { readonly wakeups: Wakeups };
   pools: { readonly pools: Pools };
   leases: { readonly leases: Leases };

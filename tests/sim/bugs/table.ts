@@ -12,6 +12,7 @@ import { rehearsalBugs } from './rehearsal-bugs.ts';
 import { replicaBugs } from './replica-bugs.ts';
 import { restoreBugs } from './restore-bugs.ts';
 import { reversionBugs } from './reversion-bugs.ts';
+import { sampleBugs } from './sample-bugs.ts';
 import { scheduleBugs } from './schedule-bugs.ts';
 import { serviceBugs } from './service-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
@@ -37,4 +38,5 @@ export const bugs: readonly Bug[] = [
   ...storeBugs,
   ...dependentBugs,
   ...scheduleBugs,
+  ...sampleBugs,
 ];

@@ -1,5 +1,6 @@
 /** Rotation: phases, assignments, evidence, blockers, batches and deadlines. */
 
+export * from '../legacy/pacing.ts';
 export * from '../legacy/rotation.ts';
 export * from '../legacy/schedule.ts';
 export { decideAccept } from './evidence/accept.ts';
@@ -132,9 +133,7 @@ export { secretKind } from './model/secret-kind.ts';
 export { judgePhase, needsFix, type Verdict } from './model/verdict.ts';
 export { type Batch, type BatchPolicy, planBatch } from './pacing/batch.ts';
 export { describeBatch, findRestarting, GROWING_BATCH, grownBatch, planGrowth } from './pacing/batch-growth.ts';
-export { mayPostponeReissue } from './pacing/postpone-reissue.ts';
 export { skipsRestartQueue, takesOverTurn } from './pacing/restarts.ts';
-export { roundPauseMs } from './pacing/round-pause.ts';
 export {
   AUTHORITY,
   type AuthorityHost,

@@ -20,6 +20,7 @@ import { createChallenges } from '../fleet/key-proofs/challenges.ts';
 import { createLeases } from '../fleet/leases/leases.ts';
 import { SharedLiveness } from '../fleet/liveness/liveness.ts';
 import { Pools } from '../fleet/pools/pools.ts';
+import type { HostEntry } from '../fleet/registry/registry.ts';
 import { createRegistry } from '../fleet/registry/registry.ts';
 import { createSharedReads } from '../fleet/registry/shared-reads.ts';
 import { createReleases } from '../fleet/releases/rollout.ts';
@@ -47,10 +48,12 @@ import { resumeTime } from '../operations/restore/accept-time.ts';
 import { createCallers } from '../secrets/evidence/callers.ts';
 import { createEvidenceRecorder } from '../secrets/evidence/evidence.ts';
 import { createHostReports } from '../secrets/evidence/host-reports.ts';
+import { noteRead, noteReport } from '../secrets/evidence/note-changes.ts';
 import { createRecentCallers } from '../secrets/evidence/recent-callers.ts';
 import { createRefusedCallers } from '../secrets/evidence/refused-callers.ts';
 import { createRhythms } from '../secrets/evidence/rhythms.ts';
 import { type AskVerifier, createProbes } from '../secrets/probes/probes.ts';
+import { Samples } from '../secrets/rotation/samples.ts';
 import { createHostScans } from '../secrets/scans/host-scans.ts';
 import { createLiveSecrets } from '../secrets/versions/live-secrets.ts';
 import { type LiveOptions, settingsOf } from './reload.ts';
@@ -134,10 +137,20 @@ export async function assembleHub(
     log.error('the hub cannot read these secrets; run `rollcall doctor`', { secrets: secrets.unreadable() });
   const settings = settingsOf(options);
   const wakeups = new Wakeups({ clock, secrets, nudgeRotation });
-  const registry = await createRegistry({ db, vault, clock, trust, onRead: (entry) => wakeups.noteChange(entry) });
+  const samples = new Samples(clock);
+  const onRead = (entry: HostEntry): void => {
+    wakeups.noteChange(entry);
+    noteRead(samples, entry);
+  };
+  const registry = await createRegistry({ db, vault, clock, trust, onRead });
+  registry.onDeparted((host) => samples.noteChange(host));
   const updates = await createUpdates({ db, clock, replicas, registry });
   const shared = { db, vault, clock, registry, replicas, updates };
-  const reports = await createHostReports({ ...shared, namesPods: await readPodNaming({ db, vault, settings }) });
+  const reports = await createHostReports({
+    ...shared,
+    namesPods: await readPodNaming({ db, vault, settings }),
+    onChange: (host, before, after) => noteReport(samples, host, before, after),
+  });
   const hub: Hub = {
     verifyCsr,
     db,
@@ -151,7 +164,7 @@ export async function assembleHub(
     registry,
     updates,
     erasesKeysByDefault: await erasesKeysByDefault({ db, vault }),
-    liveness: await SharedLiveness.create(shared),
+    liveness: await SharedLiveness.create({ ...shared, onMerged: (host) => samples.noteChange(host) }),
     leases: await createLeases({ ...shared, log, trust, settings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),
     wakeups,
@@ -186,6 +199,7 @@ export async function assembleHub(
     restartTurns: await createRestartTurns({ db, clock, registry, secrets }),
     releases: await createReleases({ db, vault, log }),
     probes: createProbes(random),
+    samples,
     scans: await createHostScans(shared),
     ask,
     settings,

@@ -6,7 +6,6 @@
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
-import { roundPauseMs } from '@rollcall/core/rotation';
 import { createHistogram, durationBounds } from '../http/histogram.ts';
 import type { Hub, Using } from '../hub.ts';
 import type { ServerCertificate } from '../keys/certificates/server-certificate.ts';
@@ -123,8 +122,8 @@ export function runJobs(
   let schedulesCheckedAt = clock.monotonic();
   const rotation = loop(hub, clock, 'rotation', async () => {
     const fence = hub.replicas.lead();
-    const changed = fence !== undefined && mayAdvance() && (await stepRotations(hub, fence));
-    if (changed) return 0;
+    if (fence === undefined || !mayAdvance()) hub.samples.forget(() => true);
+    else if (await stepRotations(hub, fence, { skipsResting: true })) return 0;
     if (fence !== undefined && mayAdvance() && clock.monotonic() - schedulesCheckedAt >= scheduleCheckMs(hub)) {
       schedulesCheckedAt = clock.monotonic();
       try {
@@ -133,9 +132,7 @@ export function runJobs(
         await startDueRuns(hub, fence);
       }
     }
-    if (sync.isIdle) return limits.storePollMs;
-    // The duration of a round is no measure of its work, because it includes waiting for the database.
-    return roundPauseMs(hub.registry.size, hub.wakeups.hasBacklog);
+    return sync.isIdle ? limits.storePollMs : limits.rotationStepMs;
   });
   // A separate job, because hosts may be slow to respond.
   const stopping = new AbortController();

@@ -27,6 +27,8 @@ interface Deps extends SharedTables {
   readonly clock: HubClock;
   readonly registry: Registry;
   readonly replicas: Replicas;
+  /** Another replica has seen a change of this host. */
+  readonly onMerged?: (host: string) => void;
 }
 
 type SealedRow = LivenessTable & { mac: Uint8Array };
@@ -47,6 +49,7 @@ export class SharedLiveness {
       const entry = registry.get(row.host);
       if (entry === undefined) return;
       entry.settledUntilSeconds = 0;
+      deps.onMerged?.(entry.id);
       // The details describe what running replicas observe, so a replica that starts alone skips them.
       const isFromEarlierRun = !isRecent && entry.lastSeenAt === NEVER && replicas.others().length === 0;
       if (row.details !== null && !isFromEarlierRun) liveness.#merge(entry, row, isRecent);

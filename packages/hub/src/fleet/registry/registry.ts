@@ -38,6 +38,8 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
    * writes, because the cache keeps what it read even after a rollback.
    */
   visitAll(db: Db, visit: (entry: HostEntry) => void): Promise<void>;
+  /** Set by `narrowRegistry`, so that queries can leave out the other hosts too. */
+  readonly only?: readonly string[];
   readonly size: number;
   /** Finds the host of a random token, even if the token is no longer valid. */
   findByHostToken(digest: string): HostEntry | undefined;

@@ -79,18 +79,6 @@ it('wakes more hosts as earlier ones respond, or stay silent for too long', asyn
   expect(await sent()).toBe(2.5 * WAKE_WINDOW);
 });
 
-it.each([
-  [WAKE_WINDOW, false],
-  [WAKE_WINDOW + 1, true],
-])('with %i hosts, is busy for a while after a wake-up: %s', async (size, isBusy) => {
-  const { clock, wakeups, sent } = setUp(size);
-  expect(wakeups.isBusy).toBe(false);
-  wakeups.wake('a');
-  expect([await sent(), wakeups.isBusy]).toEqual([1, isBusy]);
-  clock.nowMs += 5_000;
-  expect(wakeups.isBusy).toBe(false);
-});
-
 it('postpones frequent fleet-wide changes, but not the change of one host', async () => {
   const { clock, wakeups, hosts, sent } = setUp(FLEET_WAKEUPS.perSecond);
   for (let woken = 0; woken <= FLEET_WAKEUPS.burst; woken += hosts.length) {

@@ -16,7 +16,7 @@ export const WAKE_RESPONSE_MS = 1_000;
 export const FLEET_WAKEUPS = { perSecond: 500, burst: 15_000 } as const;
 /** After a wake-up, a host reports that it has applied, reloaded and probed. Only these reports hurry a rotation. */
 const FOLLOW_UP = { reports: 4, withinMs: 5_000 } as const;
-/** The rotation job visits every host, so it waits for a pause in the reports. The pause grows with the fleet. */
+/** Only the last report of a batch allows a step, so the rotation job waits for a pause in them. The pause grows with the fleet. */
 const QUIET = { minMs: 5, hostsPerMs: 200 } as const;
 
 /** The part of a socket that wake-ups need. */
@@ -57,7 +57,6 @@ export class Wakeups {
   readonly #watched: { readonly read: () => unknown; readonly select: SelectHosts; seen: unknown }[] = [];
   #calls = 0;
   #fleetFreeAtMs = NEVER;
-  #sentAtMs = NEVER;
   #nudgeAtMs: number | undefined;
   /** Called when `send` has work before the time that it returned. */
   onDue: () => void = () => undefined;
@@ -70,12 +69,6 @@ export class Wakeups {
   /** Whether hosts wait for room in the window. */
   get hasBacklog(): boolean {
     return this.#queued.size > 0;
-  }
-
-  /** Whether hosts wait for room, or a fleet too large for the window may still be reporting after a wake-up. */
-  get isBusy(): boolean {
-    const isRecent = this.#deps.clock.monotonic() - this.#sentAtMs < FOLLOW_UP.withinMs;
-    return this.hasBacklog || (isRecent && this.#connections.size > WAKE_WINDOW);
   }
 
   isConnected(host: string): boolean {
@@ -166,7 +159,6 @@ export class Wakeups {
       if (!connection.socket.writable) continue;
       // The listener for hosts writes each response in one piece, so this cannot land inside one.
       connection.socket.write(WAKEUP);
-      this.#sentAtMs = nowMs;
       connection.wokenAtMs = nowMs;
       connection.followUps = FOLLOW_UP.reports;
       this.#awaited.add(connection);

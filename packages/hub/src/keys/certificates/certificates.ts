@@ -2,6 +2,7 @@
 
 import { equalBytes } from '@rollcall/core/bytes';
 import { sql } from 'kysely';
+import { inBatches } from '../../database/batches.ts';
 import { readPages } from '../../database/read-pages.ts';
 import type { CertificatesTable, Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnavailable, openRow, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
@@ -79,6 +80,7 @@ export async function listHolders(
   db: Db,
   authority: string,
   nowMs: number,
+  hosts?: readonly string[],
 ): Promise<{ readonly expiries: ReadonlyMap<string, number>; readonly servers: ReadonlySet<string> }> {
   const query = db
     .selectFrom('certificates')
@@ -87,10 +89,12 @@ export async function listHolders(
     .where('not_after', '>', nowMs);
   const expiries = new Map<string, number>();
   const servers = new Set<string>();
-  await readPages(query, ['serial'], ({ host, use, not_after }) => {
-    expiries.set(host, Math.max(not_after, expiries.get(host) ?? 0));
-    if (use !== 'client' && use !== 'caller') servers.add(host);
-  });
+  for (const part of hosts === undefined ? [query] : inBatches(hosts).map((some) => query.where('host', 'in', some))) {
+    await readPages(part, ['serial'], ({ host, use, not_after }) => {
+      expiries.set(host, Math.max(not_after, expiries.get(host) ?? 0));
+      if (use !== 'client' && use !== 'caller') servers.add(host);
+    });
+  }
   return { expiries, servers };
 }
 

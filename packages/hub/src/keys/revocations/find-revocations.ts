@@ -79,8 +79,12 @@ export async function visitCertificates(
 }
 
 /** The hosts that have a valid certificate for their programs, and so may verify peers. */
-export async function listCertifiedHosts(db: Db, nowMs: number): Promise<ReadonlySet<string>> {
+export async function listCertifiedHosts(
+  db: Db,
+  nowMs: number,
+  among?: readonly string[],
+): Promise<ReadonlySet<string>> {
   const hosts = new Set<string>();
-  await visitCertificates(db, 'all', nowMs, ({ host }) => void hosts.add(host));
+  await visitCertificates(db, among ?? 'all', nowMs, ({ host }) => void hosts.add(host));
   return hosts;
 }

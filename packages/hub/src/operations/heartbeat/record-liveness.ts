@@ -1,4 +1,3 @@
-/** Records a host's liveness and used versions in memory. Both are written to the database in batches. */
 import { errorTable } from '@rollcall/core/errors';
 import { isHostFresh } from '@rollcall/core/liveness';
 import type { VersionUse } from '@rollcall/core/rotation';
@@ -68,10 +67,11 @@ export function recordDeclaredLiveness(hub: Using<'liveness'>, heartbeat: Receiv
 }
 
 function setSeen(
-  { pacing }: Using<'liveness'>,
+  { pacing, samples }: Using<'liveness'>,
   entry: HostEntry,
   { sender, from, time }: ReceivedHeartbeat | ReceivedHeartbeat<SharedTokenCaller>,
 ): void {
+  if (!isHostFresh(entry, time.monotonicMs) || entry.authMethod !== sender.authMethod) samples.noteChange(entry.id);
   entry.lastSeenAt = time.nowMs;
   entry.seenMonotonic = time.monotonicMs;
   entry.intervalMs = pacing.intervalMs();

@@ -215,8 +215,8 @@ async function viewAuthority(hub: Caches, db: Db, rotation: Rotation): Promise<A
   const [from, to] = [versionOf(rotation.from), versionOf(rotation.to)];
   const { nowMs, monotonicMs } = hub.clock.read();
   const outgoing = keyIdOf(versionOf(outgoingVersion(rotation)).certificate);
-  const { expiries, servers } = await listHolders(db, outgoing, nowMs);
-  const certified = rotation.phase === 'accept' ? await listCertifiedHosts(db, nowMs) : undefined;
+  const { expiries, servers } = await listHolders(db, outgoing, nowMs, hub.registry.only);
+  const certified = rotation.phase === 'accept' ? await listCertifiedHosts(db, nowMs, hub.registry.only) : undefined;
   const bundleId = bundleIdOf(records);
   const hosts: AuthorityHost[] = [];
   await hub.registry.visitAll(db, (entry) => {

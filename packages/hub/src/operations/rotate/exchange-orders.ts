@@ -117,8 +117,11 @@ async function recordReport(hub: Deps, entry: HostTrust, secret: string, sealed:
   if (stored.hasIssued) await catchUp(hub);
   noteCallers(hub, secret, issuer, evidence);
   await receiveValue(hub, secret, request, created);
+  if (evidence.refuses.join() !== issuer.evidence?.refuses.join()) hub.samples.wake(secret);
   const isNews = evidence.phase !== issuer.evidence?.phase || evidence.checked !== issuer.evidence?.checked;
-  if (created !== undefined || isNews) hub.nudgeRotation();
+  if (created === undefined && !isNews) return;
+  hub.samples.wake(secret);
+  hub.nudgeRotation();
 }
 
 /** After a restore, hosts that may be ahead get the new version only when it has passed the issuer's tests. */

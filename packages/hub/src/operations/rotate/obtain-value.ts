@@ -20,7 +20,7 @@ import { findValueRequest, withoutValueRequest } from '../../legacy/value-reques
 import { listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { verifyNextValue } from '../../secrets/issuers/check-start.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
-import type { StartInput } from '../../secrets/rotation/kind.ts';
+import type { StartInput, Step } from '../../secrets/rotation/kind.ts';
 import { enterPhase } from '../../secrets/rotation/write.ts';
 import { storeNextVersion, tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { type TokenView, viewToken } from '../../secrets/shared-tokens/view-token.ts';
@@ -53,26 +53,31 @@ export async function mayObtain(hub: Deps, db: Db, rotation: Rotation, issuer: I
   return !waitsForRestoreGap(rotation, { unreported, ahead });
 }
 
-/** Destroys the disabled versions, because the new one takes their place: a second login or key. Returns whether it did. */
-export async function makeRoom(hub: Deps, tx: Tx, { rotation, issuer, isHandingOver }: TokenView): Promise<boolean> {
+/** The step that destroys the disabled versions, because the new one takes their place: a second login or key. */
+export async function findRoomStep(
+  hub: Deps,
+  tx: Tx,
+  { rotation, issuer, isHandingOver }: TokenView,
+): Promise<Step | undefined> {
   const { secret } = rotation;
   // The answer also shows that the issuer has the values that it must destroy.
-  if (issuer === undefined || isHandingOver || !hasAnsweredCheck(issuer)) return false;
+  if (issuer === undefined || isHandingOver || !hasAnsweredCheck(issuer)) return undefined;
   const replaced = (await listVersions(tx, hub.vault, secret)).filter(({ state }) => state === 'disabled');
-  if (replaced.length === 0 || !(await mayObtain(hub, tx, rotation, issuer))) return false;
+  if (replaced.length === 0 || !(await mayObtain(hub, tx, rotation, issuer))) return undefined;
   // No check can pass while the version of a superseded rotation has the second place.
   const endsHandover = replaced.every((version) => isEnabled(version, hub.clock.now()));
-  if (!endsHandover && whyKeepDisabled(rotation, issuer) !== undefined) return false;
-  for (const version of replaced) {
-    await destroyVersion(tx, hub.vault, version);
-    await hub.refused.forget(tx, secret, version.version);
-    await auditChange(hub, tx, hubActor, 'version.destroyed', secret, {
-      version: version.version,
-      because: 'replaced',
-    });
-  }
-  await propagate(hub, tx, secret);
-  return true;
+  if (!endsHandover && whyKeepDisabled(rotation, issuer) !== undefined) return undefined;
+  return async () => {
+    for (const version of replaced) {
+      await destroyVersion(tx, hub.vault, version);
+      await hub.refused.forget(tx, secret, version.version);
+      await auditChange(hub, tx, hubActor, 'version.destroyed', secret, {
+        version: version.version,
+        because: 'replaced',
+      });
+    }
+    await propagate(hub, tx, secret);
+  };
 }
 
 /** Stores the new version, and starts the accept phase. Throws if the hub cannot use the value. */

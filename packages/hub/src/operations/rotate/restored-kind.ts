@@ -42,12 +42,12 @@ export function withRestoreGap(kind: RotationKind<TokenView>): RotationKind<Toke
       return { ...view, restoreGap, blockers: [...blockers, ...view.blockers.filter(({ who }) => !named.has(who))] };
     },
 
-    async reissue(hub, tx, view) {
+    async reissue(hub, tx, view, options) {
       const { rotation } = view;
       // A new assignment would hide a lost switch. A rollback from accept would then withdraw a version that hosts send.
       const hasLostSwitch =
         rotation.phase === 'accept' && waitsForRestoreGap(rotation, await findRestoreGap(hub, tx, rotation.secret));
-      return !hasLostSwitch && kind.reissue(hub, tx, view);
+      return !hasLostSwitch && kind.reissue(hub, tx, view, options);
     },
 
     decideDeadline(hub, view, input) {

@@ -5,49 +5,41 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
-import { mustSwitchNow } from '@rollcall/core/internal/turnover';
 import {
   advanceNeedsRecord,
   assertMayOverwrite,
   assertMayReturnTo,
-  type Batch,
-  decideAdvance,
   decideRollback,
-  isRehearsal,
   isRunning,
-  judgePhase,
-  mayPostponeReissue,
   type Phase,
   type Rotation,
   startNeedsRecord,
 } from '@rollcall/core/rotation';
-import { type Actor, hubActor } from '../../audit/audit.ts';
+import type { Actor } from '../../audit/audit.ts';
 import { alignDeadline, assertNoLostLeak } from '../../continuity/lost-changes/lost-rotations.ts';
 import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import type { Db, Tx } from '../../database/schema.ts';
-import { transact } from '../../database/transaction.ts';
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { describeAhead, listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
-import { stepRehearsal } from '../../secrets/rehearsals/step-rehearsal.ts';
 import type { ObservedRotation, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
-import { findRotation, findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
-import { disableAtOnce, enterPhase, recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
+import { findRotation, listRunning } from '../../secrets/rotation/rotations.ts';
+import { enterPhase, recordRotation } from '../../secrets/rotation/write.ts';
 import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { wakeIssuer } from './await-issuer.ts';
+import { advance } from './find-step.ts';
 import { forEachSecret } from './for-each-secret.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
-import { askIssuer, makeRoom } from './obtain-value.ts';
-import { waitsAfterRestore } from './restored-kind.ts';
-import { startWayBack } from './way-back.ts';
+import { askIssuer } from './obtain-value.ts';
+import { storeStep } from './store-step.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
 
@@ -111,10 +103,14 @@ export function assertRecordWritable({ trust }: Basics, reason: Rotation['reason
 }
 
 /** Takes the next step of every running rotation that needs no operator. Returns whether anything changed. */
-export async function stepRotations(hub: Deps, fence?: Fence): Promise<boolean> {
+export async function stepRotations(hub: Deps, fence?: Fence, { skipsResting = false } = {}): Promise<boolean> {
   const running = await listRunning(hub.db, hub.vault);
+  hub.samples.forget((secret) => !running.has(secret));
   return forEachSecret([...(await listSecretNames(hub.db)), ...NAMED_ROTATIONS], async (secret) => {
-    return (await changeDueVersions(hub, secret, fence)) || (running.has(secret) && stepRotation(hub, secret, fence));
+    if (await changeDueVersions(hub, secret, fence)) return true;
+    const rotation = running.get(secret);
+    const isResting = skipsResting && typeof rotation === 'object' && hub.samples.isResting(rotation);
+    return rotation !== undefined && !isResting && stepRotation(hub, secret, fence);
   });
 }
 
@@ -130,51 +126,6 @@ export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Pr
   if (changed !== true) return false;
   await refresh(hub);
   if (awaitsValue(hub.secrets.rotation(secret))) await wakeIssuer(hub, secret);
-  return true;
-}
-
-/** Asks for a test of the trust record only when the step is due, because a phase can last for days. */
-function storeStep(
-  hub: Deps,
-  secret: string,
-  fence: Fence | undefined,
-  isRecordTested: boolean,
-): Promise<boolean | 'needs_record'> {
-  const kind = kindOf(secret);
-  return transact(hub.db, async (tx) => {
-    const rotation = await findRunning(tx, hub.vault, secret);
-    if (rotation === undefined) return false;
-    await fence?.(tx);
-    const view = await kind.view(hub, tx, rotation);
-    const now = hub.clock.now();
-    const because = kind.whyDisableNow(view, now);
-    if (because !== null) {
-      const after = disableAtOnce(rotation, now);
-      await enterPhase(hub, tx, { kind, view, after, actor: hubActor, because });
-      return true;
-    }
-    // Safe cast: only shared tokens have issuers.
-    if (awaitsValue(rotation) && (await makeRoom(hub, tx, view as TokenView))) return true;
-    if (waitsAfterRestore(view)) return false;
-    if (await kind.stepReturn?.(hub, tx, view)) return true;
-    if (await applyBatch(hub, tx, kind, view, kind.planBatch(view, now, hub.settings.heartbeatMs))) return true;
-    // Reissuing reads and verifies the assignment of every host.
-    if (hub.wakeups.isBusy && mayPostponeReissue(rotation, view.blockers, now)) return false;
-    if (await kind.reissue(hub, tx, view)) return true;
-    // Safe cast: only shared tokens are rehearsed.
-    if (isRehearsal(rotation)) return stepRehearsal(hub, tx, kind, view as TokenView);
-    if (!kind.continuesAutomatically(view)) return switchBeforeDeadline(hub, tx, kind, view);
-    if (advanceNeedsRecord(rotation) && !isRecordTested) return 'needs_record';
-    await advance(hub, tx, kind, view, rotation.phase, hubActor);
-    return true;
-  });
-}
-
-async function switchBeforeDeadline(hub: Deps, tx: Tx, kind: RotationKind, view: ObservedRotation): Promise<boolean> {
-  const nowMs = hub.clock.now();
-  if (!mustSwitchNow(view, nowMs, hub.settings.heartbeatMs)) return false;
-  const after = decideAdvance(view.rotation, [], 'accept', nowMs);
-  await enterPhase(hub, tx, { kind, view, after, actor: hubActor, because: 'deadline_near' });
   return true;
 }
 
@@ -226,41 +177,4 @@ async function act(
     await decide(tx, kind, await kind.view(hub, tx, rotation));
   });
   hub.nudgeRotation();
-}
-
-async function advance(
-  hub: Using<'evidence'>,
-  tx: Tx,
-  kind: RotationKind,
-  view: ObservedRotation,
-  expected: Phase,
-  actor: Actor,
-): Promise<void> {
-  const after = decideAdvance(view.rotation, view.blockers, expected, hub.clock.now());
-  const because = judgePhase(view).verdict === 'proven' ? 'no_blockers' : 'unverified';
-  await enterPhase(hub, tx, { kind, view, after, actor, because });
-  if (after.phase === 'done') await startWayBack(hub, tx, view, after);
-}
-
-async function applyBatch(
-  hub: Using<'evidence'>,
-  tx: Tx,
-  kind: RotationKind,
-  view: ObservedRotation,
-  batch: Batch,
-): Promise<boolean> {
-  const { rotation } = view;
-  if (batch.kind !== 'switch') {
-    const pausedBecause = batch.kind === 'paused' ? batch.because : null;
-    await storeRotation(hub, tx, { ...rotation, pausedBecause }, rotation.phase);
-    const details = batch.kind === 'paused' ? { ...batch.because } : { host: batch.host };
-    await recordRotation(hub, tx, rotation, hubActor, `rotation.${batch.kind}`, details);
-    return true;
-  }
-  const { participants, canary } = batch;
-  if (participants.length === 0 && canary === rotation.canary) return false;
-  await storeRotation(hub, tx, { ...rotation, canary }, rotation.phase);
-  await kind.switchParticipants(hub, tx, view, participants);
-  await recordRotation(hub, tx, rotation, hubActor, 'rotation.batch', { canary, participants });
-  return true;
 }

@@ -37,6 +37,8 @@ export interface IssueOptions {
   readonly enables?: number;
   /** The issuer has tested the new version of the running rotation. */
   readonly isTested?: boolean;
+  /** Writes nothing. */
+  readonly isDryRun?: boolean | undefined;
 }
 
 /**
@@ -48,7 +50,7 @@ export async function issueAssignments(
   tx: Tx,
   secret: string,
   hosts: readonly string[],
-  { switches = [], always = false, enables, isTested = false }: IssueOptions = {},
+  { switches = [], always = false, enables, isTested = false, isDryRun }: IssueOptions = {},
 ): Promise<boolean> {
   const versions = await listVersions(tx, hub.vault, secret);
   const current = versions.find(({ state }) => state === 'current');
@@ -85,7 +87,7 @@ export async function issueAssignments(
     if (!always && typeof before === 'object' && isSame(before, sets)) return [];
     return [{ host, secret, epoch: hub.epoch, issuedAt: now, ...sets, before, skips: lostRevisions(hub, before) }];
   });
-  await issueRevisions(tx, hub.vault, revisions);
+  if (!isDryRun) await issueRevisions(tx, hub.vault, revisions);
   return revisions.length > 0;
 }
 

@@ -1,6 +1,7 @@
 /** The participants of a shared token: hosts, groups of hosts, and declared callers. Only this file resolves groups. */
 import { RollcallError } from '@rollcall/core/errors';
 import { ALL_HOSTS, CALLER_PREFIX, POOL_PREFIX, parseParticipant, poolNamedBy } from '@rollcall/core/keys';
+import { inBatches } from '../../database/batches.ts';
 import type { Db, ParticipantsTable, Tx } from '../../database/schema.ts';
 import { openRow, sealRow } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
@@ -31,6 +32,29 @@ export async function readMembership(db: Db, vault: Vault, secret: string): Prom
   const has = (host: string) => hasEveryHost || participants.has(host) || hosts.has(host);
   const overlaps = (one: string) => (one === ANY_HOST ? participants.size > callers.length : has(one));
   return { hasEveryHost, has, callers, overlaps };
+}
+
+/** Like `readMembership`, for a sample: it verifies only the rows that concern these hosts, and takes their pools from the cache. */
+export async function readMembershipOf(
+  db: Db,
+  vault: Vault,
+  secret: string,
+  hosts: readonly { readonly id: string; readonly pool: string | null }[],
+): Promise<Pick<Membership, 'has' | 'callers'>> {
+  const pools = new Map(hosts.map(({ id, pool }) => [id, pool]));
+  const participants = new Set<string>();
+  for (const names of inBatches([ANY_HOST, ...pools.keys()])) {
+    const rows = await db
+      .selectFrom('participants')
+      .selectAll()
+      .where('secret', '=', secret)
+      // Pools and declared callers have a prefix.
+      .where((e) => e.or([e('participant', 'in', names), e('participant', 'like', '%:%')]))
+      .execute();
+    for (const row of rows) participants.add(openRow<ParticipantsTable>(vault, 'participants', row).participant);
+  }
+  const has = (host: string): boolean => includesHost(participants, host, pools.get(host) ?? null);
+  return { has, callers: [...participants].filter(isCaller).sort() };
 }
 
 /** Whether a host in this pool would have a token with these stored participants. */

@@ -127,7 +127,9 @@ export async function createHostReports({
   registry,
   clock,
   namesPods,
+  onChange,
 }: SharedTables & {
+  readonly onChange?: (host: string, before: HostReport | undefined, after: HostReport) => void;
   readonly namesPods: () => boolean;
   readonly clock?: { now(): number };
   readonly registry?: { onDeparted(drop: (id: string) => void): void; get?(id: string): HostEntry | undefined };
@@ -140,6 +142,12 @@ export async function createHostReports({
     held.delete(host);
     damaged.delete(host);
   });
+  const keep = (host: string, incarnation: number, report: HostReport, text: string): void => {
+    onChange?.(host, held.get(host)?.report, report);
+    held.set(host, { incarnation, report, text });
+    if (report.pods !== undefined) withPods.add(host);
+    damaged.delete(host);
+  };
   await updates.follow('host_reports', (row) => {
     const opened = readOrUnreadable(() => openRow<HostReportsTable>(vault, 'host_reports', row));
     // The report `null` stands for one that is unknown, as in a converted database.
@@ -150,9 +158,7 @@ export async function createHostReports({
     const { host, incarnation, report: text } = opened;
     // An earlier version of the hub did not store all fields.
     const report = text === EMPTY_TEXT ? emptyReport : { ...emptyReport, ...(JSON.parse(text) as HostReport) };
-    held.set(host, { incarnation, report, text });
-    if (report.pods !== undefined) withPods.add(host);
-    damaged.delete(host);
+    keep(host, incarnation, report, text);
   });
   // A rotation changes the reports of all hosts within one interval. A transaction for each would fill the connection.
   const store = shareTransactions(db, async (tx, writes: readonly { row: HostReportsTable; after: HostReport }[]) => {
@@ -195,9 +201,7 @@ export async function createHostReports({
       if (isSame && !damaged.has(host)) return;
       const row = sealRow<HostReportsTable>(vault, 'host_reports', { host, incarnation, report: text });
       await store({ row, after: report });
-      held.set(host, { incarnation, report, text });
-      if (report.pods !== undefined) withPods.add(host);
-      damaged.delete(host);
+      keep(host, incarnation, report, text);
     },
   };
 }

@@ -82,9 +82,9 @@ export const masterKind: RotationKind<RotationView> = {
   },
 
   // Before the disable phase, hosts switch in batches.
-  reissue: async (hub, tx, { rotation, hosts }) => {
+  reissue: async (hub, tx, { rotation, hosts }, options) => {
     const active = hosts.filter(({ status }) => status === 'active');
-    return rotation.phase === 'disable' && (await issueAssignments(hub, tx, MASTER, readableIdsOf(active)));
+    return rotation.phase === 'disable' && (await issueAssignments(hub, tx, MASTER, readableIdsOf(active), options));
   },
 
   deadline: ({ verifyUntilMs }) => verifyUntilMs,

@@ -31,11 +31,13 @@ export async function observeRegistry(
   rotation: Rotation | null,
   masterVersions: readonly MasterVersionRecord[],
   visit: (host: RegisteredHost, entry: HostEntry) => void,
+  takesPart?: (entry: HostEntry) => boolean,
 ): Promise<void> {
   const previous = previousMasterVersion(masterVersions)?.version;
   const live = new Set<number | null>(liveMasterVersions(masterVersions, clock.now()).map(({ version }) => version));
   const now = clock.monotonic();
   await registry.visitAll(db, (entry) => {
+    if (takesPart?.(entry) === false) return;
     const wanted = masterOf(entry);
     const { id, pinState, pinFingerprint } = entry;
     const pending = keysInState(entry.otherKeys, 'pending');

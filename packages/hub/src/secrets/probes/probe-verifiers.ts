@@ -80,6 +80,8 @@ async function probeOne(
     const found = await (isRepeated ? probeNewFirst(hub, rotation, values, ask) : probe(hub, values, ask));
     if (isService) await recordRefusal(hub, rotation, participant, found);
     hub.probes.write(secret, participant, state, dateRefusal(found, null, hub.clock.now()));
+    hub.samples.noteChange(participant);
+    hub.samples.wake(secret);
     if (isRepeated) {
       hub.probes.repeatAt(
         secret,

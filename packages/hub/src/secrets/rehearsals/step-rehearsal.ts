@@ -1,4 +1,5 @@
 /** The steps of the rotation job that are special to rehearsals, and the record that they keep. */
+
 import { rollbackPhase } from '@rollcall/core/internal/awaited-value';
 import { limits } from '@rollcall/core/limits';
 import { decideRehearsalStep, isRehearsal, phases, type Rotation, type Unverified } from '@rollcall/core/rotation';
@@ -7,18 +8,18 @@ import type { Tx } from '../../database/schema.ts';
 import { listReverted } from '../../fleet/liveness/show-reverted.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { quietWindowOf } from '../policy/policy.ts';
-import type { RotationKind } from '../rotation/kind.ts';
+import type { RotationKind, Step } from '../rotation/kind.ts';
 import { enterPhase, recordRotation, storeRotation } from '../rotation/write.ts';
 import type { TokenView } from '../shared-tokens/view-token.ts';
 import { type RehearsalRecord, readRehearsal, writeRehearsal } from './rehearsals.ts';
 
-/** Ends the phase if it is complete or has timed out. Returns whether it did. */
-export async function stepRehearsal(
+/** The step that ends the phase, if that is complete or has timed out. */
+export async function findRehearsalStep(
   hub: Using<'evidence'>,
   tx: Tx,
   kind: RotationKind,
   view: TokenView,
-): Promise<boolean> {
+): Promise<Step | undefined> {
   const { rotation } = view;
   const { nowMs, monotonicMs } = hub.clock.read();
   const record = await readRehearsal(tx, hub.vault, rotation);
@@ -27,25 +28,26 @@ export async function stepRehearsal(
   const quietWindowMs = quietWindowOf(hub, rotation.secret);
   const isRefused = hub.secrets.refused(rotation.secret).includes(rotation.to);
   const step = decideRehearsalStep({ ...record, ...view, isRefused }, { nowMs, uptimeMs, quietWindowMs, heartbeatMs });
-  if (step === null) return false;
-  const isRollback = step.next === rollbackPhase(rotation);
-  const result = isRefused ? 'canceled' : rotation.phase === 'observe' ? 'completed' : 'blocked';
-  const outcome = record.outcome ?? (isRollback ? result : null);
-  // The rollback ends these reports, because the old version is then the right one again.
-  const reverted = isRollback ? await listReverted(hub, tx, hub.registry.entries(), rotation.secret) : [];
-  const { warnings = [] } = step;
-  await writeRehearsal(tx, hub.vault, rotation, {
-    ...withFindings(record, rotation, [...step.findings, ...(step.unverified ?? [])]),
-    ...(reverted.length === 0 ? {} : { reverted: reverted.slice(0, limits.rehearsalFindings) }),
-    ...(warnings.length === 0 ? {} : { warnings: warnings.slice(0, limits.rehearsalFindings) }),
-    outcome,
-  });
-  const after = { ...rotation, phase: step.next, phaseStartedAtMs: nowMs };
-  const change = isRollback
-    ? { action: 'rotation.rolled_back', because: result }
-    : { because: step.findings.length === 0 ? 'no_blockers' : 'timed_out' };
-  await enterPhase(hub, tx, { kind, view, after, actor: hubActor, ...change });
-  return true;
+  if (step === null) return undefined;
+  return async () => {
+    const isRollback = step.next === rollbackPhase(rotation);
+    const result = isRefused ? 'canceled' : rotation.phase === 'observe' ? 'completed' : 'blocked';
+    const outcome = record.outcome ?? (isRollback ? result : null);
+    // The rollback ends these reports, because the old version is then the right one again.
+    const reverted = isRollback ? await listReverted(hub, tx, hub.registry.entries(), rotation.secret) : [];
+    const { warnings = [] } = step;
+    await writeRehearsal(tx, hub.vault, rotation, {
+      ...withFindings(record, rotation, [...step.findings, ...(step.unverified ?? [])]),
+      ...(reverted.length === 0 ? {} : { reverted: reverted.slice(0, limits.rehearsalFindings) }),
+      ...(warnings.length === 0 ? {} : { warnings: warnings.slice(0, limits.rehearsalFindings) }),
+      outcome,
+    });
+    const after = { ...rotation, phase: step.next, phaseStartedAtMs: nowMs };
+    const change = isRollback
+      ? { action: 'rotation.rolled_back', because: result }
+      : { because: step.findings.length === 0 ? 'no_blockers' : 'timed_out' };
+    await enterPhase(hub, tx, { kind, view, after, actor: hubActor, ...change });
+  };
 }
 
 /** A problem that lasts for several phases counts once. */

@@ -18,6 +18,9 @@ import type { Using } from '../../hub.ts';
 
 export type AuditDetails = NonNullable<AuditEntry['details']>;
 
+/** Writes a decision, in the transaction that made it. */
+export type Step = () => Promise<void>;
+
 export interface StartInput {
   readonly secret: string;
   readonly reason: RotationReason;
@@ -89,8 +92,8 @@ export interface RotationKind<View extends ObservedRotation = ObservedRotation> 
   describeProgress(view: View, hub: Using<'evidence'>): RotationProgress;
   /** Returns the reason to force the disable phase even though hosts may still use the old version, or `null`. */
   whyDisableNow(view: View, nowMs: number): string | null;
-  /** Returns hosts to the old version, or ends such a return. Resolves to whether anything changed. */
-  stepReturn?(hub: Using<'evidence'>, tx: Tx, view: View): Promise<boolean>;
+  /** The step that returns hosts to the old version, or ends such a return. */
+  findReturnStep?(hub: Using<'evidence'>, tx: Tx, view: View): Promise<Step | undefined>;
   planBatch(view: View, nowMs: number, heartbeatMs: number): Batch;
   /** Whether the next phase starts without an operator. */
   continuesAutomatically(view: View): boolean;
@@ -105,7 +108,7 @@ export interface RotationKind<View extends ObservedRotation = ObservedRotation> 
    * Issues a new revision to each active host whose assignment does not match the current phase, for example because
    * its database row was restored. Returns whether there was one.
    */
-  reissue(hub: Using<'evidence'>, tx: Tx, view: View): Promise<boolean>;
+  reissue(hub: Using<'evidence'>, tx: Tx, view: View, options?: { readonly isDryRun: boolean }): Promise<boolean>;
   /** When the hub rejects the old version even if it is still in use; `null`: never. */
   deadline(view: View): number | null;
   /** The non-excluded hosts that would be locked out if the deadline passed now. */

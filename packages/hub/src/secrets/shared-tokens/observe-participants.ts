@@ -22,7 +22,7 @@ import type { HostEntry } from '../../fleet/registry/registry.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { type AssignmentEntry, assignmentOf } from '../assignments/assignment-entries.ts';
 import { isAheadOfRotation, lostSwitchOf } from '../assignments/hosts-ahead.ts';
-import { readMembership } from '../assignments/participants.ts';
+import { readMembership, readMembershipOf } from '../assignments/participants.ts';
 import { REPLICA } from '../evidence/evidence.ts';
 import type { ReportedService, TokenFileReport } from '../evidence/host-reports.ts';
 import { observeRegistry, refusalOf } from '../master-key/observe-registry.ts';
@@ -48,11 +48,14 @@ export async function observeParticipants(
     if (probe === null || revoked.length === 0) onParticipant(participant);
     else onParticipant({ ...participant, probe: { ...probe, accepts: [...probe.accepts, ...revoked] } });
   };
-  const members = await readMembership(db, hub.vault, secret);
+  const members = await (hub.registry.only === undefined
+    ? readMembership(db, hub.vault, secret)
+    : readMembershipOf(db, hub.vault, secret, hub.registry.entries()));
   const dismissed = await listDismissed(db, hub.vault, secret);
   const behind = rotation === null ? [] : hub.callers.behind(secret, retiringVersion(rotation));
   const callersBehind = new Set(behind.map(callerKey));
-  await observeRegistry(hub, db, null, [], (host, entry) => {
+  const takesPart = (entry: HostEntry): boolean => members.has(entry.id) || assignmentOf(entry, secret) !== undefined;
+  const visitHost = (host: RegisteredHost, entry: HostEntry): void => {
     const held = assignmentOf(entry, secret);
     const revision = lostSwitchOf(hub, entry, rotation) ?? reportedRevisionOf(hub, entry, held);
     const row = { host, entry, dismissed, held, revision };
@@ -69,7 +72,8 @@ export async function observeParticipants(
       const isCloned = hasActiveClone(hub, entry);
       visit(toService(hub, participant, { ...service, callersBehind, isCloned }, rotation, revision));
     }
-  });
+  };
+  await observeRegistry(hub, db, null, [], visitHost, takesPart);
   for (const caller of members.callers) visit(toDeclaredCaller(caller));
   for (const { name } of await listVerifiers(db, hub.vault, secret)) visit(toVerifier(hub, rotation, verifierId(name)));
   // Visit the hub last, to include the requests that it served during the pass.

@@ -1,4 +1,5 @@
 /** Returns hosts to the old version while a verifier refuses the new one, and continues once that is fixed. */
+
 import {
   type Answer,
   answersOf,
@@ -16,6 +17,7 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Using } from '../../hub.ts';
 import { issueAssignments } from '../assignments/issue-assignments.ts';
 import { isIssuerGone } from '../issuers/issuer-record.ts';
+import type { Step } from '../rotation/kind.ts';
 import { recordRotation, storeRotation } from '../rotation/write.ts';
 import { assignableHostsOf } from './check-token-start.ts';
 import type { TokenView } from './view-token.ts';
@@ -29,25 +31,26 @@ export function withRefusals(view: TokenView): TokenView {
   return refusals.length === 0 ? view : { ...view, blockers: [...refusals, ...blockers] };
 }
 
-export async function stepReturn(hub: Using<'evidence'>, tx: Tx, view: TokenView): Promise<boolean> {
+export async function findReturnStep(hub: Using<'evidence'>, tx: Tx, view: TokenView): Promise<Step | undefined> {
   const { rotation, participants } = view;
   const { id, secret, phase, from } = rotation;
   const answers = mayReturn(rotation) ? answersOf(rotation, participants, answerOfIssuer(hub, view)) : [];
-  if (refusingVerifier(rotation) === undefined && findRefusals(rotation, answers).length === 0) return false;
+  if (refusingVerifier(rotation) === undefined && findRefusals(rotation, answers).length === 0) return undefined;
   // A damaged row only shortens the wait, and must not keep hosts on a refused version.
   const stored = await awaitOrUnreadable(returnRecords.find(tx, hub.vault, secret));
   const returns = stored !== 'unreadable' && stored?.rotation === id ? stored : { count: 0, fixedAtMs: null };
   const isOldRevoked = hub.secrets.refused(secret).includes(from);
   const step = decideReturn(rotation, { answers, returns, isOldRevoked }, hub.clock.now(), hub.settings.heartbeatMs);
-  if (step === null) return false;
-  await storeRotation(hub, tx, step.rotation, phase);
-  await returnRecords.write(tx, hub.vault, secret, { ...step.returns, rotation: id });
-  await hub.clock.save(tx);
-  if (step.kind === 'waiting') return true;
-  const refusedBy = refusingVerifier(step.rotation) ?? refusingVerifier(rotation) ?? null;
-  await recordRotation(hub, tx, step.rotation, hubActor, `rotation.${step.kind}`, { out_of: phase, refusedBy });
-  if (step.kind === 'returned') await issueAssignments(hub, tx, secret, assignableHostsOf(participants));
-  return true;
+  if (step === null) return undefined;
+  return async () => {
+    await storeRotation(hub, tx, step.rotation, phase);
+    await returnRecords.write(tx, hub.vault, secret, { ...step.returns, rotation: id });
+    await hub.clock.save(tx);
+    if (step.kind === 'waiting') return;
+    const refusedBy = refusingVerifier(step.rotation) ?? refusingVerifier(rotation) ?? null;
+    await recordRotation(hub, tx, step.rotation, hubActor, `rotation.${step.kind}`, { out_of: phase, refusedBy });
+    if (step.kind === 'returned') await issueAssignments(hub, tx, secret, assignableHostsOf(participants));
+  };
 }
 
 /** An issuer lists the new version as refused only after it has seen the old one work. */

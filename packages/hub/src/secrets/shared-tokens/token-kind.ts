@@ -57,7 +57,7 @@ import {
   writeVersion,
 } from '../versions/secrets.ts';
 import { assignableHostsOf, checkTokenStart } from './check-token-start.ts';
-import { stepReturn, withRefusals } from './return-hosts.ts';
+import { findReturnStep, withRefusals } from './return-hosts.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
 export const tokenKind: RotationKind<TokenView> = {
@@ -104,7 +104,7 @@ export const tokenKind: RotationKind<TokenView> = {
 
   view: async (hub, db, rotation) => withRefusals(await viewToken(hub, db, rotation)),
 
-  stepReturn,
+  findReturnStep,
 
   describeProgress,
 
@@ -152,10 +152,12 @@ export const tokenKind: RotationKind<TokenView> = {
     await issueAssignments(hub, tx, after.secret, assignableHostsOf(participants));
   },
 
-  async reissue(hub, tx, { rotation, participants }) {
+  async reissue(hub, tx, { rotation, participants }, options) {
     const active = participants.filter((participant) => participant.status === 'active' && isAssignable(participant));
     // If a row of the token is damaged, the self-checks of the hub report it, and the rotation waits.
-    return (await awaitOrUnreadable(issueAssignments(hub, tx, rotation.secret, assignableHostsOf(active)))) === true;
+    return (
+      (await awaitOrUnreadable(issueAssignments(hub, tx, rotation.secret, assignableHostsOf(active), options))) === true
+    );
   },
 
   deadline: ({ rotation }) => (isRunning(rotation) ? rotation.terms.deadlineMs : deadlineInForce(rotation)),

@@ -1,0 +1,15 @@
+import { isRehearsal } from '../steps/rehearsal.ts';
+import type { GroupedView } from './group-keys.ts';
+
+/** After this time, a phase that ends one heartbeat interval later matters to nobody. */
+const LONG_PHASE_MS = 600_000;
+
+/** How long a rotation without a step needs no attention, unless a report concerns it. At most one heartbeat interval. */
+export function restMs({ rotation, blockers }: GroupedView, nowMs: number, heartbeatMs: number): number {
+  const { phase, phaseStartedAtMs, terms } = rotation;
+  // Batches and the time limits of a rehearsal would each add a delay.
+  if (phase === 'switch' || isRehearsal(rotation)) return 0;
+  if (terms.deadlineMs !== null && terms.deadlineMs - nowMs < LONG_PHASE_MS + heartbeatMs) return 0;
+  const isQuiet = blockers.some(({ code, untilMs = 0 }) => code === 'quiet_window' && untilMs > nowMs + heartbeatMs);
+  return isQuiet || nowMs - phaseStartedAtMs > LONG_PHASE_MS ? heartbeatMs : 0;
+}

@@ -1,0 +1,102 @@
+/** Finds the step that the hub would take by itself, without taking it. */
+import { awaitsValue } from '@rollcall/core/internal/awaited-value';
+import { mustSwitchNow } from '@rollcall/core/internal/turnover';
+import {
+  advanceNeedsRecord,
+  type Batch,
+  decideAdvance,
+  isRehearsal,
+  judgePhase,
+  type Phase,
+  type Rotation,
+} from '@rollcall/core/rotation';
+import { type Actor, hubActor } from '../../audit/audit.ts';
+import type { Tx } from '../../database/schema.ts';
+import type { Using } from '../../hub.ts';
+import { findRehearsalStep } from '../../secrets/rehearsals/step-rehearsal.ts';
+import type { ObservedRotation, RotationKind, Step } from '../../secrets/rotation/kind.ts';
+import { disableAtOnce, enterPhase, recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
+import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
+import { findRoomStep } from './obtain-value.ts';
+import { waitsAfterRestore } from './restored-kind.ts';
+import { startWayBack } from './way-back.ts';
+
+interface DueStep {
+  readonly take: Step;
+  /** Hosts with an outdated assignment must get a new one first. */
+  readonly followsReissue?: boolean;
+  /** The trust record must be writable. */
+  readonly needsRecord?: boolean;
+}
+
+/** In this order: enforces the deadline, returns hosts to the old version, switches the next batch, or ends the phase. */
+export async function findStep(
+  hub: Using<'evidence' | 'wakeups'>,
+  tx: Tx,
+  kind: RotationKind,
+  view: ObservedRotation,
+): Promise<DueStep | undefined> {
+  const { rotation } = view;
+  const [nowMs, { heartbeatMs }] = [hub.clock.now(), hub.settings];
+  const enter = (after: Rotation, because: string): Promise<void> =>
+    enterPhase(hub, tx, { kind, view, after, actor: hubActor, because });
+
+  const because = kind.whyDisableNow(view, nowMs);
+  if (because !== null) return { take: () => enter(disableAtOnce(rotation, nowMs), because) };
+  // Safe casts: only shared tokens have issuers, and are rehearsed.
+  const makeRoom = awaitsValue(rotation) && (await findRoomStep(hub, tx, view as TokenView));
+  if (makeRoom) return { take: makeRoom };
+  if (waitsAfterRestore(view)) return undefined;
+  const changeReturn = await kind.findReturnStep?.(hub, tx, view);
+  if (changeReturn) return { take: changeReturn };
+  const batch = kind.planBatch(view, nowMs, heartbeatMs);
+  if (batch.kind !== 'switch' || batch.participants.length > 0 || batch.canary !== rotation.canary)
+    return { take: () => applyBatch(hub, tx, kind, view, batch) };
+
+  if (isRehearsal(rotation)) {
+    const take = await findRehearsalStep(hub, tx, kind, view as TokenView);
+    return take && { take, followsReissue: true };
+  }
+  if (kind.continuesAutomatically(view)) {
+    const take: Step = () => advance(hub, tx, kind, view, rotation.phase, hubActor);
+    return { take, followsReissue: true, needsRecord: advanceNeedsRecord(rotation) };
+  }
+  if (!mustSwitchNow(view, nowMs, heartbeatMs)) return undefined;
+  const take: Step = () => enter(decideAdvance(rotation, [], 'accept', hub.clock.now()), 'deadline_near');
+  return { take, followsReissue: true };
+}
+
+export async function advance(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  kind: RotationKind,
+  view: ObservedRotation,
+  expected: Phase,
+  actor: Actor,
+): Promise<void> {
+  const after = decideAdvance(view.rotation, view.blockers, expected, hub.clock.now());
+  const because = judgePhase(view).verdict === 'proven' ? 'no_blockers' : 'unverified';
+  await enterPhase(hub, tx, { kind, view, after, actor, because });
+  if (after.phase === 'done') await startWayBack(hub, tx, view, after);
+}
+
+async function applyBatch(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  kind: RotationKind,
+  view: ObservedRotation,
+  batch: Batch,
+): Promise<void> {
+  const { rotation } = view;
+  if (batch.kind !== 'switch') {
+    const pausedBecause = batch.kind === 'paused' ? batch.because : null;
+    await storeRotation(hub, tx, { ...rotation, pausedBecause }, rotation.phase);
+    const details = batch.kind === 'paused' ? { ...batch.because } : { host: batch.host };
+    await recordRotation(hub, tx, rotation, hubActor, `rotation.${batch.kind}`, details);
+    return;
+  }
+  const { participants, canary } = batch;
+  await storeRotation(hub, tx, { ...rotation, canary }, rotation.phase);
+  await kind.switchParticipants(hub, tx, view, participants);
+  await recordRotation(hub, tx, rotation, hubActor, 'rotation.batch', { canary, participants });
+}

@@ -1,0 +1,69 @@
+/** One round of one rotation. A sample of its hosts shows whether work may be due, and only the view of all hosts decides. */
+import { findGroupKeys, restMs } from '@rollcall/core/internal/samples';
+import type { Rotation } from '@rollcall/core/rotation';
+import type { Fence } from '../../continuity/replicas/replicas.ts';
+import type { Tx } from '../../database/schema.ts';
+import { transact } from '../../database/transaction.ts';
+import { narrowRegistry } from '../../fleet/registry/narrow-registry.ts';
+import type { Using } from '../../hub.ts';
+import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
+import { findRunning } from '../../secrets/rotation/rotations.ts';
+import type { Sample } from '../../secrets/rotation/samples.ts';
+import { findStep } from './find-step.ts';
+import { kindOf } from './kind-of.ts';
+import { waitsAfterRestore } from './restored-kind.ts';
+
+type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;
+
+/**
+ * Returns whether anything changed. Asks for a test of the trust record only when the step is due, because a phase can
+ * last for days.
+ */
+export function storeStep(
+  hub: Deps,
+  secret: string,
+  fence: Fence | undefined,
+  isRecordTested: boolean,
+): Promise<boolean | 'needs_record'> {
+  return transact(hub.db, async (tx) => {
+    const rotation = await findRunning(tx, hub.vault, secret);
+    if (rotation === undefined) return false;
+    await fence?.(tx);
+    const sample = hub.samples.choose(rotation);
+    if (sample.hosts !== undefined && sample.hosts.size < hub.registry.size) {
+      const { view, hasWork } = await lookForWork(hub, tx, rotation, sample.hosts);
+      if (!hasWork) return keepWaiting(hub, sample, view);
+    }
+    const kind = kindOf(secret);
+    const view = await kind.view(hub, tx, rotation);
+    const step = await findStep(hub, tx, kind, view);
+    const mayReissue = step === undefined ? !waitsAfterRestore(view) : step.followsReissue;
+    if (mayReissue && (await kind.reissue(hub, tx, view))) return true;
+    if (step === undefined) return keepWaiting(hub, { ...sample, hosts: undefined }, view);
+    if (step.needsRecord && !isRecordTested) return 'needs_record';
+    await step.take();
+    return true;
+  });
+}
+
+/** Whether a step or a new assignment would be due if the fleet had only these hosts. Writes nothing. */
+export async function lookForWork(
+  hub: Deps,
+  tx: Tx,
+  rotation: Rotation,
+  hosts: Sample['hosts'],
+): Promise<{ readonly view: ObservedRotation; readonly hasWork: boolean }> {
+  const kind = kindOf(rotation.secret);
+  const narrowed = hosts === undefined ? hub : { ...hub, registry: narrowRegistry(hub, hosts) };
+  const view = await kind.view(narrowed, tx, rotation);
+  const hasWork =
+    (await findStep(narrowed, tx, kind, view)) !== undefined ||
+    (!waitsAfterRestore(view) && (await kind.reissue(narrowed, tx, view, { isDryRun: true })));
+  return { view, hasWork };
+}
+
+function keepWaiting({ samples, registry, clock, settings }: Deps, sample: Sample, view: ObservedRotation): false {
+  const keys = findGroupKeys(view, (host) => registry.get(host)?.pool);
+  samples.settle(view.rotation, sample, keys, restMs(view, clock.now(), settings.heartbeatMs));
+  return false;
+}
