@@ -7,6 +7,8 @@ import { createHistogram, durationBounds, type Histogram } from './histogram.ts'
 export interface Counts {
   /** Adds one. Labels must come from a fixed list, never from a host, a fingerprint or a token. */
   add(name: CountName, label: string): void;
+  /** The number that `add` increases, for a caller that would repeat the same lookup. */
+  counter(name: CountName, label: string): { count: number };
   read(name: CountName): ReadonlyMap<string, number>;
   /** The processing time of each answered heartbeat. */
   readonly heartbeatSeconds: Histogram;
@@ -34,13 +36,19 @@ export function createCounts(): Counts {
   // Each count is an object, so that adding one needs only one lookup.
   const counts = new Map<CountName, Map<string, { count: number }>>(countNames.map((name) => [name, new Map()]));
   const of = (name: CountName) => counts.get(name) as Map<string, { count: number }>;
+  const counter: Counts['counter'] = (name, label) => {
+    let counted = of(name).get(label);
+    if (counted === undefined) {
+      counted = { count: 0 };
+      of(name).set(label, counted);
+    }
+    return counted;
+  };
   return {
     add: (name, label) => {
-      const labels = of(name);
-      const counted = labels.get(label);
-      if (counted === undefined) labels.set(label, { count: 1 });
-      else counted.count += 1;
+      counter(name, label).count += 1;
     },
+    counter,
     read: (name) => new Map([...of(name)].map(([label, { count }]) => [label, count])),
     heartbeatSeconds: createHistogram(durationBounds),
     skewSeconds: createHistogram(skewBounds),

@@ -51,9 +51,9 @@ type Purpose = 'request' | 'heartbeat' | 'probe';
 
 export interface AuthHub extends CertificateHub {
   /** `authenticate` is public, and programs for 0.3.0 pass a cache without the newer methods. */
-  readonly secrets: Omit<LiveSecrets, 'acceptedToken' | 'isIssued' | 'policies'> &
+  readonly secrets: Omit<LiveSecrets, 'acceptedToken' | 'isIssued' | 'policies' | 'stamp'> &
     Partial<Pick<LiveSecrets, 'isIssued'>>;
-  readonly counts: Counts;
+  readonly counts: Omit<Counts, 'counter'>;
 }
 
 /**

@@ -3,6 +3,7 @@
  * source. Every verification checks deadlines against the hub's clock.
  */
 
+import { hash } from 'node:crypto';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { MasterVersion as MasterKey } from '@rollcall/core/keys';
@@ -58,6 +59,11 @@ export interface LiveSecrets {
   /** Whether the secret has an issuer, even if that record is damaged. */
   isIssued(secret: string): boolean;
   policies(): LivePolicies;
+  /**
+   * Changes when a version, a rotation or the list of issuers changes, and when a version expires. `null` while a secret
+   * is unreadable, or an unconfirmed clock leaves a deadline undecided.
+   */
+  stamp(): string | null;
   /** Whether a token of the hub has, or had, this value. */
   isKnownToken(presented: string): boolean;
   /** Returns the version of a shared token with this value, even if it is disabled or destroyed. */
@@ -100,6 +106,12 @@ interface HeldSecret {
   readonly unreadableSince: number | null;
   /** See `readRowMarks`. Absent if the secret is unreadable. */
   readonly mark?: string | undefined;
+}
+
+interface Stamp {
+  readonly digest: string;
+  /** The rotations whose leaked version is still accepted. */
+  readonly leaks: readonly Rotation[];
 }
 
 export function createLiveSecrets(
@@ -197,6 +209,17 @@ export function createLiveSecrets(
     if (isUndecided(secret, version)) throw new RollcallError('unavailable', { because: 'hub_time_unconfirmed' });
   };
 
+  const stamps = new WeakMap<AcceptedVersions, Stamp>();
+  const computeStamp = ({ versions }: AcceptedVersions): Stamp => ({
+    digest: hash(
+      'sha256',
+      JSON.stringify([...held].map(([name, { mark }]) => [mark, versions.get(name), issued.has(name)])),
+    ),
+    leaks: rows().flatMap(({ rotation }) =>
+      rotation?.reason === 'leak' && versions.get(rotation.secret)?.includes(rotation.from) ? [rotation] : [],
+    ),
+  });
+
   trust.onAdopted(reload);
   beforeWrites(db, async (tx) => {
     if ((await readLastChange(tx, EVERY_HOST)) !== heldVersion) await reload(tx);
@@ -256,6 +279,14 @@ export function createLiveSecrets(
     isIssued: (secret) => issued.has(secret),
 
     policies: () => policies,
+
+    stamp() {
+      if (unreadableSince !== null || damaged.length > 0) return null;
+      const accepted = prepareNow();
+      const stamp = stamps.get(accepted) ?? computeStamp(accepted);
+      stamps.set(accepted, stamp);
+      return stamp.leaks.some(({ secret, from }) => isUndecided(secret, from)) ? null : stamp.digest;
+    },
 
     isKnownToken: (presented) => findVersion(presented) !== undefined,
 
