@@ -1,3 +1,5 @@
+/** Records a host's liveness and used versions in memory. Both are written to the database in batches. */
+
 import { errorTable } from '@rollcall/core/errors';
 import { isHostFresh } from '@rollcall/core/liveness';
 import type { VersionUse } from '@rollcall/core/rotation';
