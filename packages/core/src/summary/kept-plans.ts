@@ -11,13 +11,13 @@ export interface KeptPlan {
 export const PLAN_RENEWED_MS = 60_000;
 const PLAN_EXPIRES_MS = 300_000;
 
-/** After a change, only a refusal can still be shown, because no new plan could be worse. */
+/** A busy fleet changes faster than the hub can plan. So a plan from before a change is still shown, as `outdated`. */
 export function judgeKeptPlan(
   kept: KeptPlan | undefined,
   stamp: string,
   monotonicMs: number,
-): 'current' | 'renew' | 'void' {
+): 'current' | 'renew' | 'outdated' | 'void' {
   if (kept === undefined || monotonicMs - kept.monotonicMs >= PLAN_EXPIRES_MS) return 'void';
-  if (kept.stamp !== stamp) return kept.readiness === 'refused' ? 'renew' : 'void';
+  if (kept.stamp !== stamp) return 'outdated';
   return monotonicMs - kept.monotonicMs < PLAN_RENEWED_MS ? 'current' : 'renew';
 }

@@ -21,9 +21,9 @@ it.each([
   ['ready', 'same', 59_999, 'current'],
   ['ready', 'same', 60_000, 'renew'],
   ['ready', 'same', 300_000, 'void'],
-  ['ready', 'changed', 0, 'void'],
-  ['blocked', 'changed', 0, 'void'],
-  ['refused', 'changed', 0, 'renew'],
+  ['ready', 'changed', 0, 'outdated'],
+  ['blocked', 'changed', 0, 'outdated'],
+  ['ready', 'changed', 300_000, 'void'],
 ] as const)('a kept plan that was %s, with the %s state after %d ms: %s', (readiness, stamp, ageMs, expected) => {
   expect(judgeKeptPlan({ readiness, stamp: 'same', monotonicMs: 0 }, stamp, ageMs)).toBe(expected);
 });

@@ -25,6 +25,8 @@ export interface Summary {
   readonly schedule: { readonly every: string | null; readonly due: string | null } | null;
   readonly running: { readonly phase: string; readonly reason: string; readonly isPaused: boolean } | null;
   readonly readiness: Readiness;
+  readonly plannedAt: string | null;
+  readonly isOutdated?: boolean;
   readonly needs: readonly { readonly text: string }[];
 }
 
@@ -57,4 +59,9 @@ export function isWorthListing({ kind, age, owner, schedule, needs }: Summary): 
 
 export function countUnplanned(summaries: readonly Summary[]): number {
   return summaries.filter(({ readiness }) => readiness === 'unplanned').length;
+}
+
+/** Clients ask again while this falls. One missing plan outweighs all outdated ones, which a busy fleet always has. */
+export function planningBacklog(summaries: readonly Summary[]): number {
+  return countUnplanned(summaries) * (summaries.length + 1) + summaries.filter((one) => one.isOutdated).length;
 }

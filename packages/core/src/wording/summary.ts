@@ -31,7 +31,7 @@ export function describeSummary(
     kind: kind === null ? 'unknown' : (kinds[kind] ?? kind),
     age: describeAge(summary, nowMs),
     next: describeNext(summary, nowMs),
-    readiness: describeReadiness(summary),
+    readiness: describeReadiness(summary, nowMs),
   };
 }
 
@@ -46,8 +46,9 @@ function describeNext({ schedule }: Summary, nowMs: number): string {
   return `${Date.parse(schedule.due) - nowMs < 1_000 ? 'due ' : ''}${formatAge(schedule.due, nowMs)}`;
 }
 
-function describeReadiness({ readiness, running }: Summary): string {
-  if (running === null) return readinessWords[readiness];
+function describeReadiness({ readiness, running, isOutdated, plannedAt }: Summary, nowMs: number): string {
+  if (running === null)
+    return readinessWords[readiness] + (isOutdated ? ` (as of ${formatAge(plannedAt, nowMs)})` : '');
   const activity = running.reason === 'rehearsal' ? 'rehearsing' : 'rotating';
   return `${running.isPaused ? 'paused' : activity} (${running.phase})`;
 }

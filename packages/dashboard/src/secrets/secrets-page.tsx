@@ -1,4 +1,4 @@
-import { countUnplanned, isWorthListing } from '@rollcall/core/internal/summary';
+import { isWorthListing, planningBacklog } from '@rollcall/core/internal/summary';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -19,14 +19,16 @@ export function SecretsPage({ filters: { find = '' } }: { readonly filters: Filt
   const query = useQuery('listSummaries', ['rotations', 'hosts'], { query: { search: find.trim() } });
   const isFiltered = Boolean(query.input?.query?.search);
   const summaries = query.data?.summaries.filter((one) => isFiltered || isWorthListing(one)) ?? [];
+  const [showsAll, setShowsAll] = useState(false);
+  const shown = showsAll ? summaries : summaries.slice(0, FIRST_ROWS);
 
   // The hub plans only some secrets for each request, so ask again while that helps.
-  const unplanned = countUnplanned(summaries.slice(0, FIRST_ROWS));
-  const unplannedBefore = useRef(Infinity);
+  const backlog = planningBacklog(shown) > 0 ? planningBacklog(summaries) : 0;
+  const backlogBefore = useRef(Infinity);
   useEffect(() => {
-    if (unplanned > 0 && unplanned < unplannedBefore.current) query.reload();
-    unplannedBefore.current = unplanned || Infinity;
-  }, [unplanned, query.reload]);
+    if (backlog > 0 && backlog < backlogBefore.current) query.reload();
+    backlogBefore.current = backlog || Infinity;
+  }, [backlog, query.reload]);
 
   // The field stays once it has appeared, so that emptying it keeps the focus.
   const hasSearch = useRef(false);
@@ -41,12 +43,24 @@ export function SecretsPage({ filters: { find = '' } }: { readonly filters: Filt
       onInput={({ currentTarget }) => setFilters({ find: currentTarget.value })}
     />
   );
+  const list = (
+    <>
+      <SecretTable summaries={shown} />
+      {summaries.length > FIRST_ROWS && (
+        <p class="card-foot">
+          <button type="button" class="button" onClick={() => setShowsAll(!showsAll)}>
+            {showsAll ? `Show the first ${FIRST_ROWS}` : `Show all ${counted(summaries.length, 'secret')}`}
+          </button>
+        </p>
+      )}
+    </>
+  );
   const empty = isFiltered ? <Empty title="No secret matches" text="Change the search." /> : <FirstSteps />;
   return (
     <Page title="Secrets" subtitle={summaries.length > 0 && describeTotals(summaries)} actions={search}>
       <FleetTrouble />
       <div class="card">
-        <Loaded query={query}>{() => (summaries.length === 0 ? empty : <List summaries={summaries} />)}</Loaded>
+        <Loaded query={query}>{() => (summaries.length === 0 ? empty : list)}</Loaded>
       </div>
     </Page>
   );
@@ -60,22 +74,6 @@ function describeTotals(summaries: readonly SecretSummary[]): string {
     ...(needy > 0 ? [`${needy} ${needy === 1 ? 'needs' : 'need'} a person`] : []),
     ...(overdue > 0 ? [`${overdue} overdue`] : []),
   ].join(' · ');
-}
-
-function List({ summaries }: { readonly summaries: readonly SecretSummary[] }): JSX.Element {
-  const [showsAll, setShowsAll] = useState(false);
-  return (
-    <>
-      <SecretTable summaries={showsAll ? summaries : summaries.slice(0, FIRST_ROWS)} />
-      {summaries.length > FIRST_ROWS && (
-        <p class="card-foot">
-          <button type="button" class="button" onClick={() => setShowsAll(!showsAll)}>
-            {showsAll ? `Show the first ${FIRST_ROWS}` : `Show all ${counted(summaries.length, 'secret')}`}
-          </button>
-        </p>
-      )}
-    </>
-  );
 }
 
 const firstSteps = [

@@ -42,15 +42,18 @@ export function SecretAge({ summary }: Props): JSX.Element {
 export function SecretReadiness({ summary }: Props): JSX.Element {
   const nowMs = useNowMs();
   const shown =
-    useLostAtMs() === null ? summary : ({ ...summary, readiness: 'unknown', running: null, plannedAt: null } as const);
-  const { readiness, running, plannedAt } = shown;
+    useLostAtMs() === null
+      ? summary
+      : ({ ...summary, readiness: 'unknown', running: null, plannedAt: null, isOutdated: false } as const);
+  const { readiness, running, plannedAt, isOutdated } = shown;
+  const tone = isOutdated && readiness === 'ready' ? 'neutral' : tones[readiness];
   return (
     <>
-      <Badge tone={running?.isPaused ? 'warn' : tones[readiness]} isPlain>
-        {describeSummary(shown, nowMs).readiness}
+      <Badge tone={running?.isPaused ? 'warn' : tone} isPlain>
+        {describeSummary({ ...shown, isOutdated: false }, nowMs).readiness}
       </Badge>{' '}
       {running?.reason === 'leak' && <Badge tone="bad">Leak</Badge>}
-      {plannedAt !== null && nowMs - Date.parse(plannedAt) > RECENT_PLAN_MS && (
+      {plannedAt !== null && (isOutdated || nowMs - Date.parse(plannedAt) > RECENT_PLAN_MS) && (
         <span class="muted">
           checked <Age time={plannedAt} />
         </span>

@@ -21,6 +21,8 @@ const secretSummary = Type.Object({
   /** The outcome of `rotation plan`. One request plans for a limited time, and leaves the rest `unplanned`. */
   readiness: Type.Enum(readinesses),
   plannedAt: nullable(time()),
+  /** The fleet has changed since `plannedAt`, so a new plan may differ. */
+  isOutdated: Type.Optional(Type.Boolean()),
   /** What the webhook announces if it lasts. Names from hosts are in backticks. */
   needs: Type.Array(Type.Object({ text: sentence(2_000) })),
 });

@@ -52,3 +52,9 @@ it.each([
   const { json } = await transcript([...words, '--json'], { answers: { listSecrets, listSummaries } });
   expect(json).toEqual({ ...listSecrets, summaries: [{ ...summary, readiness }] });
 });
+
+it('dates a plan from before a change, if the hub cannot renew it', async () => {
+  const listSummaries = { summaries: [{ ...summary, plannedAt: at(-40), isOutdated: true }] };
+  const { stdout } = await transcript(words, { answers: { listSecrets, listSummaries } });
+  expect(stdout).toContain('would be blocked (as of 40 s ago)');
+});

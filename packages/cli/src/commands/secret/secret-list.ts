@@ -1,6 +1,6 @@
 /** `secret list`: the versions of all secrets, and the hub's summary of each. */
 import { isRollcallError } from '@rollcall/core/errors';
-import { countUnplanned, isWorthListing } from '@rollcall/core/internal/summary';
+import { isWorthListing, planningBacklog } from '@rollcall/core/internal/summary';
 import { routes, type SecretRow } from '@rollcall/protocol';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import { isUntouchedMaster, type VerboseOptions, verboseOption } from '../../output/internals.ts';
@@ -33,11 +33,11 @@ export const list: Verb = defineVerb<VerboseOptions>({
 });
 
 /** The hub plans only some secrets for each request, so this asks again while that helps. An older hub has no summaries. */
-async function readSummaries(context: Context, unplannedBefore = Infinity): Promise<SecretSummary[] | undefined> {
+async function readSummaries(context: Context, backlogBefore = Infinity): Promise<SecretSummary[] | undefined> {
   try {
     const { summaries } = await context.hub().call(routes.listSummaries, { query: {} });
-    const unplanned = countUnplanned(summaries);
-    return unplanned > 0 && unplanned < unplannedBefore ? await readSummaries(context, unplanned) : summaries;
+    const backlog = planningBacklog(summaries);
+    return backlog > 0 && backlog < backlogBefore ? await readSummaries(context, backlog) : summaries;
   } catch (error) {
     if (isRollcallError(error) && error.code === 'not_found') return undefined;
     throw error;

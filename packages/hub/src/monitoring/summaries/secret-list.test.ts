@@ -93,7 +93,7 @@ it('searches names and owners among the visible secrets', async () => {
   expect(await list.read({ name: 'fleet' }, ['api'])).toEqual([]);
 });
 
-it('spreads slow plans over requests, and drops them after a change', async () => {
+it('spreads slow plans over requests, and reaches every secret although the fleet keeps changing', async () => {
   for (let at = 0; at < 8; at += 1) await createSecret(hub, { name: `more-${at}`, usedBy: ['all'] }, operator);
   let spentMs = 0;
   const of: TestHub['recentCallers']['of'] = (...args) => {
@@ -104,6 +104,14 @@ it('spreads slow plans over requests, and drops them after a change', async () =
   const slow = new SecretList({ ...hub, clock, recentCallers: { ...hub.recentCallers, of } });
   expect(countUnplanned(await slow.read({}))).toBe(10);
   expect(countUnplanned(await slow.read({}))).toBe(9);
-  await changePolicy(hub, 'fleet', { set: { owner: 'ops' } }, operator);
-  expect(countUnplanned(await slow.read({}))).toBe(10);
+  const renewed = new Set<string>();
+  for (let round = 0; round < 22; round += 1) {
+    await changePolicy(hub, 'fleet', { set: { owner: `team ${round}` } }, operator);
+    const rows = await slow.read({});
+    const current = rows.filter(({ plannedAt, isOutdated }) => plannedAt !== null && !isOutdated);
+    // The plan of the master key takes no time here.
+    expect(current.length).toBeLessThanOrEqual(2);
+    if (countUnplanned(rows) === 0) for (const { name } of current) renewed.add(name);
+  }
+  expect(renewed.size).toBe(11);
 });

@@ -67,18 +67,24 @@ export class SecretList {
     return [await lastAuditSeq(hub.db), checksum, hub.trust.writeFailure];
   }
 
-  /** Returns the plans that may be shown. Secrets without one go first, from the top of the list. */
+  /** Returns the plans that may be shown. Secrets without one go first, from the top of the list, and then the oldest plans. */
   async #renewPlans(
     stamps: ReadonlyMap<string, string>,
-  ): Promise<Map<string, Pick<SecretSummary, 'readiness' | 'plannedAt'>>> {
+  ): Promise<Map<string, Pick<SecretSummary, 'readiness' | 'plannedAt' | 'isOutdated'>>> {
     const { clock, registry } = this.#hub;
     const monotonicMs = clock.monotonic();
     const isCheap = stamps.size <= FEW_SECRETS && stamps.size * registry.size < limits.sharedReadHosts;
-    const { void: missing = [], renew = [] } = Object.groupBy(stamps, ([name, stamp]) =>
+    const {
+      void: missing = [],
+      outdated = [],
+      renew = [],
+    } = Object.groupBy(stamps, ([name, stamp]) =>
       isCheap ? 'void' : judgeKeptPlan(this.#plans.get(name), stamp, monotonicMs),
     );
     const unplanned = new Set(missing.map(([name]) => name));
-    for (const [name, stamp] of [...missing, ...renew]) {
+    const plannedMs = (name: string): number => this.#plans.get(name)?.monotonicMs ?? 0;
+    const kept = [...outdated, ...renew].sort(([a], [b]) => plannedMs(a) - plannedMs(b));
+    for (const [name, stamp] of [...missing, ...kept]) {
       const plannedAt = toTime(clock.now());
       this.#plans.set(name, { readiness: await findReadiness(this.#hub, name), stamp, monotonicMs, plannedAt });
       unplanned.delete(name);
@@ -88,7 +94,12 @@ export class SecretList {
       if (clock.monotonic() - monotonicMs >= PASS_SLICE_MS) await clock.sleep(0);
     }
     const shown = [...this.#plans].filter(([name]) => stamps.has(name) && !unplanned.has(name));
-    return new Map(shown.map(([name, { readiness, plannedAt }]) => [name, { readiness, plannedAt }]));
+    return new Map(
+      shown.map(([name, { readiness, plannedAt, stamp }]) => [
+        name,
+        { readiness, plannedAt, ...(stamp !== stamps.get(name) && { isOutdated: true }) },
+      ]),
+    );
   }
 }
 
