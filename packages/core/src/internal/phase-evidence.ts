@@ -1,4 +1,4 @@
 /** What the hub records for the report of a rotation. */
-export type { PhaseEvidence } from '../report/phase-evidence.ts';
+export { type Group, groupOf, type PhaseEvidence } from '../report/phase-evidence.ts';
 export * from '../report/summarize-phase.ts';
 export * from '../rotation/evidence/date-refusal.ts';

@@ -37,6 +37,7 @@ function deriveLeg(start: LogRecord, records: readonly LogRecord[]): Leg {
   const end = findEnd(records);
   // A leak takes over a rotation that still waits for its value, with a second start.
   const { details } = own.findLast(({ action }) => action === 'rotation.started') ?? start;
+  const departed = steps.map(readEvidence).findLast((one) => one !== null)?.departed;
   const facts = {
     id: start.target,
     kind: kindOf(textOf(details['secret'])),
@@ -54,6 +55,7 @@ function deriveLeg(start: LogRecord, records: readonly LogRecord[]): Leg {
     search: findSearch(steps),
     risks: listRisks(steps),
     exclusions: listExclusions(own),
+    ...(departed !== undefined && departed.count > 0 && { departed }),
     events: records.filter((one) => one !== start && !NO_EVENTS.has(one.action)).map(toEvent),
   };
   return { ...facts, notProven: findGaps(facts, steps) };

@@ -22,6 +22,10 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
   const cutOff = groupOf(
     [...steps, ...leg.events].flatMap(({ details }) => textsOf(details['cutOff'] ?? details['stranded'])),
   );
+  // Earlier phases do not count, because a host that has rejoined since is searched and tested.
+  const evicted =
+    steps.map(readEvidence).findLast((one) => (one?.search || one?.refusals) && one.evicted.count > 0)?.evicted ??
+    groupOf([]);
   const codes = [...new Set(leg.risks.map(({ code }) => code))];
   return [
     ...gap(leg.outcome !== 'completed', leg.outcome, OUTCOMES[leg.outcome]),
@@ -43,6 +47,11 @@ export function findGaps(leg: Facts, steps: readonly LogRecord[]): Gap[] {
       `These hosts had not switched when the old version ended: ${listGroup(cutOff)}.`,
     ),
     ...gap(excluded.count > 0, 'excluded', `The rotation did not wait for ${listGroup(excluded)}.`),
+    ...gap(
+      evicted.count > 0,
+      'evicted',
+      `Evicted hosts may still have or accept the old version: ${listGroup(evicted)}.`,
+    ),
     ...gap(codes.length > 0, 'risks', `Phases ended with risks, which are listed below: ${codes.join(', ')}.`),
     ...(leg.kind === 'secret' ? [...gapsOfRefusals(leg), ...gapsOfSearch(leg)] : []),
   ];

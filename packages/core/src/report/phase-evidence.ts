@@ -61,6 +61,10 @@ export interface PhaseEvidence {
   readonly items: Bounded<ItemRow>;
   readonly refusals: Bounded<RefusalRow> | null;
   readonly search: Search | null;
+  /** Evicted hosts that still have the token assigned. They are neither searched nor tested. */
+  readonly evicted: Group;
+  /** Pool hosts that have left or expired since the start. A host that departs twice counts twice. */
+  readonly departed: Group;
 }
 
 export const MAX_ROWS = 200;

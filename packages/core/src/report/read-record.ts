@@ -35,7 +35,7 @@ export function readRecord(value: unknown): LogRecord {
 
 /** `null` for a record from before 0.4.0, or of a step that did not look at the evidence. */
 export function readEvidence({ details }: LogRecord): PhaseEvidence | null {
-  const { version, items, refusals, search } = fieldsOf(details['evidence']);
+  const { version, items, refusals, search, evicted, departed } = fieldsOf(details['evidence']);
   if (!items) return null;
   return {
     version: numberOf(version),
@@ -55,6 +55,8 @@ export function readEvidence({ details }: LogRecord): PhaseEvidence | null {
         }))
       : null,
     search: search ? readSearch(fieldsOf(search)) : null,
+    evicted: readGroup(evicted),
+    departed: readGroup(departed),
   };
 }
 

@@ -130,6 +130,7 @@ function renderLeg(leg: Leg, prefix: string): Content {
           'p',
           'This kind of rotation includes no search for copies, and no test that services refuse the old version.',
         ),
+    renderDeparted(leg),
     renderDecisions(leg),
     tag('h3', 'Other events'),
     tableOrNone(['Event', 'Time', 'By'], eventRows),
@@ -180,6 +181,18 @@ function renderSearch({ search, outcome }: Leg): Content {
     rows.length > 0
       ? table(['Place', 'Hosts', 'Result'], rows)
       : tag('p', 'They listed no copy outside Rollcall’s token files.'),
+  ];
+}
+
+function renderDeparted({ departed }: Leg): Content {
+  if (departed === undefined) return [];
+  const { count, names } = departed;
+  return [
+    tag('h3', 'Departed hosts'),
+    tag(
+      'p',
+      `Pools had ${countOf(count, 'departure')} during the rotation, including ${names.join(', ')}. The search and the refusals cover only the hosts that were present when those phases ended.`,
+    ),
   ];
 }
 

@@ -32,6 +32,8 @@ const canceled = [
     ...evidence([{ state: 'blocker' }]),
   }),
 ];
+const absent = { evicted: { names: ['web-3'], count: 1 }, departed: { names: ['spot-1'], count: 2 } };
+const shrunk = proven.with(-1, step('disable', 'done', evidence([], { ...absent, refusals: {} })));
 const cases: [string, readonly object[], string][] = [
   ['proven', proven, 'completed: '],
   ['eventful', eventful, 'completed: excluded risks refusal_unseen copies_remained'],
@@ -56,6 +58,7 @@ const cases: [string, readonly object[], string][] = [
     'completed: records_adopted',
   ],
   ['in its second leg', twoLegs, `completed: ; running: running ${unrecorded}`],
+  ['without some hosts', shrunk, 'completed: evicted no_service'],
 ];
 
 it.each(cases)('says what is not proven if the rotation is %s', (_name, log, expected) => {

@@ -4,7 +4,7 @@
  * Verification derives and renders a report again, and compares the result. So once a format is released, the same records must
  * always give the same JSON and the same page. A change needs a new format beside this one.
  */
-import type { Bounded, ItemRow, RefusalRow, Search } from './phase-evidence.ts';
+import type { Bounded, Group, ItemRow, RefusalRow, Search } from './phase-evidence.ts';
 import type { LogRecord } from './read-record.ts';
 
 export const REPORT_FORMAT = 'rollcall-rotation-report/1';
@@ -38,6 +38,8 @@ export interface Leg {
   /** What phases ended without, and who answered for it. Has the state `confirmed` too: an operator ended the phase. */
   readonly risks: readonly Risk[];
   readonly exclusions: readonly (Act & { readonly names: readonly string[]; readonly reason: string | null })[];
+  /** Pool hosts that left or expired, if any. One that took evidence with it is also among the risks. */
+  readonly departed?: Group;
   readonly events: readonly (Act & Pick<LogRecord, 'action' | 'details'>)[];
   readonly notProven: readonly Gap[];
 }

@@ -41,7 +41,7 @@ interface Answer extends Omit<Entry<RefusalRow>, 'firstAt' | 'lastAt'> {
   readonly at: string | null;
 }
 
-export function summarizePhase(view: PhaseView): PhaseEvidence {
+export function summarizePhase(view: PhaseView, departed: Group = groupOf([])): PhaseEvidence {
   const { rotation, participants } = view;
   const isProbed = rotation.phase === 'disable' || rotation.phase === 'withdrawing';
   const isSearched = rotation.phase === 'observe' || rotation.phase === 'reverting';
@@ -50,6 +50,8 @@ export function summarizePhase(view: PhaseView): PhaseEvidence {
     items: bounded(listItems(view)),
     refusals: participants && isProbed ? bounded(listRefusals(view)) : null,
     search: participants && isSearched ? summarizeSearch(rotation, participants) : null,
+    evicted: groupOf(participants?.filter((one) => one.kind === 'host' && isEvicted(one)).map(({ id }) => id) ?? []),
+    departed,
   };
 }
 

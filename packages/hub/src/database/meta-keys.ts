@@ -52,6 +52,8 @@ export const kindsOfSecret = [
 export const kindsOfRotation = [
   /** The hosts that its deadline locked out. */
   'cut_off',
+  /** The pool hosts that left or expired while it ran. */
+  'departed_hosts',
   /** The terms and the report of a rehearsal. */
   'rehearsal',
 ] as const;

@@ -1,7 +1,7 @@
 /** Evicts and removes hosts. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { isSuperseded } from '@rollcall/core/rotation';
+import { isSuperseded, type Rotation } from '@rollcall/core/rotation';
 import type { HostChangeAnswer } from '@rollcall/protocol';
 import { deleteAuthPolicy } from '../../access/auth-methods/auth-policies.ts';
 import { deleteHostTokens } from '../../access/host-tokens/host-tokens.ts';
@@ -22,6 +22,7 @@ import { withdrawToken } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf, removeParticipant } from '../../secrets/assignments/participants.ts';
 import { keepDependents } from '../../secrets/dependents/keep-dependents.ts';
 import { findRunning, updateRotation } from '../../secrets/rotation/rotations.ts';
+import { recordRotation } from '../../secrets/rotation/write.ts';
 import { heldSecrets, listMasterVersions } from '../../secrets/versions/master-versions.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
@@ -98,10 +99,8 @@ export function storeRemoval(
     // The host may still use the old version, so the rotation lists it as excluded.
     const isExcluded =
       rotation !== undefined && !rotation.excluded.includes(id) && (host.proven_version ?? 0) < rotation.to;
-    if (isExcluded) {
-      await updateRotation(tx, hub.vault, { ...rotation, excluded: [...rotation.excluded, id].sort() }, rotation.phase);
-    }
-    const excludedTokens = await excludeTokens(hub, tx, id);
+    if (isExcluded) await excludeRemoved(hub, tx, rotation, id, actor);
+    const excludedTokens = await excludeTokens(hub, tx, id, actor);
     await keepDependents(hub, tx, id, 'ended');
     await deleteMember(tx, id);
     await withdrawLostTokens(hub, tx, id);
@@ -205,16 +204,25 @@ async function listKnownTokens({ vault }: Basics, tx: Tx, id: string): Promise<r
  * Removes the host from all shared tokens and their running rotations. Returns the tokens whose rotations now exclude
  * it.
  */
-async function excludeTokens(hub: Using<'evidence'>, tx: Tx, id: string): Promise<readonly string[]> {
+async function excludeTokens(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor): Promise<readonly string[]> {
   const excluded: string[] = [];
   for (const secret of await listTokensOf(tx, hub.vault, id)) {
     if (await removeParticipant(tx, secret, id)) await withdrawToken(hub, tx, secret, [id]);
     const rotation = await findRunning(tx, hub.vault, secret);
     if (rotation === undefined || rotation.excluded.includes(id)) continue;
-    await updateRotation(tx, hub.vault, { ...rotation, excluded: [...rotation.excluded, id].sort() }, rotation.phase);
+    await excludeRemoved(hub, tx, rotation, id, actor);
     excluded.push(secret);
   }
   return excluded;
+}
+
+/** The rotation gets its own audit record, because its report reads none about hosts. */
+async function excludeRemoved(hub: Basics, tx: Tx, rotation: Rotation, id: string, actor: Actor): Promise<void> {
+  await updateRotation(tx, hub.vault, { ...rotation, excluded: [...rotation.excluded, id].sort() }, rotation.phase);
+  await recordRotation(hub, tx, rotation, actor, 'rotation.excluded', {
+    exclude: [id],
+    because: 'The host was removed.',
+  });
 }
 
 async function record(

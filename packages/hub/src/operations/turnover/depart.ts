@@ -11,6 +11,7 @@ import { type HostEntry, nullIfNever } from '../../fleet/registry/host-entry.ts'
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { keepDependents } from '../../secrets/dependents/keep-dependents.ts';
+import { countDeparture } from '../../secrets/rotation/departed-hosts.ts';
 import { markCallersGone } from '../../secrets/shared-tokens/caller-hosts.ts';
 import { handInEvidence } from '../../secrets/shared-tokens/departed-evidence.ts';
 import { clearDeparted } from './former-members.ts';
@@ -38,6 +39,7 @@ export async function depart(
       ? (await findIntactPin(tx, vault, id))?.fingerprint
       : (await findMember(tx, vault, id))?.joined_by) ?? null;
   await handInEvidence(hub, tx, entry, pool.name, state === 'left');
+  await countDeparture(hub, tx, entry);
   if (how === 'left' && stillRunning.length === 0) await markCallersGone(hub, tx, entry);
   // With `pool expire`, an operator says that the machines are gone.
   await keepDependents(hub, tx, id, how === 'expired' && actor !== hubActor ? 'ended' : state, stillRunning);

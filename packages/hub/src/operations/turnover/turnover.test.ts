@@ -1,15 +1,18 @@
+import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { beforeEach, expect, it } from 'vitest';
+import { listAudit } from '../../audit/audit.ts';
 import { addWebPool, EXPIRE_AFTER_MS, joinWith, leave, recover, runFor } from '../../fleet/pools/pool.fixture.ts';
 import { createTestHost, joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { issueJoinToken } from '../join/add-host.ts';
+import { evictHost, removeHost } from '../manage-hosts/end-host.ts';
 import { changeParticipants } from '../manage-secrets/create-secret.ts';
 import { acceptUnverified } from '../rotate/accept-unverified.ts';
 import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
-import { stepRotations } from '../rotate/rotation.ts';
+import { advanceRotation, stepRotations } from '../rotate/rotation.ts';
 import { showRotation } from '../rotate/show-rotation.ts';
 import { expireSilentHosts } from './expire-hosts.ts';
 
@@ -93,6 +96,23 @@ it('restarts the window for a use that only the last report of a leaving host sh
   expect(await status()).toEqual(['observe', 'pool:web quiet_window']);
   await pass(10_000);
   expect(await status()).toEqual(['observe']);
+});
+
+it('names the hosts that left, were removed or were evicted in the report', async () => {
+  await start();
+  await pass(MINUTE_MS);
+  await replace();
+  hosts.splice(0, 2);
+  await removeHost(hub, 'web-2', operator);
+  await evictHost(hub, 'web-3', false, operator);
+  await pass(WINDOW_MS + MINUTE_MS);
+  await advanceRotation(hub, 'fleet', 'observe', operator);
+  const selection = new RecordSelection((await showRotation(hub, 'fleet')).rotation.id);
+  for (const record of await listAudit(hub.db, 0, 500)) selection.add(record);
+  const [leg] = deriveReport(selection, 'test')?.legs ?? [];
+  expect(leg?.departed).toEqual({ names: ['web-1'], count: 1 });
+  expect(leg?.exclusions).toMatchObject([{ names: ['web-2'], by: { id: operator.id } }]);
+  expect(leg?.notProven.find(({ code }) => code === 'evicted')?.text).toMatch(/: web-3\.$/);
 });
 
 it('waits for a new host that has seen the old token', async () => {

@@ -7,6 +7,7 @@ import { type Actor, auditChange } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
+import { readDeparted } from './departed-hosts.ts';
 import type { AuditDetails, ObservedRotation, RotationKind } from './kind.ts';
 import { updateRotation } from './rotations.ts';
 
@@ -59,7 +60,7 @@ export async function enterPhase<View extends ObservedRotation>(
     notProven: kind.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
     ...describeUnverified(view),
-    ...(!isRehearsal(after) && { evidence: summarizePhase(view) }),
+    ...(!isRehearsal(after) && { evidence: summarizePhase(view, await readDeparted(hub, tx, after)) }),
   });
 }
 
