@@ -16,6 +16,7 @@ import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { readCutOff } from '../../secrets/rotation/write.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
+import { nameSymptoms } from './name-symptoms.ts';
 
 export interface Notice {
   /** The same as long as the situation lasts. */
@@ -111,7 +112,7 @@ async function describeRotation(hub: Deps, id: string, hasWayBack: boolean): Pro
     rotation,
     issuerHost,
   )) {
-    const names = items.length === 0 ? '' : `: ${toNames(items.map(nameOf))}`;
+    const names = items.length === 0 ? '' : `: ${toNames(nameSymptoms(items))}`;
     // Receivers recognize a missing value by this first item, whatever the cause.
     const lacksValue = issuerHost !== undefined && awaitsValue(rotation);
     const all: readonly Symptom[] = lacksValue ? [{ who: issuerHost, code: 'issuer_pending' }, ...items] : items;
@@ -169,12 +170,6 @@ function canWait(hub: Deps, secret: string): boolean {
   const run = hub.secrets.rotation(secret);
   const isUrgent = run !== undefined && isRunning(run) && (run.reason === 'leak' || run.terms.deadlineMs !== null);
   return policyOf(hub, secret).unattended === true && !isUrgent;
-}
-
-function nameOf({ who, code, tokenFile, address, userAgent, place }: Symptom): string {
-  if (address !== undefined) return `${who} (${code}) from ${userAgent || 'a caller'} at ${address}`;
-  if (code === 'copy_found') return `${who} (${code}) in ${place}`;
-  return `${who}${tokenFile === undefined ? '' : `/${tokenFile}`} (${code})`;
 }
 
 async function describeRefused({ db, refused, clock }: Deps): Promise<Notice[]> {
