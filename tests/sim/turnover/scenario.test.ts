@@ -1,6 +1,10 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
 it('rotates under turnover, and expires no host in a partition', TIMEOUT, () => {
   expectScenarioToPass('turnover', { sweep: 4 });
+});
+
+it('catches a sample that misses a step', TIMEOUT, () => {
+  expectBugToBeCaught('sample-lacks-unchanged-hosts', 10);
 });
