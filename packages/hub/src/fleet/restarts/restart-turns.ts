@@ -16,7 +16,7 @@ import type { Registry } from '../registry/registry.ts';
 
 export interface RestartTurns {
   /** Whether the host has a turn or could get one, according to the cache. */
-  concerns(entry: HostTrust, body: HeartbeatBody): boolean;
+  concerns(entry: HostTrust, body: Pick<HeartbeatBody, 'tokenFiles'>): boolean;
   /**
    * Returns the names of the token files whose programs this host may restart now. `body` must come from the host's
    * current agent instance.

@@ -30,7 +30,7 @@ export function correctAssignments(
 }
 
 /** A restored hub disables a version at once, but tells a host only when it knows that host's tokens. */
-function hasMissedDisable(hub: Using<'evidence'>, entry: HostEntry, wanted: AssignmentRecord): boolean {
+export function hasMissedDisable(hub: Using<'evidence'>, entry: HostEntry, wanted: AssignmentRecord): boolean {
   const { secret, epoch, accept, send } = wanted;
   if (epoch >= hub.epoch || accept.length < 2 || hub.secrets.retiring(secret) !== null) return false;
   const accepted = hub.secrets.accepts(secret);

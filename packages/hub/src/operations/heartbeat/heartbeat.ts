@@ -8,7 +8,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { nextHeartbeatMs } from '@rollcall/core/liveness';
 import type { PinAnswer } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
-import { type HeartbeatBody, routes } from '@rollcall/protocol';
+import { routes } from '@rollcall/protocol';
 import { assertStillAccepted, type Sender } from '../../access/authentication/authenticate.ts';
 import { isOwnCertificate, judgeSender } from '../../access/authentication/strongest-credential.ts';
 import { noteUnreadCertificate } from '../../access/authentication/unread-certificate.ts';
@@ -36,8 +36,8 @@ import { recordProofs } from '../../secrets/assignments/record-proofs.ts';
 import { sendVariables } from '../../secrets/assignments/variables.ts';
 import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
 import { requestPods } from '../../secrets/evidence/record-pods.ts';
-import { recordAhead, recordReport } from '../../secrets/evidence/record-report.ts';
-import { recordScan, requestScan } from '../../secrets/scans/request-scans.ts';
+import { recordAhead, recordReport, recordUsage } from '../../secrets/evidence/record-report.ts';
+import { recordScan, requestRecheck, requestScan } from '../../secrets/scans/request-scans.ts';
 import { answerAdoptions } from '../adopt/answer-adoptions.ts';
 import { offerCertificate } from '../certify/certify-host.ts';
 import { judgeHostKey, pinForIgnored } from '../pin-keys/publish-host-key.ts';
@@ -55,13 +55,32 @@ import {
   recordVersions,
   recordWeakerLiveness,
 } from './record-liveness.ts';
+import { CACHED, type ReceivedBody } from './report-cache.ts';
 import { requestLoginTests } from './request-login-tests.ts';
+import {
+  findSettled,
+  isStillSettled,
+  readInputs,
+  repeatProofs,
+  type SettledSecrets,
+  settle,
+} from './settled-secrets.ts';
 import { answerProofs, withProvenTokens } from './verify-proofs.ts';
 
 type Deps = Using<'liveness' | 'evidence'>;
 
+type Subject = (hub: Hub, heartbeat: RecordedHeartbeat, settled?: SettledSecrets) => Part;
+
+/** For a subject that visits each secret of the host. `short` gives the same part while those are settled. */
+function perSecret(
+  full: Subject,
+  short: (settled: SettledSecrets, hub: Hub, heartbeat: RecordedHeartbeat) => string,
+): Subject {
+  return (hub, heartbeat, settled) => (settled === undefined ? full(hub, heartbeat) : short(settled, hub, heartbeat));
+}
+
 /** Each subject adds its part of the response, in this order. */
-const subjects: readonly ((hub: Hub, heartbeat: RecordedHeartbeat) => Part)[] = [
+const subjects: readonly Subject[] = [
   // First, because it may lock out the sender.
   exchangeLists,
   takeBackCertificates,
@@ -72,16 +91,16 @@ const subjects: readonly ((hub: Hub, heartbeat: RecordedHeartbeat) => Part)[] = 
   collectLostTokens,
   answerAdoptions,
   // Before the deliveries, so that they include the correction.
-  correctAssignments,
+  perSecret(correctAssignments, () => ''),
   // Also before them, so that they include the assignment for which a program restarts.
-  grantRestarts,
-  sendCurrentDeliveries,
-  answerProofs,
+  perSecret(grantRestarts, () => ''),
+  perSecret(sendCurrentDeliveries, () => NO_DELIVERIES),
+  perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
   requestLoginTests,
   answerStores,
   offerCertificate,
   renewTicket,
-  requestScan,
+  perSecret(requestScan, ({ rotating }, hub, { sender }) => requestRecheck(hub, sender.entry, rotating)),
   offerUpgrade,
   sendIdentities,
   sendNames,
@@ -93,7 +112,7 @@ const subjects: readonly ((hub: Hub, heartbeat: RecordedHeartbeat) => Part)[] = 
 export async function receiveHeartbeat(
   hub: Hub,
   request: IncomingMessage,
-  readBody: (sender: Sender) => Promise<HeartbeatBody>,
+  readBody: (sender: Sender) => Promise<ReceivedBody>,
 ): Promise<string> {
   let sender = await authenticateAndNote(hub, request, routes.heartbeat.path);
   const body = await readBody(sender);
@@ -112,18 +131,35 @@ export async function receiveHeartbeat(
     recordDeclaredLiveness(hub, { sender, body, from, time });
     return respond(hub, time, { state: 'none' }, NO_DELIVERIES);
   }
-  sender = withProvenTokens(hub, sender, body, request);
-  const { pin, isFollowed = false } = await recordHeartbeat(hub, { sender, body, from, time });
+  // Tokens in headers are no part of the report, so they can change while it stays the same.
+  const cached = body.proofs?.length && sender.tokens.length === 0 ? body[CACHED] : undefined;
+  const inputs = cached && readInputs(hub, sender);
+  const settled = inputs && findSettled(hub, { sender, body, from, time }, cached?.settled, inputs);
+  sender = settled ? repeatProofs(hub, sender, settled, request) : withProvenTokens(hub, sender, body, request);
+  const {
+    pin,
+    isFollowed = false,
+    isStored = false,
+  } = await recordHeartbeat(hub, { sender, body, from, time }, settled);
   if (isFollowed) hub.wakeups.noteHeartbeat(sender.entry, request);
   hub.liveness.settleIfUnchanged(sender.entry, time.monotonicMs);
 
   const heartbeat = { sender, body, from, time, headers: request.headers, pin, isFollowed };
+  if (cached && inputs && !settled)
+    cached.settled = isFollowed && isStored ? settle(hub, heartbeat, inputs) : undefined;
+  return answerHeartbeat(hub, heartbeat, settled);
+}
+
+async function answerHeartbeat(hub: Hub, heartbeat: RecordedHeartbeat, settled?: SettledSecrets): Promise<string> {
+  const { sender, body, time, pin } = heartbeat;
+  let isSettled = isStillSettled(hub, sender, settled);
   for (;;) {
     const { serial } = hub.hubKey;
     let fields = '';
     for (const answer of subjects) {
-      const part = answer(hub, heartbeat);
+      const part = answer(hub, heartbeat, isSettled ? settled : undefined);
       fields += typeof part === 'string' ? part : await part;
+      if (typeof part !== 'string') isSettled &&= isStillSettled(hub, sender, settled);
     }
     // The host would refuse the parts that a replaced key has signed, so answer again, as after a lost response.
     if (hub.hubKey.serial === serial) return respond(hub, time, pin, fields, body.bundle);
@@ -133,7 +169,8 @@ export async function receiveHeartbeat(
 async function recordHeartbeat(
   hub: Deps,
   heartbeat: ReceivedHeartbeat,
-): Promise<{ pin: PinAnswer; isFollowed?: boolean }> {
+  settled?: SettledSecrets,
+): Promise<{ pin: PinAnswer; isFollowed?: boolean; isStored?: boolean }> {
   const { sender } = heartbeat;
   const { entry } = sender;
   const isFormer = () => sender.incarnation !== entry.incarnation;
@@ -154,34 +191,43 @@ async function recordHeartbeat(
   if (isFormer()) return { pin };
   await seeHostToken(hub, sender);
   const isBelieved = strength === 'strongest';
-  noteOldVersions(heartbeat, isBelieved);
-  if (isBelieved) await recordClaims(hub, heartbeat, instance.moves);
-  else if (instance.moves) {
-    await recordAhead(hub, heartbeat);
-    recordWeakerLiveness(hub, heartbeat);
+  const isFollowed = instance.moves && isBelieved;
+  let isStored = false;
+  if (isFollowed && settled !== undefined && isStillSettled(hub, sender, settled)) {
+    recordUsage(hub, heartbeat, settled.usage);
+    recordLiveness(hub, heartbeat);
+  } else {
+    noteOldVersions(heartbeat, isBelieved);
+    if (isBelieved) isStored = await recordClaims(hub, heartbeat, instance.moves);
+    else if (instance.moves) {
+      await recordAhead(hub, heartbeat);
+      recordWeakerLiveness(hub, heartbeat);
+    }
   }
   // Another instance leaves signs of a clone, which other replicas need too.
   entry.dirty = true;
-  const isFollowed = instance.moves && isBelieved;
   if (isFollowed) recordInventory(heartbeat);
-  return { pin, isFollowed };
+  return { pin, isFollowed, isStored };
 }
 
 /**
  * Records everything that can end a phase. Proofs count from every instance, or an attacker sending heartbeats in
  * parallel could keep the host from switching. Status comes from one instance only, so that it does not flap.
+ * Returns `false` if the disk is full.
  */
-async function recordClaims(hub: Deps, heartbeat: ReceivedHeartbeat, isFollowed: boolean): Promise<void> {
+async function recordClaims(hub: Deps, heartbeat: ReceivedHeartbeat, isFollowed: boolean): Promise<boolean> {
   recordVersions(hub, heartbeat);
   try {
     if (isFollowed) await recordReport(hub, heartbeat);
     if (isFollowed) recordScan(hub, heartbeat);
     await recordProofs(hub, heartbeat);
     if (isFollowed) recordLiveness(hub, heartbeat);
+    return true;
   } catch (error) {
     if (findDatabaseFailure((error as { code?: string }).code) !== 'full') throw error;
     // The host still needs its lease, and repeats its claims. It goes offline, so that no phase ends on its old report.
     postpone(hub, 'the hub cannot store a report', heartbeat.sender.entry.id, error);
+    return false;
   }
 }
 

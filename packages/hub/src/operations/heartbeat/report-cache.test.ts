@@ -10,7 +10,8 @@ import { createTestTls } from '../../http/fleet-tls.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { createFleetListener } from '../../server/fleet-listener.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
-import { CACHED_REPORT_BYTES } from './report-cache.ts';
+import { importToken } from '../rotate/rotation.fixture.ts';
+import { CACHED_BYTES_PER_SECRET, CACHED_REPORT_BYTES } from './report-cache.ts';
 
 const tls = createTestTls();
 const DIGEST = 'a'.repeat(43);
@@ -74,4 +75,12 @@ it('a host gets one cached report of a limited size', async () => {
   expect(await send(DIGEST, { agent, body })).toMatchObject({ status: 200, confirmed: undefined });
   await send(DIGEST, { agent, body: report() });
   expect([(await send(unchanged())).status, (await send(unchanged(), { agent })).status]).toEqual([412, 200]);
+});
+
+it('each assigned secret adds room for the report', async () => {
+  const padded = (bytes: number): string => report().padEnd(CACHED_REPORT_BYTES + bytes);
+  expect((await send(DIGEST, { body: padded(1) })).confirmed).toBeUndefined();
+  await importToken(hub);
+  expect((await send(DIGEST, { body: padded(CACHED_BYTES_PER_SECRET) })).confirmed).toBe(DIGEST);
+  expect((await send(DIGEST, { body: padded(CACHED_BYTES_PER_SECRET + 1) })).confirmed).toBeUndefined();
 });

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import { type HeartbeatBody, routes } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../../access/authentication/authenticate.ts';
-import { field, type Part, type ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
+import { field, type ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
 import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { heldAssignmentOf, versionIn } from '../../secrets/assignments/value-digests.ts';
@@ -41,7 +41,7 @@ export function withProvenTokens(
 
 const READS_PROOFS = field('readsProofs', true);
 
-export function answerProofs({ secrets }: Caches, { sender: { entry }, body }: ReceivedHeartbeat): Part {
+export function answerProofs({ secrets }: Caches, { sender: { entry }, body }: ReceivedHeartbeat): string {
   if (body.proofs === undefined) return '';
   const issued = entry.assignments.filter(({ secret }) => secrets.isIssued(secret) && heldAssignmentOf(entry, secret));
   return (

@@ -48,16 +48,8 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
     return;
   }
   const isClosed = body.listener?.open === false;
-  // While the listener is closed, it cannot count uses.
-  if (!isClosed) for (const usage of body.tokens ?? []) recordUses(hub, id, usage, heartbeat);
-  const known = new Set(services.map(({ secret, name }) => `${secret} ${name}`));
+  recordUsage(hub, heartbeat, listUsage(id, body, services));
   const problems = new Map(body.services?.map(({ name, problem }) => [name, problem]));
-  for (const { name, secret, usage } of body.services ?? []) {
-    const isKnown = known.has(`${secret} ${name}`);
-    if (!isKnown || usage?.secret !== secret) continue;
-    recordUses(hub, serviceId(id, name), usage, heartbeat);
-    recordCallers(hub, serviceId(id, name), usage, heartbeat);
-  }
   const epochs = findReusableRevisions(entry, body);
   const lastProbes = new Map(Object.entries(last.probes));
   const report: HostReport = {
@@ -78,6 +70,30 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   };
   const mayAccept = followAccepted(hub, entry, body, report);
   await hub.reports.write(id, incarnation, mayAccept.length === 0 ? report : { ...report, mayAccept });
+}
+
+export interface VerifierUsage {
+  readonly verifier: string;
+  readonly usage: TokenReport;
+}
+
+/** What the listener of a host and its known services have counted. */
+export function listUsage(host: string, body: HeartbeatBody, services: readonly ReportedService[]): VerifierUsage[] {
+  // While the listener is closed, it cannot count uses.
+  const ofListener = body.listener?.open === false ? [] : (body.tokens ?? []);
+  const known = new Set(services.map(({ secret, name }) => `${secret} ${name}`));
+  const ofServices = (body.services ?? []).flatMap(({ name, secret, usage }) =>
+    known.has(`${secret} ${name}`) && usage?.secret === secret ? [{ verifier: serviceId(host, name), usage }] : [],
+  );
+  return [...ofListener.map((usage) => ({ verifier: host, usage })), ...ofServices];
+}
+
+/** Usage without samples has an effect only while its secret rotates. */
+export function recordUsage(hub: Using<'evidence'>, heartbeat: ReceivedHeartbeat, all: readonly VerifierUsage[]): void {
+  for (const { verifier, usage } of all) {
+    recordUses(hub, verifier, usage, heartbeat);
+    if (verifier !== heartbeat.sender.entry.id) recordCallers(hub, verifier, usage, heartbeat);
+  }
 }
 
 /**

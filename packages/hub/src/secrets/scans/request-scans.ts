@@ -26,17 +26,26 @@ export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promi
 }
 
 export function requestScan(hub: Using<'evidence'>, { sender }: RecordedHeartbeat): Part {
-  return field('scan', hub.scans.due(sender.entry) ?? findRecheck(hub, sender.entry));
+  return field('scan', hub.scans.due(sender.entry) ?? findRecheck(hub, sender.entry, sender.entry.assignments));
+}
+
+/** For a host that has answered every request. Only its `rotating` secrets can need another scan as time passes. */
+export function requestRecheck(hub: Using<'evidence'>, host: HostEntry, rotating: HostEntry['assignments']): string {
+  return field('scan', findRecheck(hub, host, rotating));
 }
 
 /**
  * Nobody asks for a scan in an unattended rotation. So a host with a copy is searched again, less often as time passes.
  * So is one whose search has failed, as during a store's outage, or came before the token had reached it.
  */
-function findRecheck(hub: Using<'evidence'>, host: HostEntry): number | undefined {
+function findRecheck(
+  hub: Using<'evidence'>,
+  host: HostEntry,
+  assignments: HostEntry['assignments'],
+): number | undefined {
   const last = hub.scans.of(host);
   if (last === undefined) return undefined;
-  for (const { secret, wanted } of host.assignments) {
+  for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || !searchedPhases.has(rotation.phase)) continue;
     if (!policyOf(hub, secret).unattended) continue;

@@ -1,0 +1,146 @@
+/**
+ * Lets an unchanged heartbeat skip the work for each secret (docs/design/replicas.md#heartbeats). The secrets of a host
+ * are settled if that work has changed nothing and has nothing left to do. They stay settled while its inputs are the same.
+ */
+import type { IncomingMessage } from 'node:http';
+import { limits } from '@rollcall/core/limits';
+import { classifyAssignment } from '@rollcall/core/rotation';
+import { routes } from '@rollcall/protocol';
+import type { AuthenticatedHost } from '../../access/authentication/authenticate.ts';
+import { isBehind } from '../../fleet/hosts/follow-instance.ts';
+import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
+import type { Using } from '../../hub.ts';
+import { type AssignmentEntry, assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
+import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
+import { listUsage, type VerifierUsage } from '../../secrets/evidence/record-report.ts';
+import type { PresentedToken } from '../../secrets/versions/live-secrets.ts';
+import { hasMissedDisable } from './correct-assignments.ts';
+import { answerProofs } from './verify-proofs.ts';
+
+type Deps = Using<'evidence'>;
+type Inputs = readonly unknown[];
+
+export interface SettledSecrets {
+  readonly inputs: Inputs;
+  /** The versions that the report proves. */
+  readonly tokens: readonly PresentedToken[];
+  /** Those that a rotation retires. Each use of them is evidence. */
+  readonly retiring: readonly PresentedToken[];
+  /** The metrics of the others. */
+  readonly counters: readonly { count: number }[];
+  /** The usage that is evidence each time it is reported. */
+  readonly usage: readonly VerifierUsage[];
+  readonly rotating: readonly AssignmentEntry[];
+  readonly proofsAnswer: string;
+}
+
+/** What the skipped steps read, besides the report. A change replaces these objects, so their identity is enough. */
+export function readInputs(hub: Deps, { entry, version, authMethod }: AuthenticatedHost): Inputs {
+  return [
+    version,
+    authMethod,
+    // Replaced whenever the registry reads any row of the host.
+    entry.assignments,
+    entry.usedVersions,
+    hub.secrets.stamp(),
+    hub.reports.last(entry.id),
+    hub.reports.isDamaged(entry.id),
+    hub.scans.of(entry),
+    hub.scans.countRequests(),
+    hub.trust.problem,
+    hub.epoch,
+  ];
+}
+
+/** Returns `last` if it applies to this heartbeat. */
+export function findSettled(
+  hub: Deps,
+  { sender: { entry }, time }: ReceivedHeartbeat,
+  last: SettledSecrets | undefined,
+  inputs: Inputs,
+): SettledSecrets | undefined {
+  if (last === undefined || !isSame(last.inputs, inputs) || hub.restartTurns.concerns(entry, {})) return undefined;
+  // Other instances and replicas set these two in place, and only the full steps clear them.
+  for (const { sentOther, delivery } of entry.assignments) {
+    if (sentOther?.isLast) return undefined;
+    if (delivery !== null && time.monotonicMs - delivery.sealedAt >= limits.resealMs) return undefined;
+  }
+  return last;
+}
+
+/** Call after each wait, because the inputs may have changed meanwhile. */
+export function isStillSettled(hub: Deps, sender: AuthenticatedHost, settled: SettledSecrets | undefined): boolean {
+  return settled !== undefined && isSame(settled.inputs, readInputs(hub, sender));
+}
+
+/** Has the effect of `withProvenTokens`. */
+export function repeatProofs(
+  hub: Deps,
+  sender: AuthenticatedHost,
+  { tokens, retiring, counters }: SettledSecrets,
+  request: IncomingMessage,
+): AuthenticatedHost {
+  for (const token of retiring) noteTokenUse(hub, sender, token, request, routes.heartbeat.path);
+  for (const counter of counters) counter.count += 1;
+  return { ...sender, tokens };
+}
+
+/** Call after recording a heartbeat in full, with the `inputs` from before. */
+export function settle(hub: Deps, heartbeat: ReceivedHeartbeat, inputs: Inputs): SettledSecrets | undefined {
+  const { sender, body } = heartbeat;
+  const { entry, tokens } = sender;
+  if (!isSame(inputs, readInputs(hub, sender)) || hub.secrets.stamp() === null) return undefined;
+  if (!isUpToDate(hub, heartbeat) || hasOpenWork(hub, heartbeat)) return undefined;
+  const isRotating = ({ secret }: { secret: string }): boolean => hub.secrets.retiring(secret) !== null;
+  const isRetiring = ({ secret, version }: PresentedToken): boolean => hub.secrets.retiring(secret) === version;
+  const { services } = hub.reports.of(entry.id, entry.incarnation);
+  return {
+    inputs,
+    tokens,
+    retiring: tokens.filter(isRetiring),
+    counters: tokens
+      .filter((token) => !isRetiring(token))
+      .map(({ secret, kind }) => hub.counts.counter('secret_uses', `${secret} ${kind}`)),
+    usage: listUsage(entry.id, body, services).filter(({ usage }) => isRotating(usage) || usage.samples.length > 0),
+    rotating: entry.assignments.filter(isRotating),
+    proofsAnswer: answerProofs(hub, heartbeat),
+  };
+}
+
+/** Whether the host has, sends and has loaded exactly what it is assigned. */
+function isUpToDate(hub: Deps, { sender: { entry, version, tokens }, body }: ReceivedHeartbeat): boolean {
+  const wantedOf = (secret: string): AssignmentEntry['wanted'] => assignmentOf(entry, secret)?.wanted;
+  const isApplied = ({ secret, wanted }: AssignmentEntry): boolean =>
+    wanted !== undefined &&
+    wanted.ackedRevision === wanted.revision &&
+    classifyAssignment(body.held[secret], wanted) === 'current' &&
+    !hasMissedDisable(hub, entry, wanted);
+  return (
+    !isBehind(entry, version) &&
+    entry.assignments.every(isApplied) &&
+    tokens.length === body.proofs?.length &&
+    tokens.every((token) => token.version === wantedOf(token.secret)?.send) &&
+    (body.tokenFiles ?? []).every(
+      ({ secret, state, problem, revision }) =>
+        state === 'reloaded' && problem === undefined && revision === wantedOf(secret)?.revision,
+    )
+  );
+}
+
+/** Whether a skipped step has something to say, or would act differently at a later time. */
+function hasOpenWork(hub: Deps, { sender: { entry }, body }: ReceivedHeartbeat): boolean {
+  return (
+    hub.trust.problem !== null ||
+    entry.pinState === 'unreadable' ||
+    // The versions of an overtaken heartbeat are not recorded.
+    entry.instances.current?.seq !== body.seq ||
+    entry.usedVersions?.secrets.some(({ reversion }) => reversion !== null) === true ||
+    hub.scans.due(entry) !== undefined ||
+    body.scan !== undefined ||
+    typeof body.pods === 'object'
+  );
+}
+
+function isSame(before: Inputs, now: Inputs): boolean {
+  return before.every((input, index) => input === now[index]);
+}
