@@ -38,9 +38,14 @@ export async function joinRegistry(
 }
 
 /** Also returns the heartbeat body of a host that has applied all deliveries. */
-async function join(hub: HubAddress, agent: Agent, host: string, token: string) {
+export async function join(
+  hub: HubAddress,
+  agent: Agent,
+  host: string,
+  token: string,
+  hostKey = generateHostKey(random).public,
+) {
   const { secret } = parseJoinToken(token);
-  const hostKey = generateHostKey(random).public;
   const instance = random(16);
   const proof = joinProof(joinKey(secret), { host, hostPublicKey: hostKey.bytes, instance });
   const published = { suite: hostKey.suite, public: encodeBase64url(hostKey.bytes) };
@@ -52,6 +57,7 @@ async function join(hub: HubAddress, agent: Agent, host: string, token: string) 
   const [delivery] = deliveries;
   if (delivery === undefined) throw new Error('the hub delivered nothing');
   return {
+    deliveries,
     revision: { epoch: delivery.epoch, revision: delivery.revision },
     body: {
       instance: body.instance,
