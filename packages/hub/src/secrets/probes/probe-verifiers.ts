@@ -10,6 +10,7 @@ import { mayReturn } from '@rollcall/core/internal/return-hosts';
 import { encodeToken, verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Participant, Phase, Probe, Rotation } from '@rollcall/core/rotation';
+import { isDrop } from '@rollcall/core/seal';
 import { hubActor } from '../../audit/audit.ts';
 import { transact } from '../../database/transaction.ts';
 import type { Basics, Using } from '../../hub.ts';
@@ -37,9 +38,9 @@ export async function probeVerifiers(hub: Using<'evidence'>, rotation: Rotation,
   const targets = mayReturn(rotation)
     ? urls
     : [replicaTarget(hub, rotation), ...urls, ...(await hostTargets(hub, rotation))];
-  if (targets.length === 0) return;
-  const values = await readValues(hub, rotation);
   const due = targets.filter(({ participant, state }) => isDue(hub, rotation, participant, state));
+  if (due.length === 0) return;
+  const values = await readValues(hub, rotation);
   const retryAt = ({ participant, state }: Target) =>
     Math.max(0, hub.probes.retryAt(rotation.secret, participant, state));
   // Verifiers that have not failed come first, or retries could use up every call.
@@ -52,6 +53,17 @@ export async function probeVerifiers(hub: Using<'evidence'>, rotation: Rotation,
     }
   };
   await Promise.all(Array.from({ length: PARALLEL_PROBES }, work));
+}
+
+/** Reads only memory. `verifiers`: those of the secret that have no agent. */
+export function mayNeedProbes(
+  hub: Using<'evidence'>,
+  rotation: Rotation,
+  verifiers: readonly { readonly name: string }[],
+): boolean {
+  if (!mayReturn(rotation)) return probedPhases.has(rotation.phase);
+  const awaited = verifiers.map(({ name }) => verifierId(name)).filter((id) => !rotation.excluded.includes(id));
+  return awaited.some((id) => isDue(hub, rotation, id, probedPhaseOf(rotation)));
 }
 
 export function hasPassedOwnProbe(hub: Using<'evidence'>, rotation: Rotation): boolean {
@@ -138,21 +150,24 @@ async function urlTargets(hub: Using<'evidence'>, rotation: Rotation): Promise<T
   }));
 }
 
+/** Only the hosts that are due, so that a waiting rotation does not verify all of its participants in each round. */
 async function hostTargets(hub: Using<'evidence'>, rotation: Rotation): Promise<Target[]> {
   const { secret } = rotation;
-  const members = await readMembership(hub.db, hub.vault, secret);
   const targets: Target[] = [];
   await hub.registry.visitAll(hub.db, (entry) => {
     const { id, status, reachableAt } = entry;
-    if (!members.has(id) || status !== 'active' || reachableAt === null) return;
+    if (status !== 'active' || reachableAt === null) return;
     const assignment = assignmentOf(entry, secret)?.wanted;
     if (assignment === undefined) return;
     // Until the host has proven this revision, its listener may still be on the previous one.
     if (assignment.ackedRevision !== assignment.revision && lostSwitchOf(hub, entry, rotation) === undefined) return;
-    const target = { host: id, address: reachableAt };
-    targets.push({ participant: id, state: probedRevisionOf(assignment), ask: (token) => hub.ask.host(target, token) });
+    const [target, state] = [{ host: id, address: reachableAt }, probedRevisionOf(assignment)];
+    if (isDrop(assignment) || !isDue(hub, rotation, id, state)) return;
+    targets.push({ participant: id, state, ask: (token) => hub.ask.host(target, token) });
   });
-  return targets;
+  if (targets.length === 0) return targets;
+  const members = await readMembership(hub.db, hub.vault, secret);
+  return targets.filter(({ participant }) => members.has(participant));
 }
 
 async function probe(hub: Basics, values: ReadonlyMap<number, string>, ask: Target['ask']): Promise<Probe> {
