@@ -89,7 +89,7 @@ export function runJobs(
   let hadReplicas = false;
   // This also recovers the hub after the database could not be read.
   const secrets = loop(hub, clock, 'secrets', async () => {
-    await (sync.isIdle ? hub.secrets.catchUp() : hub.secrets.reload());
+    await (sync.isQuiet ? hub.secrets.catchUp() : hub.secrets.reload());
     hadReplicas ||= hub.replicas.others().length > 0;
     if (hadReplicas) await reloadInstructions(hub);
     return limits.storePollMs;
@@ -97,7 +97,7 @@ export function runJobs(
   const registry = loop(hub, clock, 'registry', async () => {
     await hub.registry.catchUp();
     // Saves changes that no operator waits for, such as joins.
-    if (!sync.isIdle || hub.trust.writeFailure !== null) await hub.trust.save();
+    if (!sync.isQuiet || hub.trust.writeFailure !== null) await hub.trust.save();
     await hub.trust.repairFile();
     if (hub.registry.isLoaded) return limits.storePollMs;
     await hub.registry.load([]);
@@ -112,9 +112,9 @@ export function runJobs(
     return CERTIFICATE_CHECK_MS;
   });
   const replica = loop(hub, clock, 'replica', async () => {
-    const wasIdle = sync.isIdle;
+    const wasQuiet = sync.isQuiet;
     await sync.run();
-    if (wasIdle && !sync.isIdle) nudge();
+    if (wasQuiet && !sync.isQuiet) nudge();
     return hub.replicas.others().length === 0 ? limits.replicaRenewMs : limits.replicaSyncMs;
   });
   /** Rotations stop while the database may be an older copy. */
@@ -150,7 +150,7 @@ export function runJobs(
     hub.wakeups.check();
     // Heartbeats can nudge this job all the time.
     await clock.sleep(REVOCATIONS_PAUSE_MS, stopping.signal);
-    return sync.isIdle || (hub.replicas.others().length === 0 && hub.revocations.list.isCrlCurrent)
+    return sync.isQuiet || (hub.replicas.others().length === 0 && hub.revocations.list.isCrlCurrent)
       ? limits.storePollMs
       : limits.rotationStepMs;
   });

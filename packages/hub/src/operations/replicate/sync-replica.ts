@@ -39,9 +39,11 @@ export function followReplicas(hub: Deps): void {
 export class ReplicaJob {
   readonly #hub: Using<'releases' | 'evidence' | 'keys' | 'replicas'>;
   #syncedMark = '';
-  #isRotating = false;
+  #running: readonly Rotation[] = [];
   #busyUntilMs = Number.NEGATIVE_INFINITY;
-  /** The last round found other replicas, no recent change of trust and no running rotation. */
+  /** The last round found other replicas, no recent change of trust, and only rotations that observe without a deadline. */
+  isQuiet = false;
+  /** Like `isQuiet`, without any running rotation. */
   isIdle = false;
 
   constructor(hub: Using<'releases' | 'evidence' | 'keys' | 'replicas'>) {
@@ -53,13 +55,15 @@ export class ReplicaJob {
     // A replica that is alone loads no rotations, so a new replica counts as a change.
     const mark = JSON.stringify([await readChangeMark(hub.db), hub.replicas.others().map(({ id }) => id)]);
     const hasChanged = mark !== this.#syncedMark;
-    const isBusy = hasChanged || this.#isRotating || hub.clock.monotonic() <= this.#busyUntilMs;
-    this.isIdle = !isBusy && hub.replicas.others().length > 0;
-    if (this.isIdle) return report(hub, []);
+    const isMoving = this.#running.some(({ phase, terms }) => phase !== 'observe' || terms.deadlineMs !== null);
+    const isBusy = hasChanged || isMoving || hub.clock.monotonic() <= this.#busyUntilMs;
+    this.isQuiet = !isBusy && hub.replicas.others().length > 0;
+    this.isIdle = this.isQuiet && this.#running.length === 0;
+    if (this.isQuiet) return report(hub, this.#running);
     const running = await syncReplica(hub);
     // Stay busy for a while, because a new time is stored shortly after its audit record.
     if (hasChanged) this.#busyUntilMs = hub.clock.monotonic() + limits.replicaRenewMs;
-    this.#isRotating = running.length > 0;
+    this.#running = running;
     this.#syncedMark = mark;
   }
 }
