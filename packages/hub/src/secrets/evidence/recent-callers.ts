@@ -9,7 +9,7 @@ import { type KeyedRecord, keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable, type Tables } from '../../database/trust-row.ts';
-import { listTokenNames } from '../versions/secrets.ts';
+import { isStoredToken } from '../versions/secrets.ts';
 import type { NamingPods } from './host-reports.ts';
 import { UnwrittenCallers } from './unwritten-callers.ts';
 
@@ -58,7 +58,7 @@ export function createRecentCallers(
       dueAt = clock.monotonic() + RECENT_CALLERS_FLUSH_MS;
       await transact(db, async (tx) => {
         // Another replica may have deleted the secret.
-        if (!(await listTokenNames(tx)).includes(secret)) return;
+        if (!(await isStoredToken(tx, secret))) return;
         await recentRecords.write(tx, vault, secret, addTo(await read(tx, secret)));
       });
     });

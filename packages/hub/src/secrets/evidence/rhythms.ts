@@ -13,7 +13,7 @@ import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable, type Tables } from '../../database/trust-row.ts';
-import { listTokenNames } from '../versions/secrets.ts';
+import { isStoredToken } from '../versions/secrets.ts';
 import type { NamingPods } from './host-reports.ts';
 import { recentRecords } from './recent-callers.ts';
 import { UnwrittenCallers } from './unwritten-callers.ts';
@@ -87,7 +87,7 @@ export function createRhythms({
       await unwritten.flush((secret, addTo) =>
         transact(db, async (tx) => {
           // Another replica may have deleted the secret.
-          if (!(await listTokenNames(tx)).includes(secret)) return;
+          if (!(await isStoredToken(tx, secret))) return;
           const stored = await read(tx, secret);
           await records.write(tx, vault, secret, { ...stored, rhythms: addTo(stored.rhythms.filter(isKept)) });
         }),

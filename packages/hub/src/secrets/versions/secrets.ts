@@ -61,6 +61,12 @@ export async function listTokenNames(db: Db): Promise<string[]> {
   return (await listSecretNames(db)).filter((name) => name !== MASTER);
 }
 
+/** Not verified, like `listSecretNames`. */
+export async function isStoredToken(db: Db, name: string): Promise<boolean> {
+  const row = await db.selectFrom('secrets').select('name').where('name', '=', name).executeTakeFirst();
+  return row !== undefined && name !== MASTER;
+}
+
 export async function writeSecret(tx: Tx, vault: Vault, { name, weak, createdAtMs }: SecretRecord): Promise<void> {
   const row = sealRow<SecretsTable>(vault, 'secrets', { name, weak: weak ? 1 : 0, created_at: createdAtMs });
   await upsertRows(tx, 'secrets', ['name'], [row]);
