@@ -1,0 +1,99 @@
+/** What do waiting rotations cost? Compares a hub that has a tenth of its secrets in observe with one that has none. */
+import { once } from 'node:events';
+import { cp, mkdir } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '@rollcall/core/limits';
+import type { RotationStatus } from '@rollcall/protocol';
+import { readOperator } from './heartbeat/registry.ts';
+import { atMost, type BenchResult, figure } from './measure.ts';
+import { Load } from './observe/load.ts';
+import { listSecrets, type SeededSecret, seedSecrets } from './observe/secrets.ts';
+import { type Replica, startReplica } from './scale/replica.ts';
+import { seedHub } from './scale/seed.ts';
+import { inWorkspace, type Workspace } from './workspace.ts';
+
+interface Run {
+  readonly hosts: number;
+  readonly windowMs: number;
+  /** With a webhook and scrapes. */
+  readonly isMonitored: boolean;
+}
+
+interface Cost {
+  /** Of the whole hub, for each heartbeat, so that an overloaded hub gains nothing by slowing its hosts. */
+  readonly cpuMs: number;
+  readonly heartbeatsPerSecond: number;
+}
+
+export function benchObserve(hosts = 10_000, windowMs = 60_000, monitoring = [false, true]): Promise<BenchResult[]> {
+  return inWorkspace(async ({ dir }) => {
+    const [idleDir, rotatingDir] = [join(dir, 'idle'), join(dir, 'rotating')];
+    const [idleSecrets, rotatingSecrets] = [listSecrets(hosts, false), listSecrets(hosts, true)];
+    await mkdir(idleDir, { mode: 0o700 });
+    await seedHub({ dir: join(idleDir, 'hub') }, hosts);
+    await seedSecrets({ dir: join(idleDir, 'hub') }, idleSecrets);
+    await cp(idleDir, rotatingDir, { recursive: true });
+    await seedSecrets({ dir: join(rotatingDir, 'hub') }, rotatingSecrets.filter(isRotating));
+    const results: BenchResult[] = [];
+    for (const isMonitored of monitoring) {
+      const run = { hosts, windowMs, isMonitored };
+      const idle = await measure(idleDir, idleSecrets, run);
+      const rotating = await measure(rotatingDir, rotatingSecrets, run);
+      const id = isMonitored ? 'observe.monitored' : 'observe';
+      const ratio = [
+        `${id}.over_idle`,
+        rotating.cpuMs / idle.cpuMs,
+        'times the processor time with none rotating',
+      ] as const;
+      results.push(toFigure(`${id}.idle`, idle), toFigure(`${id}.rotating`, rotating));
+      results.push(isMonitored ? figure(...ratio) : atMost(...ratio, 1.2));
+    }
+    return results;
+  });
+}
+
+function toFigure(id: string, { cpuMs, heartbeatsPerSecond }: Cost): BenchResult {
+  return figure(id, cpuMs, `ms per heartbeat, at ${Math.round(heartbeatsPerSecond)} a second`);
+}
+
+function isRotating({ version }: SeededSecret): boolean {
+  return version > 1;
+}
+
+function measure(seeded: string, secrets: readonly SeededSecret[], run: Run): Promise<Cost> {
+  return inWorkspace(async (workspace) => {
+    const dir = join(workspace.dir, 'hub');
+    await cp(seeded, workspace.dir, { recursive: true });
+    const hub = await startReplica({ dir, ...(run.isMonitored && { webhookUrlFile: await openWebhook(workspace) }) });
+    workspace.atEnd(hub.end);
+    const load = new Load();
+    workspace.atEnd(() => load.stop());
+    await load.connectHosts(hub.address.port, run.hosts, secrets);
+    if (run.isMonitored) load.scrape(hub.address.metricsPort);
+    // Hosts answer the request for a scan, and then settle.
+    await sleep(2 * limits.heartbeatMs);
+    const [before, sentBefore] = [await hub.ask('usage'), load.countHeartbeats()];
+    await sleep(run.windowMs);
+    const [after, sent] = [await hub.ask('usage'), load.countHeartbeats() - sentBefore];
+    for (const { secret } of secrets.filter(isRotating)) await assertWaiting(hub, secret);
+    return { cpuMs: (after.cpuMs - before.cpuMs) / sent, heartbeatsPerSecond: (1_000 * sent) / run.windowMs };
+  });
+}
+
+/** Returns the file with the URL. */
+async function openWebhook({ write, atEnd }: Workspace): Promise<string> {
+  const server = createServer((_request, response) => response.end()).listen(0, '127.0.0.1');
+  atEnd(() => server.close());
+  await once(server, 'listening');
+  return write('webhook-url', `slack http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+}
+
+async function assertWaiting({ address }: Replica, secret: string): Promise<void> {
+  const { rotation, blockers } = (await readOperator(address, `/v1/rotations/${secret}`)) as RotationStatus;
+  const codes = [...new Set(blockers.map(({ code }) => code))].join(', ');
+  if (rotation.phase !== 'observe' || codes !== 'quiet_window')
+    throw new Error(`${secret} should wait for its quiet window, but is in ${rotation.phase} with: ${codes}`);
+}
