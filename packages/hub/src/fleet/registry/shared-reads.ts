@@ -6,20 +6,22 @@ import { limits } from '@rollcall/core/limits';
 
 export interface SharedReads {
   /** Returns the result for `key`. It may be up to a second old, or already being computed for another reader. */
-  read<T>(key: unknown, compute: () => Promise<T>, options?: ReadOptions): Promise<T>;
+  read<T>(key: unknown, compute: () => Promise<T>, options?: ReadOptions<T>): Promise<T>;
   /** Call after a change by an operator, so that the next read shows the change. */
   forget(): void;
 }
 
-interface ReadOptions {
+interface ReadOptions<T> {
   /** Share the result even in a small fleet, for expensive reads. */
   readonly always?: boolean;
+  /** How long to keep this result, in place of a second. */
+  readonly keptMs?: (result: T) => number;
 }
 
 interface Held {
   readonly answer: Promise<unknown>;
   /** Monotonic; `undefined` while it is being computed. */
-  endedAtMs?: number;
+  keptUntilMs?: number;
 }
 
 export function createSharedReads(fleet: {
@@ -28,16 +30,15 @@ export function createSharedReads(fleet: {
 }): SharedReads {
   const held = new Map<unknown, Held>();
 
-  const isOld = ({ endedAtMs }: Held) =>
-    endedAtMs !== undefined && fleet.clock.monotonic() - endedAtMs >= limits.sharedReadMs;
+  const isOld = ({ keptUntilMs }: Held) => keptUntilMs !== undefined && fleet.clock.monotonic() >= keptUntilMs;
 
-  const start = <T>(key: unknown, compute: () => Promise<T>): Promise<T> => {
+  const start = <T>(key: unknown, compute: () => Promise<T>, keptMs: ReadOptions<T>['keptMs']): Promise<T> => {
     const answer = compute();
     const entry: Held = { answer };
     held.set(key, entry);
     answer.then(
-      () => {
-        entry.endedAtMs = fleet.clock.monotonic();
+      (result) => {
+        entry.keptUntilMs = fleet.clock.monotonic() + (keptMs?.(result) ?? limits.sharedReadMs);
       },
       // Do not cache failures.
       () => {
@@ -48,10 +49,10 @@ export function createSharedReads(fleet: {
   };
 
   return {
-    read: <T>(key: unknown, compute: () => Promise<T>, { always = false }: ReadOptions = {}) => {
+    read: <T>(key: unknown, compute: () => Promise<T>, { always = false, keptMs }: ReadOptions<T> = {}) => {
       if (!always && fleet.registry.size < limits.sharedReadHosts) return compute();
       for (const [other, entry] of held) if (isOld(entry)) held.delete(other);
-      return (held.get(key)?.answer as Promise<T> | undefined) ?? start(key, compute);
+      return (held.get(key)?.answer as Promise<T> | undefined) ?? start(key, compute, keptMs);
     },
     forget: () => held.clear(),
   };

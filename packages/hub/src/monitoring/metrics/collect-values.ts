@@ -26,6 +26,7 @@ import { ageValues } from './age-values.ts';
 import { oldUseValues } from './old-use-values.ts';
 import { poolValues } from './pool-values.ts';
 import {
+  countRotation,
   readNamedRotations,
   rehearsalValues,
   rotationValues,
@@ -140,7 +141,8 @@ async function registryValues(
   const { rollcall_hosts: byStatus, rollcall_hosts_by_auth_method: byAuthMethod } = metricTable;
   const tokens = await viewTokens(hub);
   const secrets = [MASTER, ...tokens.map(({ secret }) => secret)];
-  const rotations = [{ secret: MASTER, view: ofRunning }, ...tokens, ...(await readNamedRotations(hub))];
+  const master = { secret: MASTER, counts: ofRunning && countRotation(ofRunning, hub.clock.now()) };
+  const rotations = [master, ...tokens, ...(await readNamedRotations(hub))];
   return {
     rollcall_hosts: byLabel('status', byStatus.labels.status, hosts.byStatus),
     rollcall_hosts_clock_unsynchronized: [{ value: hub.clock.read().aheadMs === 0 ? hosts.unsynchronized : 0 }],
@@ -171,8 +173,8 @@ async function registryValues(
     ...(await ageValues(hub)),
     ...(await oldUseValues(hub)),
     ...(await rehearsalValues(hub)),
-    rollcall_rotation_phase: rotations.flatMap(({ secret, view }) => phaseValues(secret, view?.rotation)),
-    ...rotationValues(rotations, hub.clock.now()),
+    rollcall_rotation_phase: rotations.flatMap(({ secret, counts }) => phaseValues(secret, counts?.rotation)),
+    ...rotationValues(rotations),
     rollcall_master_version_verify_until_seconds: [{ value: (sweep.previousVerifiesUntilMs ?? 0) / 1_000 }],
   };
 }

@@ -1,5 +1,5 @@
 /** The metrics of rotations, rehearsals and unexpected versions. */
-import { isActionable, isEvicted, isRehearsal, judgePhase, type Participant } from '@rollcall/core/rotation';
+import { isActionable, isRehearsal, judgePhase, type Rotation } from '@rollcall/core/rotation';
 import { metricTable } from '@rollcall/protocol';
 import { listEndings } from '../../continuity/lost-changes/lost-rotations.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -8,14 +8,15 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { hostsDeadlineWouldCutOff, kindOf, NAMED_ROTATIONS } from '../../operations/rotate/kind-of.ts';
 import { type PolicyView, withPolicy } from '../../operations/rotate/policy-kind.ts';
+import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRehearsalRows } from '../../operations/schedule/calendar.ts';
 import { showRehearsals } from '../../operations/schedule/show-rehearsals.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
-import { findRunning } from '../../secrets/rotation/rotations.ts';
-import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
+import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { listUnconfirmedAfterRotation } from '../../secrets/versions/unconfirmed-hosts.ts';
+import { readUnproven } from './count-unproven.ts';
 
 export interface Count {
   readonly labels: Readonly<Record<string, string>>;
@@ -31,31 +32,46 @@ export function samples<Word extends string>(
   return words.map((word) => ({ labels: { [label]: word }, value: Number(read(word) ?? 0) }));
 }
 
-export function rotationValues(
-  rotations: readonly { readonly secret: string; readonly view?: PolicyView | undefined }[],
-  nowMs: number,
-): Record<`rollcall_rotation_${'blockers' | 'actionable_blockers' | 'items' | 'would_cut_off'}`, readonly Count[]> {
-  const count = (list: (view: PolicyView) => readonly unknown[]) =>
-    rotations.map(({ secret, view }) => ({ labels: { secret }, value: view === undefined ? 0 : list(view).length }));
+interface RotationCounts {
+  readonly rotation: Rotation;
+  readonly blockers: number;
+  readonly actionable: number;
+  readonly wouldCutOff: number;
+  readonly byVerdict: ReadonlyMap<string, number>;
+}
+
+const verdicts = metricTable.rollcall_rotation_items.labels.verdict;
+
+export function countRotation(view: PolicyView, nowMs: number): RotationCounts {
+  const { rotation, blockers, heldUntilMs } = view;
+  const judged = judgePhase(view);
+  const actionable = blockers.filter(
+    (one) => isActionable(one) && (heldUntilMs === undefined || one.code !== 'switch_pending'),
+  );
+  // A rotation without blockers seems to wait for an operator. These times are for allowed hours, and for the next run of a job.
+  const waits = [heldUntilMs, ...judged.unverified.map(({ untilMs }) => untilMs)].filter((ms) => ms !== undefined);
   return {
-    rollcall_rotation_blockers: count((view) => [...view.blockers, ...listWaits(view)]),
-    rollcall_rotation_actionable_blockers: count(({ blockers, heldUntilMs }) =>
-      blockers.filter((one) => isActionable(one) && (heldUntilMs === undefined || one.code !== 'switch_pending')),
-    ),
-    rollcall_rotation_items: rotations.flatMap(({ secret, view }) => {
-      const judged = view && judgePhase(view);
-      return metricTable.rollcall_rotation_items.labels.verdict.map((verdict) => {
-        return { labels: { secret, verdict }, value: judged?.[verdict].length ?? 0 };
-      });
-    }),
-    rollcall_rotation_would_cut_off: count((view) => hostsDeadlineWouldCutOff(view, nowMs)),
+    rotation,
+    blockers: blockers.length + waits.length,
+    actionable: actionable.length,
+    wouldCutOff: hostsDeadlineWouldCutOff(view, nowMs).length,
+    byVerdict: new Map(verdicts.map((verdict) => [verdict, judged[verdict].length])),
   };
 }
 
-/** A rotation without blockers seems to wait for an operator. These times are for allowed hours, and for the next run of a job. */
-function listWaits(view: PolicyView): number[] {
-  const times = [view.heldUntilMs, ...judgePhase(view).unverified.map(({ untilMs }) => untilMs)];
-  return times.filter((ms) => ms !== undefined);
+export function rotationValues(
+  rotations: readonly ReadRotation[],
+): Record<`rollcall_rotation_${'blockers' | 'actionable_blockers' | 'items' | 'would_cut_off'}`, readonly Count[]> {
+  const each = (name: 'blockers' | 'actionable' | 'wouldCutOff'): Count[] =>
+    rotations.map(({ secret, counts }) => ({ labels: { secret }, value: counts?.[name] ?? 0 }));
+  return {
+    rollcall_rotation_blockers: each('blockers'),
+    rollcall_rotation_actionable_blockers: each('actionable'),
+    rollcall_rotation_items: rotations.flatMap(({ secret, counts }) =>
+      verdicts.map((verdict) => ({ labels: { secret, verdict }, value: counts?.byVerdict.get(verdict) ?? 0 })),
+    ),
+    rollcall_rotation_would_cut_off: each('wouldCutOff'),
+  };
 }
 
 /** The metrics of rehearsals and their schedules. */
@@ -123,7 +139,7 @@ export async function unconfirmedValues(hub: Using<'evidence'>) {
 interface ReadRotation {
   readonly secret: string;
   /** Only while a rotation runs, and not for a rehearsal. */
-  readonly view?: PolicyView;
+  readonly counts?: RotationCounts | undefined;
 }
 
 interface TokenReading extends ReadRotation {
@@ -132,39 +148,37 @@ interface TokenReading extends ReadRotation {
 }
 
 export async function viewTokens(hub: Using<'evidence' | 'replicas'>): Promise<readonly TokenReading[]> {
+  const [running, countUnproven] = [await listRunning(hub.db, hub.vault), await readUnproven(hub)];
   const readings: TokenReading[] = [];
   for (const secret of await listTokenNames(hub.db)) {
+    const rotation = running.get(secret);
+    const counts = typeof rotation === 'object' ? await awaitOrUnreadable(countToken(hub, rotation)) : rotation;
+    const unproven = await awaitOrUnreadable(countUnproven(secret));
     // Omit the sample for a corrupt secret, because 0 would be misleading. Another metric reports the corruption.
-    const reading = await awaitOrUnreadable(readToken(hub, secret));
-    if (reading !== 'unreadable') readings.push(reading);
+    if (counts !== 'unreadable' && unproven !== 'unreadable') readings.push({ secret, counts, unproven });
   }
   return readings;
 }
 
-async function readToken(hub: Using<'evidence' | 'replicas'>, secret: string): Promise<TokenReading> {
-  const running = await findRunning(hub.db, hub.vault, secret);
-  if (running !== undefined) {
-    const view = await withPolicy(tokenKind).view(hub, hub.db, running);
-    const unproven = view.participants.filter(isUnproven).length;
-    return isRehearsal(running) ? { secret, unproven } : { secret, unproven, view };
-  }
-  let unproven = 0;
-  await observeParticipants(hub, hub.db, secret, null, (participant) => {
-    if (isUnproven(participant)) unproven += 1;
+async function countToken(
+  hub: Using<'evidence' | 'replicas'>,
+  rotation: Rotation,
+): Promise<RotationCounts | undefined> {
+  if (isRehearsal(rotation)) return undefined;
+  return readRecent(hub, rotation, {
+    name: 'counts',
+    kind: withPolicy(tokenKind),
+    summarize: (view) => countRotation(view, hub.clock.now()),
   });
-  return { secret, unproven };
 }
 
 /** Omits a rotation whose rows are damaged. */
 export async function readNamedRotations(hub: Using<'evidence' | 'replicas'>): Promise<readonly ReadRotation[]> {
   const read = async (secret: string): Promise<ReadRotation> => {
     const running = await findRunning(hub.db, hub.vault, secret);
-    return running === undefined ? { secret } : { secret, view: await kindOf(secret).view(hub, hub.db, running) };
+    const view = running && (await kindOf(secret).view(hub, hub.db, running));
+    return { secret, counts: view && countRotation(view, hub.clock.now()) };
   };
   const found = await Promise.all(NAMED_ROTATIONS.map((secret) => awaitOrUnreadable(read(secret))));
   return found.filter((rotation) => rotation !== 'unreadable');
-}
-
-function isUnproven(participant: Participant): boolean {
-  return participant.sends && !isEvicted(participant) && participant.provenVersion === null;
 }

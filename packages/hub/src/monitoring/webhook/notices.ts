@@ -3,16 +3,18 @@
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } from '@rollcall/core/internal/causes';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
-import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
+import { type Attention, findAttention, isRehearsal, isRunning } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { listOpenCompromises } from '../../operations/contain/show-compromises.ts';
 import { kindOf } from '../../operations/rotate/kind-of.ts';
+import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRotationRows } from '../../operations/schedule/calendar.ts';
 import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
+import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { readCutOff } from '../../secrets/rotation/write.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
@@ -107,11 +109,12 @@ async function describeRotation(hub: Deps, id: string, hasWayBack: boolean): Pro
   }
   const issuer = await awaitOrUnreadable(findIssuer(hub, hub.db, secret));
   const issuerHost = issuer === 'unreadable' ? undefined : issuer?.host;
-  for (const { reason, items, situation = situations[reason], ...identity } of await listNeeds(
-    hub,
-    rotation,
-    issuerHost,
-  )) {
+  const needs = await readRecent(hub, rotation, {
+    name: 'needs',
+    kind: kindOf(secret),
+    summarize: (view) => listNeeds(hub, view, issuerHost),
+  });
+  for (const { reason, items, situation = situations[reason], ...identity } of needs) {
     const names = items.length === 0 ? '' : `: ${toNames(nameSymptoms(items))}`;
     // Receivers recognize a missing value by this first item, whatever the cause.
     const lacksValue = issuerHost !== undefined && awaitsValue(rotation);
@@ -135,11 +138,9 @@ interface Need extends Pick<Notice, 'key' | 'causes' | 'mayClear' | 'waitsFor'> 
   readonly situation?: string;
 }
 
-async function listNeeds(hub: Deps, rotation: Rotation, issuerHost: string | undefined): Promise<Need[]> {
-  const { id, secret, phase, pausedBecause } = rotation;
-  const kind = kindOf(secret);
-  const view = await kind.view(hub, hub.db, rotation);
-  const attention = findAttention(view, kind.continuesAutomatically(view));
+function listNeeds(hub: Deps, view: ObservedRotation, issuerHost: string | undefined): Need[] {
+  const { id, secret, phase, pausedBecause } = view.rotation;
+  const attention = findAttention(view, kindOf(secret).continuesAutomatically(view));
   if (canWait(hub, secret) && pausedBecause === null && attention?.reason !== 'ready') {
     const times = {
       nowMs: hub.clock.now(),

@@ -11,6 +11,7 @@ import { readCredentialKind } from '../../secrets/issuers/credential-kind.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { kindOf } from '../rotate/kind-of.ts';
+import { readRecent } from '../rotate/read-recent.ts';
 import { type JudgedSchedule, listSchedules } from './schedules.ts';
 import { showRehearsal } from './show-rehearsals.ts';
 
@@ -93,8 +94,13 @@ async function explainRun(
   if (run === undefined) return null;
   if (run.pausedBecause !== null) return 'rotation_paused';
   const kind = kindOf(secret);
-  const view = await kind.view(hub, hub.db, run);
-  const attention = findAttention(view, kind.continuesAutomatically(view));
-  if (attention !== null) return attention.items[0]?.code ?? 'advance_needed';
-  return isOverdue ? (view.blockers[0]?.code ?? null) : null;
+  return readRecent(hub, run, {
+    name: isOverdue ? 'overdue run' : 'run',
+    kind,
+    summarize: (view) => {
+      const attention = findAttention(view, kind.continuesAutomatically(view));
+      if (attention !== null) return attention.items[0]?.code ?? 'advance_needed';
+      return isOverdue ? (view.blockers[0]?.code ?? null) : null;
+    },
+  });
 }

@@ -1,0 +1,1 @@
+export { keepReadingMs } from '../rotation/pacing/keep-reading.ts';
