@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { limits } from '@rollcall/core/limits';
 import { waitFor } from '../wait-for.ts';
 import type { Workspace } from '../workspace.ts';
-import { ConnectedHost } from './connected-host.ts';
+import { ConnectedHost, type HostOptions } from './connected-host.ts';
 import { type Replica, startReplica } from './replica.ts';
 import { hostIds, seedHub } from './seed.ts';
 
@@ -16,11 +16,19 @@ export interface ConnectedFleet {
 
 const OPEN_AT_ONCE = 50;
 
-export async function connectFleet({ dir, atEnd }: Workspace, size: number, wakeups = true): Promise<ConnectedFleet> {
-  const location = { dir: join(dir, wakeups ? 'hub' : 'baseline') };
+export async function connectFleet(workspace: Workspace, size: number, wakeups = true): Promise<ConnectedFleet> {
+  const location = { dir: join(workspace.dir, wakeups ? 'hub' : 'baseline') };
   const { root: hubRoot } = await seedHub(location, size);
   const hub = await startReplica(location);
-  atEnd(hub.end);
+  workspace.atEnd(hub.end);
+  return { hub, ...(await connectHosts(workspace, size, { port: hub.address.port, hubRoot, wakeups })) };
+}
+
+export async function connectHosts(
+  { atEnd }: Workspace,
+  size: number,
+  hub: Omit<HostOptions, 'onFailure'>,
+): Promise<Omit<ConnectedFleet, 'hub'>> {
   const hosts: ConnectedHost[] = [];
   let failure: Error | undefined;
   const onFailure = (error: Error) => {
@@ -31,7 +39,7 @@ export async function connectFleet({ dir, atEnd }: Workspace, size: number, wake
     await waitFor(`all hosts send version ${version} of ${secret}`, () => failure ?? isProven());
     if (failure !== undefined) throw failure;
   };
-  const options = { port: hub.address.port, hubRoot, wakeups, onFailure };
+  const options = { ...hub, onFailure };
   for (const [index, id] of hostIds(size).entries()) {
     // The hub gives one address at most half of its connections.
     const host = new ConnectedHost(
@@ -46,5 +54,5 @@ export async function connectFleet({ dir, atEnd }: Workspace, size: number, wake
     if (failure !== undefined) throw failure;
   }
   await untilProven('master', 1);
-  return { hub, hosts, untilProven };
+  return { hosts, untilProven };
 }

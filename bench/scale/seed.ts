@@ -37,7 +37,14 @@ export async function seedHub(location: HubLocation, hosts: number) {
     .map(([name, value]) => `--${name}=${value}`);
   execFileSync(process.execPath, [command, 'hub', 'init', '--listen=127.0.0.1:0', ...flags], { stdio: 'pipe' });
   await importMaster(location);
+  const root = await writeHosts(location, hosts);
+  // Brings the trust record and the checkpoint up to date.
+  await (await startReplica(location)).stop();
+  return root;
+}
 
+/** The hub must have the master key, and be stopped. Returns its root. */
+export async function writeHosts(location: HubLocation, hosts: number): Promise<ReturnType<typeof parseHubRootFile>> {
   const { paths, vault } = openStorage(location);
   const { db, close } = await openDatabase(paths.database, { ...location, create: false });
   for (const ids of inBatches(hostIds(hosts))) {
@@ -48,8 +55,6 @@ export async function seedHub(location: HubLocation, hosts: number) {
     });
   }
   await close();
-  // Brings the trust record and the checkpoint up to date.
-  await (await startReplica(location)).stop();
   return parseHubRootFile(readFileSync(paths.hubRoot, 'utf8'));
 }
 

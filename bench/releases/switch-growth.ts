@@ -1,0 +1,115 @@
+/**
+ * The hub's processor time per host to switch a fleet to a new shared token, by the size of the fleet. The arguments are the sizes.
+ * A process cannot open 100,000 files, so hosts share connections at every size. That rules out wake-ups: in their place,
+ * the hosts take turns to ask for their deliveries.
+ */
+import assert from 'node:assert/strict';
+import { decodeUtf8 } from '@rollcall/core/bytes';
+import type { JsonValue } from '@rollcall/core/json';
+import { openDelivery } from '@rollcall/core/seal';
+import type { RotationStatus } from '@rollcall/protocol';
+import { buildRelease } from '../../tests/e2e/harness/previous-release.ts';
+import { askOperator, readOperator } from '../heartbeat/registry.ts';
+import { atMost, figure } from '../measure.ts';
+import { CONNECTIONS, type Connections, connectTo } from '../scale/connections.ts';
+import { createHost, type Host, sendHeartbeat } from '../scale/host.ts';
+import { firstRevision, hostIds, hostKey } from '../scale/seed.ts';
+import { waitFor } from '../wait-for.ts';
+import { inWorkspace } from '../workspace.ts';
+import { type SeededHub, startSeededHub } from './seeded-hub.ts';
+
+/** The longest that a hub allows. Regular heartbeats count too, and a longer switch has more of them. */
+const INTERVAL_SECONDS = 60;
+const sizes = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [1_000, 10_000, 100_000];
+
+interface TokenHost extends Host {
+  /** A host sends one heartbeat at a time. */
+  turn: Promise<void>;
+  token?: { readonly held: typeof firstRevision; readonly version: number; readonly value: string };
+}
+
+const costs: number[] = [];
+await inWorkspace(async ({ dir }) => {
+  const main = await buildRelease('HEAD', dir);
+  for (const size of sizes) costs.push(await measure(main, size));
+});
+const growth = Number(costs.at(-1)) / Number(costs[0]);
+process.stdout.write(
+  JSON.stringify([
+    ...costs.map((ms, index) => figure(`switch-growth.cpu_${sizes[index]}_hosts`, ms, 'ms per host')),
+    atMost('switch-growth.largest_over_smallest', growth, `times the time per host at ${sizes[0]} hosts`, 1.5),
+  ]),
+);
+
+function measure(main: string, size: number): Promise<number> {
+  return inWorkspace(async (workspace) => {
+    const hub = await startSeededHub(workspace, main, size, ['--heartbeat', `${INTERVAL_SECONDS}s`]);
+    const hosts: TokenHost[] = hostIds(size).map((id) => ({ ...createHost(id), turn: Promise.resolve() }));
+    const connections = connectTo(hub.port);
+    workspace.atEnd(() => connections.close());
+    // A failure stays in `turn`, and so ends the benchmark.
+    const visit = (host: TokenHost): Promise<void> => {
+      host.turn = host.turn.then(() => exchange(hub, connections, host));
+      return host.turn;
+    };
+    const deliver = async (revision: number): Promise<void> => {
+      const queue = hosts.values();
+      const work = async (): Promise<void> => {
+        for (const host of queue) {
+          const isHeld = (): boolean => (host.token?.held.revision ?? 0) >= revision;
+          await waitFor(
+            `a host has revision ${revision}`,
+            () => (isHeld() ? host.turn : visit(host)).then(isHeld),
+            1_000,
+          );
+        }
+      };
+      await Promise.all(Array.from({ length: CONNECTIONS }, work));
+    };
+    let second = 0;
+    const regular = setInterval(() => {
+      second += 1;
+      for (const [index, host] of hosts.entries())
+        if ((index + second) % INTERVAL_SECONDS === 0) visit(host).catch(() => undefined);
+    }, 1_000);
+    workspace.atEnd(() => clearInterval(regular));
+
+    await askOperator(hub, '/v1/secrets', { name: 'api', usedBy: ['all'] });
+    await deliver(1);
+    const startMs = hub.cpuMs();
+    await askOperator(hub, '/v1/rotations', { secret: 'api', auto: 'to_disable' });
+    // First hosts accept the new version, and then they send it.
+    await deliver(2);
+    await deliver(3);
+    const ms = hub.cpuMs() - startMs;
+    assert.ok(hosts.every(({ token }) => token?.version === 2));
+    // A hub that ignored the proofs would look fast.
+    const read = async () => (await readOperator(hub, '/v1/rotations/api')) as RotationStatus;
+    await waitFor('the switch has ended', async () => (await read()).rotation.phase === 'observe', 1_000);
+    return ms / size;
+  });
+}
+
+/** Sends a heartbeat, and confirms a delivery at once. */
+async function exchange(hub: SeededHub, connections: Connections, host: TokenHost): Promise<void> {
+  const { id, token } = host;
+  const header = token === undefined ? '' : `x-node-token: ${token.value}\r\n`;
+  const send = (request: string) => connections.send(request.replace('content-type:', `${header}content-type:`));
+  const held = { master: firstRevision, ...(token && { api: token.held }) };
+  const response = await sendHeartbeat(host, { ...connections, send }, { held });
+  const [delivery] = (JSON.parse(response) as { deliveries: JsonValue[] }).deliveries;
+  if (delivery === undefined) return;
+  const opened = openDelivery(delivery, {
+    host: id,
+    hostKeys: [hostKey],
+    held: () => token?.held,
+    hubRoot: hub.hubRoot,
+    highestSerial: 1,
+  });
+  assert.ok(opened.kind !== 'held');
+  const { epoch, revision, accept, send: version } = opened.assignment;
+  const value = accept.find((one) => one.version === version)?.value;
+  assert.ok(value !== undefined && !('keys' in value));
+  host.token = { held: { epoch, revision }, version, value: String(decodeUtf8(value.reveal())) };
+  await exchange(hub, connections, host);
+}
