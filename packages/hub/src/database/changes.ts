@@ -14,6 +14,12 @@ export interface Change {
   readonly version: number;
 }
 
+/** The changes with versions above `after`, up to and including `last`. */
+export interface ChangeSpan {
+  readonly after: number;
+  readonly last: number;
+}
+
 /** Oldest first. */
 export async function listChanges(db: Db, after: number): Promise<Change[]> {
   return db.selectFrom('changes').selectAll().where('version', '>', after).orderBy('version').execute();

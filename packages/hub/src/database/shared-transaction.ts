@@ -20,29 +20,40 @@ export function unwrap<T>(outcome: Outcome<T> | undefined): T {
 }
 
 /**
- * A batch takes requests until its transaction begins, so a single request never waits for others. Callers continue
- * after the commit. If `run` or the commit fails, all of them get that error.
+ * A batch takes requests until its transaction begins. That is at once, unless `gather` returns a promise to wait for;
+ * its signal aborts when the batch is full. Callers continue after the commit. If `run` or the commit fails, all of them
+ * get that error.
  */
 export function shareTransactions<Request, Result>(
   db: Db,
   run: (tx: Tx, requests: readonly Request[]) => Promise<ReadonlyMap<Request, Outcome<Result>>>,
+  gather?: (full: AbortSignal) => Promise<void> | undefined,
 ): (request: Request) => Promise<Result> {
-  let open: { readonly requests: Request[]; readonly done: ReturnType<typeof run> } | undefined;
+  let open:
+    | {
+        readonly requests: Request[];
+        readonly full: AbortController | undefined;
+        readonly done: ReturnType<typeof run>;
+      }
+    | undefined;
   const begin = () => {
     const requests: Request[] = [];
     const close = () => {
       if (open?.requests === requests) open = undefined;
     };
-    const done = transact(db, (tx) => {
-      close();
-      return run(tx, requests);
-    });
+    const write = () =>
+      transact(db, (tx) => {
+        close();
+        return run(tx, requests);
+      });
+    const full = gather && new AbortController();
+    const done = (full && gather(full.signal))?.then(write) ?? write();
     // The transaction may fail before it begins.
-    return { requests, done: done.finally(close) };
+    return { requests, full, done: done.finally(close) };
   };
   return async (request) => {
     if (open === undefined || open.requests.length >= limits.requestsPerTransaction) open = begin();
-    open.requests.push(request);
+    if (open.requests.push(request) === limits.requestsPerTransaction) open.full?.abort();
     return unwrap((await open.done).get(request));
   };
 }

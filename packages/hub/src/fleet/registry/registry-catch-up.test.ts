@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { readLastChange } from '../../database/changes.ts';
 import type { Db } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { joinNew } from '../../host.fixture.ts';
@@ -101,5 +102,21 @@ describe('a pass over all hosts', () => {
     await addHost(hub, { host: 'a' }, operator);
     hub.tamper(`update hosts set status = 'removed' where id = 'a'`);
     expect(await idsOf(hub.registry, hub.db)).toEqual(['a unreadable']);
+  });
+});
+
+it.each(['before', 'after', 'never'])('a change of assignments hides no change of the host: %s', async (when) => {
+  const hub = await createTestHub();
+  await joinNew(hub, 'agent-7');
+  const registry = await createWitness(hub);
+  if (when === 'before') await suspendHost(hub, 'agent-7', operator);
+  const after = await readLastChange(hub.db);
+  hub.tamper('update assignments set send = 9');
+  registry.noteOnlyAssignments({ after, last: await readLastChange(hub.db) });
+  if (when === 'after') await suspendHost(hub, 'agent-7', operator);
+  await registry.catchUp();
+  expect(registry.get('agent-7')).toMatchObject({
+    status: when === 'never' ? 'active' : 'suspended',
+    assignments: [{ wanted: undefined }],
   });
 });

@@ -10,12 +10,16 @@ import { FLEET, findAuthMethodPolicy } from '../../access/auth-methods/auth-poli
 import { createHostTokenIndex } from '../../access/host-tokens/host-tokens.ts';
 import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import type { TrustKeeper } from '../../continuity/trust-record/trust-record.ts';
-import { EVERY_HOST, listChanges, readLastChange } from '../../database/changes.ts';
+import { inBatches } from '../../database/batches.ts';
+import { type ChangeSpan, EVERY_HOST, listChanges, readLastChange } from '../../database/changes.ts';
+import { onlyHosts } from '../../database/host-filter.ts';
 import type { Db } from '../../database/schema.ts';
 import { createSharedRun } from '../../database/shared-run.ts';
 import { beforeWrites, readSnapshot } from '../../database/transaction.ts';
 import type { Readable } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
+import { applyAssignments } from '../../secrets/assignments/assignment-entries.ts';
+import { listAllAssignments } from '../../secrets/assignments/assignments.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import { createPinnedKeyReader, type ReadPinnedKey } from '../pins/pinned-keys.ts';
 import { listPools, type Pool } from '../pools/pool-rows.ts';
@@ -68,6 +72,11 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
   catchUp(): Promise<void>;
   /** Like `catchUp`. Call it before the transaction writes. */
   catchUpIn(tx: Db): Promise<void>;
+  /**
+   * Tells the next sync that these changes wrote only assignments, so that it skips the other tables. Call it after the
+   * commit, because a rollback frees the versions for other changes.
+   */
+  noteOnlyAssignments(span: ChangeSpan): void;
 }
 
 export async function createRegistry(deps: {
@@ -84,6 +93,7 @@ export async function createRegistry(deps: {
   /** All changes up to this version are in memory. For some hosts, later ones are too: see `readSince`. */
   let readUpTo = 0;
   const readSince = new Map<string, number>();
+  let onlyAssignments: ChangeSpan | undefined;
   let asNewAtMs = Number.NEGATIVE_INFINITY;
 
   const hostTokens = createHostTokenIndex<HostEntry>();
@@ -129,6 +139,16 @@ export async function createRegistry(deps: {
     for (const id of missing) forget(id);
   };
 
+  const readAssignments = async (tx: Db, entries: readonly HostEntry[]): Promise<void> => {
+    for (const batch of inBatches(entries)) {
+      const stored = await listAllAssignments(tx, vault, onlyHosts(batch.map(({ id }) => id)));
+      for (const entry of batch) {
+        entry.assignments = applyAssignments(entry.assignments, stored.get(entry.id) ?? []);
+        deps.onRead?.(entry);
+      }
+    }
+  };
+
   const readFleetPolicy = async (tx: Db): Promise<void> => {
     fleetAuthMethods = newestPolicy(trust.record, FLEET, await findAuthMethodPolicy(tx, vault, FLEET));
     pools = await listPools(tx, vault);
@@ -140,6 +160,7 @@ export async function createRegistry(deps: {
     await readFleetPolicy(tx);
     // The number decreases if the database has lost changes.
     readUpTo = version;
+    onlyAssignments = undefined;
     readSince.clear();
   };
 
@@ -154,10 +175,17 @@ export async function createRegistry(deps: {
     const changes = await listChanges(tx, readUpTo);
     const unread = changes.filter(({ host, version }) => host !== EVERY_HOST && (readSince.get(host) ?? 0) < version);
     if (changes.some(({ host }) => host === EVERY_HOST)) await readFleetPolicy(tx);
-    await readHosts(
-      tx,
-      unread.map(({ host }) => host),
-    );
+    // The table has only the last change of each host, which would hide an unread one from before the span.
+    const assignedUpTo = onlyAssignments?.after === readUpTo ? onlyAssignments.last : 0;
+    const assigned: HostEntry[] = [];
+    const others: string[] = [];
+    for (const { host, version } of unread) {
+      const entry = held.get(host);
+      if (entry !== undefined && version <= assignedUpTo) assigned.push(entry);
+      else others.push(host);
+    }
+    await readAssignments(tx, assigned);
+    await readHosts(tx, others);
     readUpTo = changes.at(-1)?.version ?? readUpTo;
     if (changes.length > 0) readSince.clear();
   };
@@ -213,6 +241,9 @@ export async function createRegistry(deps: {
 
     reloadFleetPolicy: () => readSnapshot(db, readFleetPolicy),
 
+    noteOnlyAssignments: (span) => {
+      onlyAssignments = span;
+    },
     catchUpIn: readChanges,
     catchUp: createSharedRun(async () => {
       const beganAtMs = clock.monotonic();

@@ -71,6 +71,11 @@ export class Wakeups {
     return this.#queued.size > 0;
   }
 
+  /** The hosts whose wake-up is queued or unanswered. */
+  get pending(): number {
+    return this.#queued.size + this.#awaited.size;
+  }
+
   isConnected(host: string): boolean {
     return this.#connections.has(host);
   }

@@ -1,10 +1,12 @@
-import { beforeEach, expect, it } from 'vitest';
+import { limits } from '@rollcall/core/limits';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeWrites } from '../../database/transaction.ts';
 import { createTestHost, joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { addHost } from '../../operations/join/add-host.ts';
 import { suspendHost } from '../../operations/manage-hosts/suspend-host.ts';
 import { findAssignment } from './assignments.fixture.ts';
-import { type Proofs, writeProofs } from './record-proofs.ts';
+import { GATHER_MS, type Proofs, writeProofs } from './record-proofs.ts';
 
 let hub: TestHub;
 let host: TestHost;
@@ -124,4 +126,39 @@ it('a corrupt row fails only the proof of the affected host', async () => {
   const [code] = await Promise.all([codeOf(prove({ host: 'agent-8', version: 2 })), prove({ version: 2 })]);
   expect(code).toBe('store_unreadable');
   expect(['agent-7', 'agent-8'].map((id) => hub.registry.get(id)?.provenVersion)).toEqual([2, 1]);
+});
+
+it('a proof of a revision alone rereads only the assignments of its host', async () => {
+  await prove({}, null);
+  const checks = vi.spyOn(hub.vault, 'assertMac');
+  const tables = (): string[] => checks.mock.calls.map(([table]) => table);
+  await prove();
+  expect(hub.registry.get('agent-7')).toMatchObject({ assignments: [{ wanted: { ackedRevision: 2 } }] });
+  expect(tables()).not.toContain('host_keys');
+  await prove({ version: 2 });
+  expect(tables()).toContain('host_keys');
+});
+
+it('while many hosts are being woken, proofs that arrive apart share a transaction', async () => {
+  await joinNew(hub, 'agent-8');
+  vi.spyOn(hub.wakeups, 'pending', 'get').mockReturnValue(limits.requestsPerTransaction);
+  let transactions = 0;
+  beforeWrites(hub.db, async () => (transactions += 1));
+  const first = prove({ version: 2 });
+  await hub.wall.advance(GATHER_MS - 1);
+  await hub.registry.catchUp();
+  const second = prove({ host: 'agent-8', version: 2 });
+  await hub.wall.advance(1);
+  await Promise.all([first, second]);
+  expect(transactions).toBe(1);
+  expect(['agent-7', 'agent-8'].map((id) => hub.registry.get(id)?.provenVersion)).toEqual([2, 2]);
+});
+
+it('a full batch of proofs does not wait', async () => {
+  vi.spyOn(hub.wakeups, 'pending', 'get').mockReturnValue(limits.requestsPerTransaction);
+  const others = Array.from({ length: limits.requestsPerTransaction - 1 }, (_, at) =>
+    codeOf(prove({ host: `gone-${at}` })),
+  );
+  await Promise.all([prove(), ...others]);
+  expect(await proofs()).toBe(1);
 });

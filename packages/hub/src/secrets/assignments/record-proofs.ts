@@ -7,13 +7,14 @@ import { classifyAssignment } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import { appendAudits } from '../../audit/audit.ts';
 import { findBySecret } from '../../database/by-secret.ts';
+import { type ChangeSpan, readLastChange } from '../../database/changes.ts';
 import { onlyHosts } from '../../database/host-filter.ts';
 import type { Tx } from '../../database/schema.ts';
 import { asOutcome, type Outcome, shareTransactions } from '../../database/shared-transaction.ts';
 import type { Readable } from '../../database/trust-row.ts';
 import { findHosts, type HostRecord, putHosts } from '../../fleet/hosts/host-rows.ts';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
-import type { Basics, Caches } from '../../hub.ts';
+import type { Basics, Caches, Hub } from '../../hub.ts';
 import { MASTER } from '../versions/secrets.ts';
 import { type AssignmentRecord, listAllAssignments, type StoredAssignment, writeAssignments } from './assignments.ts';
 
@@ -27,6 +28,14 @@ export interface Proofs {
   /** The revisions that the host reported and proved by sending their assigned versions. */
   readonly revisions: readonly { readonly secret: string; readonly revision: number }[];
 }
+
+type Deps = Caches & Partial<Pick<Hub, 'wakeups'>>;
+
+/** `onlyAssignments`: the changes of the transaction, unless it wrote a host's own row too. */
+type Written = 'postponed' | { onlyAssignments?: ChangeSpan };
+
+/** How long a proof may wait for others to share its transaction. */
+export const GATHER_MS = 100;
 
 const NONE: Proofs['revisions'] = [];
 
@@ -48,20 +57,33 @@ function proofsOf({ sender, body }: ReceivedHeartbeat): Proofs | undefined {
   return { host: entry.id, authMethod: sender.authMethod, incarnation, version, revisions };
 }
 
-export async function recordProofs(hub: Caches, heartbeat: ReceivedHeartbeat): Promise<void> {
+export async function recordProofs(hub: Deps, heartbeat: ReceivedHeartbeat): Promise<void> {
   const proofs = proofsOf(heartbeat);
   if (proofs !== undefined) await writeProofs(hub, proofs);
 }
 
-const queues = new WeakMap<Basics, (proofs: Proofs) => Promise<'done' | 'postponed'>>();
+const queues = new WeakMap<Basics, (proofs: Proofs) => Promise<Written>>();
 
 /** During a rotation, all hosts send a proof within one interval, so concurrent proofs share a transaction. */
-export async function writeProofs(hub: Caches, proofs: Proofs): Promise<void> {
-  const write = queues.get(hub) ?? shareTransactions(hub.db, (tx, all: readonly Proofs[]) => writeAll(hub, tx, all));
+export async function writeProofs(hub: Deps, proofs: Proofs): Promise<void> {
+  const write =
+    queues.get(hub) ??
+    shareTransactions(
+      hub.db,
+      (tx, all: readonly Proofs[]) => writeAll(hub, tx, all),
+      (full) => gather(hub, full),
+    );
   queues.set(hub, write);
-  if ((await write(proofs)) === 'postponed') return writeProofs(hub, proofs);
+  const written = await write(proofs);
+  if (written === 'postponed') return writeProofs(hub, proofs);
+  if (written.onlyAssignments !== undefined) hub.registry.noteOnlyAssignments(written.onlyAssignments);
   await hub.registry.catchUp();
   if (hub.registry.size <= limits.nudgingHosts) hub.nudgeRotation();
+}
+
+/** A transaction costs far more than a proof in it, so wait while enough hosts to fill one are being woken. */
+function gather({ wakeups, clock }: Deps, full: AbortSignal): Promise<void> | undefined {
+  return (wakeups?.pending ?? 0) >= limits.requestsPerTransaction ? clock.sleep(GATHER_MS, full) : undefined;
 }
 
 /** Takes one heartbeat of each host. A second one is postponed, because it must see the rows that the first writes. */
@@ -70,20 +92,23 @@ async function writeAll(hub: Basics, tx: Tx, all: readonly Proofs[]) {
   const ids = all.map(({ host }) => host);
   const hosts = await findHosts(tx, hub.vault, ids);
   const assignments = await listAllAssignments(tx, hub.vault, onlyHosts(ids));
-  const outcomes = new Map<Proofs, Outcome<'done' | 'postponed'>>();
+  const outcomes = new Map<Proofs, Outcome<Written>>();
+  const done: Written = {};
   const rows: Rows = { hosts: [], assignments: [], audit: [] };
   for (const [index, proofs] of all.entries()) {
     try {
       const isFirst = ids.indexOf(proofs.host) === index;
       if (isFirst)
         addRows(rows, proofs, { host: hosts.get(proofs.host), assignments: assignments.get(proofs.host), at });
-      outcomes.set(proofs, isFirst ? 'done' : 'postponed');
+      outcomes.set(proofs, isFirst ? done : 'postponed');
     } catch (error) {
       outcomes.set(proofs, asOutcome(error));
     }
   }
   await putHosts(tx, hub.vault, rows.hosts);
+  const after = await readLastChange(tx);
   await writeAssignments(tx, hub.vault, rows.assignments);
+  if (rows.hosts.length === 0) done.onlyAssignments = { after, last: await readLastChange(tx) };
   await appendAudits(tx, rows.audit);
   return outcomes;
 }
