@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeBase64url } from '@rollcall/core/bytes';
+import { openStorage } from '@rollcall/hub/parts';
 import { freePort } from '../free-port.ts';
 import { askOperator, type HubAddress, readOperator } from '../heartbeat/registry.ts';
 import { master, writeHosts } from '../scale/seed.ts';
@@ -12,6 +13,7 @@ import type { Workspace } from '../workspace.ts';
 
 export interface SeededHub extends HubAddress {
   readonly hubRoot: Uint8Array;
+  readonly database: string;
   /** Of all threads, in user and kernel mode. */
   readonly cpuMs: () => number;
 }
@@ -52,7 +54,7 @@ export async function startSeededHub(
   // Brings the trust record and the checkpoint up to date.
   await (await start()).stop();
   const { pid } = await start();
-  return { ...address, hubRoot: root, cpuMs: () => cpuMsOf(pid) };
+  return { ...address, hubRoot: root, database: openStorage({ dir }).paths.database, cpuMs: () => cpuMsOf(pid) };
 }
 
 function cpuMsOf(pid: number): number {

@@ -1,9 +1,11 @@
 /**
  * The hub's processor time per host to switch a fleet to a new shared token, by the size of the fleet. The arguments are the sizes.
  * A process cannot open 100,000 files, so hosts share connections at every size. That rules out wake-ups: in their place,
- * the hosts take turns to ask for their deliveries.
+ * the benchmark reads from the database which hosts have a new assignment.
  */
 import assert from 'node:assert/strict';
+import { DatabaseSync } from 'node:sqlite';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import type { JsonValue } from '@rollcall/core/json';
 import { openDelivery } from '@rollcall/core/seal';
@@ -20,6 +22,7 @@ import { type SeededHub, startSeededHub } from './seeded-hub.ts';
 
 /** The longest that a hub allows. Regular heartbeats count too, and a longer switch has more of them. */
 const INTERVAL_SECONDS = 60;
+const POLL_MS = 250;
 const sizes = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [1_000, 10_000, 100_000];
 
 interface TokenHost extends Host {
@@ -52,19 +55,22 @@ function measure(main: string, size: number): Promise<number> {
       host.turn = host.turn.then(() => exchange(hub, connections, host));
       return host.turn;
     };
-    const deliver = async (revision: number): Promise<void> => {
-      const queue = hosts.values();
-      const work = async (): Promise<void> => {
-        for (const host of queue) {
-          const isHeld = (): boolean => (host.token?.held.revision ?? 0) >= revision;
-          await waitFor(
-            `a host has revision ${revision}`,
-            () => (isHeld() ? host.turn : visit(host)).then(isHeld),
-            1_000,
-          );
-        }
-      };
-      await Promise.all(Array.from({ length: CONNECTIONS }, work));
+    const database = new DatabaseSync(hub.database, { readOnly: true, timeout: 5_000 });
+    workspace.atEnd(() => database.close());
+    const unproven = database.prepare('select host from assignments where revision > acked_revision');
+    const untilSent = async (version: number): Promise<void> => {
+      const isSent = (): boolean => hosts.every(({ token }) => token?.version === version);
+      while (!isSent()) {
+        await sleep(POLL_MS);
+        await waitFor('the next batch begins', () => isSent() || unproven.get(), POLL_MS);
+        const due = new Set(unproven.all().map(({ host }) => host));
+        const queue = hosts.filter(({ id }) => due.has(id)).values();
+        const work = async (): Promise<void> => {
+          for (const host of queue) await visit(host);
+        };
+        await Promise.all(Array.from({ length: CONNECTIONS }, work));
+      }
+      await Promise.all(hosts.map(({ turn }) => turn));
     };
     let second = 0;
     const regular = setInterval(() => {
@@ -75,14 +81,11 @@ function measure(main: string, size: number): Promise<number> {
     workspace.atEnd(() => clearInterval(regular));
 
     await askOperator(hub, '/v1/secrets', { name: 'api', usedBy: ['all'] });
-    await deliver(1);
+    await untilSent(1);
     const startMs = hub.cpuMs();
     await askOperator(hub, '/v1/rotations', { secret: 'api', auto: 'to_disable' });
-    // First hosts accept the new version, and then they send it.
-    await deliver(2);
-    await deliver(3);
+    await untilSent(2);
     const ms = hub.cpuMs() - startMs;
-    assert.ok(hosts.every(({ token }) => token?.version === 2));
     // A hub that ignored the proofs would look fast.
     const read = async () => (await readOperator(hub, '/v1/rotations/api')) as RotationStatus;
     await waitFor('the switch has ended', async () => (await read()).rotation.phase === 'observe', 1_000);
