@@ -87,8 +87,14 @@ export function noteSources(before: Evidence, sources: readonly UseSource[], lim
   const all = [...sources, ...before.sources.filter((old) => !sources.some((source) => isSameSource(source, old)))];
   const kept = keepFairly(all, limits.most, ({ address }) => limits.networkOf(address));
   if (kept.length === all.length) return { ...before, sources: kept };
-  const forgotten = all.filter((source) => !kept.includes(source)).map(({ atMs }) => atMs);
-  return { ...before, sources: kept, forgottenMs: Math.max(before.forgottenMs ?? 0, ...forgotten) };
+  // `kept` has the order of `all`.
+  let next = 0;
+  let forgottenMs = before.forgottenMs ?? 0;
+  for (const source of all) {
+    if (source === kept[next]) next += 1;
+    else forgottenMs = Math.max(forgottenMs, source.atMs);
+  }
+  return { ...before, sources: kept, forgottenMs };
 }
 
 /**

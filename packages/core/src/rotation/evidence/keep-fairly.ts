@@ -12,16 +12,17 @@ export function keepFairly<T>(
 ): readonly T[] {
   if (newestFirst.length <= room) return newestFirst;
   const sizes = new Map<string, number>();
-  const ranked = newestFirst.map((item, place) => {
+  const ranks = newestFirst.map((item) => {
     const group = groupOf(item);
     const rank = sizes.get(group) ?? 0;
     sizes.set(group, rank + 1);
-    return { item, rank: Math.min(rank, share), place };
+    return Math.min(rank, share);
   });
   // The usual case needs no sorting.
-  if (ranked.length === room + 1)
-    return newestFirst.toSpliced(ranked.reduce((last, one) => (one.rank >= last.rank ? one : last)).place, 1);
-  return ranked
+  if (ranks.length === room + 1)
+    return newestFirst.toSpliced(ranks.lastIndexOf(ranks.reduce((a, b) => Math.max(a, b))), 1);
+  return newestFirst
+    .map((item, place) => ({ item, rank: ranks[place] as number, place }))
     .sort((a, b) => a.rank - b.rank || a.place - b.place)
     .slice(0, room)
     .sort((a, b) => a.place - b.place)
