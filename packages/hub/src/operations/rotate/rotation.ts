@@ -27,11 +27,12 @@ import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts
 import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
 import type { ObservedRotation, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
-import { findRotation, listRunning } from '../../secrets/rotation/rotations.ts';
+import { pollRunning } from '../../secrets/rotation/poll-running.ts';
+import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { enterPhase, recordRotation } from '../../secrets/rotation/write.ts';
 import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
-import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
+import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { wakeIssuer } from './await-issuer.ts';
@@ -104,9 +105,9 @@ export function assertRecordWritable({ trust }: Basics, reason: Rotation['reason
 
 /** Takes the next step of every running rotation that needs no operator. Returns whether anything changed. */
 export async function stepRotations(hub: Deps, fence?: Fence, { skipsResting = false } = {}): Promise<boolean> {
-  const running = await listRunning(hub.db, hub.vault);
+  const { secrets, running } = await pollRunning(hub);
   hub.samples.forget((secret) => !running.has(secret));
-  return forEachSecret([...(await listSecretNames(hub.db)), ...NAMED_ROTATIONS], async (secret) => {
+  return forEachSecret([...secrets, ...NAMED_ROTATIONS], async (secret) => {
     if (await changeDueVersions(hub, secret, fence)) return true;
     const rotation = running.get(secret);
     const isResting = skipsResting && typeof rotation === 'object' && hub.samples.isResting(rotation);

@@ -142,9 +142,9 @@ export async function allowForTurnover(
   const departures = isRunning(rotation) ? await readDepartures(hub, db, rotation) : [];
   if (members.size === 0 && departures.length === 0) return { blockers, vanished: new Map() };
   const { pools, settings, clock } = hub;
-  const paused = new Set(
-    [...pools.survey()].flatMap(([name, { isPaused }]) => (isPaused || !pools.isSettled ? name : [])),
-  );
+  // A survey visits the whole fleet, and a pause matters only for offline hosts.
+  const surveyed = blockers.some(({ code }) => code === 'host_offline') ? [...pools.survey()] : [];
+  const paused = new Set(surveyed.flatMap(([name, { isPaused }]) => (isPaused || !pools.isSettled ? name : [])));
   const policy = { quietWindowMs, reportedWithinMs: reportedWithinMs(settings) };
   const judged = judgeTurnover(
     { rotation, participants, blockers },
