@@ -137,8 +137,10 @@ class RecordReader {
     const { size } = this.#checkpoint;
     this.#compareHosts();
     const [ahead] = this.#hosts;
-    if (ahead !== undefined) throw differs(ahead, `the export has only ${size} records`);
-    return this.#checkpoint;
+    if (ahead === undefined) return this.#checkpoint;
+    const hint =
+      'The export must be newer than the status of each host. Run `rollcall audit export` again, and verify it with the same status files. If that fails too and no restore explains it, keep the files and treat the hub as compromised.';
+    throw differs(ahead, `the export has only ${size} records`, { hint });
   }
 
   #compareHosts(nextRecord?: Buffer): void {
@@ -170,6 +172,6 @@ function invalid(reason: string): RollcallError {
   return new RollcallError('audit_export_invalid', { reason });
 }
 
-function differs({ host, size }: HostCheckpoint, reason: string): RollcallError {
-  return new RollcallError('audit_log_differs', { host, records: size, reason });
+function differs({ host, size }: HostCheckpoint, reason: string, advice?: { readonly hint: string }): RollcallError {
+  return new RollcallError('audit_log_differs', { host, records: size, reason, ...advice });
 }

@@ -27,17 +27,30 @@ it.each([
   ['a host that was shown an old log for two hours', 0, { checkedAt: at(7_290) }, 'audit_log_differs'],
   ['a host that was also shown another log', 0, { alarm: { reason: 'rewritten' } }, 'audit_log_rewritten'],
 ])('verifies an export against %s', async (_what, skewMs, changes, code) => {
+  const { exit, stderr } = await verify({ skewMs, changes });
+  expect([exit, stderr.split(':')[0]]).toEqual([code === '' ? 0 : 1, code]);
+  expect(stderr).not.toContain('again');
+});
+
+it('asks for the status first and then a new export, and fails in the other order', async () => {
+  const alone = await verify({ statusFiles: [] });
+  expect(alone.stdout.replaceAll(/\s+/g, ' ')).toMatch(/first save .*agent status.* Then export again/);
+  const changes = { checkpoint: sign(2) };
+  const { exit, stderr } = await verify({ size: 1, changes });
+  expect(exit).toBe(1);
+  expect(stderr.replaceAll(/\s+/g, ' ')).toMatch(/^audit_log_differs.*export` again.*same status files.*compromised/);
+  expect((await verify({ changes })).exit).toBe(0);
+});
+
+function verify({ size = 2, skewMs = 0, changes = {}, statusFiles = ['/status'] }): ReturnType<typeof transcript> {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-audit-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'audit.jsonl');
-  writeFileSync(file, `${[encodeExportHeader(sign(2), 0, []), ...records].join('\n')}\n`);
+  writeFileSync(file, `${[encodeExportHeader(sign(size), 0, []), ...records.slice(0, size)].join('\n')}\n`);
   const audit = { checkpoint: sign(1), checkedAt: at(90), alarm: null, ...changes };
   const files = {
     '/root': { text: encodeHubRootFile(trust) },
     '/status': { text: JSON.stringify({ host: 'web-1', skewMs, audit }) },
   };
-  const { exit, stderr } = await transcript(['audit', 'verify', file, '/status', '--hub-root-file', '/root'], {
-    files,
-  });
-  expect([exit, stderr.split(':')[0]]).toEqual([code === '' ? 0 : 1, code]);
-});
+  return transcript(['audit', 'verify', file, ...statusFiles, '--hub-root-file', '/root'], { files });
+}

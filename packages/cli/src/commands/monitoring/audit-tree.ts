@@ -85,7 +85,7 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
   usage: 'verify <export> [host-status...]',
   summary: 'Verify an export offline',
   details:
-    'Needs --hub-root-file, and no hub. To check that the hub itself has not rewritten the log, also pass the output of `rollcall agent status --json` from some hosts.',
+    'Needs --hub-root-file, and no hub. To check that the hub itself has not rewritten the log, also pass the output of `rollcall agent status --json` from some hosts. Save that output before you export.',
   examples: ['rollcall audit verify audit.jsonl web-1.json --hub-root-file hub-root.json'],
   options: [
     { flags: '--after <seq>', description: 'accept an export that was made with this --after' },
@@ -118,7 +118,7 @@ const verify = defineVerb<{ readonly after?: string; readonly archive?: readonly
     const witnessed = hosts.reduce((most, host) => Math.max(most, host.size), 0);
     const byHosts =
       hosts.length === 0
-        ? 'No host was compared, so the hub itself could have rewritten them. Add the output of `rollcall agent status --json`.'
+        ? 'No host was compared, so the hub itself could have rewritten them. To check that, first save `rollcall agent status --json` on a host. Then export again, and pass both files.'
         : `They match the audit checkpoints of ${countOf(hosts.length, 'host')}, up to record ${witnessed}.`;
     return {
       json: {
