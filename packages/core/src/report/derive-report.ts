@@ -51,6 +51,7 @@ function deriveLeg(start: LogRecord, records: readonly LogRecord[]): Leg {
     phases: own
       .filter((record, at) => record.action !== 'rotation.refusal_seen' && (at === 0 || 'out_of' in record.details))
       .map((record) => ({ ...actOf(record), phase: textOf(record.details['phase']), because: becauseOf(record) })),
+    usage: findUsage(steps),
     refusals: findRefusals(own),
     search: findSearch(steps),
     risks: listRisks(steps),
@@ -109,6 +110,14 @@ function findRefusals(own: readonly LogRecord[]): Leg['refusals'] {
     return first ? { ...row, firstAt: first.at, lastAt: first.at } : row;
   });
   return { version: evidence.version, rows, omitted: evidence.refusals.omitted };
+}
+
+function findUsage(steps: readonly LogRecord[]): Leg['usage'] {
+  for (const step of steps.toReversed()) {
+    const evidence = readEvidence(step);
+    if (evidence?.usage) return { version: evidence.version, at: step.at, ...evidence.usage };
+  }
+  return null;
 }
 
 function findSearch(steps: readonly LogRecord[]): Leg['search'] {

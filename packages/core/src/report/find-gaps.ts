@@ -114,10 +114,25 @@ function gapsOfSearch({ search, outcome }: Facts): Gap[] {
       'search_not_recorded',
       'No record shows a search for copies of the old version.',
     );
-  const { unsearched, incomplete, findings, version } = search;
+  const { unsearched, unassigned, processesOff, processesLimited, incomplete, findings, version } = search;
   const has = (...states: string[]): boolean => findings.rows.some(({ state }) => states.includes(state));
   return [
     ...gap(unsearched.count > 0, 'unsearched', `Not searched for copies: ${listGroup(unsearched)}.`),
+    ...gap(
+      unassigned > 0,
+      'unassigned',
+      `Not searched for copies: ${countOf(unassigned, 'active host')} to which the secret was not assigned.`,
+    ),
+    ...gap(
+      processesOff.count > 0,
+      'processes_off',
+      `The search of processes was turned off on ${listGroup(processesOff)}.`,
+    ),
+    ...gap(
+      processesLimited.count > 0,
+      'processes_limited',
+      `Only one process tree was searched on ${listGroup(processesLimited)}.`,
+    ),
     ...gap(incomplete.count > 0, 'search_incomplete', `The search was incomplete on ${listGroup(incomplete)}.`),
     ...gap(has('present', 'dismissed'), 'copies_remained', `Copies of version ${version} remained on hosts.`),
     ...gap(has('unsearched'), 'places_dismissed', 'An operator dismissed places that could not be searched.'),

@@ -44,6 +44,11 @@ export interface FindingRow extends Group {
 export interface Search {
   readonly hosts: number;
   readonly unsearched: Group;
+  /** How many other active hosts there were. An agent can search only for a secret that is assigned to it. */
+  readonly unassigned: number;
+  /** Hosts on which `scan_processes` turned the search of processes off, or limited it to one process tree. */
+  readonly processesOff: Group;
+  readonly processesLimited: Group;
   /** Hosts whose search timed out, could not read a path, or found more copies than they listed. */
   readonly incomplete: Group;
   /** How many hosts did not say what they searched. They add nothing to `files`, `processes` and `paths`. */
@@ -55,12 +60,28 @@ export interface Search {
   readonly findings: Bounded<FindingRow>;
 }
 
+/** The last use by one caller. The group has the verifiers that it called. */
+export interface CallerRow extends Group {
+  readonly address: string;
+  readonly userAgent: string;
+  readonly lastAt: string | null;
+}
+
+export interface Usage {
+  readonly quietWindowMs: number;
+  /** Includes uses whose caller is unknown. `null` if no verifier reported a use. */
+  readonly lastAt: string | null;
+  /** The latest first. */
+  readonly callers: Bounded<CallerRow>;
+}
+
 export interface PhaseEvidence {
-  /** The version that `refusals` and `search` are about: the old one, or the new one during a rollback. */
+  /** The version that `refusals`, `search` and `usage` are about: the old one, or the new one during a rollback. */
   readonly version: number;
   readonly items: Bounded<ItemRow>;
   readonly refusals: Bounded<RefusalRow> | null;
   readonly search: Search | null;
+  readonly usage: Usage | null;
   /** Evicted hosts that still have the token assigned. They are neither searched nor tested. */
   readonly evicted: Group;
   /** Pool hosts that have left or expired since the start. A host that departs twice counts twice. */
@@ -70,8 +91,8 @@ export interface PhaseEvidence {
 export const MAX_ROWS = 200;
 const MAX_NAMES = 10;
 
-export function bounded<Row>(rows: readonly Row[]): Bounded<Row> {
-  return { rows: rows.slice(0, MAX_ROWS), omitted: Math.max(0, rows.length - MAX_ROWS) };
+export function bounded<Row>(rows: readonly Row[], most: number = MAX_ROWS): Bounded<Row> {
+  return { rows: rows.slice(0, most), omitted: Math.max(0, rows.length - most) };
 }
 
 export function groupOf(names: readonly string[]): Group {

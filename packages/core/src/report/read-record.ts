@@ -1,5 +1,5 @@
 /** Reads audit records of any release. What is missing or has another type reads as empty, and unknown members are dropped. */
-import type { Bounded, Group, PhaseEvidence, Search } from './phase-evidence.ts';
+import type { Bounded, Group, PhaseEvidence, Search, Usage } from './phase-evidence.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -35,7 +35,7 @@ export function readRecord(value: unknown): LogRecord {
 
 /** `null` for a record from before 0.4.0, or of a step that did not look at the evidence. */
 export function readEvidence({ details }: LogRecord): PhaseEvidence | null {
-  const { version, items, refusals, search, evicted, departed } = fieldsOf(details['evidence']);
+  const { version, items, refusals, search, usage, evicted, departed } = fieldsOf(details['evidence']);
   if (!items) return null;
   return {
     version: numberOf(version),
@@ -55,6 +55,7 @@ export function readEvidence({ details }: LogRecord): PhaseEvidence | null {
         }))
       : null,
     search: search ? readSearch(fieldsOf(search)) : null,
+    usage: usage ? readUsage(fieldsOf(usage)) : null,
     evicted: readGroup(evicted),
     departed: readGroup(departed),
   };
@@ -65,6 +66,9 @@ function readSearch(search: Fields): Search {
   return {
     hosts: numberOf(hosts),
     unsearched: readGroup(unsearched),
+    unassigned: numberOf(search['unassigned']),
+    processesOff: readGroup(search['processesOff']),
+    processesLimited: readGroup(search['processesLimited']),
     incomplete: readGroup(incomplete),
     undescribed: numberOf(undescribed),
     files: numberOf(files),
@@ -72,6 +76,19 @@ function readSearch(search: Fields): Search {
     skipped: numberOf(skipped),
     paths: readBounded(paths, (row) => ({ path: textOf(row['path']), hosts: numberOf(row['hosts']) })),
     findings: readBounded(findings, (row) => ({ ...readDecision(row), place: textOf(row['place']) })),
+  };
+}
+
+function readUsage({ quietWindowMs, lastAt, callers }: Fields): Usage {
+  return {
+    quietWindowMs: numberOf(quietWindowMs),
+    lastAt: textOrNull(lastAt),
+    callers: readBounded(callers, (row) => ({
+      ...readGroup(row),
+      address: textOf(row['address']),
+      userAgent: textOf(row['userAgent']),
+      lastAt: textOrNull(row['lastAt']),
+    })),
   };
 }
 

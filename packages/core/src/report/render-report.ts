@@ -1,5 +1,6 @@
 /** A report as one page without scripts or external resources. Every byte follows from the report: see `report.ts`. */
 import { countOf } from '../wording/phrases.ts';
+import { spellOut } from '../wording/spell-out.ts';
 import { listGroup } from './find-gaps.ts';
 import { type Content, table, tag, toHtml } from './markup.ts';
 import type { RefusalRow } from './phase-evidence.ts';
@@ -27,7 +28,7 @@ const PHASES: Words = {
 };
 const CAUSES: Words = {
   started: 'The rotation started',
-  no_blockers: 'Nothing blocked the previous phase',
+  no_blockers: 'Nothing blocked the previous phase at its end',
   unverified: 'The previous phase ended with risks',
   value_created: 'The issuer created the new version',
   deadline: 'The deadline passed',
@@ -125,7 +126,7 @@ function renderLeg(leg: Leg, prefix: string): Content {
     tag('h3', 'Phases'),
     tableOrNone(['Phase', 'Began', 'By', 'Why'], phaseRows),
     leg.kind === 'secret'
-      ? [renderRefusals(leg), renderSearch(leg)]
+      ? [renderUsage(leg), renderRefusals(leg), renderSearch(leg)]
       : tag(
           'p',
           'This kind of rotation includes no search for copies, and no test that services refuse the old version.',
@@ -135,6 +136,33 @@ function renderLeg(leg: Leg, prefix: string): Content {
     tag('h3', 'Other events'),
     tableOrNone(['Event', 'Time', 'By'], eventRows),
   ]);
+}
+
+function renderUsage({ usage, outcome }: Leg): Content {
+  if (usage === null) return [tag('h3', 'Last uses of the old version'), missing(outcome, 'observe')];
+  const { version, at, quietWindowMs, lastAt, callers } = usage;
+  const rows = callers.rows.map((row) => [
+    noted(row.userAgent || 'Unnamed caller', row.address),
+    listGroup(row),
+    row.lastAt === null ? NOT_RECORDED : time(row.lastAt),
+  ]);
+  return [
+    tag('h3', `Last uses of version ${version}`),
+    tag('p', [
+      `The quiet window, for which the version must stay unused, was set to ${spellOut(quietWindowMs)}. By `,
+      time(at),
+      lastAt === null
+        ? ', no verifier had reported a use.'
+        : [', the last report of a use was from ', time(lastAt), '.'],
+    ]),
+    rows.length > 0
+      ? [
+          table(['Caller', 'Seen by', 'Last use'], rows),
+          tag('p', tag('small', 'Callers choose their own names, and verifiers keep only their recent callers.')),
+        ]
+      : [],
+    callers.omitted > 0 ? tag('p', `Not listed: ${countOf(callers.omitted, 'earlier caller')}.`) : [],
+  ];
 }
 
 function renderRefusals({ refusals, outcome }: Leg): Content {
@@ -159,7 +187,7 @@ function describeRefusal({ result, firstAt, lastAt }: RefusalRow): Content {
 
 function renderSearch({ search, outcome }: Leg): Content {
   if (search === null) return [tag('h3', 'Search for copies'), missing(outcome, 'observe')];
-  const { hosts, unsearched, undescribed, files, processes, skipped, paths, findings } = search;
+  const { hosts, unsearched, unassigned, undescribed, files, processes, skipped, paths, findings } = search;
   const heading = tag('h3', `Search for copies of version ${search.version}`);
   if (hosts === unsearched.count) return [heading, tag('p', 'No host was searched.')];
   const places = paths.rows.map((row) => `${row.path} (${countOf(row.hosts, 'host')})`);
@@ -173,7 +201,7 @@ function renderSearch({ search, outcome }: Leg): Content {
     tag('p', [
       'By ',
       time(search.at),
-      `, agents had searched ${hosts - unsearched.count} of ${countOf(hosts, 'host')}. `,
+      `, agents had searched ${hosts - unsearched.count} of ${countOf(hosts + unassigned, 'host')}. `,
       `They reported ${countOf(files, 'file')} and ${countOf(processes, 'process', 'processes')} as read, and ${countOf(skipped, 'place')} as skipped.`,
       undescribed > 0 ? ` For ${countOf(undescribed, 'host')}, the extent of the search was ${NOT_RECORDED}.` : '',
     ]),

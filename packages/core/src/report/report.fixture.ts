@@ -35,7 +35,7 @@ const switched = [step('accept', 'switch', evidence()), step('switch', 'observe'
 export const proven: readonly object[] = [
   start(),
   ...switched,
-  step('observe', 'disable', evidence([], { search })),
+  step('observe', 'disable', evidence([], { search, usage: { quietWindowMs: 60_000 } })),
   step(
     'disable',
     'done',
@@ -66,6 +66,9 @@ const findings = rows(
   { ...named('cron-1'), place: '/etc/cron.d/report', state: 'gone' },
 );
 
+const caller = { ...named('web-1/api'), address: '10.0.4.7', userAgent: `nightly ${HOSTILE}`, lastAt: at(2) };
+const usage = { quietWindowMs: 90_000, lastAt: at(2), callers: { rows: [caller], omitted: 2 } };
+
 export const eventful: readonly object[] = [
   start({}, { actor: ana }),
   ...switched,
@@ -73,7 +76,7 @@ export const eventful: readonly object[] = [
   step(
     'observe',
     'disable',
-    { because: 'unverified', ...evidence(risks, { search: { ...search, findings } }) },
+    { because: 'unverified', ...evidence(risks, { search: { ...search, findings }, usage }) },
     { actor: ana },
   ),
   step('disable', 'done', evidence([], { refusals: rows({ ...named('web-2/api'), result: 'unknown' }, refused) })),

@@ -34,6 +34,9 @@ const canceled = [
 ];
 const absent = { evicted: { names: ['web-3'], count: 1 }, departed: { names: ['spot-1'], count: 2 } };
 const shrunk = proven.with(-1, step('disable', 'done', evidence([], { ...absent, refusals: {} })));
+const web = { names: ['web-1'], count: 1 };
+const search = { hosts: 2, unassigned: 1, processesOff: web, processesLimited: { ...web, names: ['web-2'] } };
+const narrow = proven.with(3, step('observe', 'disable', evidence([], { search })));
 const cases: [string, readonly object[], string][] = [
   ['proven', proven, 'completed: '],
   ['eventful', eventful, 'completed: excluded risks refusal_unseen copies_remained'],
@@ -59,6 +62,7 @@ const cases: [string, readonly object[], string][] = [
   ],
   ['in its second leg', twoLegs, `completed: ; running: running ${unrecorded}`],
   ['without some hosts', shrunk, 'completed: evicted no_service'],
+  ['partly searched', narrow, 'completed: unassigned processes_off processes_limited'],
 ];
 
 it.each(cases)('says what is not proven if the rotation is %s', (_name, log, expected) => {
@@ -86,6 +90,11 @@ it('is not changed by later rotations, or by a new secret with the same name', (
     enabled,
   ];
   expect(reportOf([...proven, ...later])).toEqual(reportOf(proven));
+});
+
+it('counts hosts without the secret, and shows the last callers of the old version', () => {
+  expect(renderReport(reportOf(narrow))).toContain('searched 2 of 3 hosts');
+  expect(renderReport(reportOf(eventful))).toMatch(/at its end.*90 seconds.*nightly.*10\.0\.4\.7.*2 earlier callers/s);
 });
 
 it('keeps text from hosts as text', () => {

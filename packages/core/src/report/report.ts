@@ -4,7 +4,7 @@
  * Verification derives and renders a report again, and compares the result. So once a format is released, the same records must
  * always give the same JSON and the same page. A change needs a new format beside this one.
  */
-import type { Bounded, Group, ItemRow, RefusalRow, Search } from './phase-evidence.ts';
+import type { Bounded, Group, ItemRow, RefusalRow, Search, Usage } from './phase-evidence.ts';
 import type { LogRecord } from './read-record.ts';
 
 export const REPORT_FORMAT = 'rollcall-rotation-report/1';
@@ -33,6 +33,7 @@ export interface Leg {
   readonly endedAt: string | null;
   readonly deadline: string | null;
   readonly phases: readonly (Act & { readonly phase: string; readonly because: string })[];
+  readonly usage: (Usage & { readonly version: number; readonly at: string }) | null;
   readonly refusals: (Bounded<RefusalRow> & { readonly version: number }) | null;
   readonly search: (Search & { readonly version: number; readonly at: string }) | null;
   /** What phases ended without, and who answered for it. Has the state `confirmed` too: an operator ended the phase. */

@@ -15,6 +15,7 @@ import { isEvicted } from '../rotation/model/registry.ts';
 import { fillIn, templatesOf } from '../wording/problems.ts';
 import {
   bounded,
+  type CallerRow,
   type FindingRow,
   type Group,
   groupOf,
@@ -24,6 +25,7 @@ import {
   type PhaseEvidence,
   type RefusalRow,
   type Search,
+  type Usage,
 } from './phase-evidence.ts';
 
 export interface PhaseView {
@@ -35,13 +37,23 @@ export interface PhaseView {
   readonly issuer?: { readonly host: string; readonly evidence?: IssuerEvidence | undefined } | undefined;
 }
 
+/** What the hub knows besides its view of the rotation. */
+export interface PhaseContext {
+  readonly departed: Group;
+  /** Of the whole fleet. */
+  readonly activeHosts: readonly string[];
+  readonly quietWindowMs: number;
+}
+
+const MAX_CALLERS = 20;
+
 type Entry<Row> = Omit<Row, keyof Group> & { readonly who: string };
 
 interface Answer extends Omit<Entry<RefusalRow>, 'firstAt' | 'lastAt'> {
   readonly at: string | null;
 }
 
-export function summarizePhase(view: PhaseView, departed: Group = groupOf([])): PhaseEvidence {
+export function summarizePhase(view: PhaseView, { departed, activeHosts, quietWindowMs }: PhaseContext): PhaseEvidence {
   const { rotation, participants } = view;
   const isProbed = rotation.phase === 'disable' || rotation.phase === 'withdrawing';
   const isSearched = rotation.phase === 'observe' || rotation.phase === 'reverting';
@@ -49,7 +61,8 @@ export function summarizePhase(view: PhaseView, departed: Group = groupOf([])): 
     version: retiringVersion(rotation),
     items: bounded(listItems(view)),
     refusals: participants && isProbed ? bounded(listRefusals(view)) : null,
-    search: participants && isSearched ? summarizeSearch(rotation, participants) : null,
+    search: participants && isSearched ? summarizeSearch(rotation, participants, activeHosts) : null,
+    usage: participants && isSearched ? summarizeUsage(participants, quietWindowMs) : null,
     evicted: groupOf(participants?.filter((one) => one.kind === 'host' && isEvicted(one)).map(({ id }) => id) ?? []),
     departed,
   };
@@ -132,7 +145,29 @@ function answerOfIssuer(rotation: Rotation, { host, evidence }: NonNullable<Phas
     : { ...issuer, result: 'unknown', at: null };
 }
 
-function summarizeSearch(rotation: Rotation, participants: readonly Participant[]): Search {
+function summarizeUsage(participants: readonly Participant[], quietWindowMs: number): Usage {
+  const uses = participants
+    .flatMap(({ id, evidence }) => evidence?.sources.map((source) => ({ who: id, source })) ?? [])
+    .sort((a, b) => b.source.atMs - a.source.atMs);
+  const callers = Map.groupBy(uses, ({ source }) => `${source.address}\n${source.userAgent}`);
+  const { rows, omitted } = bounded([...callers.values()], MAX_CALLERS);
+  const lastMs = participants.reduce(
+    (latest, { evidence }) => Math.max(latest, evidence?.lastUseMs ?? latest),
+    uses[0]?.source.atMs ?? Number.NEGATIVE_INFINITY,
+  );
+  const toRow = (same: typeof uses): CallerRow => {
+    const { address = '', userAgent = '', atMs } = same[0]?.source ?? {};
+    const verifiers = groupOf(same.map(({ who }) => who));
+    return { ...verifiers, address: address.toWellFormed(), userAgent: userAgent.toWellFormed(), lastAt: toTime(atMs) };
+  };
+  return { quietWindowMs, lastAt: toTime(lastMs), callers: { rows: rows.map(toRow), omitted } };
+}
+
+function summarizeSearch(
+  rotation: Rotation,
+  participants: readonly Participant[],
+  activeHosts: readonly string[],
+): Search {
   const hosts = participants.filter((one) => one.kind === 'host' && !one.isReleased && !isEvicted(one));
   const counts = ({ askedAtMs, gaps }: HostScan): boolean =>
     askedAtMs >= rotation.phaseStartedAtMs && !gaps?.some(({ code }) => code === 'token_not_held');
@@ -148,9 +183,17 @@ function summarizeSearch(rotation: Rotation, participants: readonly Participant[
     (path) => path,
   );
   const findings = joinAlike(scans.flatMap((scan) => listFindings(rotation, scan.who, scan)));
+  const assigned = new Set(hosts.map(({ id }) => id));
+  const { off = [], limited = [] } = Object.groupBy(
+    scans.filter(({ covered }) => covered?.processScope !== undefined),
+    ({ covered }) => (covered?.processScope === 'none' ? 'off' : 'limited'),
+  );
   return {
     hosts: hosts.length,
     unsearched: groupOf(hosts.map(({ id }) => id).filter((id) => !searched.has(id))),
+    unassigned: activeHosts.filter((id) => !assigned.has(id)).length,
+    processesOff: groupOf(off.map(({ who }) => who)),
+    processesLimited: groupOf(limited.map(({ who }) => who)),
     incomplete: groupOf(scans.filter(isIncomplete).map(({ who }) => who)),
     undescribed: scans.filter(({ covered }) => covered === undefined).length,
     files: sum(({ covered }) => covered?.files),

@@ -3,7 +3,7 @@
 import { durationMsOf } from '../duration.ts';
 import type { Policy } from '../policy/policy.ts';
 import { formatInstant } from './age.ts';
-import { countOf } from './phrases.ts';
+import { spellOut } from './spell-out.ts';
 
 interface NextRun {
   readonly secret: string;
@@ -52,12 +52,4 @@ function describeRun({ secret, running, overdue, problem }: NextRun): string | u
 
 function describeNext({ due, running }: NextRun, nowMs: number): string | null {
   return due && (running && Date.parse(due) <= nowMs ? 'after the running rotation' : formatInstant(due, nowMs));
-}
-
-const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1_000 });
-
-/** Exact and in words, so that nobody takes `3m` for three months. */
-function spellOut(ms: number): string {
-  const [unit, size] = units.find(([, each]) => ms % each === 0) ?? ['millisecond', 1];
-  return countOf(ms / size, unit);
 }

@@ -136,7 +136,12 @@ export interface HostScan extends ScanCoverage {
   readonly moreOf?: readonly number[] | undefined;
   /** Absent if the agent is too old to say. */
   readonly covered?:
-    | { readonly paths: readonly string[]; readonly files: number; readonly processes: number }
+    | {
+        readonly paths: readonly string[];
+        readonly files: number;
+        readonly processes: number;
+        readonly processScope?: string | undefined;
+      }
     | undefined;
   /** The copies that an operator has dismissed, and the skipped places, which have no version. */
   readonly dismissed?: readonly (Partial<TokenCopy> & {

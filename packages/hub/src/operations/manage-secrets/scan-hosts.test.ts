@@ -62,6 +62,18 @@ describe('a rotation', () => {
     const status = await showRotation(hub, 'other');
     expect(status).toMatchObject({ rotation: { phase: 'observe' }, unassignedHosts: 1 });
     expect(status.blockers.map(({ who }) => who)).not.toContain('a');
+    await hub.wall.advance(2_000);
+    await heartbeats(2);
+    await advanceRotation(hub, 'other', 'observe', operator);
+    const steps = await hub.db
+      .selectFrom('audit')
+      .select('details')
+      .where('action', '=', 'rotation.advanced')
+      .orderBy('seq')
+      .execute();
+    expect(JSON.parse(steps.at(-1)?.details ?? '')).toMatchObject({
+      evidence: { search: { hosts: 1, unassigned: 1 }, usage: { quietWindowMs: 1_000 } },
+    });
   });
 
   it.each([true, false])('notices a deleted copy within minutes if it is unattended: %s', async (unattended) => {

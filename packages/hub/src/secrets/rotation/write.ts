@@ -1,12 +1,13 @@
 /** Writes that all kinds of rotation share. Call them in the transaction of the change. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { summarizePhase } from '@rollcall/core/internal/phase-evidence';
+import { type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
 import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
+import { quietWindowOf } from '../policy/policy.ts';
 import { readDeparted } from './departed-hosts.ts';
 import type { AuditDetails, ObservedRotation, RotationKind } from './kind.ts';
 import { updateRotation } from './rotations.ts';
@@ -60,8 +61,16 @@ export async function enterPhase<View extends ObservedRotation>(
     notProven: kind.hostsBehind(view),
     ...(cutOff.length === 0 ? {} : { cutOff }),
     ...describeUnverified(view),
-    ...(!isRehearsal(after) && { evidence: summarizePhase(view, await readDeparted(hub, tx, after)) }),
+    ...(!isRehearsal(after) && { evidence: summarizePhase(view, await readContext(hub, tx, after)) }),
   });
+}
+
+async function readContext(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): Promise<PhaseContext> {
+  return {
+    departed: await readDeparted(hub, tx, rotation),
+    activeHosts: [...hub.registry.entries()].filter(({ status }) => status === 'active').map(({ id }) => id),
+    quietWindowMs: quietWindowOf(hub, rotation.secret),
+  };
 }
 
 function describeUnverified(view: ObservedRotation): AuditDetails {
