@@ -80,6 +80,11 @@ describe.skipIf(chromiumPath === undefined)('a new user (needs chromium on the P
       ]);
     expect(await api.call(OLD_TOKEN, JOB)).toBe(200);
     await page.getByRole('region', { name: 'Map' }).getByText(JOB).first().waitFor();
+    await page
+      .getByRole('region', { name: 'Map' })
+      .getByText(/^Copy, scanned .* ago$/)
+      .first()
+      .waitFor();
     await rotation.getByRole('button', { name: 'Disable version 1', disabled: true }).waitFor();
     for (const size of [DESKTOP, PHONE]) {
       await page.setViewportSize(size);

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { type Dependent, HEALTHY } from '../dependents/dependent.ts';
+import type { IssuerEvidence } from '../issuers/dated-report.ts';
 import type { HostScan } from '../rotation/model/participant.ts';
-import { holderItem, type MappedHost, scanItems, serviceItem } from './host-items.ts';
+import { holderItem, issuerItem, type MappedHost, scanItems, serviceItem } from './host-items.ts';
 
 const host: MappedHost = {
   id: 'web-1',
@@ -46,4 +47,14 @@ it.each<[Partial<HostScan>, string[]]>([
 ])('a scan with %j shows %j', (changes, states) => {
   const scan = { askedAtMs: 1, copies: [], more: 0, unread: 0, skipped: [], isComplete: true, ...changes };
   expect(scanItems(host, scan, undefined).map(({ state }) => state)).toEqual(states);
+});
+
+it.each<[Partial<IssuerEvidence>, number | undefined, number[]]>([
+  [{ accepts: [3] }, 2, [2, 3]],
+  [{ accepts: [3], refuses: [2] }, 2, [3]],
+  [{ accepts: [2] }, 2, [2]],
+  [{ accepts: [3] }, undefined, [3]],
+  [{}, 2, []],
+])('an issuer with %j and the retiring version %s shows %j', (evidence, retiring, versions) => {
+  expect(issuerItem(file, evidence as IssuerEvidence, retiring).versions).toEqual(versions);
 });

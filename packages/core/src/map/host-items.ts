@@ -4,6 +4,7 @@ import type { IssuerEvidence } from '../issuers/dated-report.ts';
 import { issuerId } from '../issuers/evidence.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import { type CoverageGap, type HostScan, type Probe, serviceId } from '../rotation/model/participant.ts';
+import { databases } from '../wording/databases.ts';
 import { type MapItem, ORDINARY, type Remark } from './model.ts';
 
 export interface MappedHost {
@@ -42,12 +43,6 @@ const notes: ReadonlyMap<string | null, string> = new Map([
   ['verifier_idle', 'Probed only in rotations'],
   ['version_accepted', 'Accepts a disabled version'],
   ['version_rejected', 'Rejects the version in use'],
-]);
-
-const databases: ReadonlyMap<string | undefined, string> = new Map([
-  ['postgres', 'PostgreSQL'],
-  ['mysql', 'MySQL'],
-  ['redis', 'Redis'],
 ]);
 
 /** A token file or a store. */
@@ -96,11 +91,21 @@ export function listenerItem(host: MappedHost, probe: Probe | null): MapItem {
   return { ...item, verifier: host.id, hidesCallers: true };
 }
 
-export function issuerItem(dependent: Dependent, evidence: IssuerEvidence | undefined): MapItem {
+/** An issuer does not test the `retiring` version, because that would count as a use. It counts as valid until it is refused. */
+export function issuerItem(dependent: Dependent, evidence: IssuerEvidence | undefined, retiring?: number): MapItem {
+  const { accepts = [], refuses = [] } = evidence ?? {};
+  const isUntested = retiring !== undefined && accepts.length > 0 && ![...accepts, ...refuses].includes(retiring);
   const remark = judgeHealth(dependent, undefined);
   const name = databases.get(evidence?.kind) ?? 'Other system';
   return {
-    ...itemAt(dependent.host, null, 'issuer', name, sorted(evidence?.accepts), remark ?? ORDINARY),
+    ...itemAt(
+      dependent.host,
+      null,
+      'issuer',
+      name,
+      sorted(isUntested ? [...accepts, retiring] : accepts),
+      remark ?? ORDINARY,
+    ),
     verifier: issuerId(dependent.host ?? ''),
     hidesCallers: remark !== undefined || evidence?.usage?.gaps.length !== 0,
   };

@@ -87,7 +87,10 @@ function Node({ map, node, center }: NodeProps & { readonly center: number }) {
         <span class="map-place">
           <Place node={node} />
         </span>
-        {kind === 'caller' ? seenAt && <Age time={seenAt} /> : <span class="map-kind">{kindLabels[kind]}</span>}
+        <span>
+          {kind !== 'caller' && kindLabels[kind] + (seenAt ? ', scanned ' : '')}
+          {seenAt && <Age time={seenAt} />}
+        </span>
       </div>
       <div class="map-line">
         <Shares map={map} node={node} />

@@ -43,12 +43,16 @@ export function CurrentRotation({ id }: { readonly id: string }) {
 }
 
 function Rotation({ status }: { readonly status: RotationStatus }) {
-  const { rotation, verifyUntil } = status;
+  const { rotation, verifyUntil, leg } = status;
   const [tone, state] = stateOf(status);
   const rest = <a href={links.rotation(rotation.id)}>open the rotation</a>;
   return (
     <Card
-      title={rotation.reason === 'rehearsal' ? 'Rehearsal' : `Rotation to version ${rotation.to}`}
+      title={
+        rotation.reason === 'rehearsal'
+          ? 'Rehearsal'
+          : `Rotation to version ${rotation.to}${leg ? `, leg ${leg.number} of 2` : ''}`
+      }
       aside={
         <>
           {isRunning(rotation) && verifyUntil !== null && (

@@ -11,7 +11,7 @@ import {
   issuerItem,
 } from '@rollcall/core/internal/map';
 import { CALLER_PREFIX } from '@rollcall/core/keys';
-import { isRunning, type Rotation, secretKind } from '@rollcall/core/rotation';
+import { isRunning, type Rotation, retiringVersion, secretKind } from '@rollcall/core/rotation';
 import type { MapAnswer } from '@rollcall/protocol/internal/map';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
@@ -61,8 +61,9 @@ async function countToken(
   // `listDeclared` reports a damaged record.
   const record = await awaitOrUnreadable(findIssuer(hub, hub.db, secret));
   const issuer = record === 'unreadable' ? undefined : withNamedLogins(record, hub.reports.podNames(secret));
+  const retiring = running && retiringVersion(running);
   for (const one of await listDeclared(hub, hub.db, secret))
-    census.add(one.kind === 'issuer' ? issuerItem(one, issuer?.evidence) : verifierItem(hub, one, running));
+    census.add(one.kind === 'issuer' ? issuerItem(one, issuer?.evidence, retiring) : verifierItem(hub, one, running));
   for (const one of await listParticipants(hub.db, hub.vault, secret))
     if (one.startsWith(CALLER_PREFIX)) census.add(declaredCallerItem(one));
   const { listeners } = await countHosts(hub, census, secret, running);
