@@ -39,7 +39,7 @@ describe.skipIf(chromiumPath === undefined)('the person on call (needs chromium 
   it('sees on the first page that a secret needs a person', async () => {
     const { fleet, page } = dashboard();
     await goTo(page, 'Secrets');
-    await page.getByRole('row', { name: `${SECRET} shared token none at least` }).waitFor();
+    await page.getByRole('row', { name: `${SECRET} shared token none over` }).waitFor();
     await fleet.ask('POST', `/v1/secrets/${SECRET}/policy`, { set: { owner: '<b>ops</b>' } });
     await page.getByRole('cell', { name: '<b>ops</b>' }).waitFor();
     await fleet.ask('POST', '/v1/rotations', { secret: SECRET });

@@ -70,13 +70,13 @@ export function formatCalendar({ schedules, rotations = [] }: Calendar, view: Vi
 function formatSchedules(schedules: readonly RotationScheduleRow[], view: View): string[] {
   const toLine = (text: string): string => `  ${printable(text.replaceAll('`', ''))}`;
   const rows = schedules.toSorted(bySoonest).map((row) => {
-    const { secret, due, overdue, timeZone } = row;
+    const { secret, due, timeZone } = row;
     const next = due === null ? '-' : formatInstant(due, view.nowMs);
     const state = nameScheduleState(row);
     const terms = [...(timeZone === undefined ? [] : [`time zone: ${timeZone}`]), ...describeStops(row)];
     const below = [...terms.map(toLine), ...describeDelay(row).map(toLine).map(view.style.warn)];
     return {
-      cells: [secret, nameSchedule(row), overdue ? { text: state, paint: view.style.bad } : state, next],
+      cells: [secret, nameSchedule(row), state === 'overdue' ? { text: state, paint: view.style.bad } : state, next],
       below,
     };
   });

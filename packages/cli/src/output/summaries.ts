@@ -1,5 +1,6 @@
 /** The output of `secret list`. */
-import { countUnplanned, describeSummary } from '@rollcall/core/internal/summary';
+import { countUnplanned, describeObstacle, describeSummary } from '@rollcall/core/internal/summary';
+import { countOf } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import { indented, type View, wrap } from './page.ts';
@@ -46,7 +47,7 @@ export function formatExtendedVersions(
   const extend = (summary: SecretSummary): Cell[] => [
     ...cellsOf(summary, view),
     describeSummary(summary, view.nowMs).readiness,
-    warningsOf(summary).join(' ') || '-',
+    formatAttention(summary),
   ];
   const rows = secrets.flatMap(({ name, versions }) =>
     versions.map((version) => {
@@ -58,11 +59,29 @@ export function formatExtendedVersions(
 }
 
 function cellsOf(summary: SecretSummary, view: View): Cell[] {
-  const { kind, age, next } = describeSummary(summary, view.nowMs);
-  const every = summary.schedule?.every;
-  return [kind, summary.owner ?? '-', every ? `${age} of ${every}` : age, next];
+  const { kind, age, limit, next } = describeSummary(summary, view.nowMs);
+  return [kind, summary.owner ?? '-', age + limit, next];
 }
 
-function warningsOf({ overdue, needs }: SecretSummary): string[] {
-  return [...(overdue ? ['Overdue.'] : []), ...needs.map(({ text }) => text)];
+function warningsOf(summary: SecretSummary): string[] {
+  const { name, overdue, needs } = summary;
+  const obstacle = describeObstacle(summary);
+  return [
+    ...(obstacle ? [`Reason: ${obstacle}. See \`rollcall rotation plan ${name}\`.`] : []),
+    ...(overdue ? ['Overdue.'] : []),
+    ...needs.map(({ text }) => text),
+  ];
+}
+
+/** A line in a pipe cannot wrap, so it only says where the details are. */
+function formatAttention(summary: SecretSummary): string {
+  const { overdue, needs } = summary;
+  const obstacle = describeObstacle(summary);
+  const parts = [
+    overdue && 'overdue',
+    needs.length > 0
+      ? `${countOf(needs.length, 'notice')} (see --json)`
+      : obstacle && `${obstacle} (see rotation plan)`,
+  ];
+  return parts.filter(Boolean).join(', ') || '-';
 }

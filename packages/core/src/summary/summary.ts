@@ -19,19 +19,21 @@ export type Readiness = (typeof readinesses)[number];
 export interface Summary {
   readonly name: string;
   readonly kind: string | null;
+  readonly issuer?: string;
   readonly owner: string | null;
   readonly age: { readonly version: number; readonly since: string; readonly isExact: boolean } | null;
   readonly overdue: boolean;
   readonly schedule: { readonly every: string | null; readonly due: string | null } | null;
   readonly running: { readonly phase: string; readonly reason: string; readonly isPaused: boolean } | null;
   readonly readiness: Readiness;
+  readonly obstacle?: string;
   readonly plannedAt: string | null;
   readonly isOutdated?: boolean;
   readonly needs: readonly { readonly text: string }[];
 }
 
 type Plan = Parameters<typeof judgePhase>[0] & {
-  readonly refusal?: unknown;
+  readonly refusal?: { readonly code?: string };
   readonly issuer?: { readonly warnings?: readonly unknown[] };
 };
 
@@ -43,6 +45,12 @@ export function judgePlan(plan: Plan): Exclude<Readiness, 'running' | 'unplanned
   if (unverified.length > 0) return 'unverified';
   if (waiting.length > 0) return 'waiting';
   return (plan.issuer?.warnings?.length ?? 0) > 0 ? 'warnings' : 'ready';
+}
+
+/** The code of the first item that would refuse, block or stop the rotation. */
+export function findObstacle(plan: Plan): string | undefined {
+  const { blocked, unverified } = judgePhase(plan);
+  return (plan.refusal ?? blocked[0] ?? unverified[0])?.code;
 }
 
 /** Secrets that need a person, then overdue ones, then rotating ones. Readiness is left out, so that rows stay in place. */

@@ -3,13 +3,14 @@
 import { durationMsOf } from '../duration.ts';
 import type { Policy } from '../policy/policy.ts';
 import { formatInstant } from './age.ts';
-import { spellOut } from './spell-out.ts';
+import { spellCode, spellOut } from './spell-out.ts';
 
 interface NextRun {
   readonly secret: string;
   readonly due: string | null;
   readonly running?: boolean;
   readonly overdue: boolean;
+  readonly outlived?: boolean;
   readonly problem: string | null;
 }
 
@@ -44,8 +45,12 @@ export function describePolicy(
   return Object.entries(fields).flatMap(([label, text]) => (text ? [[label, text] as const] : []));
 }
 
-function describeRun({ secret, running, overdue, problem }: NextRun): string | undefined {
-  const states = [running && 'running', overdue && 'overdue', problem && `held up by ${problem}`].filter(Boolean);
+function describeRun({ secret, running, overdue, outlived, problem }: NextRun): string | undefined {
+  const states = [
+    running && 'running',
+    (overdue || outlived) && 'overdue',
+    problem && `held up (${spellCode(problem)})`,
+  ].filter(Boolean);
   const command = running ? `rollcall rotation status ${secret}` : 'rollcall rotation calendar';
   return states.length === 0 ? undefined : `${states.join(', ')}; see \`${command}\``;
 }

@@ -6,6 +6,7 @@ interface Row {
   readonly cron: string | null;
   readonly due: string | null;
   readonly overdue: boolean;
+  readonly outlived?: boolean;
   readonly problem: string | null;
   readonly running?: boolean;
   readonly auto?: Auto;
@@ -14,8 +15,8 @@ interface Row {
 
 export type ScheduleStateWord = 'overdue' | 'running' | 'scheduled';
 
-export function nameScheduleState({ overdue, due, running }: Row): ScheduleStateWord {
-  if (overdue) return 'overdue';
+export function nameScheduleState({ overdue, outlived, due, running }: Row): ScheduleStateWord {
+  if (overdue || outlived) return 'overdue';
   return due === null || running ? 'running' : 'scheduled';
 }
 
@@ -40,8 +41,9 @@ export function describeStops({ secret, auto, unattended }: Row): string[] {
 }
 
 /** What holds up the schedule, and the next step. Commands are in backticks. */
-export function describeDelay({ secret, problem, running }: Row): string[] {
-  if (problem === null) return [];
+export function describeDelay({ secret, problem, running, outlived }: Row): string[] {
+  if (problem === null)
+    return outlived ? ['older than its period', `to rotate now: \`rollcall rotation start ${secret}\``] : [];
   if (problem === 'rolled_back')
     return ['the last run was rolled back', `repeat it: \`rollcall rotation start ${secret}\``];
   if (problem === 'pool_expiry_paused')

@@ -1,11 +1,14 @@
 /** The words for the summary of a secret. */
 
+import { durationMsOf } from '../duration.ts';
 import type { Readiness, Summary } from '../summary/summary.ts';
 import { formatAge, formatSpan } from './age.ts';
+import { databases } from './databases.ts';
+import { spellCode, spellOut } from './spell-out.ts';
 
 const kinds: Readonly<Record<string, string>> = {
   shared_token: 'shared token',
-  issued: 'issued',
+  issued: 'from an issuer',
   issued_by_hand: 'issued by hand',
   master_key: 'master key',
 };
@@ -25,19 +28,30 @@ export const readinessWords: Readonly<Record<Readiness, string>> = {
 export function describeSummary(
   summary: Summary,
   nowMs: number,
-): Record<'kind' | 'age' | 'next' | 'readiness', string> {
-  const { kind } = summary;
+): Record<'kind' | 'age' | 'limit' | 'next' | 'readiness', string> {
+  const periodMs = durationMsOf(summary.schedule?.every ?? '');
   return {
-    kind: kind === null ? 'unknown' : (kinds[kind] ?? kind),
+    kind: describeKind(summary),
     age: describeAge(summary, nowMs),
+    limit: periodMs === undefined ? '' : ` (max ${spellOut(periodMs)})`,
     next: describeNext(summary, nowMs),
     readiness: describeReadiness(summary, nowMs),
   };
 }
 
+/** Why a rotation would not run through, if the plan names a cause. */
+export function describeObstacle({ obstacle }: Summary): string | undefined {
+  return obstacle && spellCode(obstacle);
+}
+
+function describeKind({ kind, issuer }: Summary): string {
+  if (kind === null) return 'unknown';
+  return databases.has(issuer) ? `${databases.get(issuer)} login` : (kinds[kind] ?? kind);
+}
+
 function describeAge({ age }: Summary, nowMs: number): string {
   if (age === null) return 'unknown';
-  return `${age.isExact ? '' : 'at least '}${formatSpan(Math.max(0, nowMs - Date.parse(age.since)))}`;
+  return `${age.isExact ? '' : 'over '}${formatSpan(Math.max(0, nowMs - Date.parse(age.since)))}`;
 }
 
 function describeNext({ schedule }: Summary, nowMs: number): string {

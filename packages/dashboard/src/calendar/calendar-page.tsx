@@ -59,7 +59,9 @@ function Runs({ runs }: { readonly runs: readonly Run[] }): JSX.Element {
   return (
     <Table
       label="Calendar"
-      rows={runs.toSorted((a, b) => Number(b.overdue) - Number(a.overdue) || bySoonest(a, b))}
+      rows={runs.toSorted(
+        (a, b) => Number(b.outlived ?? b.overdue) - Number(a.outlived ?? a.overdue) || bySoonest(a, b),
+      )}
       keyOf={({ kind, secret }) => `${kind} ${secret}`}
       columns={{
         Secret: ({ secret }) => <SecretLink name={secret} />,

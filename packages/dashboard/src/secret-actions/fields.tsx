@@ -1,9 +1,15 @@
 import type { ComponentChildren } from 'preact';
 import { Facts } from '../ui/facts.tsx';
-import { Untrusted } from '../ui/prose.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
 
-/** Shows the labeled lines of the command line. They contain names from hosts, so backticks begin no command here. */
-export function Fields({ fields }: { readonly fields: readonly (readonly [label: string, text: string])[] }) {
+interface Props {
+  readonly fields: readonly (readonly [label: string, text: string])[];
+  /** The label of a line without text from hosts or operators. Only there do backticks begin a command. */
+  readonly trusted?: string;
+}
+
+/** Shows the labeled lines of the command line. */
+export function Fields({ fields, trusted }: Props) {
   const facts: Record<string, ComponentChildren[]> = {};
   let lines: ComponentChildren[] = [];
   for (const [label, text] of fields) {
@@ -13,7 +19,7 @@ export function Fields({ fields }: { readonly fields: readonly (readonly [label:
     }
     lines.push(
       <p class={label === '' ? 'muted' : ''}>
-        <Untrusted text={text} />
+        {label === trusted ? <Prose text={text} /> : <Untrusted text={text} />}
       </p>,
     );
   }

@@ -16,7 +16,7 @@ export function SecretPolicy({ name }: { readonly name: string }) {
   const nowMs = useNowMs();
   return (
     <Card title="Policy" aside={query.data && sessionMayManage(name) && <ActionButton action={change(query.data)} />}>
-      <Loaded query={query}>{(answer) => <Fields fields={describePolicy(answer, nowMs)} />}</Loaded>
+      <Loaded query={query}>{(answer) => <Fields fields={describePolicy(answer, nowMs)} trusted="now" />}</Loaded>
     </Card>
   );
 }

@@ -28,13 +28,13 @@ const RECENT_PLAN_MS = 30_000;
 const SHOWN_NEEDS = 3;
 
 export function SecretAge({ summary }: Props): JSX.Element {
-  const { age, overdue, schedule } = summary;
+  const { age, overdue } = summary;
+  const words = describeSummary(summary, useNowMs());
   const hint = age?.isExact === false ? 'The value may have existed before the hub stored it.' : undefined;
   return (
     <>
-      <span title={hint}>{describeSummary(summary, useNowMs()).age}</span>
-      {schedule?.every && <span class="muted"> of {schedule.every}</span>}{' '}
-      {overdue && <Badge tone="warn">Overdue</Badge>}
+      <span title={hint}>{words.age}</span>
+      <span class="muted">{words.limit}</span> {overdue && <Badge tone="warn">Overdue</Badge>}
     </>
   );
 }

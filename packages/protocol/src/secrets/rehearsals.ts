@@ -72,6 +72,8 @@ export const rotationScheduleRow = Type.Object({
   timeZone: Type.Optional(sentence(64)),
   /** Runs finish by themselves, unless `auto` is `off`. */
   unattended: Type.Optional(Type.Boolean()),
+  /** The run is on time, but the secret is older than its period, as when the run waits for the allowed hours. */
+  outlived: Type.Optional(Type.Boolean()),
   /** The last run has not ended, and `problem` is about that run. */
   running: Type.Optional(Type.Boolean()),
 });

@@ -10,6 +10,8 @@ const secretSummary = Type.Object({
   name: name(),
   /** `shared_token`, `issued`, `issued_by_hand` or `master_key`. Like `age`, it is `null` if a record is damaged. */
   kind: nullable(word()),
+  /** The kind of its issuer, such as `postgres`, once that has reported. */
+  issuer: Type.Optional(word()),
   owner: nullable(sentence(200)),
   /** Of the current version. Without `isExact`, the value may be older than `since`, as after an import. */
   age: nullable(Type.Object({ version: count(1), since: time(), isExact: Type.Boolean() })),
@@ -20,6 +22,8 @@ const secretSummary = Type.Object({
   running: nullable(Type.Object({ id: word(), phase, reason: word(), isPaused: Type.Boolean() })),
   /** The outcome of `rotation plan`. One request plans for a limited time, and leaves the rest `unplanned`. */
   readiness: Type.Enum(readinesses),
+  /** The code of the first item that would refuse, block or stop the rotation. */
+  obstacle: Type.Optional(word()),
   plannedAt: nullable(time()),
   /** The fleet has changed since `plannedAt`, so a new plan may differ. */
   isOutdated: Type.Optional(Type.Boolean()),

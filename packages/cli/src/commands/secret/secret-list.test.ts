@@ -13,6 +13,7 @@ const summary: SecretSummary = {
   schedule: { every: '30d', due: at(-15 * 86_400) },
   running: null,
   readiness: 'blocked',
+  obstacle: 'version_rejected',
   plannedAt: at(0),
   needs: [{ text: 'A service rejects the current version of fleet-token: `web-1/api`.' }],
 };
@@ -23,9 +24,10 @@ const words = ['secret', 'list'];
 it('shows the summary in 80 columns of a terminal', async () => {
   const { stdout } = await transcript([...words, '--no-color'], { answers, terminal: [] });
   expect(stdout.split('\n\n')[1]?.split('\n')).toEqual([
-    'SECRET       KIND          OWNER     AGE                   NEXT ROTATION',
-    'fleet-token  shared token  payments  at least 45 d of 30d  due 15 d ago',
+    'SECRET       KIND          OWNER     AGE                      NEXT ROTATION',
+    'fleet-token  shared token  payments  over 45 d (max 30 days)  due 15 d ago',
     '  rotation now: would be blocked',
+    '  Reason: version rejected. See `rollcall rotation plan fleet-token`.',
     '  Overdue.',
     '  A service rejects the current version of fleet-token: `web-1/api`.',
     '',
@@ -38,7 +40,7 @@ it('only extends the lines in a pipe, and works with an older hub', async () => 
   const { stdout } = await transcript(words, { answers });
   const firstColumns = (text: string): string[][] => text.split('\n').map((line) => line.split(/ {2,}/).slice(0, 6));
   expect(firstColumns(stdout)).toEqual(firstColumns(older.stdout));
-  expect(stdout).toMatch(/current .* payments .* would be blocked +Overdue\. A service rejects/);
+  expect(stdout).toMatch(/current .* payments .* would be blocked +overdue, 1 notice \(see --json\)$/m);
 });
 
 it.each([
@@ -57,4 +59,10 @@ it('dates a plan from before a change, if the hub cannot renew it', async () => 
   const listSummaries = { summaries: [{ ...summary, plannedAt: at(-40), isOutdated: true }] };
   const { stdout } = await transcript(words, { answers: { listSecrets, listSummaries } });
   expect(stdout).toContain('would be blocked (as of 40 s ago)');
+});
+
+it('names the database of a login, and the obstacle in a pipe', async () => {
+  const listSummaries = { summaries: [{ ...summary, kind: 'issued', issuer: 'postgres', needs: [] }] };
+  const { stdout } = await transcript(words, { answers: { listSecrets, listSummaries } });
+  expect(stdout).toMatch(/PostgreSQL login .* version rejected \(see rotation plan\)$/m);
 });

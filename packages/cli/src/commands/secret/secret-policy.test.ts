@@ -26,7 +26,7 @@ it.each([
     answers: { changePolicy: answer },
   });
   expect(asked[0]?.body).toEqual(body);
-  expect(stdout).toMatch(/every 3 minutes.*running, held up by issuer_silent.*after the running rotation.*50 hours/s);
+  expect(stdout).toMatch(/every 3 minutes.*running, held up \(issuer silent\).*after the running rotation.*50 hours/s);
   expect(stdout).toContain(HINT);
 });
 

@@ -32,6 +32,7 @@ export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promis
     return {
       name,
       kind: showKind(hub, name, issuers.get(name)),
+      ...showIssuer(issuers.get(name)),
       owner,
       ...showTimes(hub, name, schedules.get(name), generated.has(name)),
       running,
@@ -51,6 +52,10 @@ function showKind(
 ): SecretSummary['kind'] {
   if (name === MASTER) return 'master_key';
   return issuer === 'unreadable' ? null : kindOfToken(issuer, secrets.versions(name));
+}
+
+function showIssuer(record: Readable<IssuerRecord> | undefined): Pick<SecretSummary, 'issuer'> {
+  return record === 'unreadable' || record?.evidence === undefined ? {} : { issuer: record.evidence.kind };
 }
 
 function showRunning(rotation: Readable<Rotation> | undefined): SecretSummary['running'] {

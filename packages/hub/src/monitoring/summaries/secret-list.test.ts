@@ -57,6 +57,7 @@ it('agrees with the plan, also right after a host has gone offline', async () =>
   const after = (await read('fleet'))?.readiness;
   expect(after).toBe(judgePlan(await planRotation(hub, 'fleet')));
   expect(after).not.toBe(before);
+  expect((await read('fleet'))?.obstacle).toBe('host_offline');
 });
 
 it.each([false, true])('puts first what the webhook would announce (unattended: %s)', async (unattended) => {

@@ -1,11 +1,11 @@
 /** Serves the summaries of secrets, with as many plans as one request can afford. */
 import { isRollcallError } from '@rollcall/core/errors';
 import {
+  findObstacle,
   judgeKeptPlan,
   judgePlan,
   type KeptPlan,
   PLAN_RENEWED_MS,
-  type Readiness,
 } from '@rollcall/core/internal/summary';
 import { limits } from '@rollcall/core/limits';
 import { routes } from '@rollcall/protocol';
@@ -20,6 +20,7 @@ import { PASS_SLICE_MS } from '../../transactions/in-slices.ts';
 import { readSummaries } from './read-summaries.ts';
 
 type Deps = Using<'evidence' | 'liveness' | 'replicas' | 'wakeups'>;
+type Outcome = Pick<SecretSummary, 'readiness' | 'obstacle'>;
 
 /** A list of up to this many secrets gets new plans with every request, unless the fleet is large. */
 const FEW_SECRETS = 10;
@@ -33,7 +34,7 @@ export function registerSummaryRoutes(on: OperatorRegister, hub: Deps): void {
 
 export class SecretList {
   readonly #hub: Deps;
-  readonly #plans = new Map<string, KeptPlan & { readonly plannedAt: string }>();
+  readonly #plans = new Map<string, KeptPlan & Outcome & { readonly plannedAt: string }>();
   #testedWriteAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(hub: Deps) {
@@ -70,7 +71,7 @@ export class SecretList {
   /** Returns the plans that may be shown. Secrets without one go first, from the top of the list, and then the oldest plans. */
   async #renewPlans(
     stamps: ReadonlyMap<string, string>,
-  ): Promise<Map<string, Pick<SecretSummary, 'readiness' | 'plannedAt' | 'isOutdated'>>> {
+  ): Promise<Map<string, Outcome & Pick<SecretSummary, 'plannedAt' | 'isOutdated'>>> {
     const { clock, registry } = this.#hub;
     const monotonicMs = clock.monotonic();
     const isCheap = stamps.size <= FEW_SECRETS && stamps.size * registry.size < limits.sharedReadHosts;
@@ -86,7 +87,7 @@ export class SecretList {
     const kept = [...outdated, ...renew].sort(([a], [b]) => plannedMs(a) - plannedMs(b));
     for (const [name, stamp] of [...missing, ...kept]) {
       const plannedAt = toTime(clock.now());
-      this.#plans.set(name, { readiness: await findReadiness(this.#hub, name), stamp, monotonicMs, plannedAt });
+      this.#plans.set(name, { ...(await findReadiness(this.#hub, name)), stamp, monotonicMs, plannedAt });
       unplanned.delete(name);
       if (isCheap) continue;
       if (clock.monotonic() - monotonicMs >= PLANNING_MS) break;
@@ -95,9 +96,14 @@ export class SecretList {
     }
     const shown = [...this.#plans].filter(([name]) => stamps.has(name) && !unplanned.has(name));
     return new Map(
-      shown.map(([name, { readiness, plannedAt, stamp }]) => [
+      shown.map(([name, { readiness, obstacle, plannedAt, stamp }]) => [
         name,
-        { readiness, plannedAt, ...(stamp !== stamps.get(name) && { isOutdated: true }) },
+        {
+          readiness,
+          ...(obstacle !== undefined && { obstacle }),
+          plannedAt,
+          ...(stamp !== stamps.get(name) && { isOutdated: true }),
+        },
       ]),
     );
   }
@@ -108,12 +114,14 @@ function matches(row: SecretSummary, { name = row.name, search = '' }: Summaries
   return row.name === name && [row.name, row.owner ?? ''].some((text) => text.toLowerCase().includes(part));
 }
 
-async function findReadiness(hub: Deps, secret: string): Promise<Readiness> {
+async function findReadiness(hub: Deps, secret: string): Promise<Outcome> {
   try {
-    return judgePlan(await predictRotation(hub, secret));
+    const plan = await predictRotation(hub, secret);
+    const obstacle = findObstacle(plan);
+    return { readiness: judgePlan(plan), ...(obstacle !== undefined && { obstacle }) };
   } catch (error) {
     // A secret that is damaged, or was just deleted, must not hide the others.
-    if (isRollcallError(error)) return 'unknown';
+    if (isRollcallError(error)) return { readiness: 'unknown' };
     throw error;
   }
 }
