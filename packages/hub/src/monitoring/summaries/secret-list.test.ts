@@ -1,3 +1,4 @@
+import { nameScheduleState } from '@rollcall/core/internal/schedule-wording';
 import { countUnplanned, isWorthListing, judgePlan } from '@rollcall/core/internal/summary';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
 import { beforeEach, expect, it } from 'vitest';
@@ -8,6 +9,7 @@ import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
 import { pauseRotation } from '../../operations/rotate/change-rotation.ts';
 import { planRotation } from '../../operations/rotate/plan.ts';
 import { importToken, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
+import { showCalendar } from '../../operations/schedule/calendar.ts';
 import { changePolicy } from '../../operations/schedule/policies.ts';
 import { writeIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { listNotices } from '../webhook/notices.ts';
@@ -48,6 +50,16 @@ it('puts an overdue secret first, and keeps its age while it rotates', async () 
   await rotateSecret(hub, { secret: 'fleet' });
   await pauseRotation(hub, 'fleet', 'freeze', operator);
   expect(await read('fleet')).toMatchObject({ age: first?.age, readiness: 'running', running: { isPaused: true } });
+});
+
+it('agrees with the calendar while a run waits for the allowed hours', async () => {
+  const weekday = new Date(hub.clock.now() + 72 * HOUR_MS).toUTCString().slice(0, 3);
+  await changePolicy(hub, 'fleet', { set: { every: '1h', allowedHours: [weekday] } }, operator);
+  expect((await showCalendar(hub)).rotations?.map(nameScheduleState)).toEqual(['scheduled']);
+  await hub.wall.advance(3 * HOUR_MS);
+  const { rotations } = await showCalendar(hub);
+  expect([(await read('fleet'))?.overdue, rotations?.map(nameScheduleState)]).toEqual([true, ['overdue']]);
+  expect(rotations).toMatchObject([{ overdue: false, outlived: true }]);
 });
 
 it('agrees with the plan, also right after a host has gone offline', async () => {

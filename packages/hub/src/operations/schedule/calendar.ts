@@ -2,7 +2,9 @@
 
 import { type Capability, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import type { ScheduledWork } from '@rollcall/core/internal/schedule';
+import { judgeAge } from '@rollcall/core/internal/summary';
 import { findAttention, isRehearsal } from '@rollcall/core/rotation';
+import { parseDuration } from '@rollcall/core/time';
 import type { Calendar, RotationScheduleRow as Row } from '@rollcall/protocol';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
@@ -61,14 +63,24 @@ export async function listRehearsalRows(hub: Caches): Promise<Row[]> {
 async function listRows(hub: Caches, work: ScheduledWork, explain?: Explain): Promise<Row[]> {
   const rows: Row[] = [];
   for (const [secret, found] of await listSchedules(hub, work)) {
-    const row = found === 'unreadable' ? found : await awaitOrUnreadable(toRow(secret, found, explain));
+    const row = found === 'unreadable' ? found : await awaitOrUnreadable(toRow(hub, secret, found, explain));
     if (row === 'unreadable') rows.push({ secret, cron: null, due: null, overdue: true, problem: 'store_unreadable' });
     else rows.push(work === 'rotation' && policyOf(hub, secret).unattended ? { ...row, unattended: true } : row);
   }
   return rows;
 }
 
-async function toRow(secret: string, found: JudgedSchedule, explain?: Explain): Promise<Row> {
+/** The list of secrets calls such a secret overdue. Its run is not late, so it raises no alert. */
+function hasOutlived({ secrets, clock }: Caches, secret: string, every: string): boolean {
+  const facts = {
+    versions: secrets.versions(secret),
+    rotation: secrets.rotation(secret),
+    periodMs: parseDuration(every),
+  };
+  return judgeAge(facts, clock.now())?.isOverdue === true;
+}
+
+async function toRow(hub: Caches, secret: string, found: JudgedSchedule, explain?: Explain): Promise<Row> {
   const { schedule, step, startMs, unfinished, isOverdue: overdue } = found;
   const { every, timeZone, cron = `@every ${every}` } = schedule;
   const row = {
@@ -77,6 +89,7 @@ async function toRow(secret: string, found: JudgedSchedule, explain?: Explain): 
     ...(timeZone !== undefined && { timeZone }),
     due: toTime(startMs),
     overdue,
+    ...(!overdue && every !== undefined && hasOutlived(hub, secret, every) && { outlived: true }),
     problem: null,
     ...schedule.terms,
   };
