@@ -23,7 +23,7 @@ interface Run {
 }
 
 interface Cost {
-  /** Of the whole hub, for each heartbeat, so that an overloaded hub gains nothing by slowing its hosts. */
+  /** Of the whole hub, for each heartbeat, so that an overloaded hub gains nothing by falling behind. */
   readonly cpuMs: number;
   readonly heartbeatsPerSecond: number;
 }
@@ -74,7 +74,7 @@ function measure(seeded: string, secrets: readonly SeededSecret[], run: Run): Pr
     await load.connectHosts(hub.address.port, run.hosts, secrets);
     if (run.isMonitored) load.scrape(hub.address.metricsPort);
     // Hosts answer the request for a scan, and then settle.
-    await sleep(2 * limits.heartbeatMs);
+    await sleep(3 * limits.heartbeatMs);
     const [before, sentBefore] = [await hub.ask('usage'), load.countHeartbeats()];
     await sleep(run.windowMs);
     const [after, sent] = [await hub.ask('usage'), load.countHeartbeats() - sentBefore];

@@ -24,9 +24,10 @@ export class Load {
         const host = new ReportingHost(id, this.#hosts.length, held);
         this.#hosts.push(host);
         await host.sendHeartbeat(port);
-        void this.#repeat(Math.random() * limits.heartbeatMs, () => {
+        // Connecting makes the hub ask for longer intervals for a while. Following them would give each hub another load.
+        void this.#repeat(Math.random() * limits.heartbeatMs, limits.heartbeatMs, async () => {
+          await host.sendHeartbeat(port);
           this.#heartbeats += 1;
-          return host.sendHeartbeat(port);
         });
       }
     };
@@ -34,10 +35,9 @@ export class Load {
   }
 
   scrape(port: number): void {
-    void this.#repeat(0, async () => {
+    void this.#repeat(0, SCRAPE_MS, async () => {
       const response = await fetch(`http://127.0.0.1:${port}/metrics`);
       if (!(await response.text()).includes('rollcall_rotation_phase{')) throw new Error('A scrape has no rotations.');
-      return SCRAPE_MS;
     });
   }
 
@@ -52,12 +52,12 @@ export class Load {
     for (const host of this.#hosts) host.close();
   }
 
-  /** `send` returns the time from its start to the next one. */
-  async #repeat(firstMs: number, send: () => Promise<number>): Promise<void> {
+  async #repeat(firstMs: number, everyMs: number, send: () => Promise<void>): Promise<void> {
     try {
-      for (let dueMs = performance.now() + firstMs; ; dueMs = performance.now() + (await send())) {
+      for (let dueMs = performance.now() + firstMs; ; dueMs += everyMs) {
         await sleep(Math.max(0, dueMs - performance.now()), undefined, { ref: false });
         if (this.#isStopped) return;
+        await send();
       }
     } catch (error) {
       this.#failure ??= error as Error;

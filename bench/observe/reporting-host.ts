@@ -49,8 +49,7 @@ export class ReportingHost {
     this.#agent.destroy();
   }
 
-  /** Returns the interval that the hub asks for. */
-  async sendHeartbeat(port: number): Promise<number> {
+  async sendHeartbeat(port: number): Promise<void> {
     this.#host.seq += 1;
     const { id, bearer, seq } = this.#host;
     const sentAt = new Date().toISOString();
@@ -77,10 +76,9 @@ export class ReportingHost {
     const body = await text(response);
     if (response.statusCode !== 200) throw new Error(`The hub refused a heartbeat: ${body}`);
     if (!isUnchanged) this.#confirmed = { digest: response.headers[REPORT_HEADER], socket };
-    const { scan, deliveries, nextHeartbeatMs } = JSON.parse(body) as HeartbeatAnswer;
+    const { scan, deliveries } = JSON.parse(body) as HeartbeatAnswer;
     if (deliveries.length > 0) throw new Error('The hub changed a seeded assignment.');
     this.#scanId = scan;
-    return nextHeartbeatMs;
   }
 
   #report(isCalled: boolean): Report {
