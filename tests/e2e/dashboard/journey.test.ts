@@ -85,6 +85,9 @@ describe.skipIf(chromiumPath === undefined)('a new user (needs chromium on the P
       .getByText(/^Copy, scanned .* ago$/)
       .first()
       .waitFor();
+    const policy = page.getByRole('region', { name: 'Policy' });
+    await policy.getByRole('button', { name: `Copy: rollcall rotation status ${SECRET}` }).waitFor();
+    expect(await policy.textContent()).not.toMatch(/[`_]/);
     await rotation.getByRole('button', { name: 'Disable version 1', disabled: true }).waitFor();
     for (const size of [DESKTOP, PHONE]) {
       await page.setViewportSize(size);
@@ -112,6 +115,8 @@ describe.skipIf(chromiumPath === undefined)('a new user (needs chromium on the P
     await page.getByRole('region', { name: 'Rotation to version 2' }).getByText('Done', { exact: true }).waitFor();
     expect((await readRotation(fleet)).rotation).toMatchObject({ phase: 'done', excluded: [] });
     expect([await api.call(worker.tokenToSend(), JOB), await api.call(OLD_TOKEN, 'curl/8')]).toEqual([200, 401]);
+    const { stdout } = await fleet.rollcall('rotation', 'report', SECRET);
+    expect(stdout.split('<h3>').find((part) => part.startsWith('Last uses of version 1'))).toContain(JOB);
   });
 
   it('corrects a mistake in the policy, and starts a rehearsal', async () => {
