@@ -1,6 +1,6 @@
 /** One host's connection. Like an agent, it leaves out the report only after the hub has confirmed its digest. */
 import { connect, type TLSSocket } from 'node:tls';
-import { REPORT_HEADER, WAKEUP } from '@rollcall/protocol';
+import { REPORT_HEADER } from '@rollcall/protocol';
 import { FIRST_SEQ } from '../heartbeat/first-seq.ts';
 
 const REPORT = `${REPORT_HEADER}: ${'a'.repeat(43)}`;
@@ -46,7 +46,8 @@ export class Connection {
     for (let text = ''; ; ) {
       const { value } = await this.#chunks.next();
       if (value === undefined) throw new Error('The hub closed a connection.');
-      text = (text + value).replaceAll(WAKEUP, '');
+      // A wake-up is an empty line before the response.
+      text = (text + value).trimStart();
       const head = /\r\ncontent-length: (\d+).*?\r\n\r\n/is.exec(text);
       if (head !== null && text.length >= head.index + head[0].length + Number(head[1])) return text;
     }
