@@ -162,6 +162,7 @@ const stories: Record<string, (stage: Stage) => Promise<void>> = {
   },
   'a damaged secret': async ({ hub, beat }) => {
     await hub.wall.advance(limits.resealMs);
+    await beat();
     hub.tamper("update secrets set weak = 1 where name = 'other'");
     await hub.secrets.reload();
     await beat();

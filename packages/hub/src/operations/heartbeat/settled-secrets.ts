@@ -34,7 +34,7 @@ export interface SettledSecrets {
   readonly proofsAnswer: string;
 }
 
-/** What the skipped steps read, besides the report. A change replaces these objects, so their identity is enough. */
+/** The inputs of the skipped steps, besides the report. A change replaces these objects, so their identity is enough. */
 export function readInputs(hub: Deps, { entry, version, authMethod }: AuthenticatedHost): Inputs {
   return [
     version,
@@ -107,7 +107,7 @@ export function settle(hub: Deps, heartbeat: ReceivedHeartbeat, inputs: Inputs):
   };
 }
 
-/** Whether the host has, sends and has loaded exactly what it is assigned. */
+/** Whether the host has applied every assignment, sends its version, and has reloaded its token files. */
 function isUpToDate(hub: Deps, { sender: { entry, version, tokens }, body }: ReceivedHeartbeat): boolean {
   const wantedOf = (secret: string): AssignmentEntry['wanted'] => assignmentOf(entry, secret)?.wanted;
   const isApplied = ({ secret, wanted }: AssignmentEntry): boolean =>
