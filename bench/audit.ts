@@ -30,13 +30,18 @@ export async function benchAudit(): Promise<BenchResult[]> {
       'hub-root.json',
     ];
     const startedAt = performance.now();
-    const printed = execFileSync(process.execPath, args, { cwd: dir, encoding: 'utf8' });
+    // On Linux, a child inherits the peak memory of its parent. The shell in between keeps that of the runner out.
+    const printed = execFileSync('sh', ['-c', '"$@"; exit', 'sh', process.execPath, ...args], {
+      cwd: dir,
+      encoding: 'utf8',
+    });
     const seconds = (performance.now() - startedAt) / 1_000;
     const usage = JSON.parse(printed.trimEnd().split('\n').at(-1) ?? '') as NodeJS.ResourceUsage;
     return [
       atMost('audit.verify_million', seconds, 's', 15),
       figure('audit.verify_million_cpu', (usage.userCPUTime + usage.systemCPUTime) / 1e6, 's of CPU'),
-      figure('audit.verify_memory', usage.maxRSS / 1_000, 'MB resident'),
+      // The export has 310 MB, so a command that holds it in memory misses this.
+      atMost('audit.verify_memory', usage.maxRSS / 1_000, 'MB resident', 200),
       figure('audit.export_size', statSync(join(dir, 'audit.jsonl')).size / 1e6, 'MB'),
     ];
   } finally {
