@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startProcess, usableCores } from './heartbeat/process.ts';
 import type { HttpLoadAnswers } from './http-load.ts';
-import { atLeast, type BenchResult, figure, median } from './measure.ts';
+import { atLeast, type BenchResult, figure, median, skipped } from './measure.ts';
 
 /** Many short rounds, because the speed of a shared machine changes within a second. */
 const ROUNDS = 160;
@@ -36,7 +36,7 @@ export async function benchLibraries(): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   try {
     for (const [name, command] of Object.entries(commands)) {
-      if (command === undefined) console.error(`libraries.${name} is not measured: the language is not installed`);
+      if (command === undefined) results.push(skipped(`libraries.${name}_of_open`, `needs ${name}`));
       else results.push(...(await compare(name, command, dir)));
     }
   } finally {

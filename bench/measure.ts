@@ -10,8 +10,10 @@ export interface BenchResult {
   readonly unit: string;
   readonly atLeast?: number;
   readonly atMost?: number;
-  /** `true` where there is no bound. */
+  /** `true` where there is no bound, and `false` where nothing was measured. */
   readonly holds: boolean;
+  /** Why this machine cannot measure it. */
+  readonly skipped?: string;
 }
 
 /** One operation; a promise is awaited before the next. */
@@ -57,9 +59,15 @@ export function figure(id: string, value: number, unit: string): BenchResult {
   return { id, value, unit, holds: true };
 }
 
+export function skipped(id: string, reason: string): BenchResult {
+  return { id, value: Number.NaN, unit: '', holds: false, skipped: reason };
+}
+
 /** The median of each result. A bound of zero counts faults, which are no noise, so there the worst run decides. */
 export function medianResults(runs: readonly (readonly BenchResult[])[]): BenchResult[] {
   return [...Map.groupBy(runs.flat(), ({ id }) => id).values()].flatMap((results) => {
+    const unmeasured = results.find(({ value }) => Number.isNaN(value));
+    if (unmeasured !== undefined) return { ...unmeasured, holds: false };
     const sorted = results.toSorted((a, b) => a.value - b.value);
     return sorted.at(sorted[0]?.atMost === 0 ? -1 : Math.floor(sorted.length / 2)) ?? [];
   });

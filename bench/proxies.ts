@@ -2,7 +2,7 @@
  * nginx and HAProxy that check the token and log its version, as `rollcall service add` sets them up, against the same proxies with
  * a plain access log. The service behind them is nginx too, so that it is no bottleneck.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -20,8 +20,6 @@ const PIPELINED = 4;
 const CONNECTIONS = 16;
 
 export async function benchProxies(): Promise<BenchResult[]> {
-  const missing = ['nginx', 'haproxy'].filter((program) => spawnSync(program, ['-v']).error !== undefined);
-  if (missing.length > 0) return [figure('proxies.missing', missing.length, `programs: ${missing.join(', ')}`)];
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-proxies-'));
   const running: ChildProcess[] = [];
   const sockets: Socket[] = [];

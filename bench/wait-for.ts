@@ -3,9 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const GIVE_UP_MS = 180_000;
 
 /** Polls until `isReached` returns a truthy value. An error counts as not yet. */
-export async function waitFor(what: string, isReached: () => unknown, everyMs = 10): Promise<void> {
+export async function waitFor(
+  what: string,
+  isReached: () => unknown,
+  everyMs = 10,
+  giveUpMs = GIVE_UP_MS,
+): Promise<void> {
   let cause: unknown;
-  for (const untilMs = performance.now() + GIVE_UP_MS; performance.now() < untilMs; await sleep(everyMs)) {
+  for (const untilMs = performance.now() + giveUpMs; performance.now() < untilMs; await sleep(everyMs)) {
     try {
       if (await isReached()) return;
     } catch (error) {

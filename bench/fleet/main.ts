@@ -57,26 +57,40 @@ export function benchFleet(size = 20): Promise<BenchResult[]> {
   });
 }
 
-async function startHost({ dir, atEnd }: Workspace, fleet: RealFleet, id: string): Promise<Host> {
-  const { Rollcall, Identity }: Libraries = { ...(await load('rollcall')), ...(await load('identity')) };
-  const listen = async (server: Server): Promise<string> => {
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    atEnd(() => server.close().closeAllConnections());
-    return `127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  };
-  const path = join(dir, id);
+async function listen({ atEnd }: Workspace, server: Server): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  atEnd(() => server.close().closeAllConnections());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}/`;
+}
+
+/** An agent, and a service that checks the token and that the agent probes. */
+export async function startProbedHost(
+  workspace: Workspace,
+  fleet: RealFleet,
+  id: string,
+  ...otherFiles: object[]
+): Promise<Omit<Host, 'mtlsUrl'>> {
+  const { Rollcall }: Pick<Libraries, 'Rollcall'> = await load('rollcall');
+  const path = join(workspace.dir, id);
   const server = createServer();
-  const url = `http://${await listen(server)}`;
-  const identities = ['listener', 'caller'].map((name) => ({ name, path: `${path}-${name}`, identity: name }));
-  await fleet.startAgent(id, { probe_url: url, socket: `${path}.sock` }, ...identities);
+  const url = `http://${await listen(workspace, server)}`;
+  await fleet.startAgent(id, { probe_url: url, socket: `${path}.sock` }, ...otherFiles);
   const rollcall = new Rollcall(path);
   server.on('request', (request, response) => rollcall.middleware(request, response, () => response.end()));
+  return { id, url, tokenToSend: () => rollcall.tokenToSend() };
+}
+
+async function startHost(workspace: Workspace, fleet: RealFleet, id: string): Promise<Host> {
+  const { Identity }: Pick<Libraries, 'Identity'> = await load('identity');
+  const path = join(workspace.dir, id);
+  const identities = ['listener', 'caller'].map((name) => ({ name, path: `${path}-${name}`, identity: name }));
+  const host = await startProbedHost(workspace, fleet, id, ...identities);
   await waitFor(`${id} has certificates`, () => identities.every(({ name }) => existsSync(`${path}-${name}/revoked`)));
   const mtls = new Identity(`${path}-listener`).createServer(
     () => true,
     (_request, response) => response.end(),
   );
-  return { id, url, mtlsUrl: `https://${await listen(mtls)}`, tokenToSend: () => rollcall.tokenToSend() };
+  return { ...host, mtlsUrl: `https://${await listen(workspace, mtls)}` };
 }
 
 async function rotate(fleet: RealFleet, hosts: readonly Host[]): Promise<BenchResult[]> {
@@ -94,7 +108,7 @@ async function rotate(fleet: RealFleet, hosts: readonly Host[]): Promise<BenchRe
     },
   );
   return [
-    atMost('fleet.rotation', ms / limits.heartbeatMs, 'heartbeat intervals until all send the new token', 1),
+    atMost('fleet.rotation', ms / limits.heartbeatMs, 'heartbeat intervals until all send the new token', 0.3),
     figure('fleet.requests', accepted.length, 'requests between hosts in that time'),
     atMost('fleet.refused', accepted.filter((ok) => !ok).length, 'of them', 0),
   ];
@@ -132,7 +146,7 @@ async function evict({ atEnd }: Workspace, fleet: RealFleet, hosts: readonly Hos
   return atMost('fleet.eviction', ms / limits.heartbeatMs, 'heartbeat intervals until every service refuses', 0.2);
 }
 
-function isServed(request: ClientRequest): Promise<boolean> {
+export function isServed(request: ClientRequest): Promise<boolean> {
   return new Promise((resolve) => {
     request.on('response', (response) => resolve(response.resume().statusCode === 200));
     request.on('error', () => resolve(false));

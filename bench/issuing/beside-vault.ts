@@ -4,35 +4,50 @@
  */
 import { encodePem } from '@rollcall/x509';
 import { atLeast, type BenchResult, figure } from '../measure.ts';
-import { hasVault, startVault, type Vault } from '../vault/server.ts';
+import { startVault, type Vault } from '../vault/server.ts';
 import { inWorkspace } from '../workspace.ts';
-import { compare, createClients, toRound } from './clients.ts';
+import { CLIENTS, compare, createClients, toRound } from './clients.ts';
 import { createCsr, startIssuingHub } from './hub.ts';
 
-export async function benchVaultCertificates(): Promise<BenchResult[]> {
-  if (!hasVault()) {
-    console.error('Skipped a benchmark that needs `vault` on the PATH.');
-    return [];
-  }
+/** The first load warms up both servers. */
+const LOADS = [
+  { clients: CLIENTS, bound: 1.5, rounds: {} },
+  { clients: 64, bound: 1.5, rounds: { perRound: 500, warmUpRounds: 0 } },
+  { clients: 8, bound: 1, rounds: { perRound: 200, warmUpRounds: 0 } },
+];
+
+export function benchVaultCertificates(): Promise<BenchResult[]> {
   return inWorkspace(async (workspace) => {
     const vault = await startVault(workspace);
     const hub = await startIssuingHub(workspace);
     await vault.call('POST', 'sys/mounts/pki', { type: 'pki' });
     await vault.call('POST', 'pki/root/generate/internal', { common_name: 'bench', key_type: 'ec', ttl: '720h' });
     await vault.call('POST', 'pki/roles/host', { allow_any_name: true, key_type: 'ec', ttl: '24h' });
-    const { rate, baseline, ratio } = await compare(
-      hub.toRenewals(createClients(workspace, hub.address.port)),
-      toRound(
-        createClients(workspace, Number(new URL(vault.url).port), await createToken(vault, 'pki/sign/host')),
-        () => encodePem('CERTIFICATE REQUEST', createCsr()),
-        (post, csr) => post('/v1/pki/sign/host', { csr }),
-      ),
+    const ofHub = createClients(workspace, hub.address.port);
+    const ofVault = createClients(
+      workspace,
+      Number(new URL(vault.url).port),
+      await createToken(vault, 'pki/sign/host'),
     );
-    return [
-      figure('vault.certificates.hub_per_second', rate, '1/s, issued and stored'),
-      figure('vault.certificates.vault_per_second', baseline, '1/s, issued and stored'),
-      atLeast('vault.certificates.of_vault', ratio, 'times as many as Vault', 1.5),
-    ];
+    const results: BenchResult[] = [];
+    for (const { clients, bound, rounds } of LOADS) {
+      const { rate, baseline, ratio } = await compare(
+        hub.toRenewals(ofHub.slice(0, clients)),
+        toRound(
+          ofVault.slice(0, clients),
+          () => encodePem('CERTIFICATE REQUEST', createCsr()),
+          (post, csr) => post('/v1/pki/sign/host', { csr }),
+        ),
+        rounds,
+      );
+      const id = clients === CLIENTS ? 'vault.certificates' : `vault.certificates_${clients}`;
+      results.push(
+        figure(`${id}.hub_per_second`, rate, '1/s, issued and stored'),
+        figure(`${id}.vault_per_second`, baseline, '1/s, issued and stored'),
+        atLeast(`${id}.of_vault`, ratio, `times as many as Vault, with ${clients} clients`, bound),
+      );
+    }
+    return results;
   });
 }
 

@@ -10,7 +10,7 @@ export type Post = (path: string, body: object) => Promise<string>;
 export type Round = (count: number) => Promise<number>;
 
 /** As many hosts as a hub wakes at once. */
-const CLIENTS = 256;
+export const CLIENTS = 256;
 const PER_ROUND = 1_000;
 const WARM_UP_ROUNDS = 4;
 const ROUNDS = 7;
@@ -73,10 +73,11 @@ export function toRound<Input>(
 export async function compare(
   measured: Round,
   baseline: Round,
+  { perRound = PER_ROUND, warmUpRounds = WARM_UP_ROUNDS } = {},
 ): Promise<Record<'rate' | 'baseline' | 'ratio', number>> {
   const rounds: [number, number][] = [];
-  for (let round = 0; round < WARM_UP_ROUNDS + ROUNDS; round += 1)
-    rounds.push([await measured(PER_ROUND), await baseline(PER_ROUND)]);
-  const of = (read: (round: [number, number]) => number): number => median(rounds.slice(WARM_UP_ROUNDS).map(read));
+  for (let round = 0; round < warmUpRounds + ROUNDS; round += 1)
+    rounds.push([await measured(perRound), await baseline(perRound)]);
+  const of = (read: (round: [number, number]) => number): number => median(rounds.slice(warmUpRounds).map(read));
   return { rate: of(([rate]) => rate), baseline: of(([, rate]) => rate), ratio: of(([rate, other]) => rate / other) };
 }

@@ -10,7 +10,7 @@ import { atLeast, type BenchResult, figure, median } from '../measure.ts';
 import { connectTo } from '../scale/connections.ts';
 import { createHost, sendHeartbeat } from '../scale/host.ts';
 import { hostIds } from '../scale/seed.ts';
-import { hasVault, startVault } from '../vault/server.ts';
+import { startVault } from '../vault/server.ts';
 import { waitFor } from '../wait-for.ts';
 import { inWorkspace, type Workspace } from '../workspace.ts';
 import { createToken } from './beside-vault.ts';
@@ -24,11 +24,7 @@ const OUTAGE_MS = 6_500;
 const RENEWING_HOSTS = 64;
 const RENEWAL_PAUSE_MS = 1_000;
 
-export async function benchKms(): Promise<BenchResult[]> {
-  if (!hasVault()) {
-    console.error('Skipped a benchmark that needs `vault` on the PATH.');
-    return [];
-  }
+export function benchKms(): Promise<BenchResult[]> {
   return inWorkspace(async (workspace) => {
     let server: ChildProcess | undefined;
     const vault = await startVault({ ...workspace, start: (...call) => (server = workspace.start(...call)) });

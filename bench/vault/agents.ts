@@ -1,7 +1,7 @@
 /**
- * 20 agents beside 20 Vault Agents that poll each second: the time from a change until the new value is in a file on
- * every host, the requests of the idle fleet, and the private memory of an idle agent. For Rollcall, the change is the
- * start of a rotation. Its hosts then accept the new token, and switch to it later (bench/fleet.ts).
+ * 20 agents beside 20 Vault Agents: the time that a change takes, the requests of the idle fleet, and the private memory
+ * of an idle agent. A Vault Agent delivers a token in one step. Rollcall's hosts first accept it, and send it only after
+ * every service has passed a probe, so both times are compared with Vault's one.
  */
 import type { ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -9,11 +9,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '@rollcall/core/limits';
 import { buildExecutable, megabytes } from '../agent-memory.ts';
+import { startProbedHost } from '../fleet/main.ts';
 import { startFleet } from '../fleet/real-fleet.ts';
 import { atMost, type BenchResult, figure, median } from '../measure.ts';
 import { timeUntil, waitFor } from '../wait-for.ts';
 import { inWorkspace, type Workspace } from '../workspace.ts';
-import { hasVault, startVault } from './server.ts';
+import { EACH_SECOND, fieldOf, startVaultAgent, storeSecret } from './agent.ts';
+import { startVault } from './server.ts';
 
 interface Contender {
   readonly agents: readonly ChildProcess[];
@@ -23,29 +25,76 @@ interface Contender {
   readonly hasChanged: (host: string) => boolean;
 }
 
-type Start = (workspace: Workspace, hosts: readonly string[]) => Promise<Contender>;
+type Start = (workspace: Workspace) => Promise<Contender>;
 
-export async function benchVaultAgents(size = 20): Promise<BenchResult[]> {
-  if (process.platform !== 'linux' || !hasVault()) {
-    console.error('Skipped the comparison with Vault Agent, which needs Linux and `vault` on the PATH.');
-    return [];
-  }
-  const hosts = Array.from({ length: size }, (_, index) => `web-${index}`);
-  const [ours, theirs] = [await measure(startAgents, hosts), await measure(startVaultAgents, hosts)];
-  const compare = (id: keyof typeof ours, unit: string, bound: number) => [
-    figure(`vault_agents.${id}`, ours[id], `${unit}; Vault: ${Math.round(theirs[id])}`),
-    atMost(`vault_agents.${id}_ratio`, ours[id] / theirs[id], 'times that of Vault', bound),
-  ];
-  return [
-    ...compare('change', `ms until the file is on ${size} hosts`, 1),
-    ...compare('requests', 'in an idle heartbeat interval', 0.2),
-    ...compare('memory', 'MB of private memory in an idle agent', 0.5),
-  ];
+/** The default of `static_secret_render_interval`. */
+const DEFAULT_INTERVAL_MS = 300_000;
+
+const hostsOf = (size: number): string[] => Array.from({ length: size }, (_, index) => `web-${index}`);
+
+export function benchVaultAgents(size = 20): Promise<BenchResult[]> {
+  return inWorkspace(async ({ dir }) => {
+    const [hosts, program] = [hostsOf(size), [buildExecutable(dir)]];
+    const ours = await measure((workspace) => startAgents(workspace, hosts, program), hosts);
+    const sendMs = await inWorkspace((workspace) => timeUntilSent(workspace, hosts, program));
+    const theirs = await measure((workspace) => startVaultAgents(workspace, hosts, EACH_SECOND), hosts);
+    const compare = (id: keyof typeof ours, unit: string, bound: number) => [
+      figure(`vault_agents.${id}`, ours[id], unit),
+      figure(`vault_agents.vault_${id}`, theirs[id], unit),
+      atMost(`vault_agents.${id}_ratio`, ours[id] / theirs[id], 'times that of Vault, polling each second', bound),
+    ];
+    return [
+      ...compare('change', `ms until the file is on ${size} hosts`, 1),
+      figure('vault_agents.send', sendMs, `ms until ${size} hosts send the token, with probes`),
+      figure('vault_agents.send_ratio', sendMs / theirs.change, 'times that of Vault, polling each second'),
+      ...compare('requests', 'in an idle heartbeat interval', 0.2),
+      ...compare('memory', 'MB of private memory in an idle agent', 0.5),
+    ];
+  });
+}
+
+/** The change comes just after the last agent's poll. Among many agents, one has always just polled. */
+export function benchDefaultVaultAgents(size = 20): Promise<BenchResult[]> {
+  return inWorkspace(async (workspace) => {
+    const hosts = hostsOf(size);
+    const { countRequests, change, hasChanged } = await startVaultAgents(workspace, hosts, {});
+    await change();
+    const startedAt = performance.now();
+    const changed = waitFor('every file has changed', () => hosts.every(hasChanged), 250, 2 * DEFAULT_INTERVAL_MS);
+    const [endedAt, requests] = await Promise.all([
+      changed.then(() => performance.now()),
+      countRequests(DEFAULT_INTERVAL_MS),
+    ]);
+    return [
+      figure('vault_agents.default_change', endedAt - startedAt, `ms until the file is on ${size} hosts`),
+      figure(
+        'vault_agents.default_requests',
+        (requests * limits.heartbeatMs) / DEFAULT_INTERVAL_MS,
+        'in an idle heartbeat interval',
+      ),
+    ];
+  });
+}
+
+async function timeUntilSent(
+  workspace: Workspace,
+  hosts: readonly string[],
+  program: readonly string[],
+): Promise<number> {
+  const fleet = await startFleet(workspace, { program });
+  for (const host of hosts) await startProbedHost(workspace, fleet, host);
+  await sleep(limits.heartbeatMs);
+  const old = new Set(hosts.map((host) => fleet.read(host, 'send')));
+  return timeUntil(
+    'all hosts send the new token',
+    () => fleet.ask('/v1/rotations', { secret: 'api', auto: 'to_disable' }),
+    () => hosts.every((host) => !old.has(fleet.read(host, 'send'))),
+  );
 }
 
 function measure(start: Start, hosts: readonly string[]): Promise<Record<'change' | 'requests' | 'memory', number>> {
   return inWorkspace(async (workspace) => {
-    const { agents, countRequests, change, hasChanged } = await start(workspace, hosts);
+    const { agents, countRequests, change, hasChanged } = await start(workspace);
     await sleep(limits.heartbeatMs / 2);
     const requests = await countRequests(limits.heartbeatMs);
     const memory = median(agents.map((agent) => megabytes(agent, 'RssAnon')));
@@ -57,8 +106,12 @@ function measure(start: Start, hosts: readonly string[]): Promise<Record<'change
   });
 }
 
-async function startAgents(workspace: Workspace, hosts: readonly string[]): Promise<Contender> {
-  const fleet = await startFleet(workspace, { program: [buildExecutable(workspace.dir)] });
+async function startAgents(
+  workspace: Workspace,
+  hosts: readonly string[],
+  program: readonly string[],
+): Promise<Contender> {
+  const fleet = await startFleet(workspace, { program });
   const agents: ChildProcess[] = [];
   for (const host of hosts) agents.push(await fleet.startAgent(host));
   const countHeartbeats = async (): Promise<number> => {
@@ -77,26 +130,16 @@ async function startAgents(workspace: Workspace, hosts: readonly string[]): Prom
   };
 }
 
-async function startVaultAgents(workspace: Workspace, hosts: readonly string[]): Promise<Contender> {
-  const { dir, write, start } = workspace;
-  const { url, caFile, call } = await startVault(workspace);
+async function startVaultAgents(workspace: Workspace, hosts: readonly string[], settings: object): Promise<Contender> {
+  const { dir } = workspace;
+  const vault = await startVault(workspace);
+  const { call } = vault;
   const read = (name: string) => readFileSync(join(dir, name), 'utf8');
-  const store = (token: string) => call('PUT', 'secret/data/api', { data: { token } });
-  await call('POST', 'sys/mounts/secret', { type: 'kv', options: { version: '2' } });
-  await call('PUT', 'sys/policies/acl/api', { policy: 'path "secret/data/api" { capabilities = ["read"] }' });
-  await waitFor('Vault stores the token', () => store('old'), 100);
+  const store = await storeSecret(vault, { token: 'old' });
   const agents: ChildProcess[] = [];
   for (const host of hosts) {
-    const { auth } = await call<{ auth: { client_token: string } }>('POST', 'auth/token/create', { policies: ['api'] });
-    const method = { type: 'token_file', config: { token_file_path: write(`${host}.token`, auth.client_token) } };
-    const contents = '{{ with secret "secret/data/api" }}{{ .Data.data.token }}{{ end }}';
-    const config = write(`${host}.json`, {
-      vault: { address: url, ca_cert: caFile },
-      auto_auth: { method: [method] },
-      template_config: { static_secret_render_interval: '1s' },
-      template: [{ contents, destination: join(dir, host) }],
-    });
-    agents.push(start(['vault', 'agent', `-config=${config}`], { VAULT_ADDR: url, AWS_EC2_METADATA_DISABLED: 'true' }));
+    const template = [{ contents: fieldOf('token'), destination: join(dir, host) }];
+    agents.push(await startVaultAgent(workspace, vault, host, { ...settings, template }));
     await waitFor(`${host} has the token`, () => read(host) === 'old');
   }
   return {
@@ -111,7 +154,7 @@ async function startVaultAgents(workspace: Workspace, hosts: readonly string[]):
       await call('DELETE', 'sys/audit/count');
       return requests.length;
     },
-    change: () => store('new'),
+    change: () => store({ token: 'new' }),
     hasChanged: (host) => read(host) === 'new',
   };
 }

@@ -1,10 +1,10 @@
 /** A Vault from the PATH, with integrated storage and TLS on loopback. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { freePort } from '../free-port.ts';
 import { waitFor } from '../wait-for.ts';
@@ -16,10 +16,6 @@ export interface Vault {
   readonly token: string;
   /** Calls `/v1/PATH` as root, and rejects for an error status. */
   readonly call: <Answer>(method: string, path: string, body?: object) => Promise<Answer>;
-}
-
-export function hasVault(): boolean {
-  return (process.env['PATH'] ?? '').split(delimiter).some((folder) => existsSync(join(folder, 'vault')));
 }
 
 export async function startVault({ dir, write, start }: Workspace): Promise<Vault> {
