@@ -59,6 +59,7 @@ function judgeRelative(path: string, specifier: string): string | undefined {
     target.startsWith(`${importRoot(path)}/`) ||
     ((path.startsWith('tests/repo/') || path === 'vitest.config.ts') && target.startsWith('scripts/')) ||
     (path.startsWith('tests/') && target.startsWith('scripts/surface/')) ||
+    (path === 'tests/repo/bench.test.ts' && target.startsWith('bench/')) ||
     (path.startsWith('bench/kubernetes/') && target.startsWith('tests/e2e/harness/')) ||
     (path.startsWith('bench/releases/') && target === 'tests/e2e/harness/previous-release.ts') ||
     // A provider runs the suite of its interface against a server from the harness.

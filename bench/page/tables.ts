@@ -1,0 +1,209 @@
+/** What docs/performance.md shows. */
+import type { Growth } from './plot.ts';
+import type { Row, Table } from './render.ts';
+
+export const growth: Growth = {
+  title: 'Switching a shared token: milliseconds of hub processor time per host',
+  ids: /^switch-growth\.cpu_(\d+)_hosts$/,
+};
+
+const ratio = (measure: string, id: string, baseline: string): Row => [measure, `{${id}} times`, baseline];
+
+const hub: Table = {
+  mtls: [
+    [
+      'Heartbeats over mTLS',
+      '{mtls.heartbeats_per_second} per second and core',
+      '{mtls.heartbeats_of_bearer} times the rate with only a bearer',
+    ],
+    [
+      'New mTLS connections',
+      '{mtls.handshakes_per_second} per second and core',
+      '{mtls.handshakes_of_bare} times the rate of `node:tls`',
+    ],
+  ],
+  heartbeat: [
+    ["Heap per connected host, without OpenSSL's buffers", '{heartbeat.heap_per_host} bytes more', 'an empty hub'],
+  ],
+  scale: [
+    [
+      'Heap per registered host, on every replica',
+      '{scale.memory_per_host} bytes',
+      '{scale.database_per_host} bytes of rows, without certificates and audit log',
+    ],
+    [
+      'Full heartbeats of 100,000 hosts',
+      '{scale.heartbeats} per processor second, each {scale.heartbeat_bytes} bytes without TLS',
+      '{scale.of_1000_hosts} times the rate with 1,000 hosts',
+    ],
+    [
+      'Start on SQLite with 100,000 hosts',
+      '{scale.start} s until it serves hosts',
+      '{scale.loaded} s until it answers operators',
+    ],
+  ],
+  replicas: [
+    ratio('Heartbeats per processor second on two replicas and PostgreSQL', 'replicas.of_sqlite', 'one hub on SQLite'),
+  ],
+  rotation: [
+    [
+      'Processor time to rotate a shared token',
+      '{rotation.token_cpu_per_host} ms per host',
+      'the master key: {rotation.cpu_per_host} ms',
+    ],
+  ],
+  'switch-release': [
+    [
+      'Processor time to switch 10,000 hosts',
+      '{switch-release.cpu} ms per host ({switch-release.of_before} times)',
+      '0.3.0: {switch-release.cpu_before} ms',
+    ],
+  ],
+  'switch-growth': [
+    ratio('That time per host, with 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
+  ],
+  observe: [
+    ratio('Processor time with 50 of 500 secrets in observe, on 10,000 hosts', 'observe.over_idle', 'no rotation'),
+    ratio('The same with monitoring', 'observe.monitored.over_idle', 'no rotation'),
+  ],
+  'many-secrets': [
+    ratio('Processor time of an unchanged heartbeat with 200 secrets', 'many_secrets.hub_time_of_one', 'one secret'),
+    [
+      'Bytes of its request and response',
+      '{many_secrets.request_bytes_of_one} and {many_secrets.response_bytes_of_one} times',
+      'one secret',
+    ],
+  ],
+  audit: [
+    ['Memory to verify a million audit records', '{audit.verify_memory} MB', 'the export: {audit.export_size} MB'],
+  ],
+};
+
+const systems: Table = {
+  'heartbeat-release': [
+    ratio('Full heartbeats per processor second', 'heartbeat-release.body_of_before', '0.3.0'),
+    ratio('Unchanged heartbeats per processor second', 'heartbeat-release.digest_of_before', '0.3.0'),
+  ],
+  fleet: [
+    ratio('Time until 20 real agents send a new token, with probes', 'fleet.rotation', 'one heartbeat interval'),
+    ratio('Time until their services refuse an evicted host', 'fleet.eviction', 'one heartbeat interval'),
+  ],
+  rotation: [
+    [
+      'Time until 10,000 simulated hosts send a new token',
+      '{rotation.token_10000_hosts} s',
+      '{rotation.token_over_master} times the master key, {rotation.token_over_1000_hosts} times 1,000 hosts',
+    ],
+  ],
+  reads: [ratio('Heartbeat latency beside readers of 100,000 hosts', 'reads.slower', 'no readers')],
+  idle: ['hub', 'agent'].map((of) => [
+    `Processor time and memory of an idle ${of}`,
+    `{idle.${of}_cpu} and {idle.${of}_memory} times`,
+    'no wake-ups',
+  ]),
+  libraries: ['TypeScript', 'Go', 'Python'].map((name) =>
+    ratio(`Rate of a minimal service with the ${name} library`, `libraries.${name.toLowerCase()}_of_open`, 'no check'),
+  ),
+  proxies: ['nginx', 'HAProxy'].map((name) =>
+    ratio(`Rate of ${name} when it checks the token`, `proxies.${name.toLowerCase()}`, 'a plain access log'),
+  ),
+  'jwt-join': [ratio('Rate of joins by JWT, without TLS', 'jwt-join.of_token', 'joins by token')],
+  turnover: [
+    [
+      'Heartbeat rate and heap after 100,000 hosts have left and 1,000 remain',
+      '{turnover.heartbeats} and {turnover.memory} times',
+      'a fresh hub',
+    ],
+  ],
+  'cluster-scan': [
+    [
+      'Time and memory to scan 10,000 Kubernetes Secrets',
+      '{cluster_scan.growth} and {cluster_scan.memory_growth} times',
+      '1,000 Secrets',
+    ],
+  ],
+  'issuer-log': [ratio("Rate of logins read from PostgreSQL's log", 'issuer_log.over_pgbench', '`pgbench -C`')],
+  kms: [
+    ratio(
+      'Rate of certificates through Vault transit, with 256 clients',
+      'kms.certificates_of_bare',
+      'bare transit signatures',
+    ),
+    ratio(
+      'Heartbeat rate in a KMS outage, which also spares the hub its renewals',
+      'kms.heartbeats_in_outage',
+      'a working KMS',
+    ),
+  ],
+};
+
+const daemon: Table = {
+  run: [
+    ['Requests', '{run.rate_of_run} per processor second', 'Caddy: {run.rate_of_caddy}, nginx: {run.rate_of_nginx}'],
+    ratio('That rate, as the median of 40 paired rounds', 'run.of_caddy', 'Caddy'),
+    ['Failed requests on connections that stay open', '{run.failed_requests unit}', 'all requests sent'],
+    [
+      'Private memory a minute after the load',
+      '{run.idle_private_after_load} MB',
+      'after the start: {run.idle_private} MB',
+    ],
+  ],
+};
+
+const agents = (measure: string, id: string, unit: string, vaultId = id): Row => [
+  measure,
+  `{vault_agents.${id}} ${unit} ({vault_agents.${id}_ratio} times)`,
+  `Vault: {vault_agents.vault_${vaultId}} ${unit}`,
+];
+
+const certificates = (clients: number, id: string): Row => [
+  `Certificates issued and stored, with ${clients} clients`,
+  `{${id}.hub_per_second} per second ({${id}.of_vault} times)`,
+  `Vault: {${id}.vault_per_second} per second`,
+];
+
+const vault: Table = {
+  'vault-agents': [
+    agents('20 hosts accept a new token', 'change', 'ms'),
+    agents('20 hosts send it; for Rollcall, after probes', 'send', 'ms', 'change'),
+    agents('Load of these hosts in 10 idle seconds', 'requests', 'requests'),
+    agents('Private memory of an idle agent', 'memory', 'MB'),
+  ],
+  'vault-agents-default': [
+    [
+      "20 hosts send a new token, at Vault's default interval",
+      '{vault_agents.send} ms',
+      'Vault: {vault_agents.default_change} ms',
+    ],
+    [
+      'Load in 10 idle seconds, at that interval',
+      '{vault_agents.requests} requests',
+      'Vault: {vault_agents.default_requests} requests',
+    ],
+  ],
+  'vault-certificates': [
+    certificates(8, 'vault.certificates_8'),
+    certificates(64, 'vault.certificates_64'),
+    certificates(256, 'vault.certificates'),
+  ],
+};
+
+const failed = (measure: string, of: string, setup: string): Row => [
+  measure,
+  `{${of}.rollcall_failed unit}`,
+  `Vault: {${of}.vault_${setup}_failed unit}`,
+];
+
+const failures: Table = {
+  'vault-daemon': [
+    failed('An unchanged daemon, which Vault Agent restarts', 'daemon', 'supervisor'),
+    ['The slowest of those requests', '{daemon.rollcall_longest} ms', 'Vault: {daemon.vault_supervisor_longest} ms'],
+    failed('For Vault, a daemon that reloads and accepts two tokens', 'daemon', 'two_tokens'),
+  ],
+  'vault-login': [
+    failed("A PostgreSQL login, with Vault's dynamic credentials", 'login', 'dynamic'),
+    failed("A PostgreSQL login, with Vault's static role", 'login', 'static'),
+  ],
+};
+
+export const tables: Readonly<Record<string, Table>> = { hub, systems, daemon, vault, failures };
