@@ -13,10 +13,10 @@ import { kindOf } from '../../operations/rotate/kind-of.ts';
 import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRotationRows } from '../../operations/schedule/calendar.ts';
 import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { readCutOff } from '../../secrets/phases/enter-phase.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
-import { readCutOff } from '../../secrets/rotation/write.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
 import { nameSymptoms } from './name-symptoms.ts';
 

@@ -13,9 +13,10 @@ import {
 import { type Actor, hubActor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
+import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import { findRehearsalStep } from '../../secrets/rehearsals/step-rehearsal.ts';
 import type { ObservedRotation, RotationKind, Step } from '../../secrets/rotation/kind.ts';
-import { disableAtOnce, enterPhase, recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
+import { disableAtOnce, recordRotation, storeRotation } from '../../secrets/rotation/write.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { findRoomStep } from './obtain-value.ts';
 import { waitsAfterRestore } from './restored-kind.ts';

@@ -20,8 +20,8 @@ import { findValueRequest, withoutValueRequest } from '../../legacy/value-reques
 import { listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { verifyNextValue } from '../../secrets/issuers/check-start.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import type { StartInput, Step } from '../../secrets/rotation/kind.ts';
-import { enterPhase } from '../../secrets/rotation/write.ts';
 import { storeNextVersion, tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { type TokenView, viewToken } from '../../secrets/shared-tokens/view-token.ts';
 import { destroyVersion, listVersions } from '../../secrets/versions/secrets.ts';

@@ -26,10 +26,10 @@ import { describeAhead, listHostsAhead, reserveLostNumbers } from '../../secrets
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
 import { readRotation } from '../../secrets/master-key/view.ts';
+import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import type { ObservedRotation, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
-import { pollRunning } from '../../secrets/rotation/poll-running.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
-import { enterPhase, recordRotation } from '../../secrets/rotation/write.ts';
+import { recordRotation } from '../../secrets/rotation/write.ts';
 import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
@@ -40,6 +40,7 @@ import { advance } from './find-step.ts';
 import { forEachSecret } from './for-each-secret.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { askIssuer } from './obtain-value.ts';
+import { pollRunning } from './poll-running.ts';
 import { storeStep } from './store-step.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;

@@ -7,10 +7,11 @@ import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics } from '../../hub.ts';
 import type { IssuerRecord } from '../../secrets/issuers/issuer-record.ts';
+import { readCutOff } from '../../secrets/phases/enter-phase.ts';
 import { scheduledRunRecord } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation, insertRotation } from '../../secrets/rotation/rotations.ts';
-import { readCutOff, recordRotation } from '../../secrets/rotation/write.ts';
+import { recordRotation } from '../../secrets/rotation/write.ts';
 import { listVersions } from '../../secrets/versions/secrets.ts';
 import { askIssuer } from './obtain-value.ts';
 

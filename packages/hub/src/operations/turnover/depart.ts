@@ -11,7 +11,7 @@ import { type HostEntry, nullIfNever } from '../../fleet/registry/host-entry.ts'
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { keepDependents } from '../../secrets/dependents/keep-dependents.ts';
-import { countDeparture } from '../../secrets/rotation/departed-hosts.ts';
+import { countDeparture } from '../../secrets/phases/departed-hosts.ts';
 import { markCallersGone } from '../../secrets/shared-tokens/caller-hosts.ts';
 import { handInEvidence } from '../../secrets/shared-tokens/departed-evidence.ts';
 import { clearDeparted } from './former-members.ts';

@@ -7,9 +7,10 @@ import { hubActor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import { listReverted } from '../../fleet/liveness/show-reverted.ts';
 import type { Basics, Using } from '../../hub.ts';
+import { enterPhase } from '../phases/enter-phase.ts';
 import { quietWindowOf } from '../policy/policy.ts';
 import type { RotationKind, Step } from '../rotation/kind.ts';
-import { enterPhase, recordRotation, storeRotation } from '../rotation/write.ts';
+import { recordRotation, storeRotation } from '../rotation/write.ts';
 import type { TokenView } from '../shared-tokens/view-token.ts';
 import { type RehearsalRecord, readRehearsal, writeRehearsal } from './rehearsals.ts';
 

@@ -2,7 +2,7 @@ import type { Rotation } from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
-import { enterPhase } from '../rotation/write.ts';
+import { enterPhase } from '../phases/enter-phase.ts';
 import { tokenKind } from './token-kind.ts';
 import { viewToken } from './view-token.ts';
 

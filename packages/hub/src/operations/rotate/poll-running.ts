@@ -4,8 +4,8 @@ import type { Rotation } from '@rollcall/core/rotation';
 import { EVERY_HOST, readLastChange } from '../../database/changes.ts';
 import type { Readable } from '../../database/trust-row.ts';
 import type { Basics } from '../../hub.ts';
-import { listSecretNames } from '../versions/secrets.ts';
-import { listRunning } from './rotations.ts';
+import { listRunning } from '../../secrets/rotation/rotations.ts';
+import { listSecretNames } from '../../secrets/versions/secrets.ts';
 
 interface Poll {
   readonly secrets: readonly string[];

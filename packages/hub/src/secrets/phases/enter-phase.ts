@@ -1,0 +1,84 @@
+/** Ends a phase of any kind of rotation, and records what the hub knew at that time. */
+
+import { type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
+import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
+import type { Actor } from '../../audit/audit.ts';
+import { keyedRecord } from '../../database/records.ts';
+import type { Db, Tx } from '../../database/schema.ts';
+import type { Basics, Hub, Using } from '../../hub.ts';
+import { quietWindowOf } from '../policy/policy.ts';
+import type { AuditDetails, ObservedRotation, RotationKind } from '../rotation/kind.ts';
+import { recordRotation, storeRotation } from '../rotation/write.ts';
+import { readDeparted } from './departed-hosts.ts';
+
+const cutOffHosts = keyedRecord<string[]>('cut_off');
+
+interface PhaseChange<View extends ObservedRotation> {
+  readonly kind: RotationKind<View>;
+  readonly view: View;
+  readonly after: Rotation;
+  readonly actor: Actor;
+  /** A code, or the reason that an operator gave. */
+  readonly because: string;
+  readonly action?: string;
+  readonly details?: AuditDetails;
+}
+
+/** Stores the rotation in its new phase, issues the assignments of that phase, and appends the audit record. */
+export async function enterPhase<View extends ObservedRotation>(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  change: PhaseChange<View>,
+): Promise<void> {
+  const { kind, view, after, actor, because, action = 'rotation.advanced' } = change;
+  const { phase } = view.rotation;
+  if (after.phase === 'disable') assertReal(after);
+  await storeRotation(hub, tx, after, phase);
+  const cutOff = after.phase === 'disable' ? await recordCutOff(hub, tx, change) : [];
+  await kind.enter(hub, tx, view, after);
+  await hub.clock.save(tx);
+  await recordRotation(hub, tx, after, actor, action, {
+    ...change.details,
+    out_of: phase,
+    because,
+    notProven: kind.hostsBehind(view),
+    ...(cutOff.length === 0 ? {} : { cutOff }),
+    ...describeUnverified(view),
+    ...(!isRehearsal(after) && { evidence: summarizePhase(view, await readContext(hub, tx, after)) }),
+  });
+}
+
+async function readContext(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): Promise<PhaseContext> {
+  return {
+    departed: await readDeparted(hub, tx, rotation),
+    activeHosts: [...hub.registry.entries()].filter(({ status }) => status === 'active').map(({ id }) => id),
+    quietWindowMs: quietWindowOf(hub, rotation.secret),
+  };
+}
+
+function describeUnverified(view: ObservedRotation): AuditDetails {
+  const { unverified, accepted: passed } = judgePhase(view);
+  const { warned = [], accepted = [] } = Object.groupBy(passed, ({ isWarning }) => (isWarning ? 'warned' : 'accepted'));
+  const named = (items: readonly Unverified[]) => [...new Set(items.map(({ code, who }) => `${code} ${who}`))];
+  return {
+    ...(unverified.length > 0 && { unverified: named(unverified) }),
+    ...(accepted.length > 0 && { accepted: named(accepted) }),
+    ...(warned.length > 0 && { warned: named(warned) }),
+  };
+}
+
+/** Hosts that the deadline locks out. Empty if the phase starts because nothing blocks it. */
+async function recordCutOff<View extends ObservedRotation>(
+  hub: Basics,
+  tx: Tx,
+  { kind, view }: Pick<PhaseChange<View>, 'kind' | 'view'>,
+): Promise<readonly string[]> {
+  const hosts = kind.whyDisableNow(view, hub.clock.now()) === null ? [] : kind.hostsBehind(view);
+  if (hosts.length > 0) await cutOffHosts.write(tx, hub.vault, view.rotation.id, [...hosts]);
+  return hosts;
+}
+
+/** Hosts that the deadline of this rotation has locked out. */
+export async function readCutOff({ vault }: Pick<Hub, 'vault'>, db: Db, rotation: Rotation): Promise<string[]> {
+  return (await cutOffHosts.find(db, vault, rotation.id)) ?? [];
+}
