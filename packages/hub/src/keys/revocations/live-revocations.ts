@@ -94,7 +94,7 @@ export class LiveRevocations {
     const { change: _change, ...lockouts } = this.list.lockouts ?? NO_LOCKOUTS;
     const list = kind === 'lockouts' ? lockouts : toSignedForm(this.list);
     const content = { ...list, ...(isProvisional && { isProvisional }) };
-    const text = signList(kind, content, { hubKey, epoch, nowMs: this.#confirmedNowMs() });
+    const text = signList(kind, content, { hubKey, epoch, nowMs: this.#earliestNowMs() });
     this.#signed.set(kind, { state, text });
     return text;
   }
@@ -147,7 +147,7 @@ export class LiveRevocations {
 
     const isFull = since === undefined || version < since;
     const hosts = isFull ? 'all' : (await listChanges(db, since)).map(({ host }) => host);
-    const afterMs = this.#confirmedNowMs() - REVOKED_KEPT_MS;
+    const afterMs = this.#earliestNowMs() - REVOKED_KEPT_MS;
     const isUnexpired = ({ notAfterMs }: ListEntry): boolean => notAfterMs > afterMs;
     const unexpired = list.certificates.filter(isUnexpired);
     const recovery = list.recovery && {
@@ -158,14 +158,14 @@ export class LiveRevocations {
     const own = unexpired.filter(({ isRecovered }) => isRecovered !== true);
     const found = await findRevocations(this.#deps, own, hosts, afterMs);
     const serials = new Set(unexpired.map(({ serial }) => serial));
-    const replacing = await findReplacingHosts(this.#deps, isFull ? found : [], this.#confirmedNowMs());
+    const replacing = await findReplacingHosts(this.#deps, isFull ? found : [], clock.now());
     const due = found.filter(
       (one) => !isRoutineRevocation(one) || serials.has(one.serial) || (isFull && !replacing.has(one.host)),
     );
     const { listed, omitted } = boundRevocations(withRecovered(due, recovery, this.#deps.registry));
     const missing = omitted.filter((one) => !isRoutineRevocation(one)).length + (isFull ? 0 : list.omitted);
     const shown = Object.values(recovery?.shown ?? {}).map((position) => position.sequence);
-    const sequence = Math.max(Math.max(list.sequence, ...shown) + 1, Math.floor(this.#confirmedNowMs()));
+    const sequence = Math.max(Math.max(list.sequence, ...shown) + 1, Math.floor(this.#earliestNowMs()));
     const { restoredSequence = list.sequence, ...confirmed } = list;
     const next: StoredList = {
       ...(isFrozen ? list : confirmed),
@@ -245,10 +245,10 @@ export class LiveRevocations {
     return true;
   }
 
-  /** A clock that has jumped ahead must not make valid certificates look expired. */
-  #confirmedNowMs(): number {
+  /** The earlier of hub time and wall clock. Either may be wrong, and must not make valid certificates look expired. */
+  #earliestNowMs(): number {
     const { nowMs, aheadMs } = this.#deps.clock.read();
-    return nowMs - aheadMs;
+    return nowMs + Math.min(0, aheadMs);
   }
 }
 

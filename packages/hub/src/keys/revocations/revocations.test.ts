@@ -77,6 +77,13 @@ it('gives replicas the same list', async () => {
   expect(other.revocations.list).toEqual(hub.revocations.list);
 });
 
+it.each([-30, 30])('revokes while the wall clock is wrong by %i days', async (days) => {
+  const wrongMs = hub.wall.now() + days * DAY_MS;
+  hub.wall.now = () => wrongMs;
+  await evictHost(hub, 'api-1', false, operator);
+  expect([await listed(), isInCrl()]).toEqual([both('evicted'), true]);
+});
+
 it('drops expired certificates, but only with the next change', async () => {
   await evictHost(hub, 'api-1', false, operator);
   await hub.revocations.update();
