@@ -78,8 +78,7 @@ it('gives replicas the same list', async () => {
 });
 
 it.each([-30, 30])('revokes while the wall clock is wrong by %i days', async (days) => {
-  const wrongMs = hub.wall.now() + days * DAY_MS;
-  hub.wall.now = () => wrongMs;
+  hub.wall.setWall(hub.wall.now() + days * DAY_MS);
   await evictHost(hub, 'api-1', false, operator);
   expect([await listed(), isInCrl()]).toEqual([both('evicted'), true]);
 });
