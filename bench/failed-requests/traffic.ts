@@ -27,9 +27,10 @@ export async function countFailures({ read, isServed, rotate }: Contender, perSe
   const old = read();
   const requests: Promise<void>[] = [];
   let [failed, longestMs] = [0, 0];
+  const attempt = async (): Promise<boolean> => isServed(read());
   const send = async (): Promise<void> => {
     const sentAt = performance.now();
-    if (!(await Promise.try(() => isServed(read())).catch(() => false))) failed += 1;
+    if (!(await attempt().catch(() => false))) failed += 1;
     longestMs = Math.max(longestMs, performance.now() - sentAt);
   };
   // A caller that waited for each response would send more requests to a server that fails fast.

@@ -12,8 +12,8 @@ export const PLOT_FILE = 'images/growth.svg';
 
 export function renderPage(page: string, tables: Readonly<Record<string, Table>>, run: Run): string {
   const needed = new Set(Object.values(tables).flatMap((table) => Object.keys(table)));
-  const absent = needed.difference(new Set(run.results.map(({ benchmark }) => benchmark)));
-  if (absent.size > 0) throw new Error(`The run lacks ${[...absent].join(' ')}. ${HOW_TO_RUN}`);
+  const absent = [...needed].filter((name) => !run.results.some(({ benchmark }) => benchmark === name));
+  if (absent.length > 0) throw new Error(`The run lacks ${absent.join(' ')}. ${HOW_TO_RUN}`);
   let text = replacePart(page, 'run', describeRun(run));
   for (const [name, table] of Object.entries(tables)) text = replacePart(text, name, renderTable(table, run));
   return text;
