@@ -4,7 +4,7 @@
  */
 import type { AgentState, createServices } from '@rollcall/agent';
 import { decodeUtf8, utf8 } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { MachineClock } from '../engine/machine-clock.ts';
 import type { Scheduler } from '../engine/scheduler.ts';
@@ -148,7 +148,12 @@ export class Service {
   }
 
   #post(uses: readonly Use[]): boolean {
-    this.#agent?.reportUsage(utf8(JSON.stringify({ uses })));
+    try {
+      this.#agent?.reportUsage(utf8(JSON.stringify({ uses })));
+    } catch (error) {
+      // A report can arrive after its version was destroyed. The agent counts the other uses, and a library does not repeat it.
+      if (!isRollcallError(error, 'usage_version_unknown')) throw error;
+    }
     return this.#agent !== undefined;
   }
 }
