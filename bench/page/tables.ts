@@ -52,6 +52,13 @@ const hub: Table = {
       'the master key: {rotation.cpu_per_host} ms',
     ],
   ],
+  map: [
+    [
+      'The map of 10,000 hosts, until Chromium has painted it',
+      '{map.load_10000} ms ({map.load_growth} times)',
+      '100 hosts: {map.load_100} ms',
+    ],
+  ],
   'switch-release': [
     [
       'Processor time to switch 10,000 hosts',
