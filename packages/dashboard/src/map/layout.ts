@@ -49,7 +49,7 @@ function propose(nodes: readonly Node[]): ReadonlyMap<string, number> {
     for (const target of calls.flatMap((id) => numbers.get(id) ?? [])) graph.setEdge(String(at), target);
   layout(graph);
   // Dagre can interleave parts that share no call, so each part goes below the previous one.
-  const parts = graphlib.alg.components(graph);
+  const parts: readonly string[][] = graphlib.alg.components(graph);
   const topOf = (number: string): number =>
     parts.findIndex((part) => part.includes(number)) * (graph.graph().height ?? 0);
   return new Map([...numbers].map(([id, number]) => [id, topOf(number) + (graph.node(number).y ?? 0)]));
