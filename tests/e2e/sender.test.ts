@@ -51,8 +51,6 @@ it('restarts a sender once in a rotation, and waits while the restart fails', as
   rmSync(broken);
   await untilReady('observe');
   await advance();
-  await untilReady('disable');
-  await advance();
   await until('the rotation is done', ({ rotation }) => rotation.phase === 'done');
   const second = readFileSync(join(path, 'send'), 'utf8');
   expect(second).not.toBe(FIRST);
