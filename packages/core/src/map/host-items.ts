@@ -12,7 +12,7 @@ export interface MappedHost {
   readonly pool: string | null;
   /** Why its last report says nothing about the present, as a dependent's problem. */
   readonly silence: string | undefined;
-  /** What it is assigned to send and to accept. */
+  /** The versions in the current assignment of the host. */
   readonly wanted: { readonly send: number | null; readonly accept: readonly number[] } | undefined;
   /** It has had enough time to apply that assignment. */
   readonly isDue: boolean;

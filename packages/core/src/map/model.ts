@@ -44,7 +44,7 @@ export interface MapNode {
   /** Does not change with the version. */
   readonly id: string;
   readonly column: MapColumn;
-  /** `more` stands for the nodes that did not fit. */
+  /** A `more` node summarizes the nodes that did not fit. */
   readonly kind: MapKind | 'more';
   readonly name: string;
   readonly place: string;

@@ -1,5 +1,5 @@
 /**
- * Decides which hosts can stand for each other in the question whether a rotation has a step to take. A fact that lets
+ * Gives hosts in the same state the same key, so that a round needs to check only a few of them. A fact that lets
  * one host cause a step must be part of the key, or that step waits for the host's turn.
  */
 import { hostOfParticipant } from '../evidence/turnover.ts';
@@ -19,7 +19,7 @@ export interface GroupedView {
   readonly hosts?: readonly Subject[];
 }
 
-/** By host. `poolOf` returns `undefined` for a participant that is no host. */
+/** Maps each host to its key. `poolOf` returns `undefined` for other participants. */
 export function findGroupKeys(
   { rotation, blockers, unverified = [], hosts = [], participants = hosts }: GroupedView,
   poolOf: (host: string) => string | null | undefined,
@@ -41,7 +41,7 @@ export function findGroupKeys(
 
 function describe(one: Subject): string {
   const { id, status, pin, provenVersion, refusal, unreadable, probedBy, probe, problem, probeError } = one;
-  // A store's host may have taken it over from a lost one, so no other host can stand for it.
+  // A store's host may have taken it over from a lost one, so every sample must include that host.
   const files = one.tokenFiles?.map((file) => [flagsOf(file), file.problem, file.gaps?.length, file.store && id]);
   const probed = [probedBy, probe?.accepts, 'refuses', probe?.refuses, probe?.randomRefused, problem, probeError];
   const gaps = [one.gaps?.length, one.scan?.gaps?.length];

@@ -1,7 +1,7 @@
 import { isRehearsal } from '../steps/rehearsal.ts';
 import type { GroupedView } from './group-keys.ts';
 
-/** After this time, a phase that ends one heartbeat interval later matters to nobody. */
+/** Once a phase has lasted this long, a delay of one heartbeat interval is acceptable. */
 const LONG_PHASE_MS = 600_000;
 
 /** How long a rotation without a step needs no attention, unless a report concerns it. At most one heartbeat interval. */

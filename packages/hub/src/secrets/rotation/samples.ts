@@ -67,7 +67,7 @@ export class Samples {
     return { hosts: new Set([...changed.keys(), ...unchanged, ...findNamedHosts(rotation)]), change };
   }
 
-  /** Whether every host that stood for a group still belongs to it. Time and evidence move hosts without notice. */
+  /** Whether every sampled host is still in its recorded group. Time and evidence move hosts without notice. */
   isFaithful(rotation: Rotation, { hosts = new Set() }: Sample, keys: ReadonlyMap<string, string>): boolean {
     const { groups, changed } = this.#standingOf(rotation);
     return [...hosts].every((host) => changed.has(host) || groups?.keyOf(host) === keys.get(host));
