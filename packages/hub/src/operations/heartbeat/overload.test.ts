@@ -2,8 +2,9 @@ import { limits } from '@rollcall/core/limits';
 import { expect, it } from 'vitest';
 import { joinNew } from '../../host.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
+import { reportedWithinMs } from '../../secrets/evidence/evidence.ts';
 import { importHosts } from '../join/import-hosts.ts';
-import { rotateSecret } from '../rotate/rotation.fixture.ts';
+import { importToken, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { showHost } from '../show-fleet/show-host.ts';
 import { Pacing, STRETCH_MIN_HOSTS } from './pacing.ts';
 
@@ -39,6 +40,19 @@ it('a host stays fresh for its stretched interval, which a master key rotation e
   expect(await liveness(hub, 'web-1')).toBe('fresh');
   await rotateSecret(hub);
   expect((await host.heartbeat(hub)).nextHeartbeatMs).toBeLessThanOrEqual(11_000);
+});
+
+it('while a token rotates, the stretched interval leaves no gap in a quiet window', async () => {
+  const hub = await hubWithFleetOf(STRETCH_MIN_HOSTS);
+  await joinNew(hub, 'web-1');
+  await importToken(hub);
+  await run(hub, 10, 1);
+  const longestMs = () => hub.pacing.intervalMs() * (1 + limits.heartbeatJitterShare);
+  expect(longestMs()).toBeGreaterThan(reportedWithinMs(hub.settings));
+  await rotateSecret(hub, { secret: 'fleet' });
+  await run(hub, 1, 1);
+  expect(longestMs()).toBeLessThan(reportedWithinMs(hub.settings));
+  expect(hub.pacing.intervalMs()).toBeGreaterThan(hub.settings.heartbeatMs);
 });
 
 it.each([

@@ -24,18 +24,22 @@ export const STRETCH_MIN_HOSTS = 1_000;
 /** Waking a large fleet uses all idle time. That counts as overload only after this many samples without a rest. */
 export const WAKING_SAMPLES = 60;
 
+/** A report that comes three intervals after the last one is a gap in a quiet window, so the window would never end. */
+const STRETCH_IN_ROTATION = limits.freshIntervals - 1;
+
 interface Deps {
   readonly wakeups: { readonly hasBacklog: boolean };
   readonly clock: HubClock;
   readonly log: Log;
   readonly registry: { readonly size: number; readonly isLoaded: boolean };
-  readonly secrets: Pick<LiveSecrets, 'accepts'>;
+  readonly secrets: Pick<LiveSecrets, 'accepts' | 'tokens' | 'retiring'>;
   readonly settings: { readonly heartbeatMs: number; readonly leaseTimeoutMs: number };
 }
 
 export class Pacing {
   readonly #deps: Deps;
   #stretch = noStretch;
+  #isRotating = false;
   #wakingSamples = 0;
   #overload: Overload | null = null;
 
@@ -46,7 +50,7 @@ export class Pacing {
   /** Before jitter. */
   intervalMs(): number {
     const { secrets, settings } = this.#deps;
-    const { factor } = this.#stretch;
+    const factor = Math.min(this.#stretch.factor, this.#isRotating ? STRETCH_IN_ROTATION : Infinity);
     // A master key rotation cuts off hosts at a deadline that assumes the configured interval.
     if (factor === 1 || secrets.accepts(MASTER).length > 1) return settings.heartbeatMs;
     return stretchedIntervalMs(settings.heartbeatMs, factor, settings.leaseTimeoutMs);
@@ -58,7 +62,7 @@ export class Pacing {
 
   /** Call every `limits.loadSampleMs` with the utilization of the event loop, from 0 to 1. */
   observe(utilization: number): void {
-    const { clock, log, registry, wakeups } = this.#deps;
+    const { clock, log, registry, secrets, wakeups } = this.#deps;
     // Loading the hosts uses all idle time, which is no overload.
     if (!registry.isLoaded) return;
     if (wakeups.hasBacklog) this.#wakingSamples += 1;
@@ -66,6 +70,7 @@ export class Pacing {
     if (wakeups.hasBacklog && this.#wakingSamples <= WAKING_SAMPLES && this.#stretch.factor === 1) return;
     const beforeMs = this.intervalMs();
     this.#stretch = registry.size < STRETCH_MIN_HOSTS ? noStretch : nextStretch(this.#stretch, utilization);
+    this.#isRotating = secrets.tokens().some((secret) => secrets.retiring(secret) !== null);
     if (this.#stretch.factor > 1 && utilization > limits.busyUtilization)
       this.#overload = extendOverload(this.#overload, clock.monotonic());
     const intervalMs = this.intervalMs();
