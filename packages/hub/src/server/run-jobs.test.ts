@@ -5,6 +5,7 @@ import { attackerBearer, joinNew, type TestHost } from '../host.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../hub.fixture.ts';
 import { createSecret } from '../operations/manage-secrets/create-secret.ts';
 import { rotateSecret } from '../operations/rotate/rotation.fixture.ts';
+import { changePolicy } from '../operations/schedule/policies.ts';
 import { findRotation } from '../secrets/rotation/rotations.ts';
 import { type Jobs, LIVENESS_FLUSH_MS, runJobs } from './run-jobs.ts';
 
@@ -61,6 +62,17 @@ describe('background jobs', () => {
     expect(await phase()).toBe('observe');
     for (let step = 0; step < 61; step += 1) await pass(limits.rotationStepMs);
     expect(await phase()).toBe('disable');
+  });
+
+  it('start a scheduled rotation while another rotation is damaged', async () => {
+    await createSecret(hub, { name: 'api', usedBy: ['all'] }, operator);
+    await changePolicy(hub, 'api', { set: { every: '5s' } }, operator);
+    await rotate(3_600_000);
+    hub.tamper(`update rotations set phase = 'switch'`);
+    start();
+    for (let second = 0; second < 20; second += 1) await pass(1_000);
+    expect(jobs.states().find(({ name }) => name === 'rotation')?.failuresInARow).toBeGreaterThan(0);
+    expect(await findRotation(hub.db, hub.vault, 'api')).toMatchObject({ reason: 'planned' });
   });
 
   it('run immediately when nudged, even during a round', async () => {

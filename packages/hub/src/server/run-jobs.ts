@@ -6,6 +6,7 @@
 import { limits } from '@rollcall/core/limits';
 import { retryJob } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
+import type { Fence } from '../continuity/replicas/replicas.ts';
 import { createHistogram, durationBounds } from '../http/histogram.ts';
 import type { Hub, Using } from '../hub.ts';
 import type { ServerCertificate } from '../keys/certificates/server-certificate.ts';
@@ -120,18 +121,16 @@ export function runJobs(
   /** Rotations stop while the database may be an older copy. */
   const mayAdvance = () => hub.registry.isLoaded && hub.trust.problem === null;
   let schedulesCheckedAt = clock.monotonic();
+  const startRotations = async (fence: Fence): Promise<void> => {
+    if (!mayAdvance() || clock.monotonic() - schedulesCheckedAt < scheduleCheckMs(hub)) return;
+    schedulesCheckedAt = clock.monotonic();
+    await continueCompromises(hub, fence).finally(() => startDueRuns(hub, fence));
+  };
   const rotation = loop(hub, clock, 'rotation', async () => {
     const fence = hub.replicas.lead();
     if (fence === undefined || !mayAdvance()) hub.samples.forget(() => true);
-    else if (await stepRotations(hub, fence, { skipsResting: true })) return 0;
-    if (fence !== undefined && mayAdvance() && clock.monotonic() - schedulesCheckedAt >= scheduleCheckMs(hub)) {
-      schedulesCheckedAt = clock.monotonic();
-      try {
-        await continueCompromises(hub, fence);
-      } finally {
-        await startDueRuns(hub, fence);
-      }
-    }
+    // Neither a failing rotation nor a busy one may keep others from starting.
+    else if (await stepRotations(hub, fence, { skipsResting: true }).finally(() => startRotations(fence))) return 0;
     return sync.isIdle ? limits.storePollMs : limits.rotationStepMs;
   });
   // A separate job, because hosts may be slow to respond.
