@@ -89,6 +89,31 @@ it('the metrics of tokens take no statement for a secret that does not rotate', 
   expect((await viewTokens(hub)).map(({ unproven }) => unproven)).toEqual([0, 1]);
 });
 
+it.each(['all', 'web-1'])('a host that has lost its assignment counts as unproven, as %s', async (participant) => {
+  const host = await joinNew(hub, 'web-1');
+  await createSecret(hub, { name: 'api', usedBy: [participant] }, operator);
+  for (let round = 0; round < 2; round += 1) await host.heartbeat(hub);
+  expect(await viewTokens(hub)).toMatchObject([{ unproven: 0 }]);
+  hub.tamper(`delete from assignments where secret = 'api'`);
+  expect(await viewTokens(hub)).toMatchObject([{ unproven: 1 }]);
+});
+
+it('metrics reuse their view of a phase once it has lasted ten minutes', async () => {
+  await joinNew(hub, 'web-1');
+  await importToken(hub);
+  await rotateSecret(hub, { secret: 'fleet' });
+  vi.spyOn(hub.registry, 'size', 'get').mockReturnValue(limits.sharedReadHosts);
+  const view = vi.spyOn(tokenKind, 'view');
+  onTestFinished(() => view.mockRestore());
+  const views = [];
+  for (const afterMs of [0, 15_000, 600_000, 15_000]) {
+    await hub.wall.advance(afterMs);
+    await viewTokens(hub);
+    views.push(view.mock.calls.length);
+  }
+  expect(views).toEqual([1, 2, 3, 3]);
+});
+
 it.each([
   [limits.sharedReadHosts, false, [2, 0, 2, 2]],
   [limits.sharedReadHosts, true, [2, 2, 2, 2]],

@@ -2,7 +2,7 @@ import { isRehearsal } from '../steps/rehearsal.ts';
 import type { GroupedView } from './group-keys.ts';
 
 /** Once a phase has lasted this long, a delay of one heartbeat interval is acceptable. */
-const LONG_PHASE_MS = 600_000;
+export const LONG_PHASE_MS = 600_000;
 
 /** How long a rotation without a step needs no attention, unless a report concerns it. At most one heartbeat interval. */
 export function restMs({ rotation, blockers }: GroupedView, nowMs: number, heartbeatMs: number): number {

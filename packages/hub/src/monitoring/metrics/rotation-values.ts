@@ -16,7 +16,7 @@ import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { listUnconfirmedAfterRotation } from '../../secrets/versions/unconfirmed-hosts.ts';
-import { readUnproven } from './count-unproven.ts';
+import { countUnproven } from './count-unproven.ts';
 
 export interface Count {
   readonly labels: Readonly<Record<string, string>>;
@@ -148,14 +148,13 @@ interface TokenReading extends ReadRotation {
 }
 
 export async function viewTokens(hub: Using<'evidence' | 'replicas'>): Promise<readonly TokenReading[]> {
-  const [running, countUnproven] = [await listRunning(hub.db, hub.vault), await readUnproven(hub)];
+  const [running, unproven] = [await listRunning(hub.db, hub.vault), await countUnproven(hub)];
   const readings: TokenReading[] = [];
   for (const secret of await listTokenNames(hub.db)) {
     const rotation = running.get(secret);
     const counts = typeof rotation === 'object' ? await awaitOrUnreadable(countToken(hub, rotation)) : rotation;
-    const unproven = await awaitOrUnreadable(countUnproven(secret));
     // Omit the sample for a corrupt secret, because 0 would be misleading. Another metric reports the corruption.
-    if (counts !== 'unreadable' && unproven !== 'unreadable') readings.push({ secret, counts, unproven });
+    if (counts !== 'unreadable') readings.push({ secret, counts, unproven: unproven.get(secret) ?? 0 });
   }
   return readings;
 }

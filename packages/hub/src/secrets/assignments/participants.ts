@@ -64,6 +64,24 @@ export function includesHost(participants: ReadonlySet<string>, host: string, po
   );
 }
 
+/**
+ * The tokens for which a host may lack an assignment: those of its groups, and those that name it and have none.
+ * Only for metrics, because it does not verify the rows.
+ */
+export async function readPossiblyUnassigned(db: Db): Promise<(host: string, pool: string | null) => Set<string>> {
+  const rows = await db
+    .selectFrom('participants as p')
+    .leftJoin('assignments as a', (join) =>
+      join.onRef('a.host', '=', 'p.participant').onRef('a.secret', '=', 'p.secret'),
+    )
+    .select(['p.secret', 'p.participant'])
+    .where('a.host', 'is', null)
+    .execute();
+  const byName = Map.groupBy(rows, ({ participant }) => participant);
+  const tokensOf = (name: string): string[] => byName.get(name)?.map(({ secret }) => secret) ?? [];
+  return (host, pool) => new Set([ANY_HOST, host, ...(pool === null ? [] : [POOL_PREFIX + pool])].flatMap(tokensOf));
+}
+
 /** The hosts among the participants, and the members of their pools. */
 async function hostsOf(db: Db, vault: Vault, participants: readonly string[]): Promise<string[]> {
   const groups: string[][] = [];
