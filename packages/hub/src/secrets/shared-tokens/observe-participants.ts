@@ -29,6 +29,7 @@ import { observeRegistry, refusalOf } from '../master-key/observe-registry.ts';
 import { probedPhaseOf, probedRevisionOf, probeOf, probeOfReplica } from '../probes/probe-verifiers.ts';
 import { listVerifiers } from '../probes/verifiers.ts';
 import { type DismissedCopy, listDismissed, withoutDismissed } from '../scans/dismissed-copies.ts';
+import { withLiveEvidence } from './live-evidence.ts';
 import { changesOfStore } from './store-changes.ts';
 
 /** `rotation`: the newest rotation of the secret; `null`: none yet. `db`, `onParticipant`: see `Registry.visitAll`. */
@@ -118,7 +119,7 @@ function toParticipant(
   const isProven = assignment !== undefined && assignment.ackedRevision === assignment.revision;
   const running = rotation !== null && isRunning(rotation) ? rotation : null;
   const retiring = running === null ? null : retiringVersion(running);
-  return {
+  return withLiveEvidence({
     ...host,
     kind: 'host',
     isAhead: report.ahead !== undefined && isAheadOfRotation(hub, entry, secret, running),
@@ -141,10 +142,7 @@ function toParticipant(
       isReachable && assignment !== undefined
         ? hub.probes.problemOf(secret, host.id, probedRevisionOf(assignment))
         : undefined,
-    // Read lazily, because the host may report during the pass.
-    get evidence() {
-      return retiring === null ? null : hub.evidence.of(host.id, secret, retiring);
-    },
+    readEvidence: () => (retiring === null ? null : hub.evidence.of(host.id, secret, retiring)),
     tokenFiles: isKnown
       ? report.tokenFiles
           .filter((tokenFile) => tokenFile.secret === secret)
@@ -152,7 +150,7 @@ function toParticipant(
       : null,
     loginTest: report.logins?.find((test) => test.secret === secret && test.version === running?.to),
     scan: scan === undefined ? null : withoutDismissed(scan, host.id, secret, dismissed),
-  };
+  });
 }
 
 /** The flag `cloned` stays until the host rejoins, but only a running copy repeats the alert. */
@@ -165,14 +163,14 @@ function hasActiveClone({ clock }: Pick<Hub, 'clock'>, { cloneAlertedAt, interva
 /** A program on the host. It shares the state of the host, whose agent probes it and reports who calls it. */
 function toService(
   hub: Using<'evidence'>,
-  host: Participant,
+  { evidence: _ofHost, ...host }: Participant,
   service: ReportedService & { readonly callersBehind: ReadonlySet<string>; readonly isCloned: boolean },
   rotation: Rotation | null,
   revision: number | undefined,
 ): Participant {
   const { name, secret, probe, problem, reportsUsage, isGone, isCloned, callersBehind } = service;
   const id = serviceId(host.id, name);
-  return {
+  return withLiveEvidence({
     ...host,
     id,
     kind: 'service',
@@ -189,11 +187,10 @@ function toService(
     ...(problem === null ? {} : { problem }),
     reportsUsage,
     gaps: service.gaps,
-    get evidence() {
-      return rotation !== null && isRunning(rotation) ? hub.evidence.of(id, secret, retiringVersion(rotation)) : null;
-    },
+    readEvidence: () =>
+      rotation !== null && isRunning(rotation) ? hub.evidence.of(id, secret, retiringVersion(rotation)) : null,
     tokenFiles: [],
-  };
+  });
 }
 
 /**
