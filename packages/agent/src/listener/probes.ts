@@ -45,6 +45,8 @@ export interface Probes {
   hold(assignments: ReadonlyMap<string, Assignment>): void;
   /** Runs the probes that are due, if the verifier is available. */
   start(): void;
+  /** The monotonic time of the next probe. */
+  dueAtMs(): number;
   reports(): readonly JudgedProbe[];
   /** The error if the last probe got no response. */
   problem(): ErrorCode | undefined;
@@ -170,6 +172,7 @@ export function createProbes(
       }
     },
     start,
+    dueAtMs: () => Math.min(...Array.from(held.values(), ({ dueAtMs }) => dueAtMs)),
     reports: () => [...held.values()].flatMap(({ report }) => report ?? []).slice(0, limits.namedSecrets),
     problem: () => problem?.code,
     detail: () => problem?.detail ?? [...held.values()].find(({ detail }) => detail !== undefined)?.detail,

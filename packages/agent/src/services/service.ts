@@ -38,6 +38,8 @@ export interface Service {
   hold(assignments: ReadonlyMap<string, Assignment>): void;
   /** Opens the sockets, reads the access log and starts a probe, each if it is due. */
   step(): Promise<void>;
+  /** The monotonic time from which `step` starts the next probe. */
+  probeAtMs?(): number;
   report(): Omit<ServiceReport, 'usage'>;
   /** `undefined` while this host does not have the token. */
   usage(room: number): TokenReport | undefined;
@@ -279,6 +281,7 @@ export function createService(
       if (hasProxy) await proxy?.look(isProven);
       if (tokens.byVersion.size > 0) probes.start();
     },
+    probeAtMs: () => Math.max(probes.dueAtMs(), reload.untilMs()),
     report() {
       const probe = lastProbe();
       const problem = socketProblem() ?? pods?.problem() ?? probes.problem();
@@ -334,11 +337,13 @@ export function createService(
 /** Delays the probes of a service until its program has loaded the token file. An earlier probe would fail for no fault. */
 export interface ReloadWait {
   isOver(assignment: Assignment | undefined): boolean;
+  untilMs(): number;
 }
 
 export function createReloadWait({ clock, tokenFiles }: ServicePorts, name: string): ReloadWait {
   let untilMs = Number.NEGATIVE_INFINITY;
   return {
+    untilMs: () => untilMs,
     isOver(assignment) {
       const file = tokenFiles?.().find((one) => one.name === name);
       if (file === undefined) return true;

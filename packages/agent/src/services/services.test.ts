@@ -134,6 +134,17 @@ afterEach(async () => {
   await end();
 });
 
+it('a revision that arrives between two passes is probed as soon as the service has had its time to reload', async () => {
+  start();
+  await clock.advance(SERVICE_RELOAD_MS + 300);
+  services.hold(holding([dropping(tokenRevision(3, [2]), 1)]));
+  await clock.advance(SERVICE_RELOAD_MS - 1);
+  expect(services.reports.take().services).toMatchObject([{ probe: null }]);
+  await clock.advance(1);
+  await new Promise(setImmediate);
+  expect(services.reports.take().services).toMatchObject([{ probe: { revision: 3 } }]);
+});
+
 it('a service is probed after each revision, and reports the callers of both versions', async () => {
   start();
   await clock.advance(SERVICE_RELOAD_MS);

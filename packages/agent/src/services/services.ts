@@ -207,8 +207,12 @@ export function createServices(
     },
     async run(signal) {
       while (!signal.aborted) {
+        const beganAtMs = clock.monotonic();
         await nextPass();
-        await clock.sleep(ACCESS_LOG_CHECK_MS, signal);
+        // A phase waits for the probe of its slowest host, so no probe waits for a regular pass.
+        const probesAtMs = services.flatMap((one) => one.probeAtMs?.() ?? []).filter((atMs) => atMs > beganAtMs);
+        const untilProbeMs = Math.max(1, Math.ceil(Math.min(...probesAtMs) - clock.monotonic()));
+        await clock.sleep(Math.min(ACCESS_LOG_CHECK_MS, untilProbeMs), signal);
       }
       const last = passing;
       passing = undefined;
