@@ -39,7 +39,8 @@ function compare(world: World, hub: Hub, secret: string): Promise<void> {
   });
 }
 
-/** Faults of the database and forged rows have a code. */
+/** Ignores faults of the database, and forged rows. */
 function ignoreInjected(error: unknown): void {
-  if ((error as { readonly code?: string }).code === undefined) throw error;
+  const { code = '' } = error as { readonly code?: string };
+  if (!/^(?:store_unreadable|unavailable|SQLITE_(?!ERROR|CONSTRAINT).*)$/.test(code)) throw error;
 }
