@@ -75,6 +75,16 @@ describe('the performance page', () => {
     expect(() => parseRun('Every bound holds.')).toThrow('no benchmark results');
   });
 
+  it('joins the parts of a run, in which only an unfinished benchmark may run again', () => {
+    const part = (benchmark: string, result: BenchResult, machine = setup.machine) =>
+      `${JSON.stringify({ ...setup, machine, results: [{ ...result, benchmark }] })}\n`;
+    const [unfinished, missed] = [part('a', atMost('a', Number.NaN, '', 0)), part('a', atMost('a.time', 3, 's', 2))];
+    const { results } = parseRun(`${unfinished}built\n${part('b', figure('b.time', 1, 's'))}${missed}`);
+    expect(results.map(({ id }) => id)).toEqual(['b.time', 'a.time']);
+    expect(() => parseRun(missed + part('a', atMost('a.time', 1, 's', 2)))).toThrow('has a twice');
+    expect(() => parseRun(missed + part('b', peer, 'eight cores'))).toThrow('differ in their machine');
+  });
+
   it('has a place for every table, and keeps the soak', () => {
     const real = readFileSync(join(root, 'docs/performance.md'), 'utf8');
     const names = Object.values(tables).flatMap((table) => Object.keys(table));
