@@ -1,15 +1,19 @@
-/** What do waiting rotations cost? Compares a hub that has a tenth of its secrets in observe with one that has none. */
+/**
+ * What do waiting rotations cost? Compares a hub that has a tenth of its secrets in observe with one that has none. Both
+ * run at once, because the speed of a shared processor varies by more than they differ.
+ */
 import { once } from 'node:events';
 import { cp, mkdir } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '@rollcall/core/limits';
 import type { RotationStatus } from '@rollcall/protocol';
+import { startProcess } from './heartbeat/process.ts';
 import { readOperator } from './heartbeat/registry.ts';
 import { atMost, type BenchResult, figure } from './measure.ts';
-import { Load } from './observe/load.ts';
+import type { LoadAnswers } from './observe/load-main.ts';
 import { listSecrets, type SeededSecret, seedSecrets } from './observe/secrets.ts';
 import { type Replica, startReplica } from './scale/replica.ts';
 import { seedHub } from './scale/seed.ts';
@@ -40,8 +44,13 @@ export function benchObserve(hosts = 10_000, windowMs = 60_000, monitoring = [fa
     const results: BenchResult[] = [];
     for (const isMonitored of monitoring) {
       const run = { hosts, windowMs, isMonitored };
-      const idle = await measure(idleDir, idleSecrets, run);
-      const rotating = await measure(rotatingDir, rotatingSecrets, run);
+      const [idle, rotating] = await inWorkspace(async (workspace) => {
+        const first = await connect(workspace, idleDir, idleSecrets, run);
+        const second = await connect(workspace, rotatingDir, rotatingSecrets, run);
+        const costs = await Promise.all([first.measure(), second.measure()]);
+        for (const { secret } of rotatingSecrets.filter(isRotating)) await assertWaiting(second.hub, secret);
+        return costs;
+      });
       const id = isMonitored ? 'observe.monitored' : 'observe';
       const ratio = [
         `${id}.over_idle`,
@@ -63,24 +72,31 @@ function isRotating({ version }: SeededSecret): boolean {
   return version > 1;
 }
 
-function measure(seeded: string, secrets: readonly SeededSecret[], run: Run): Promise<Cost> {
-  return inWorkspace(async (workspace) => {
-    const dir = join(workspace.dir, 'hub');
-    await cp(seeded, workspace.dir, { recursive: true });
-    const hub = await startReplica({ dir, ...(run.isMonitored && { webhookUrlFile: await openWebhook(workspace) }) });
-    workspace.atEnd(hub.end);
-    const load = new Load();
-    workspace.atEnd(() => load.stop());
-    await load.connectHosts(hub.address.port, run.hosts, secrets);
-    if (run.isMonitored) load.scrape(hub.address.metricsPort);
+async function connect(
+  workspace: Workspace,
+  seeded: string,
+  secrets: readonly SeededSecret[],
+  run: Run,
+): Promise<{ readonly hub: Replica; readonly measure: () => Promise<Cost> }> {
+  const copy = join(workspace.dir, basename(seeded));
+  await cp(seeded, copy, { recursive: true });
+  const webhook = run.isMonitored && { webhookUrlFile: await openWebhook(workspace) };
+  const hub = await startReplica({ dir: join(copy, 'hub'), ...webhook });
+  workspace.atEnd(hub.end);
+  const load = startProcess<LoadAnswers>('../observe/load-main.js', [], undefined);
+  workspace.atEnd(() => load.end());
+  await load.ask('connect', { port: hub.address.port, hosts: run.hosts, secrets });
+  const measure = async (): Promise<Cost> => {
+    await load.ask('begin');
+    if (run.isMonitored) await load.ask('scrape', hub.address.metricsPort);
     // Hosts answer the request for a scan, and then settle.
     await sleep(3 * limits.heartbeatMs);
-    const [before, sentBefore] = [await hub.ask('usage'), load.countHeartbeats()];
+    const [before, sentBefore] = [await hub.ask('usage'), await load.ask('count')];
     await sleep(run.windowMs);
-    const [after, sent] = [await hub.ask('usage'), load.countHeartbeats() - sentBefore];
-    for (const { secret } of secrets.filter(isRotating)) await assertWaiting(hub, secret);
+    const [after, sent] = [await hub.ask('usage'), (await load.ask('count')) - sentBefore];
     return { cpuMs: (after.cpuMs - before.cpuMs) / sent, heartbeatsPerSecond: (1_000 * sent) / run.windowMs };
-  });
+  };
+  return { hub, measure };
 }
 
 /** Returns the file with the URL. */
@@ -88,7 +104,8 @@ async function openWebhook({ write, atEnd }: Workspace): Promise<string> {
   const server = createServer((_request, response) => response.end()).listen(0, '127.0.0.1');
   atEnd(() => server.close());
   await once(server, 'listening');
-  return write('webhook-url', `slack http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+  const { port } = server.address() as AddressInfo;
+  return write(`webhook-${port}`, `slack http://127.0.0.1:${port}/`);
 }
 
 async function assertWaiting({ address }: Replica, secret: string): Promise<void> {

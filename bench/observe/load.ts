@@ -6,13 +6,15 @@ import { ReportingHost } from './reporting-host.ts';
 import type { SeededSecret } from './secrets.ts';
 
 const OPEN_AT_ONCE = 50;
+/** Enough to keep a connection open. The full load would make the remaining handshakes take minutes. */
+const TURNS_WHILE_CONNECTING = 4;
 const SCRAPE_MS = 15_000;
 
 export class Load {
-  readonly #hosts: ReportingHost[] = [];
+  #hosts = 0;
   #heartbeats = 0;
   #failure: Error | undefined;
-  #isStopped = false;
+  #hasBegun = false;
 
   /** Resolves when the hub has accepted a heartbeat of every host. */
   async connectHosts(port: number, size: number, secrets: readonly SeededSecret[]): Promise<void> {
@@ -21,17 +23,23 @@ export class Load {
     const queue = byHost.entries();
     const connectInTurn = async (): Promise<void> => {
       for (const [id, held] of queue) {
-        const host = new ReportingHost(id, this.#hosts.length, held);
-        this.#hosts.push(host);
+        const host = new ReportingHost(id, this.#hosts, held);
+        this.#hosts += 1;
         await host.sendHeartbeat(port);
         // Connecting makes the hub ask for longer intervals for a while. Following them would give each hub another load.
-        void this.#repeat(Math.random() * limits.heartbeatMs, limits.heartbeatMs, async () => {
+        void this.#repeat(Math.random() * limits.heartbeatMs, limits.heartbeatMs, async (turn) => {
+          if (!this.#hasBegun && turn % TURNS_WHILE_CONNECTING !== 0) return;
           await host.sendHeartbeat(port);
           this.#heartbeats += 1;
         });
       }
     };
     await Promise.all(Array.from({ length: OPEN_AT_ONCE }, connectInTurn));
+  }
+
+  /** From now on, every host sends a heartbeat in each interval. */
+  begin(): void {
+    this.#hasBegun = true;
   }
 
   scrape(port: number): void {
@@ -47,17 +55,11 @@ export class Load {
     return this.#heartbeats;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    for (const host of this.#hosts) host.close();
-  }
-
-  async #repeat(firstMs: number, everyMs: number, send: () => Promise<void>): Promise<void> {
+  async #repeat(firstMs: number, everyMs: number, send: (turn: number) => Promise<void>): Promise<void> {
     try {
-      for (let dueMs = performance.now() + firstMs; ; dueMs += everyMs) {
+      for (let dueMs = performance.now() + firstMs, turn = 1; ; dueMs += everyMs, turn += 1) {
         await sleep(Math.max(0, dueMs - performance.now()), undefined, { ref: false });
-        if (this.#isStopped) return;
-        await send();
+        await send(turn);
       }
     } catch (error) {
       this.#failure ??= error as Error;

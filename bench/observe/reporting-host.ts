@@ -45,10 +45,6 @@ export class ReportingHost {
     });
   }
 
-  close(): void {
-    this.#agent.destroy();
-  }
-
   async sendHeartbeat(port: number): Promise<void> {
     this.#host.seq += 1;
     const { id, bearer, seq } = this.#host;

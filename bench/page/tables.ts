@@ -70,7 +70,11 @@ const hub: Table = {
     ratio('That time per host, with 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
   ],
   observe: [
-    ratio('Processor time with 50 of 500 secrets in observe, on 10,000 hosts', 'observe.over_idle', 'no rotation'),
+    ratio(
+      'Processor time with 50 of 500 secrets in observe, each on 200 of 10,000 hosts',
+      'observe.over_idle',
+      'no rotation',
+    ),
     ratio('The same with monitoring', 'observe.monitored.over_idle', 'no rotation'),
   ],
   'many-secrets': [

@@ -1,6 +1,7 @@
 /** Creates a hub whose hosts have joined and proven the master key. Writes their rows directly, because joins take minutes. */
 
 import { execFileSync } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -12,7 +13,6 @@ import {
   openDatabase,
   openStorage,
   putHosts,
-  systemRandom,
   transact,
   writeAssignments,
   writeHostKeys,
@@ -21,9 +21,10 @@ import { askOperator } from '../heartbeat/registry.ts';
 import { type HubLocation, startReplica } from './replica.ts';
 
 export const command = join(import.meta.dirname, '../../../packages/cli/bin/rollcall.js');
-export const master = systemRandom(32);
+/** Fixed, like the host key, so that a load generator in another process has the same. */
+export const master: Uint8Array = Uint8Array.from(hash('sha256', 'the master key of benchmarks', 'buffer'));
 /** All hosts have this key. The hub does not notice, so it does the same work as for different keys. */
-export const hostKey = generateHostKey(systemRandom);
+export const hostKey = generateHostKey((bytes) => new Uint8Array(bytes).fill(1));
 export const firstRevision = { epoch: 1, revision: 1 };
 
 export function hostIds(count: number): string[] {
