@@ -26,6 +26,8 @@ export async function openSqlite(file: string, options: { readonly create: boole
     sqlite.exec('pragma temp_store = MEMORY');
     // In KiB. With the default of 2 MiB, the keys of 1,000 hosts displace all indexes.
     sqlite.exec('pragma cache_size = -32768');
+    // In pages, 16 MB. Each certificate changes several, so the default of 1,000 would copy them back a few times a second.
+    sqlite.exec('pragma wal_autocheckpoint = 4000');
     assertDurable(sqlite);
     let isCorrupt = false;
     const log = (event: LogEvent) => {
