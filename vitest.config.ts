@@ -15,7 +15,7 @@ process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, '.bootstrap/comp
 
 /** These measure rates under their own load, so no other test runs beside them. */
 const alone = 'tests/e2e/**/*.alone.test.ts';
-/** These wait for deadlines, which a busy machine would miss. They are nearly idle, so they can run together. */
+/** These wait for deadlines, which a busy machine would miss. Together they need about one core. */
 const timed = 'tests/e2e/**/*.timed.test.ts';
 /** These share one build of the release. The cluster needs a whole core, so only one file runs beside it. */
 const packaged = 'tests/e2e/{kubernetes,package}/**/*.test.ts';
@@ -28,8 +28,8 @@ const processes = {
   hookTimeout: 120_000,
   globalSetup: ['scripts/bundle.ts', 'tests/e2e/harness/run-directory.ts'],
 };
-/** One more worker than cores, because some of these tests wait for sockets and timers. */
-const everyCore = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 0 } };
+/** More workers than cores, because these tests wait for sockets and timers for a third of their time. */
+const everyCore = { maxWorkers: availableParallelism() + 2, sequence: { groupOrder: 0 } };
 const twoAtATime = { maxWorkers: 2, sequence: { groupOrder: 1 } };
 /** Tests with processes mostly wait for heartbeats and quiet windows. A waiting fleet needs about a tenth of a core. */
 const mostlyWaiting = { maxWorkers: availableParallelism() + 2, sequence: { groupOrder: 2 } };
