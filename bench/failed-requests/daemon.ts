@@ -5,10 +5,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { get } from 'node:http';
+import { request } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isServed } from '../fleet/main.ts';
 import { startFleet } from '../fleet/real-fleet.ts';
 import { freePort } from '../free-port.ts';
 import type { BenchResult } from '../measure.ts';
@@ -25,13 +24,16 @@ const TIMEOUT_MS = 10_000;
 /** Three polls, so that both agents have seen one step before the next. */
 const STEP_MS = 3_000;
 
-type Hosts = Omit<Contender, 'isServed'>;
+type Hosts = Omit<Contender, 'call'>;
 
 export async function benchDaemon(): Promise<BenchResult[]> {
   const measure = (start: (workspace: Workspace, port: number) => Promise<Hosts>) =>
     inWorkspace(async (workspace) => {
       const port = await freePort();
-      return countFailures({ ...(await start(workspace, port)), isServed: (token) => call(port, token) }, PER_SECOND);
+      let count = 0;
+      // A proxy may repeat a GET that has failed, but not a POST.
+      const call = (token: string) => send(count++ % 2 === 0 ? 'GET' : 'POST', port, token);
+      return countFailures({ ...(await start(workspace, port)), call }, PER_SECOND);
     });
   return [
     ...toResults('daemon.rollcall', await measure(startRun), 0),
@@ -132,7 +134,14 @@ function stopGently({ atEnd }: Workspace, child: ChildProcess): void {
   atEnd(() => child.kill() && once(child, 'exit'));
 }
 
-function call(port: number, token: string): Promise<boolean> {
+function send(method: 'GET' | 'POST', port: number, token: string): Promise<void> {
   const headers = { 'X-Node-Token': token, 'User-Agent': 'bench/1' };
-  return isServed(get({ host: '127.0.0.1', port, headers, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }));
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  return new Promise((resolve, reject) => {
+    const fail = (cause: number | string | undefined): void => reject(new Error(`${method} ${cause}`));
+    request({ host: '127.0.0.1', port, method, headers, agent: false, signal })
+      .on('response', (response) => (response.resume().statusCode === 200 ? resolve() : fail(response.statusCode)))
+      .on('error', ({ code }: NodeJS.ErrnoException) => fail(signal.aborted ? 'timeout' : code))
+      .end(method === 'POST' ? '{}' : undefined);
+  });
 }

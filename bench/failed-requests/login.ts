@@ -28,7 +28,7 @@ interface Database {
   readonly urlOf: (login: string) => string;
 }
 
-type Start = (workspace: Workspace, database: Database) => Promise<Omit<Contender, 'isServed'>>;
+type Start = (workspace: Workspace, database: Database) => Promise<Omit<Contender, 'call'>>;
 
 /** Vault Agent gets a new user before the lease of the old one ends. */
 const DYNAMIC_ROLE = {
@@ -40,14 +40,10 @@ const DYNAMIC_ROLE = {
 const STATIC_ROLE = { username: 'app', rotation_period: '15s' };
 
 export async function benchLogin(): Promise<BenchResult[]> {
-  const isServed = (url: string) =>
-    query(url, 'select * from orders').then(
-      () => true,
-      () => false,
-    );
+  const call = (url: string) => query(url, 'select * from orders');
   const measure = (start: Start) =>
     inWorkspace(async (workspace) =>
-      countFailures({ ...(await start(workspace, await startDatabase(workspace))), isServed }, PER_SECOND),
+      countFailures({ ...(await start(workspace, await startDatabase(workspace))), call }, PER_SECOND),
     );
   return [
     ...toResults('login.rollcall', await measure(startIssuer), 0),
