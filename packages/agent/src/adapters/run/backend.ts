@@ -10,6 +10,8 @@ import { readTcpListeners } from '../sockets/tcp-sockets.ts';
 import { listDescendants } from './process-tree.ts';
 import { attempt } from './usable-files.ts';
 
+const ASK_AGAIN_MS = 1_000;
+
 /** `front` is where the wrapper listens, which may be the same port at another address. */
 export async function inspectBackend(
   to: ProxyPlan['to'],
@@ -40,8 +42,30 @@ export function isListening({ host, port }: ProxyPlan['to']): Promise<boolean> {
   });
 }
 
-/** Resolves to the status, or `undefined` without an answer. */
-export async function askBackend(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
+/**
+ * Resolves to the status, or `undefined` without an answer. A request that hangs looks like one that is slow, so it stays
+ * open while further ones follow. None is cut off early, because SIGPIPE could end a simple program.
+ */
+export function askBackend(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  return new Promise<number | undefined>((resolve, reject) => {
+    let unanswered = 0;
+    const askAgain = (): void => {
+      unanswered += 1;
+      // The pauses grow, because a slow program with one thread has to work through every request.
+      timer = setTimeout(askAgain, ASK_AGAIN_MS * 2 ** unanswered);
+      askOnce(plan, token, timeoutMs).then((status) => {
+        unanswered -= 1;
+        // The program may turn this request away because it is busy with the first.
+        if (status !== undefined && status !== 503) resolve(status);
+      }, reject);
+    };
+    timer = setTimeout(askAgain, ASK_AGAIN_MS);
+    askOnce(plan, token, timeoutMs).then(resolve, reject);
+  }).finally(() => clearTimeout(timer));
+}
+
+async function askOnce(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
   const { url, headers } = placeToken(plan, `http://${plan.to.text}${plan.readyPath}`, token);
   const status = await ask({ url, headers }, timeoutMs);
   if (status === undefined || !isRefusal(status) || headers[plan.header] !== `Bearer ${token}`) return status;
