@@ -1,6 +1,7 @@
 /** Holds requests while the program restarts, and finds a moment at which none is running. */
 import { routeOf } from '@rollcall/core/internal/run';
 import type { Clock } from '@rollcall/core/ports';
+import { Pace } from './pace.ts';
 
 export interface Passage {
   readonly method: string;
@@ -8,7 +9,8 @@ export interface Passage {
   readonly userAgent: string;
   /** A WebSocket or an event stream, which is not expected to end. */
   readonly isStream: boolean;
-  pass(): void;
+  /** With `onConnect`, the request comes on top of the current traffic, and the next held one waits for that call. */
+  pass(onConnect?: () => void): void;
   /** Answers 503. */
   turnAway(): void;
 }
@@ -30,6 +32,9 @@ export class Gate<Request extends Passage> {
   readonly running: Set<Request> = new Set();
   /** With the time at which each is turned away. */
   readonly #held = new Map<Request, number>();
+  /** The held requests that may pass, and only wait for their turn. While the gate is open, that is all of them. */
+  readonly #released = new Set<Request>();
+  readonly #pace: Pace<Request>;
   readonly #clock: Clock;
   readonly #limits: GateLimits;
   #isOpen = false;
@@ -37,28 +42,48 @@ export class Gate<Request extends Passage> {
   constructor(clock: Clock, limits: GateLimits) {
     this.#clock = clock;
     this.#limits = limits;
+    this.#pace = new Pace(clock, () => this.#passNext());
   }
 
   enter(request: Request): void {
+    if (this.#isOpen && this.#held.size === 0) {
+      this.#pass(request);
+      return;
+    }
+    // Each new request lets the oldest one pass, so that the queue shrinks however heavy the traffic is.
+    const [oldest] = this.#released;
+    if (oldest !== undefined) this.#pass(oldest);
+    if (this.#held.size >= this.#limits.holdLimit) request.turnAway();
+    else {
+      this.#held.set(request, this.#clock.monotonic() + this.#limits.holdTimeoutMs);
+      if (this.#isOpen) this.#release([request]);
+    }
+  }
+
+  /** Sends a running request again, unless its caller has gone. */
+  repeat(request: Request): void {
+    if (!this.running.delete(request)) return;
     if (this.#isOpen) this.#pass(request);
-    else if (this.#held.size >= this.#limits.holdLimit) request.turnAway();
-    else this.#held.set(request, this.#clock.monotonic() + this.#limits.holdTimeoutMs);
+    else this.enter(request);
+    this.#pace.end(request);
   }
 
   leave(request: Request): void {
-    if (!this.running.delete(request)) this.#held.delete(request);
+    if (!this.running.delete(request)) this.#unqueue(request);
+    this.#pace.end(request);
   }
 
   open(): void {
     this.#isOpen = true;
-    for (const request of this.#held.keys()) this.#pass(request);
+    this.#pace.reset();
+    this.#release(this.#held.keys());
   }
 
   /** Turns away the requests whose time is over at `nowMs`. */
   expire(nowMs: number): void {
     for (const [request, untilMs] of this.#held) {
       if (untilMs > nowMs) return;
-      this.#held.delete(request);
+      this.#unqueue(request);
       request.turnAway();
     }
   }
@@ -75,12 +100,14 @@ export class Gate<Request extends Passage> {
       [({ url }: Passage) => url, SHORT_HOLD_MS],
       [byRoute, Number.POSITIVE_INFINITY],
     ] as const;
-    for (const [kindOf, ms] of attempts) {
-      this.open();
-      this.#isOpen = false;
+    this.#isOpen = false;
+    this.#released.clear();
+    for (const [at, [kindOf, ms]] of attempts.entries()) {
+      if (at > 0) this.#release(this.#held.keys());
       // The held requests need the other half of their time for the restart.
-      if (await this.#hold(awaited, kindOf, () => Math.min(ms, timeoutMs(), this.#limits.holdTimeoutMs / 2))) return;
+      if (await this.#hold(awaited, kindOf, () => Math.min(ms, timeoutMs(), this.#limits.holdTimeoutMs / 2))) break;
     }
+    this.#released.clear();
     await this.#waitUntil(
       () => awaited().length === 0,
       () => Math.min(LAST_MS, timeoutMs()),
@@ -93,14 +120,17 @@ export class Gate<Request extends Passage> {
    */
   #hold(awaited: () => Request[], kindOf: (request: Passage) => string, timeoutMs: () => number): Promise<boolean> {
     const stalled = new Set<string>();
+    let before = new Set(this.running);
     let stallsAtMs = this.#clock.monotonic() + STALL_MS;
     return this.#waitUntil(() => {
       const running = awaited();
       if (running.length === 0) return true;
       if (this.#clock.monotonic() < stallsAtMs) return false;
       stallsAtMs = this.#clock.monotonic() + STALL_MS;
-      for (const request of running) stalled.add(kindOf(request));
-      for (const request of this.#held.keys()) if (!stalled.has(kindOf(request))) this.#pass(request);
+      const lasting = running.filter((request) => before.has(request));
+      for (const request of lasting) stalled.add(kindOf(request));
+      if (lasting.length > 0) this.#release([...this.#held.keys()].filter((request) => !stalled.has(kindOf(request))));
+      before = new Set(this.running);
       return false;
     }, timeoutMs);
   }
@@ -114,9 +144,23 @@ export class Gate<Request extends Passage> {
     return true;
   }
 
-  #pass(request: Request): void {
-    this.#held.delete(request);
+  #release(requests: Iterable<Request>): void {
+    for (const request of requests) this.#released.add(request);
+    this.#passNext();
+  }
+
+  #passNext(): void {
+    const [next] = this.#released;
+    if (next !== undefined && this.#pace.isFree) this.#pass(next, this.#pace.begin(next));
+  }
+
+  #pass(request: Request, onConnect?: () => void): void {
+    this.#unqueue(request);
     this.running.add(request);
-    request.pass();
+    request.pass(onConnect);
+  }
+
+  #unqueue(request: Request): void {
+    if (this.#held.delete(request)) this.#released.delete(request);
   }
 }

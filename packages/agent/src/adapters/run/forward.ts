@@ -23,6 +23,8 @@ export interface Exchange {
   abort: (() => void) | undefined;
   /** Set if the token in the query was replaced. */
   echo: TokenEcho | undefined;
+  /** Called when the request has a connection to the program. */
+  onConnect: (() => void) | undefined;
   onStatus(status: number): void;
   /** Returns true if the request will be sent again, so that this response must be dropped. */
   repeatsAfter(status: number): boolean;
@@ -53,6 +55,7 @@ export class PlainForward implements Dispatcher.DispatchHandler {
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
     this.#exchange.abort = () => controller.abort(new Error('the caller has gone'));
+    this.#exchange.onConnect?.();
     if (this.#exchange.request.socket.destroyed) this.#exchange.abort();
   }
 
@@ -104,7 +107,7 @@ export class PlainForward implements Dispatcher.DispatchHandler {
 }
 
 export function forwardExactly(exchange: Exchange, { to: { host, port }, header }: ProxyPlan): void {
-  const { request, response, read, head } = exchange;
+  const { request, response, read, head, onConnect } = exchange;
   const sent = send({
     host,
     port,
@@ -116,6 +119,7 @@ export function forwardExactly(exchange: Exchange, { to: { host, port }, header 
   });
   exchange.abort = () => sent.destroy();
   sent.on('error', ({ code }: NodeJS.ErrnoException) => response.headersSent || exchange.onFailure(code));
+  if (onConnect !== undefined) sent.once('socket', (socket) => socket.once('connect', onConnect));
   sent.on('continue', () => response.writeContinue());
   sent.on('response', (answer) => {
     answer.on('error', () => response.destroy());

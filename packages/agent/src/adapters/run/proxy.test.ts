@@ -194,6 +194,25 @@ it('gives a held request the token of the restarted program, and answers 503 bey
   expect(seen).toMatchObject([{ headers: ['host: api.example', 'x-node-token: new'] }]);
 });
 
+it.each([valid('GET /wait'), `${valid('POST /wait', 'Transfer-Encoding: chunked')}0\r\n\r\n`])(
+  'releases more POSTs than the program takes connections, behind long polls like %j',
+  async (poll) => {
+    const post = `${valid('POST /', 'Content-Length: 2')}ab`;
+    const { send, proxy, program, seen, waiting } = await start({ holdLimit: 120 });
+    program.maxConnections = 50;
+    await proxy.drain(() => 1_000);
+    proxy.disconnect();
+    // The callers keep their connections. The one beyond the limit shows that all others are held.
+    const calls = Array.from({ length: 121 }, (_, at) => send(at < 20 ? poll : post));
+    await Promise.race(calls.map(({ socket }) => once(socket, 'data')));
+    proxy.connect('new', 200);
+    proxy.open();
+    await expect.poll(() => seen.length, WAIT).toBe(120);
+    for (const response of waiting) response.end('done');
+    await Promise.all(calls.map(({ gets }) => gets(/done| 503 /)));
+  },
+);
+
 it('serves the callers of a program that has kept its previous token, and tells that from a login', async () => {
   const { send, proxy, seen } = await start();
   proxy.connect('new', 404, { version: 1, token: 'old' });

@@ -41,6 +41,8 @@ interface Connection {
   readonly address: string;
   readonly calls: Set<Call>;
   client?: Client | undefined;
+  /** Held requests would otherwise leave more idle connections than the program allows. */
+  closesWhenIdle: boolean;
 }
 
 const REPORT_MS = 1_000;
@@ -163,10 +165,7 @@ export class TokenProxy {
       call.hasFailed = false;
       if (call.isStream) call.request.socket.destroy();
     }
-    for (const connection of this.#connections.values()) {
-      connection.client?.close(() => undefined);
-      connection.client = undefined;
-    }
+    for (const connection of this.#connections.values()) closeClient(connection);
   }
 
   /** Serves on while callers move to other pods. */
@@ -239,7 +238,8 @@ export class TokenProxy {
       refusedBy: undefined,
       echo: undefined,
       abort: undefined,
-      pass: () => this.#pass(call, connection),
+      onConnect: undefined,
+      pass: (onConnect) => this.#pass(call, connection, onConnect),
       turnAway: () => fail(response, 503, { 'Retry-After': '1' }),
       onStatus: (status) => {
         if (isExempt || this.answers === undefined) return;
@@ -266,8 +266,16 @@ export class TokenProxy {
     else response.setHeader('Content-Type', 'application/json').end(JSON.stringify(answer));
   }
 
-  #pass(call: Call, connection: Connection): void {
+  #pass(call: Call, connection: Connection, onConnect: (() => void) | undefined): void {
     const { version, read, response, presented } = call;
+    call.onConnect = undefined;
+    if (onConnect !== undefined) {
+      connection.closesWhenIdle = true;
+      // A pipelined request waits for the one before it, which may be a long poll.
+      const [first] = connection.calls;
+      if (first === call) call.onConnect = onConnect;
+      else onConnect();
+    }
     // The version may have ended while the request was held.
     if (version !== undefined && !this.#accepts.includes(version)) {
       this.#refuse(response, read.hasBody);
@@ -315,10 +323,7 @@ export class TokenProxy {
   }
 
   #repeat(call: Call): void {
-    setImmediate(() => {
-      // Otherwise the caller has gone.
-      if (this.#gate.running.delete(call)) this.#gate.enter(call);
-    });
+    setImmediate(() => this.#gate.repeat(call));
   }
 
   #noteMisplaced({ url = '', rawHeaders }: IncomingMessage): void {
@@ -336,14 +341,19 @@ export class TokenProxy {
     fail(response, 401, this.#plan.basicUser === undefined ? {} : { 'WWW-Authenticate': 'Basic realm="service"' });
   }
 
-  #end(call: Call, { calls }: Connection): void {
-    if (!calls.delete(call)) return;
-    this.#gate.leave(call);
+  #end(call: Call, connection: Connection): void {
+    if (!connection.calls.delete(call)) return;
     call.abort?.();
+    if (connection.closesWhenIdle && connection.calls.size === 0) closeClient(connection);
+    this.#gate.leave(call);
   }
 
   #admit(socket: Socket): Connection {
-    const connection: Connection = { address: plainAddress(socket.remoteAddress ?? 'unknown'), calls: new Set() };
+    const connection: Connection = {
+      address: plainAddress(socket.remoteAddress ?? 'unknown'),
+      calls: new Set(),
+      closesWhenIdle: false,
+    };
     this.#connections.set(socket, connection);
     socket.once('close', () => {
       this.#connections.delete(socket);
@@ -353,6 +363,12 @@ export class TokenProxy {
     });
     return connection;
   }
+}
+
+function closeClient(connection: Connection): void {
+  connection.client?.close(() => undefined);
+  connection.client = undefined;
+  connection.closesWhenIdle = false;
 }
 
 function isRepeatable({ method, read, response }: Call): boolean {
