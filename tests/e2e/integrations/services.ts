@@ -53,7 +53,9 @@ export async function buildJavaService(): Promise<Program> {
   if (java === undefined || javac === undefined) return { name: 'Java', missing: 'no JDK is installed', command: [] };
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-java-'));
   const sources = [join(root, 'integrations', 'java', 'RollcallIdentity.java'), join(servers, 'Mtls.java')];
-  const built = await runTool(javac, ['--release', '17', '-d', dir, ...sources], { withinMs: 120_000 });
+  const built = await runTool(javac, ['-J-XX:TieredStopAtLevel=1', '--release', '17', '-d', dir, ...sources], {
+    withinMs: 120_000,
+  });
   if (built.code !== 0) throw new Error(`the Java service cannot be built: ${built.stderr}`);
   return { name: 'Java', command: [java, '-XX:TieredStopAtLevel=1', '-cp', dir, 'Mtls'] };
 }

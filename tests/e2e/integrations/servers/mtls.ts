@@ -1,5 +1,6 @@
 /** Uses integrations/typescript/identity.ts. `GET /` answers "ok". `GET /PORT` calls the daemon of web-7 on that port. */
 import { get } from 'node:https';
+import { flushCompileCache } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { Identity } from '../../../../integrations/typescript/identity.ts';
 
@@ -13,4 +14,6 @@ const server = identity.createServer(isAllowed, ({ url = '/' }, response) => {
       response.end('server refused'),
     );
 });
+// Node saves the cache only at a normal exit, and tests kill this process.
+flushCompileCache();
 server.listen(0, '127.0.0.1', () => console.log(String((server.address() as AddressInfo).port)));

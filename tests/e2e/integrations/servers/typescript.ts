@@ -1,5 +1,6 @@
 /** A service that uses integrations/typescript/rollcall.ts, with the server that the first argument names. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createRequire, flushCompileCache } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { Rollcall } from '../../../../integrations/typescript/rollcall.ts';
 
@@ -19,7 +20,9 @@ async function listen(): Promise<Server> {
     return express().use(rollcall.middleware).use(answer).listen(0, '127.0.0.1');
   }
   if (kind === 'fastify') {
-    const { fastify } = await import('@rollcall/hub/parts');
+    // The hub's copy of Fastify, without loading the hub.
+    const requireFromHub = createRequire(new URL('../../../../packages/hub/', import.meta.url));
+    const fastify: typeof import('@rollcall/hub/parts').fastify = requireFromHub('fastify');
     const app = fastify();
     app.addHook('onRequest', (request, reply, done) => rollcall.middleware(request.raw, reply.raw, done));
     app.get('/*', (request, reply) => {
@@ -43,4 +46,6 @@ server.on('upgrade', (request, socket) =>
   }),
 );
 if (!server.listening) await new Promise((resolve) => server.once('listening', resolve));
+// Node saves the cache only at a normal exit, and tests kill this process.
+flushCompileCache();
 console.log((server.address() as AddressInfo).port);
