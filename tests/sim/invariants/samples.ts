@@ -42,5 +42,8 @@ function compare(world: World, hub: Hub, secret: string): Promise<void> {
 /** Ignores faults of the database, and forged rows. */
 function ignoreInjected(error: unknown): void {
   const { code = '' } = error as { readonly code?: string };
-  if (!/^(?:store_unreadable|unavailable|SQLITE_(?!ERROR|CONSTRAINT).*)$/.test(code)) throw error;
+  if (
+    !/^(?:store_unreadable|unavailable|POSTGRES_(?:25P03|40001|ECONNRESET)|SQLITE_(?!ERROR|CONSTRAINT).*)$/.test(code)
+  )
+    throw error;
 }
