@@ -9,6 +9,7 @@ export interface MustOccur {
 
 const fleetEvents: readonly string[] = [
   'a fleet converged',
+  'a heartbeat skipped a settled secret',
   ...['impersonated', 'earlier disk', 'replayed row'].map((cause) => `an exemption ended: ${cause}`),
   'operator was refused: hosts_unreported',
   'a restored hub adopted tokens',
@@ -166,6 +167,7 @@ const withHiddenCallers: MustOccur = {
     'fault: a link fails',
     'a rotation finished',
     'maintenance ran during a call',
+    'a heartbeat skipped a settled secret',
   ],
 };
 
@@ -218,6 +220,7 @@ const withReplicas: MustOccur = {
     ...[200, 503].map((status) => `a replica without a database answered ${status}`),
     ...['master', 'tokens', 'leases', 'failover', 'certificates'].map((subject) => `replicas ran with ${subject}`),
     'the job lease moved',
+    'a heartbeat skipped a settled secret',
     'clocks were two minutes apart',
     'all hosts reconnected at once',
     'a host was silent on all replicas',

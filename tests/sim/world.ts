@@ -29,6 +29,7 @@ import { claimedHost, type Outcome, type Request, toRequest } from './machines/e
 import { Forgeries, type TrustedTable } from './machines/forgeries.ts';
 import { codeOf, HubMachine } from './machines/hub-machine.ts';
 import { Network } from './machines/network.ts';
+import { watchSettledHeartbeats } from './machines/settled-heartbeats.ts';
 import {
   createSnapshotReader,
   emptySnapshot,
@@ -316,6 +317,7 @@ export class World {
   #hubStarted(hub: Hub, before: StoreSnapshot): void {
     this.record(`${this.hub.name} listens`);
     watchSamples(this, hub);
+    watchSettledHeartbeats(this.coverage, hub);
     for (const check of this.checks) this.#examine(() => check.onHubStarted?.(this, hub, before));
   }
 

@@ -16,5 +16,6 @@ export function alterProofs(world: World, host: string, request: TransportReques
   if (faultsStopped || proofs.length === 0 || !tokens.dice.chance(knobs.doubled)) return request;
   coverage.note('a host sent a wrong proof');
   const wrong = proofs.map((proof) => ({ ...proof, digest: encodeHex(tokens.dice.bytes(32)) }));
-  return { ...request, body: utf8(JSON.stringify({ ...rest, proofs: wrong })) };
+  const { report: _report, ...withoutDigest } = request;
+  return { ...withoutDigest, body: utf8(JSON.stringify({ ...rest, proofs: wrong })) };
 }

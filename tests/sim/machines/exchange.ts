@@ -11,6 +11,8 @@ export interface Request {
   /** Shared tokens, one per header line. */
   readonly tokens: readonly string[];
   readonly body: Uint8Array;
+  /** Names the body of a heartbeat. Whoever changes the body must drop this. */
+  readonly report?: TransportRequest['report'];
   /** The client certificate in DER. The sender has its private key. */
   readonly certificate?: Uint8Array | undefined;
   /** Sends a wake-up back over the connection of this request. */
@@ -21,13 +23,17 @@ export type Outcome =
   | { readonly kind: 'answered'; readonly answer: TransportAnswer }
   | { readonly kind: 'failed'; readonly code: 'hub_unreachable' | 'hub_untrusted' };
 
-export function toRequest(from: string, { path, headers, tokens, body, certificate }: TransportRequest): Request {
+export function toRequest(
+  from: string,
+  { path, headers, tokens, body, report, certificate }: TransportRequest,
+): Request {
   return {
     from,
     path,
     headers,
     tokens: tokens ?? [],
     body: body ?? new Uint8Array(),
+    report,
     certificate: certificate?.chain[0],
   };
 }

@@ -1,7 +1,7 @@
 /** Passes simulated requests to the hub's real handlers. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { utf8 } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
+import { errorTable, RollcallError } from '@rollcall/core/errors';
 import type { TransportAnswer } from '@rollcall/core/ports';
 import {
   certifyHost,
@@ -15,8 +15,8 @@ import {
   toErrorAnswer,
   whoAmI,
 } from '@rollcall/hub/parts';
-import type { CertificateBody, ChallengeBody, KeyProofBody } from '@rollcall/protocol';
-import { socketOf } from './connections.ts';
+import { type CertificateBody, type ChallengeBody, type KeyProofBody, REPORT_HEADER } from '@rollcall/protocol';
+import { type Connection, connectionOf } from './connections.ts';
 import { type Request, readJson } from './exchange.ts';
 
 export async function handle(
@@ -25,7 +25,7 @@ export async function handle(
   request: Request,
   end: (answer: TransportAnswer) => void,
 ): Promise<void> {
-  if (request.path === '/v1/heartbeat') return throughEndpoint(endpoint, request, socketOf(hub, request), end);
+  if (request.path === '/v1/heartbeat') return sendHeartbeat(endpoint, request, connectionOf(hub, request), end);
   const at = { requestId: 'r', route: request.path };
   try {
     end(json(await route(hub, request)));
@@ -44,7 +44,7 @@ function route(hub: Hub, request: Request): Promise<unknown> {
     case '/v1/leave':
       return leaveFleet(
         hub,
-        requestOf(request, socketOf(hub, request)),
+        requestOf(request, connectionOf(hub, request).socket),
         readJson(body) as Parameters<typeof leaveFleet>[2],
       );
     case '/v1/time':
@@ -56,12 +56,41 @@ function route(hub: Hub, request: Request): Promise<unknown> {
     case '/v1/key-proof':
       return proveKey(hub, { body: readJson(body) as KeyProofBody, ...call });
     case '/v1/whoami':
-      return whoAmI(hub, requestOf(request, socketOf(hub, request)));
+      return whoAmI(hub, requestOf(request, connectionOf(hub, request).socket));
     case '/v1/trust-bundle':
       return Promise.resolve(hub.authorities.bundle);
     default:
       return Promise.reject(new RollcallError('not_found'));
   }
+}
+
+/** Leaves out an unchanged body, like the agent's `sendBody`. This happens after the network, so that checks see every body. */
+async function sendHeartbeat(
+  endpoint: ReturnType<typeof createHeartbeatEndpoint>,
+  request: Request,
+  connection: Connection,
+  end: (answer: TransportAnswer) => void,
+): Promise<void> {
+  const { socket, confirmed } = connection;
+  if (request.report === undefined) return throughEndpoint(endpoint, request, socket, end);
+  const { digest, seq, sentAt } = request.report;
+  // A real connection has one request at a time, so one that overlaps this one gets no confirmation to rely on.
+  connection.confirmed = undefined;
+  let needsBody = confirmed !== digest;
+  if (!needsBody) {
+    const headers = { ...request.headers, [REPORT_HEADER]: `${digest} ${seq} ${sentAt}`, 'content-length': '0' };
+    await throughEndpoint(endpoint, { ...request, headers, body: new Uint8Array() }, socket, (answer) => {
+      if (answer.status === 200) connection.confirmed = digest;
+      needsBody = answer.status === errorTable.report_required.status;
+      if (!needsBody) end(answer);
+    });
+  }
+  if (!needsBody) return;
+  const headers = { ...request.headers, [REPORT_HEADER]: digest };
+  await throughEndpoint(endpoint, { ...request, headers }, socket, (answer) => {
+    if (answer.status === 200) connection.confirmed = answer.headers[REPORT_HEADER];
+    end(answer);
+  });
 }
 
 /** Calls the real endpoint with minimal versions of Node's request and response. */
@@ -78,9 +107,12 @@ function throughEndpoint(
     };
     let head: { status: number; headers: Record<string, string> } = { status: 0, headers: {} };
     const response = {
+      setHeader: (name: string, value: string) => {
+        head.headers[name] = value;
+      },
       writeHead: (status: number, sent: Record<string, string>) => {
         const { 'content-length': _length, ...rest } = sent;
-        head = { status, headers: rest };
+        head = { status, headers: { ...head.headers, ...rest } };
       },
       end: (text: string) => {
         end({ ...head, body: utf8(text) });
