@@ -244,6 +244,7 @@ const withTurnover: MustOccur = {
   events: [
     'a sample was compared with all hosts',
     'a host left',
+    'a heartbeat skipped a settled secret',
     'a host vanished',
     'a partition paused expiry',
     'the hub was down for longer than the expiry',

@@ -90,4 +90,13 @@ export const tokenBugs: readonly Bug[] = [
     to: '=== null && !BUG())',
     breaks: 'proof by use',
   },
+  {
+    name: 'settled-ignores-inputs',
+    description: 'an unchanged heartbeat skips its secrets although the hub has changed them',
+    file: 'hub/dist/operations/heartbeat/settled-secrets.js',
+    from: 'input === now[index]',
+    to: 'input === now[index] || BUG()',
+    breaks: 'wake-ups',
+    scenario: 'wakeups',
+  },
 ];
