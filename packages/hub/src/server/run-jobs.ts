@@ -124,13 +124,23 @@ export function runJobs(
   const startRotations = async (fence: Fence): Promise<void> => {
     if (!mayAdvance() || clock.monotonic() - schedulesCheckedAt < scheduleCheckMs(hub)) return;
     schedulesCheckedAt = clock.monotonic();
-    await continueCompromises(hub, fence).finally(() => startDueRuns(hub, fence));
+    try {
+      await continueCompromises(hub, fence);
+    } finally {
+      await startDueRuns(hub, fence);
+    }
   };
   const rotation = loop(hub, clock, 'rotation', async () => {
     const fence = hub.replicas.lead();
     if (fence === undefined || !mayAdvance()) hub.samples.forget(() => true);
-    // Neither a failing rotation nor a busy one may keep others from starting.
-    else if (await stepRotations(hub, fence, { skipsResting: true }).finally(() => startRotations(fence))) return 0;
+    else {
+      try {
+        if (await stepRotations(hub, fence, { skipsResting: true })) return 0;
+      } finally {
+        // Neither a failing rotation nor a busy one may keep others from starting.
+        await startRotations(fence);
+      }
+    }
     return sync.isIdle ? limits.storePollMs : limits.rotationStepMs;
   });
   // A separate job, because hosts may be slow to respond.
