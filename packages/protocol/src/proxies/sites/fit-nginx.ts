@@ -3,7 +3,13 @@ import { hash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { quote } from '../nginx.ts';
 import type { ProxiedService } from '../proxy.ts';
-import { findingsOfGeneral, findingsOfLogs, findingsOfMissing, findingsOfOrder } from './nginx-findings.ts';
+import {
+  findingsOfGeneral,
+  findingsOfLogs,
+  findingsOfMissing,
+  findingsOfOrder,
+  findingsOfOwnCheck,
+} from './nginx-findings.ts';
 import { checkingText, conflictsOf, hasSecondCheck, relayingText, secondCheckOf } from './nginx-location.ts';
 import {
   backendsOf,
@@ -205,6 +211,7 @@ function findingsOf(service: ProxiedService, location: Directive): Finding[] {
   return [
     ...(isGeneral(include) ? findingsOfGeneral(service, location) : []),
     ...findingsOfOrder(location, include, isGeneral(include) || hasSecondCheck(location)),
+    ...findingsOfOwnCheck(service, location),
   ];
 }
 

@@ -2,7 +2,16 @@
 import { generalSetters, headerSetters, headerVariable } from '../nginx.ts';
 import type { ProxiedService } from '../proxy.ts';
 import { hasSecondCheck } from './nginx-location.ts';
-import { accessRulesOf, effective, inherited, isInternal, ownDirectives, passesOf, settersOf } from './nginx-tree.ts';
+import {
+  accessRulesOf,
+  effective,
+  inherited,
+  isInternal,
+  ownDirectives,
+  passesOf,
+  serverOf,
+  settersOf,
+} from './nginx-tree.ts';
 import { type Directive, type Finding, finding, lineage, named } from './site.ts';
 
 export function findingsOfGeneral(service: ProxiedService, location: Directive): Finding[] {
@@ -58,6 +67,21 @@ export function findingsOfLogs({ header }: ProxiedService, http: Directive, loca
   return named(http, 'log_format')
     .filter(({ args, text }) => used.includes(args[0]) && text.toLowerCase().includes(headerVariable(header)))
     .map((line) => finding('conflict', line, `This format logs the token. Remove ${headerVariable(header)}.`));
+}
+
+/** The site's former check still passes every probe until a rotation begins. The text omits the line, which has the token. */
+export function findingsOfOwnCheck({ header }: ProxiedService, location: Directive): Finding[] {
+  const hasFixedValue = ({ text }: Directive): boolean =>
+    /^if \( ?(\$\w+) !?= ["']?[^\s"')$]/.exec(text)?.[1]?.toLowerCase() === headerVariable(header);
+  return [location, serverOf(location)]
+    .flatMap((block) => named(block, 'if').filter(hasFixedValue))
+    .map((line) =>
+      finding(
+        'risk',
+        line,
+        `This line compares ${header} with a fixed value. If that is the token, remove it, or no rotation can finish.`,
+      ),
+    );
 }
 
 function unfiltered(pass: Directive): Finding {

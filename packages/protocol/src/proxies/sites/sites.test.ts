@@ -58,6 +58,13 @@ it.each<[Name, string, string, string]>([
     nginx(`log_by_lua_block { -- it's }\n t = {"}", [[{]], #a} } HERE`, GENERAL),
   ],
   ['nginx', 'conflict', 'proxy_set_header X Z\ufffdrich;', nginx('HERE', '')],
+  ['nginx', 'risk', 'if ($http_x_node_token != "abc") { return 401; }', nginx('', `${FITTED} HERE`)],
+  [
+    'nginx',
+    'risk',
+    'if ($http_X_Node_Token != abc) { return 401; }',
+    nginx('HERE', `${FITTED} if ($http_x_node_token = "") { return 400; } if ($http_other != a) { return 400; }`),
+  ],
   ['nginx', 'risk', 'satisfy any;', nginx('HERE', GENERAL)],
   ['nginx', 'risk', 'access_log /own;', nginx('', GENERAL, 'HERE')],
   ['nginx', 'risk', 'fastcgi_pass a;', nginx('', `${GENERAL} HERE`)],
