@@ -97,6 +97,8 @@ function reportField(rotation: RotationRow): Field[] {
   return [['report', `\`rollcall rotation report ${rotation.id} > report.html\``]];
 }
 
+const ROLLBACK_PHASES: readonly Phase[] = ['reverting', 'withdrawing', 'rolled_back'];
+
 function headlineOf(status: RotationStatus): string {
   const { rotation, progress } = status;
   if (isEnded(rotation.phase)) return `${titleOf(rotation)}: ${resultOf(status)}`;
@@ -247,6 +249,7 @@ function formatWindow(status: RotationStatus, view: View): string {
   if (rotation.phase === 'planned' && issuer?.requestedAt !== undefined && verifyUntil !== null)
     return `${rotation.from} is accepted until ${formatInstant(verifyUntil, view.nowMs)}, or longer if the new version is late`;
   if (isRefusedAtIssuer(status)) return `${rotation.from} was refused in the issuer’s test`;
+  if (ROLLBACK_PHASES.includes(rotation.phase)) return `${rotation.from} stays accepted`;
   if (issuer !== undefined && !isOldAccepted(rotation))
     return `${rotation.from} works until the issuer has disabled it`;
   // A token's old version can be disabled before its deadline.

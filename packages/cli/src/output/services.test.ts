@@ -95,6 +95,11 @@ describe('the status of a rotation with services', () => {
     ]);
   });
 
+  it.each(['reverting', 'withdrawing', 'rolled_back'] as const)('says in %s that the old version stays', (phase) => {
+    const lines = formatRotation({ ...observing, rotation: { ...observing.rotation, phase } }, view);
+    expect(lines).toContainEqual(expect.stringMatching(/old version +1 stays accepted$/));
+  });
+
   it('lists programs before the agents, however many agents there are', () => {
     const agent = { ...nightly, host: 'web-2', proven: true, userAgent: '', verifier: 'replica:local' };
     const oldUses = { ...observing.oldUses, sources: [...Array(6).fill(agent), nightly] };

@@ -80,7 +80,7 @@ function formatAttention(summary: SecretSummary): string {
   const parts = [
     overdue && 'overdue',
     needs.length > 0
-      ? `${countOf(needs.length, 'notice')} (see --json)`
+      ? `${countOf(needs.length, 'notice')} (see \`needs\` in --json)`
       : obstacle && `${obstacle} (see rotation plan)`,
   ];
   return parts.filter(Boolean).join(', ') || '-';

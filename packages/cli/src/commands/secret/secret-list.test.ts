@@ -40,7 +40,7 @@ it('only extends the lines in a pipe, and works with an older hub', async () => 
   const { stdout } = await transcript(words, { answers });
   const firstColumns = (text: string): string[][] => text.split('\n').map((line) => line.split(/ {2,}/).slice(0, 6));
   expect(firstColumns(stdout)).toEqual(firstColumns(older.stdout));
-  expect(stdout).toMatch(/current .* payments .* would be blocked +overdue, 1 notice \(see --json\)$/m);
+  expect(stdout).toMatch(/current .* payments .* would be blocked +overdue, 1 notice \(see `needs` in --json\)$/m);
 });
 
 it.each([
