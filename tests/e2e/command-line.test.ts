@@ -7,7 +7,7 @@ import { createFleet, type Fleet } from './harness/fleet.ts';
 
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await createFleet({ main: mainFile, master: null });
+  fleet = await createFleet({ master: null });
   await fleet.ask('POST', '/v1/secrets', { name: 'api', usedBy: ['all'] });
   const token = join(fleet.dir, 'token');
   await fleet.rollcall('host', 'add', 'web-1', '--token-out', token);

@@ -8,7 +8,6 @@ import { deriveHostKey, deriveSsoSeed, joinKey, parseToken, purposes } from '@ro
 import { generateHostKey, type HostKeyPair } from '@rollcall/core/seal';
 import { type HubStatusAnswer, type OperatorToken, routes } from '@rollcall/protocol';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { mainFile } from './harness/child.ts';
 import { exchange } from './harness/exchange.ts';
 import { type Fleet, readHubRootFile, readToken } from './harness/fleet.ts';
 import { bearerOf, createRawHost, joinRawHost, type RawHost, random, randomMaster } from './harness/raw-host.ts';
@@ -19,8 +18,6 @@ import { useFleet } from './harness/use-fleet.ts';
 
 const planted = randomMaster();
 const fleet = useFleet({
-  // The scan must see everything that the process of a command writes.
-  main: mainFile,
   master: planted,
   hubFlags: [
     '--heartbeat',

@@ -69,8 +69,6 @@ function judgeRelative(path: string, specifier: string): string | undefined {
     (path.startsWith('bench/issuers/') && /^packages\/agent\/src\/.*issuers/.test(target)) ||
     // This test does the work of `service add` and of the agent for dozens of sites, without a process for each.
     (path === 'tests/e2e/connect/unchanged-sites.test.ts' && /^packages\/(?:cli|agent)\/src\//.test(target)) ||
-    // The runner takes the place of the CLI's `main.ts`.
-    (path === 'tests/e2e/harness/warm-commands/runner.ts' && target.startsWith('packages/cli/src/')) ||
     // The gate for releases reads the command tree, the aliases and the issuer's contract, which no package exports.
     (path.startsWith('scripts/surface/') &&
       /^tests\/e2e\/harness\/|\/src\/(?:legacy\/|program\.ts$|issuers\/command\/driver\.ts$)/.test(target)) ||

@@ -60,7 +60,14 @@ export function startChild({
   const stderr = recorder.stream('stderr', name);
   const child = spawn(command[0] ?? '', command.slice(1), {
     stdio: ['pipe', 'pipe', 'pipe'],
-    env: childEnvironment(env),
+    env: {
+      PATH: process.env['PATH'] ?? '',
+      NO_COLOR: '1',
+      COLUMNS: '120',
+      ROLLCALL_SCAN_PROCESSES: String(process.pid),
+      NODE_COMPILE_CACHE: compileCache,
+      ...env,
+    },
   });
   child.stdout.on('data', stdout.push);
   child.stderr.on('data', stderr.push);
@@ -87,17 +94,6 @@ export function startChild({
       send(child, signal);
       return ended;
     },
-  };
-}
-
-export function childEnvironment(env: Readonly<Record<string, string>>): Record<string, string> {
-  return {
-    PATH: process.env['PATH'] ?? '',
-    NO_COLOR: '1',
-    COLUMNS: '120',
-    ROLLCALL_SCAN_PROCESSES: String(process.pid),
-    NODE_COMPILE_CACHE: compileCache,
-    ...env,
   };
 }
 

@@ -18,12 +18,11 @@ import { type Answered, exchange } from './exchange.ts';
 import { createRecorder, type Recorder } from './recorder.ts';
 import { openStore, type Store } from './store.ts';
 import { waitUntil } from './wait-until.ts';
-import { canRunWarm, runWarm } from './warm-commands/client.ts';
 
 export { freePort };
 
 export interface FleetOptions {
-  /** The main file of a build, for the hub and for commands. Each command then gets its own process. */
+  /** The main file of another build, for the hub and for commands. */
   readonly main?: string;
   /** For `hub init` and `hub start`. */
   readonly databaseFlags?: readonly string[];
@@ -62,7 +61,7 @@ export interface Fleet {
   };
   readonly hub: () => Child;
   readonly startHub: (...flags: readonly string[]) => Promise<Child>;
-  /** Runs a CLI command. Plain operator commands share processes: see `warm-commands/client.ts`. */
+  /** Runs a CLI command. */
   readonly rollcall: (...args: readonly string[]) => Promise<Ran>;
   /** Calls the operator socket directly, which is cheap enough for polling. */
   readonly ask: <T>(method: 'GET' | 'POST' | 'PUT', path: string, body?: unknown) => Promise<T>;
@@ -108,16 +107,19 @@ export async function createFleet(options: FleetOptions = {}): Promise<Fleet> {
   const story = () => `${hubs.map(logTail).join('\n')}\n${agents.story()}`;
   const wait: typeof waitUntil = (what, probe, given) => waitUntil(what, probe, { story, ...given });
 
-  const runProcess = async (name: string, args: readonly string[]) => {
-    const child = startChild({ name, args, main: options.main, recorder, env });
-    const { code } = await child.ended;
-    return { code, stdout: child.stdout(), stderr: child.stderr() };
-  };
-  const run = async (args: readonly string[]): Promise<Ran> => {
+  const run = async (args: readonly string[], input?: Uint8Array): Promise<Ran> => {
     const name = `rollcall ${args.slice(0, 2).join(' ')}`;
-    const isWarm = options.main === undefined && canRunWarm({ args, env });
-    const ran = await (isWarm ? runWarm(name, { args, env }, recorder) : runProcess(name, args));
-    return { ...ran, json: <T>() => JSON.parse(ran.stdout) as T };
+    const child = startChild({
+      name,
+      args,
+      main: options.main,
+      recorder,
+      env,
+      ...(input === undefined ? {} : { input }),
+    });
+    const { code } = await child.ended;
+    const stdout = child.stdout();
+    return { code, stdout, stderr: child.stderr(), json: <T>() => JSON.parse(stdout) as T };
   };
 
   // Waits as long as the command line does, because the hub may wait for an issuer or for other replicas.
