@@ -1,6 +1,7 @@
 /** A team follows the guide, and its token then rotates on a schedule while pods and releases change. No caller retries. */
 import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { HostRow, RotationRow } from '@rollcall/protocol';
 import { expect } from 'vitest';
 import { type Document, parseDocument } from 'yaml';
@@ -32,6 +33,8 @@ interface Story extends TestCluster, Application {
 const SECRET = ['fleet', 'secrets', 'shop-api'];
 const POLICY = [...SECRET, 'policy'];
 const EVENTS = 'events -n shop --for secret/api';
+/** A use within ten seconds of a pod's end may be that pod's own. A real schedule has at least a minute between runs. */
+const BETWEEN_RUNS_MS = 15_000;
 
 export async function followGuideAndRotate(cluster: TestCluster): Promise<void> {
   const rollcall = podsOf(cluster, 'rollcall').rollcallIn('rollcall-hub-0');
@@ -97,6 +100,7 @@ async function rotateWithCopy(story: Story): Promise<void> {
     /RotationBlocked.*cronjobs?\/report/.test(await kubectl(EVENTS)),
   );
   await runReport(story, 'with-copy');
+  const nextRunIsDue = sleep(BETWEEN_RUNS_MS);
   const findCaller = async (): Promise<string | false> => {
     const status = await rollcall('rotation status shop-api').catch(String);
     return status.includes('shop/cronjob/report') && status;
@@ -109,6 +113,7 @@ async function rotateWithCopy(story: Story): Promise<void> {
     async () => (await kubectl('logs -n shop -l app=by-run --tail=-1')).match(/restarted the program/g)?.length === 2,
   );
   await reapply(story);
+  await nextRunIsDue;
   await runReport(story, 'corrected');
 }
 
