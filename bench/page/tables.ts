@@ -9,6 +9,39 @@ export const growth: Growth = {
 
 const ratio = (measure: string, id: string, baseline: string): Row => [measure, `{${id}} times`, baseline];
 
+const rotations: Table = {
+  'switch-release': [
+    [
+      'Processor time to switch 10,000 hosts',
+      '{switch-release.cpu} ms per host ({switch-release.of_before} times)',
+      '0.3.0: {switch-release.cpu_before} ms',
+    ],
+  ],
+  'switch-growth': [
+    ratio('That time per host, with 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
+  ],
+  observe: [
+    ratio(
+      'Processor time with 50 of 500 secrets in observe, each on 200 of 10,000 hosts',
+      'observe.over_idle',
+      'no rotation',
+    ),
+    ratio('The same with monitoring', 'observe.monitored.over_idle', 'no rotation'),
+  ],
+  'many-secrets': [
+    ratio('Processor time of an unchanged heartbeat with 200 secrets', 'many_secrets.hub_time_of_one', 'one secret'),
+    [
+      'Bytes of its request and response',
+      '{many_secrets.request_bytes_of_one} and {many_secrets.response_bytes_of_one} times',
+      'one secret',
+    ],
+  ],
+  fleet: [
+    ratio('Time until 20 real agents send a new token, with probes', 'fleet.rotation', 'one heartbeat interval'),
+    ratio('Time until their services refuse an evicted host', 'fleet.eviction', 'one heartbeat interval'),
+  ],
+};
+
 const hub: Table = {
   mtls: [
     [
@@ -59,32 +92,6 @@ const hub: Table = {
       '100 hosts: {map.load_100} ms',
     ],
   ],
-  'switch-release': [
-    [
-      'Processor time to switch 10,000 hosts',
-      '{switch-release.cpu} ms per host ({switch-release.of_before} times)',
-      '0.3.0: {switch-release.cpu_before} ms',
-    ],
-  ],
-  'switch-growth': [
-    ratio('That time per host, with 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
-  ],
-  observe: [
-    ratio(
-      'Processor time with 50 of 500 secrets in observe, each on 200 of 10,000 hosts',
-      'observe.over_idle',
-      'no rotation',
-    ),
-    ratio('The same with monitoring', 'observe.monitored.over_idle', 'no rotation'),
-  ],
-  'many-secrets': [
-    ratio('Processor time of an unchanged heartbeat with 200 secrets', 'many_secrets.hub_time_of_one', 'one secret'),
-    [
-      'Bytes of its request and response',
-      '{many_secrets.request_bytes_of_one} and {many_secrets.response_bytes_of_one} times',
-      'one secret',
-    ],
-  ],
   audit: [
     ['Memory to verify a million audit records', '{audit.verify_memory} MB', 'the export: {audit.export_size} MB'],
   ],
@@ -94,10 +101,6 @@ const systems: Table = {
   'heartbeat-release': [
     ratio('Full heartbeats per processor second', 'heartbeat-release.body_of_before', '0.3.0'),
     ratio('Unchanged heartbeats per processor second', 'heartbeat-release.digest_of_before', '0.3.0'),
-  ],
-  fleet: [
-    ratio('Time until 20 real agents send a new token, with probes', 'fleet.rotation', 'one heartbeat interval'),
-    ratio('Time until their services refuse an evicted host', 'fleet.eviction', 'one heartbeat interval'),
   ],
   rotation: [
     [
@@ -217,4 +220,4 @@ const failures: Table = {
   ],
 };
 
-export const tables: Readonly<Record<string, Table>> = { hub, systems, daemon, vault, failures };
+export const tables: Readonly<Record<string, Table>> = { rotations, hub, systems, daemon, vault, failures };
