@@ -45,8 +45,8 @@ export interface Probes {
   hold(assignments: ReadonlyMap<string, Assignment>): void;
   /** Runs the probes that are due, if the verifier is available. */
   start(): void;
-  /** The monotonic time of the next probe. */
-  dueAtMs(): number;
+  /** The monotonic time of the first probe of a new revision. `Infinity` if every revision has a report. */
+  firstDueAtMs(): number;
   reports(): readonly JudgedProbe[];
   /** The error if the last probe got no response. */
   problem(): ErrorCode | undefined;
@@ -172,7 +172,7 @@ export function createProbes(
       }
     },
     start,
-    dueAtMs: () => Math.min(...Array.from(held.values(), ({ dueAtMs }) => dueAtMs)),
+    firstDueAtMs: () => Math.min(...Array.from(held.values(), ({ report, dueAtMs }) => (report ? Infinity : dueAtMs))),
     reports: () => [...held.values()].flatMap(({ report }) => report ?? []).slice(0, limits.namedSecrets),
     problem: () => problem?.code,
     detail: () => problem?.detail ?? [...held.values()].find(({ detail }) => detail !== undefined)?.detail,

@@ -38,7 +38,7 @@ export interface Service {
   hold(assignments: ReadonlyMap<string, Assignment>): void;
   /** Opens the sockets, reads the access log and starts a probe, each if it is due. */
   step(): Promise<void>;
-  /** The monotonic time from which `step` starts the next probe. */
+  /** The monotonic time from which `step` starts the first probe of a new revision. */
   probeAtMs?(): number;
   report(): Omit<ServiceReport, 'usage'>;
   /** `undefined` while this host does not have the token. */
@@ -281,7 +281,7 @@ export function createService(
       if (hasProxy) await proxy?.look(isProven);
       if (tokens.byVersion.size > 0) probes.start();
     },
-    probeAtMs: () => Math.max(probes.dueAtMs(), reload.untilMs()),
+    probeAtMs: () => Math.max(probes.firstDueAtMs(), reload.untilMs()),
     report() {
       const probe = lastProbe();
       const problem = socketProblem() ?? pods?.problem() ?? probes.problem();

@@ -209,7 +209,7 @@ export function createServices(
       while (!signal.aborted) {
         const beganAtMs = clock.monotonic();
         await nextPass();
-        // A phase waits for the probe of its slowest host, so no probe waits for a regular pass.
+        // A phase waits for these probes. Repeated ones get no extra pass, because each pass visits every service.
         const probesAtMs = services.flatMap((one) => one.probeAtMs?.() ?? []).filter((atMs) => atMs > beganAtMs);
         const untilProbeMs = Math.max(1, Math.ceil(Math.min(...probesAtMs) - clock.monotonic()));
         await clock.sleep(Math.min(ACCESS_LOG_CHECK_MS, untilProbeMs), signal);
