@@ -11,7 +11,7 @@ export interface Request {
   /** Shared tokens, one per header line. */
   readonly tokens: readonly string[];
   readonly body: Uint8Array;
-  /** Names the body of a heartbeat. Whoever changes the body must drop this. */
+  /** Contains the digest of the heartbeat's body. Remove this field if you change the body. */
   readonly report?: TransportRequest['report'];
   /** The client certificate in DER. The sender has its private key. */
   readonly certificate?: Uint8Array | undefined;

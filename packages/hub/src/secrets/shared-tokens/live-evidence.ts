@@ -3,7 +3,7 @@ import type { Participant } from '@rollcall/core/rotation';
 
 type Facts = Omit<Participant, 'evidence'> & { readonly readEvidence: () => Participant['evidence'] };
 
-/** With a getter of its own, each participant would be a hash table in V8, and several times slower to create and read. */
+/** All participants share this getter. V8 creates and reads objects several times slower if each has a different getter. */
 const evidence = {
   enumerable: true,
   get(this: Facts): Participant['evidence'] {
