@@ -37,7 +37,7 @@ import type { Outcome } from './exchange.ts';
 import { ListenerSocket } from './host-sockets.ts';
 import type { StartIntegration } from './integration.ts';
 import type { Service } from './service.ts';
-import { scanOf, tokenFilesOf } from './token-files.ts';
+import { scanOf, tokenFilesOf, unwrittenFilesOf } from './token-files.ts';
 
 export interface AgentMachineParts {
   readonly scheduler: Scheduler;
@@ -201,7 +201,7 @@ export class AgentMachine {
     const persist = createPersist(place.files, DIRECTORY, loaded?.inForce);
     const { hasFiles = false, hasOldScans = false, secrets = [] } = this.#parts.tokens ?? {};
     const scan = () => scanOf(this.state, !hasOldScans);
-    const files = hasFiles && { tokenFiles: () => tokenFilesOf(this.state ?? initial, secrets) };
+    const files = hasFiles ? () => tokenFilesOf(this.state ?? initial, secrets) : undefined;
     this.#wakeups = this.#parts.hasWakeups ? createHubWakeups(clock) : undefined;
     const stopping = new AbortController();
     const integration = this.integration?.({ clock, random: dice.bytes, log, place }, initial, stopping.signal);
@@ -213,8 +213,10 @@ export class AgentMachine {
       log,
       persist,
       scan,
-      ...files,
-      ...(integration?.tokenFiles && { tokenFiles: integration.tokenFiles }),
+      tokenFiles: () => [
+        ...((integration?.tokenFiles ?? files)?.() ?? []),
+        ...(this.service === undefined ? [] : unwrittenFilesOf(this.state ?? initial, this.service.config.secret)),
+      ],
       ...requests,
     };
     const kept = this.#parts.tokens === undefined ? undefined : await takeKeptCounters(place).catch(() => undefined);

@@ -16,6 +16,14 @@ export function tokenFilesOf({ durable }: AgentState, secrets: readonly string[]
   });
 }
 
+/**
+ * The hub ignores a service until its host is assigned the token, so until the next report it knows only the service's file.
+ * A written file is left out, because it would block a rotation in place of the probes that are under test.
+ */
+export function unwrittenFilesOf(agent: AgentState, secret: string): Port<'tokenFiles'> {
+  return tokenFilesOf(agent, [secret]).filter(({ state }) => state === 'unwritten');
+}
+
 /** Agents of earlier releases do not state what their scan has covered. */
 export function scanOf(state: AgentState | undefined, statesCoverage: boolean): Port<'scan'> {
   const found = { id: state?.lastAnswer?.scan ?? 0, copies: [], more: 0, unread: 0, skipped: [], isComplete: true };

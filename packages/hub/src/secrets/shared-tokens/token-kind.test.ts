@@ -354,6 +354,20 @@ describe('a shared token', () => {
     expect(await phase()).toBe('switch');
   });
 
+  it('waits for a service whose last report is older than the secret', async () => {
+    const keeper = await joinNew(hub, 'c');
+    const web = { name: 'web', secret: 'later' };
+    const tokenFiles = [{ ...web, version: null, revision: null, digest: null, state: 'unwritten' as const }];
+    await keeper.heartbeat(hub, { body: { tokenFiles, services: [{ ...web, probe: null, usage: null }] } });
+    await createSecret(hub, { name: 'later', usedBy: ['c'] }, operator);
+    await start({ secret: 'later' });
+    while (await jobs());
+    expect((await showRotation(hub, 'later')).blockers).toMatchObject([{ who: 'c', code: 'token_file_not_reloaded' }]);
+
+    await keeper.heartbeat(hub);
+    expect((await showRotation(hub, 'later')).blockers).toEqual([]);
+  });
+
   it('needs evidence from hosts with a closed listener and from offline hosts, but not from hosts without a listener', async () => {
     const outboundOnly = await joinNew(hub, 'c');
     await start();
