@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createAfterReads, yieldAfterPages } from './event-loop.ts';
+import { createAfterReads, createGroupRunner, yieldAfterPages } from './event-loop.ts';
 
 it.each([
   [undefined, 'a1 b1 c1 a2 b2 c2'],
@@ -35,3 +35,35 @@ it.each([
   await query();
   expect(other.mock.calls.length > 0).toBe(yields);
 });
+
+it.each(['ends', 'fails', 'takes too long', 'is followed by a full group'])(
+  'starts the waiting tasks together when the running one %s',
+  async (event) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const run = createGroupRunner(3, 20);
+    const first = Promise.withResolvers<string>();
+    const outcome = run(() => first.promise).catch((error: Error) => error.message);
+    const task = vi.fn(async () => 'later');
+    await turn();
+    const later = [run(task)];
+    await turn();
+    later.push(run(task));
+    await turn();
+    vi.advanceTimersByTime(19);
+    await turn();
+    expect(task).not.toHaveBeenCalled();
+
+    if (event === 'ends') first.resolve('first');
+    else if (event === 'fails') first.reject(new Error('first'));
+    else if (event === 'takes too long') vi.advanceTimersByTime(1);
+    else later.push(run(task));
+    expect(await later[0]).toBe('later');
+    expect(task).toHaveBeenCalledTimes(later.length);
+
+    first.resolve('first');
+    expect(await outcome).toBe('first');
+    expect(await run(task)).toBe('later');
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);

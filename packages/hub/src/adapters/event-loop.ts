@@ -45,6 +45,35 @@ export function createAfterReads(groupSize = Number.POSITIVE_INFINITY): () => Pr
     });
 }
 
+/**
+ * Like `createAfterReads`, but tasks also wait until the earlier ones have ended, for at most `maxWaitMs`. Clients that
+ * are out of step would otherwise stay so, and each would cost a sync of the disk.
+ */
+export function createGroupRunner(groupSize: number, maxWaitMs: number): <T>(task: () => Promise<T>) => Promise<T> {
+  const waiting: (() => void)[] = [];
+  let running = 0;
+  let timer: NodeJS.Timeout | undefined;
+  const release = (): void => {
+    clearTimeout(timer);
+    running += waiting.length;
+    for (const resolve of waiting.splice(0)) resolve();
+  };
+  return async (task) => {
+    await new Promise<void>((resolve) => {
+      if (waiting.push(resolve) >= groupSize) release();
+      else if (waiting.length > 1) return;
+      else if (running === 0) setImmediate(release);
+      else timer = setTimeout(release, maxWaitMs);
+    });
+    try {
+      return await task();
+    } finally {
+      running -= 1;
+      if (running === 0 && waiting.length > 0) setImmediate(release);
+    }
+  };
+}
+
 /** Reports the utilization of the event loop, from 0 to 1, while `server` is listening. */
 export function watchLoad(server: Server, observe: (utilization: number) => void): void {
   server.once('listening', () => {

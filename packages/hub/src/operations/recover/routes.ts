@@ -6,7 +6,7 @@ import { routes } from '@rollcall/protocol';
 import type { FastifyInstance } from 'fastify';
 import { type CertificateHub, presentedCertificate } from '../../access/authentication/client-certificate.ts';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
-import { createAfterReads } from '../../adapters/event-loop.ts';
+import { createAfterReads, createGroupRunner } from '../../adapters/event-loop.ts';
 import { challengeRates, createAnonymousLimit, joinRates, tooMany } from '../../http/anonymous-limit.ts';
 import { createRateLimit } from '../../http/rate-limit.ts';
 import { register } from '../../http/register.ts';
@@ -26,6 +26,10 @@ export function registerRecoveryRoutes(on: OperatorRegister, hub: Caches): void 
 /** The rate of correct proofs for one host. It bounds the audit records, and a waiting agent stays below it. */
 const KEY_PROOF_EVERY_MS = 20_000;
 const KEY_PROOFS_BURST = 20;
+
+/** A group of renewals shares a transaction. The wait is short, so that a slow KMS call does not hold up the next group. */
+const CERTIFICATES_PER_GROUP = 32;
+const GROUP_WAIT_MS = 20;
 
 /**
  * A caller is anonymous until it answers a challenge, so challenges have a generous rate limit. Wrong answers count
@@ -50,15 +54,14 @@ export function registerChallenges(app: FastifyInstance, hub: Using<'keys' | 're
     if (isRollcallError(error, 'unauthenticated')) limitWrongAnswers(from, host, hub.clock.monotonic());
     throw error;
   };
+  const inGroup = createGroupRunner(CERTIFICATES_PER_GROUP, GROUP_WAIT_MS);
   const limitCertificates = limitProven(hub, limits.certificateEveryMs, limits.certificatesBurst);
   register(
     app,
     routes.issueCertificate,
-    async ({ body, request: { ip, headers } }) => {
-      // Requests that arrived together then share a transaction.
-      await afterReads();
+    ({ body, request: { ip, headers } }) => {
       const call = { body, authorization: headers.authorization, from: ip, checkRateLimit: limitCertificates };
-      return certifyHost(hub, call).catch(countWrong(ip, body.host));
+      return inGroup(() => certifyHost(hub, call)).catch(countWrong(ip, body.host));
     },
     { bodyLimit: limits.joinBodyBytes },
   );
