@@ -39,7 +39,7 @@ import (
 
 const (
 	refusal     = `{"error":"node token invalid"}`
-	readEvery   = time.Second
+	readEvery   = 200 * time.Millisecond
 	reportEvery = time.Second
 	// The largest report that the agent accepts.
 	usesPerReport = 500
@@ -266,7 +266,7 @@ func (r *Rollcall) TokenToSend() string {
 	return r.current().toSend
 }
 
-// current reads the file at most once a second. If that fails, the last tokens remain valid.
+// current reads the file at most five times a second. If that fails, the last tokens remain valid.
 func (r *Rollcall) current() *tokens {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()

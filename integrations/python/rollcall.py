@@ -36,7 +36,7 @@ REFUSAL = b'{"error":"node token invalid"}'
 REFUSAL_HEADERS = (("Content-Type", "application/json"), ("Content-Length", str(len(REFUSAL))))
 # Some clients send their Basic password only after this challenge.
 CHALLENGE = ("WWW-Authenticate", 'Basic realm="service"')
-READ_EVERY_SECONDS = 1
+READ_EVERY_SECONDS = 0.2
 REPORT_EVERY_SECONDS = 1
 # The largest report that the agent accepts.
 USES_PER_REPORT = 500
@@ -178,7 +178,7 @@ class Rollcall:
         return token
 
     def _current(self) -> _Tokens:
-        """Reads the file at most once a second. If that fails, the last tokens remain valid."""
+        """Reads the file at most five times a second. If that fails, the last tokens remain valid."""
         now = time.monotonic()
         if now - self._read_at < READ_EVERY_SECONDS:
             return self._tokens

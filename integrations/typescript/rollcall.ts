@@ -75,7 +75,7 @@ interface Stream {
 const REFUSAL = '{"error":"node token invalid"}';
 /** Some clients send their Basic password only after this challenge. */
 const CHALLENGE = 'Basic realm="service"';
-const READ_EVERY_MS = 1_000;
+const READ_EVERY_MS = 200;
 const REPORT_EVERY_MS = 1_000;
 /** The largest report that the agent accepts. */
 const USES_PER_REPORT = 500;
@@ -175,7 +175,7 @@ export class Rollcall {
     return toSend;
   }
 
-  /** Reads the file at most once a second. If that fails, the last tokens remain valid. */
+  /** Reads the file at most five times a second. If that fails, the last tokens remain valid. */
   #current(): Tokens {
     if (this.#isFresh) return this.#tokens;
     // A timer is cheaper than reading the clock for each request.

@@ -2,7 +2,7 @@
 import { type Participant, serviceId } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 
-/** A reload signal returns before the program has read its file, and the libraries read it once a second. */
+/** A reload signal returns before the program has read its file, and a library can take a second to read it. */
 export const UNPROBED_READ_MS = 2_000;
 
 /** The pause is at most one heartbeat interval, which the shortest deadline allows for. */
