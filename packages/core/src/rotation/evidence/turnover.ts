@@ -88,6 +88,8 @@ export function judgeTurnover(
 function isOnlyStarting(rotation: Rotation, host: Participant, blockers: readonly Blocker[]): boolean {
   // A host that joins during the switch phase may have started with the old version.
   if (rotation.phase === 'switch' && !host.switched) return false;
+  // A store is older than the host that takes it over, and may still have the old version.
+  if (host.tokenFiles?.some(({ store, isReloaded }) => store !== undefined && !isReloaded)) return false;
   return blockers.every((blocker) => {
     if (blocker.code === 'host_offline') return host.lastSeenAtMs === null;
     // An agent reports no usage until it has found its own probes in it.
