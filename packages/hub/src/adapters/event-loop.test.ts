@@ -43,7 +43,7 @@ it.each(['ends', 'fails', 'takes too long', 'is followed by a full group'])(
     onTestFinished(() => void vi.useRealTimers());
     const run = createGroupRunner(3, 20);
     const first = Promise.withResolvers<string>();
-    const outcome = run(() => first.promise).catch((error: Error) => error.message);
+    const outcome = run(() => first.promise).catch((error: unknown) => (error as Error).message);
     const task = vi.fn(async () => 'later');
     await turn();
     const later = [run(task)];
