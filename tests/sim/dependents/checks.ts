@@ -21,19 +21,14 @@ export class Naming {
   }
 
   readonly check: Check = {
-    onCommit: (world, before, after) => {
+    onCommit: (_world, before, after) => {
       const [former, rotation] = [before.tokenRotations.get(SECRET), after.tokenRotations.get(SECRET)];
       if (former === undefined || rotation === undefined || isOver(former) || !isOver(rotation)) return;
       const { from_version: from, to_version: to, phase } = rotation;
       const [staying, retiring] = (phase === 'done' ? [to, from] : [from, to]).map((one) => textOf(before, one));
       const { vendor, keeper } = this.#estate;
       const issuer = vendor?.find(retiring)?.works ? [{ kind: 'issuer', host: keeper } as const] : [];
-      // A service that awaits its first token does not depend on the old one, and will get the one that stays.
-      const isNew = ({ kind, host }: Straggler): boolean => {
-        const machine = world.agents.get(host);
-        return kind === 'service' && machine?.isGone === false && machine.service?.hasToken === false;
-      };
-      this.#atEnd = [...this.#estate.findStragglers(staying ?? '').filter((one) => !isNew(one)), ...issuer];
+      this.#atEnd = [...this.#estate.findStragglers(staying ?? ''), ...issuer];
     },
   };
 

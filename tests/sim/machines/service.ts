@@ -71,10 +71,6 @@ export class Service {
     return this.#tokens.get(token)?.isAccepted === true;
   }
 
-  get hasToken(): boolean {
-    return this.#tokens.size > 0;
-  }
-
   /** A clean stop leaves time for one more report. Uses that are still buffered after that are lost. */
   restart(how: 'stopped' | 'killed'): void {
     if (how === 'stopped') this.#post(this.#buffered);
