@@ -1,6 +1,7 @@
 /** deploy/kubernetes/sidecar.yaml, beside a program that verifies with the Go library and also calls itself. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { SecretRow } from '@rollcall/protocol';
 import { expect } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { root } from '../../harness/child.ts';
@@ -37,6 +38,7 @@ export async function rotateBySidecar(hub: Hub): Promise<void> {
   await app.untilAnswered(200, 'none', 'http://api/healthz');
   // All at once: calls that are minutes apart look like a rare job, and the hub would wait for its next run.
   expect(await app.ask(old, 'http://api', RELAYED)).toEqual([200, 200]);
+  await untilCallsAreReported(hub);
   await app.expectServed('api');
   await rollcall('rotation start fleet-token --auto all');
   await hurryKubelet(hub, rollcall('rotation watch fleet-token'));
@@ -48,6 +50,17 @@ export async function rotateBySidecar(hub: Hub): Promise<void> {
   expect(await pods.delete(pod)).toBe(0);
   expect(await hub.hostsOf('api')).toEqual([]);
   await replaceInOutage(hub, app, old);
+}
+
+/** A call that the hub learns of after the start belongs to the rotation, and its caller would have to switch. */
+async function untilCallsAreReported({ cluster, rollcall }: Hub): Promise<void> {
+  const tally = ['sidecar/pod/tally', await cluster.kubectl('get -n sidecar pod/tally -o jsonpath={.status.podIP}')];
+  await cluster.until('both services have reported the call', async () => {
+    const { recentCallers = [] }: SecretRow = JSON.parse(await rollcall('secret show fleet-token --json'));
+    return (
+      new Set(recentCallers.flatMap(({ address, verifier }) => (tally.includes(address) ? verifier : []))).size > 1
+    );
+  });
 }
 
 function readExample(): object[] {
