@@ -192,6 +192,21 @@ it('counts a repair once, however often its write fails', async () => {
   await until({ version: 2, storeVersion: '3' });
 });
 
+it('counts no repair for a stale read that the store exposes with a conflict', async () => {
+  const { until, nextMinute } = start(VAULT, done);
+  await until({ version: 2 });
+  for (const storeVersion of ['3', '5', '7']) {
+    store.versions.push({});
+    const stale = await store.read(new AbortController().signal);
+    await nextMinute();
+    await until({ version: 2, storeVersion });
+    vi.spyOn(store, 'read').mockResolvedValueOnce(stale);
+    vi.spyOn(store, 'write').mockRejectedValueOnce(new PlatformError('conflict', 'a newer version exists'));
+    await nextMinute();
+    vi.restoreAllMocks();
+  }
+});
+
 it('repairs a Secret that has lost a key or is from an earlier phase, but not one with an unknown token', async () => {
   const { until, hold, nextMinute } = start(KUBERNETES, switched);
   await until({ version: 2 });

@@ -138,8 +138,13 @@ export function createStoreDestination(
     if (hasWritten)
       throw new RollcallError('store_refused', { cause: 'the store does not return what the agent wrote' });
     if (decision !== 'write' && decision !== 'repair') return decision === 'ask' ? 'waiting' : decision;
+    const { repairsAtMs = [] } = record.get();
     await noteLoss(config, decision === 'repair', found);
-    await write(store, wanted, found);
+    await write(store, wanted, found).catch(async (error: unknown) => {
+      // The read was stale, so there may have been nothing to repair.
+      if (isPlatformError(error, 'conflict')) await record.update({ repairsAtMs });
+      throw error;
+    });
     await remember(config, wanted, found);
     return synchronize(config, wanted, holding);
   }
