@@ -6,7 +6,7 @@ import type { WantedContent } from './store-content.ts';
 const wanted = { stamp: 's', entries: new Map() } as Partial<WantedContent> as WantedContent;
 
 it.each([
-  ['lacks', {}, 2],
+  ['lacks', {}, 3],
   ['has', { retired: { key: new Uint8Array(32), tokens: [] } }, 1],
 ])('repeats a question only if the answer was incomplete: it %s the retired versions', async (_, rest, expected) => {
   const clock = new FakeClock(0);

@@ -45,7 +45,7 @@ export function consultHub({ clock, askHub }: Pick<TokenFilePorts & StorePorts, 
       const state = nowMs - heard.atMs < ANSWER_VALID_MS ? 'confirmed' : 'expired';
       const { answer, retired } = heard;
       // An older replica or a replayed response names no retired versions, so the value would stay unknown for good.
-      if (state === 'expired' && answer.retired === undefined) askHub(secret, onAnswer);
+      if (answer.retired === undefined && nowMs - heard.atMs >= ASK_AGAIN_MS) askHub(secret, onAnswer);
       return { state, target: answer.target, retired };
     },
     forget() {
