@@ -4,17 +4,15 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { chromiumPath, launchChromium } from './dashboard/browser.ts';
 import { root } from './harness/child.ts';
 import { firstOf } from './harness/sweep.ts';
-import { findTool } from './harness/tool.ts';
 import { waitUntil } from './harness/wait-until.ts';
 
-const executablePath = findTool('chromium');
-
 // Skipped where Chromium is not installed.
-describe.skipIf(executablePath === undefined)('the documentation site', () => {
+describe.skipIf(chromiumPath === undefined)('the documentation site', () => {
   let server: ChildProcess;
   let browser: Browser;
   let url: string;
@@ -31,7 +29,7 @@ describe.skipIf(executablePath === undefined)('the documentation site', () => {
     await waitUntil('the build ends', () => server.exitCode !== null || findUrl() !== undefined, { withinMs: 500_000 });
     expect(server.exitCode, printed).toBeNull();
     url = findUrl() ?? '';
-    browser = await chromium.launch({ executablePath: executablePath ?? '' });
+    browser = await launchChromium();
   }, 600_000);
   afterAll(async () => {
     if (server.kill()) await once(server, 'exit');

@@ -4,7 +4,8 @@ import axe, { type AxeResults } from 'axe-core';
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import { findTool } from '../harness/tool.ts';
 
-export const chromiumPath = findTool('chromium') ?? findTool('chromium-browser');
+/** The headless shell has the same engine, and spends no time on a user interface of its own. */
+export const chromiumPath = findTool('chromium-headless-shell') ?? findTool('chromium') ?? findTool('chromium-browser');
 
 const MOST_TABS = 150;
 
