@@ -36,7 +36,8 @@ export async function bundleClone(): Promise<(OutputChunk | OutputAsset)[]> {
     plugins: [lazyHttp],
     // Upgrade tests replace the version in the bundle, so it must stay in one place.
     optimization: { inlineConst: false },
-    output: { dir: bundleDirectory, chunkFileNames: 'chunk-[name].js' },
+    // Node reads, hashes and scans the source at each start. That is quickest for short ASCII text.
+    output: { dir: bundleDirectory, chunkFileNames: 'chunk-[name].js', comments: false, charset: 'ascii' },
   });
   return [...output, ...page.output];
 }
