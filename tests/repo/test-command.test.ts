@@ -100,6 +100,7 @@ describe('npm test', () => {
     expect(long).toContain('long-e2e');
     expect(new Set(script.match(/(?<=--project=)[\w-]+/g))).toEqual(new Set(long));
     expect(script).toMatch(/^wait "\$preparing"$/m);
+    expect(script).toMatch(/^wait "\$testing_units"$/m);
     expect(script).toMatch(/^wait "\$simulating"$/m);
   });
 });
