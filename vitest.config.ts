@@ -29,7 +29,7 @@ const processes = {
   globalSetup: ['scripts/bundle.ts', 'tests/e2e/harness/run-directory.ts'],
 };
 /** More workers than cores, because these tests wait for sockets and timers for a third of their time. */
-const everyCore = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 0 } };
+const everyCore = { maxWorkers: availableParallelism() + 2, sequence: { groupOrder: 0 } };
 /** Tests with processes mostly wait for heartbeats and quiet windows. A waiting fleet needs about a tenth of a core. */
 const mostlyWaiting = { maxWorkers: availableParallelism() + 2, sequence: { groupOrder: 1 } };
 const oneAtATime = { maxWorkers: 1, sequence: { groupOrder: 2 } };
