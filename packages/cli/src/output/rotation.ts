@@ -57,7 +57,7 @@ export function formatRotation(
   const fields: Field[] = [
     ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],
-    ...(isEnded(rotation.phase) ? [] : [['progress', formatProgress(status)] as const]),
+    ...(isAdvancing(rotation.phase) ? [['progress', formatProgress(status)] as const] : []),
     ...(isVerbose && assumedSenders.length > 0 ? [['not probed', assumed] as const] : []),
     ...formatIssuer(status.issuer, view),
     windowField(status, view),
@@ -98,6 +98,11 @@ function reportField(rotation: RotationRow): Field[] {
 }
 
 const ROLLBACK_PHASES: readonly Phase[] = ['reverting', 'withdrawing', 'rolled_back'];
+
+/** The counts of progress measure the way to the new version, so they would mislead during a rollback. */
+function isAdvancing(phase: Phase): boolean {
+  return !isEnded(phase) && !ROLLBACK_PHASES.includes(phase);
+}
 
 function headlineOf(status: RotationStatus): string {
   const { rotation, progress } = status;
@@ -221,7 +226,8 @@ export function formatBrief(status: RotationStatus): string {
     phase === 'accept' ? `${progress.accepting} accept both` : `${progress.proven} of ${progress.total} switched`;
   const { verdict, unverified } = judgePhase(status);
   const canEnd = verdict === 'proven' || (verdict === 'unverified' && unverified.length === 0);
-  const running = isEnded(phase) ? '' : `, ${summary}, ${canEnd ? 'can end' : verdict}`;
+  const counts = isAdvancing(phase) ? `, ${summary}` : '';
+  const running = isEnded(phase) ? '' : `${counts}, ${canEnd ? 'can end' : verdict}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;
   return printable(`${titleOf(rotation)} ${resultOf(status)}${names}${running}${paused}`);

@@ -2,7 +2,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
 import { at, NOW_MS } from '../transcript.fixture.ts';
-import { formatRotation } from './rotation.ts';
+import { formatBrief, formatRotation } from './rotation.ts';
 import { plainStyle } from './style.ts';
 
 const view = { width: 80, style: plainStyle, nowMs: NOW_MS };
@@ -98,6 +98,16 @@ describe('the status of a rotation with services', () => {
   it.each(['reverting', 'withdrawing', 'rolled_back'] as const)('says in %s that the old version stays', (phase) => {
     const lines = formatRotation({ ...observing, rotation: { ...observing.rotation, phase } }, view);
     expect(lines).toContainEqual(expect.stringMatching(/old version +1 stays accepted$/));
+  });
+
+  it.each([
+    ['observe', true],
+    ['reverting', false],
+    ['withdrawing', false],
+  ] as const)('counts switched hosts in %s: %s', (phase, isCounted) => {
+    const status = { ...observing, rotation: { ...observing.rotation, phase } };
+    const texts = [formatBrief(status), formatRotation(status, view).join()];
+    expect(texts.map((text) => /of \d+ (hosts )?switched/.test(text))).toEqual([isCounted, isCounted]);
   });
 
   it('lists programs before the agents, however many agents there are', () => {

@@ -24,6 +24,10 @@ export function isRunning({ phase }: RotationRow): boolean {
   return phase !== 'done' && phase !== 'rolled_back';
 }
 
+export function isRollback({ phase }: RotationRow): boolean {
+  return ['reverting', 'withdrawing', 'rolled_back'].includes(phase);
+}
+
 export function titleOf(rotation: RotationRow): string {
   const { secret, from, to } = rotation;
   if (rotation.reason === 'rehearsal') return `Rehearsal of ${secret} ${from} → ${to}`;
@@ -43,7 +47,7 @@ export function newOf(rotation: RotationRow): string {
 /** The four phases, or the two of a rollback. */
 export function stepsOf(rotation: RotationRow): readonly Step[] {
   const [old, next] = [oldOf(rotation), newOf(rotation)];
-  if (['reverting', 'withdrawing', 'rolled_back'].includes(rotation.phase)) {
+  if (isRollback(rotation)) {
     return [
       { phase: 'reverting', name: 'Revert', meaning: `Callers return to ${old}.` },
       { phase: 'withdrawing', name: 'Withdraw', meaning: `Verifiers reject ${next}.` },

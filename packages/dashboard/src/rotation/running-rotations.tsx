@@ -7,7 +7,7 @@ import { Empty } from '../ui/empty.tsx';
 import { formatNumber } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Blockers } from './blockers.tsx';
-import { isRunning, stateOf, titleOf } from './describe-rotation.ts';
+import { isRollback, isRunning, stateOf, titleOf } from './describe-rotation.ts';
 import { fewBlockers } from './group-blockers.ts';
 import { NextStep } from './next-step.tsx';
 import { Timeline } from './timeline.tsx';
@@ -49,9 +49,11 @@ function Summary({ status }: { readonly status: RotationStatus }) {
         </h3>
         <Badge tone={tone}>{state}</Badge>
         {rotation.reason === 'leak' && <Badge tone="bad">Leak</Badge>}
-        <span class="muted">
-          {formatNumber(progress.proven)} of {formatNumber(progress.total)} switched
-        </span>
+        {!isRollback(rotation) && (
+          <span class="muted">
+            {formatNumber(progress.proven)} of {formatNumber(progress.total)} switched
+          </span>
+        )}
       </div>
       <Timeline rotation={rotation} isBrief />
       {blockers.length > 0 && rotation.pausedBecause === null ? (
