@@ -161,6 +161,19 @@ describe('rollcall doctor', () => {
     expect((await transcript([...words, 'postgres://u@h/d'], { parts })).exit).toBe(0);
   });
 
+  it.each([
+    [['--json'], [{ dir: '/d', kekFile: '/k' }, { stateDir: '/s' }]],
+    [['--dir', '/other'], [{ dir: '/other', kekFile: undefined }]],
+    [['--state', '/other'], [{ stateDir: '/other' }]],
+  ])('takes the directories from the environment unless flags name a target: %j', async (flags, expected) => {
+    const { asked, parts } = setup();
+    await transcript(['doctor', ...flags], {
+      parts,
+      env: { ROLLCALL_DIR: '/d', ROLLCALL_KEK_FILE: '/k', ROLLCALL_STATE: '/s' },
+    });
+    expect(asked).toMatchObject(expected);
+  });
+
   it('requires something to check', async () => {
     expect(await transcript(['doctor', '--json'], setup())).toMatchObject({
       exit: 2,

@@ -46,7 +46,7 @@ interface Targets {
 export const doctorVerb: Verb = defineVerb<DoctorOptions>({
   usage: 'doctor',
   summary: 'Diagnose a hub or agent on this machine',
-  details: `Prints a fix for each finding, but changes nothing. A running hub or agent tries its KMS keys, stores and issuers with its own credentials. Uses ${DEFAULT_HUB_CONFIG} if --dir is the directory in that file. Exits 3 if there are findings.`,
+  details: `Prints a fix for each finding, but changes nothing. A running hub or agent tries its KMS keys, stores and issuers with its own credentials. Without options, it checks $ROLLCALL_DIR and $ROLLCALL_STATE. Uses ${DEFAULT_HUB_CONFIG} if --dir is the directory in that file. Exits 3 if there are findings.`,
   examples: [
     'rollcall doctor --dir /var/lib/rollcall',
     'rollcall doctor --state /var/lib/rollcall-agent',
@@ -59,7 +59,8 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
     { flags: '--state <dir>', description: 'state directory of an agent' },
     { flags: '--config <file>', description: 'configuration file of a hub or agent' },
   ],
-  run: async (context, _args, given) => {
+  run: async (context, _args, flags) => {
+    const given = flagsOrVariables(context, flags);
     const options = await withDefaultConfig(
       context,
       given.dir === undefined ? given : await withHubConfig(context.io, given),
@@ -91,6 +92,22 @@ export const doctorVerb: Verb = defineVerb<DoctorOptions>({
     };
   },
 });
+
+const VARIABLES = {
+  dir: 'ROLLCALL_DIR',
+  kekFile: 'ROLLCALL_KEK_FILE',
+  database: 'ROLLCALL_DATABASE',
+  databasePasswordFile: 'ROLLCALL_DATABASE_PASSWORD_FILE',
+  state: 'ROLLCALL_STATE',
+} as const;
+
+/** Never mixes the two, or a password could go to another server. */
+function flagsOrVariables({ io: { env } }: Context, flags: DoctorOptions): DoctorOptions {
+  if (['config', ...Object.keys(VARIABLES)].some((option) => option in flags)) return flags;
+  return Object.fromEntries(
+    Object.entries(VARIABLES).flatMap(([option, name]) => (env[name] ? [[option, env[name]]] : [])),
+  );
+}
 
 /** Adds the default configuration file if it describes the hub in --dir. Only that file knows the key and database. */
 async function withDefaultConfig(context: Context, options: DoctorOptions): Promise<DoctorOptions> {
