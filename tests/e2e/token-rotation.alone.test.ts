@@ -88,6 +88,9 @@ describe('a forgotten cron job', () => {
     await world.advance();
     await world.waitForPhase('done');
     await assertOnly(world.tokenToSend('c'), first);
+    const status = await world.fleet.rollcall('status');
+    expect(status.stdout).toMatch(/^callers +test at 127\.0\.0\.1 .*disabled.*`rollcall secret show fleet`/ms);
+    expect((await world.fleet.rollcall('secret', 'show', 'fleet')).stdout).toContain('test at 127.0.0.1 was refused');
     expect(refusedOf(await cron.stop())).toEqual([]);
     assertNoRefusals();
   });

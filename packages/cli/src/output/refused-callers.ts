@@ -20,12 +20,17 @@ export function formatRefusedCallers(
 }
 
 /** One line for `rollcall status`, if a caller was refused within the last hour. */
-export function summarizeRefused({ name, refusedCallers = [] }: SecretRow, { nowMs }: View): string | undefined {
+export function summarizeRefused(
+  { name, issuer, refusedCallers = [] }: SecretRow,
+  { nowMs }: View,
+): string | undefined {
   const [first, ...more] = refusedCallers.filter(({ lastAt }) => nowMs - Date.parse(lastAt) < RECENT_MS);
   if (first === undefined) return undefined;
-  const others = more.length === 0 ? 'was' : `and ${more.length} more were`;
+  const [others, was] = more.length === 0 ? ['', 'was'] : [` and ${more.length} more`, 'were'];
+  // A service may have accepted the version before it learned of its end.
+  const what = issuer === undefined ? 'sent a disabled version' : `${was} refused`;
   return printable(
-    `${first.userAgent || 'a caller'} at ${first.address} ${others} refused in the last hour; see \`rollcall secret show ${name}\``,
+    `${first.userAgent || 'a caller'} at ${first.address}${others} ${what} in the last hour; see \`rollcall secret show ${name}\``,
   );
 }
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { agentStatus, done, hubStatus, leaked, notReady, ready, switching } from '../../answers.fixture.ts';
 import type { Answers } from '../../fake-operator.fixture.ts';
 import type { AgentPackage } from '../../ports.ts';
-import { type Given, systemError, transcript } from '../../transcript.fixture.ts';
+import { at as fromNow, type Given, systemError, transcript } from '../../transcript.fixture.ts';
 
 /** A fleet in which the given number of hosts needs attention for one reason. */
 function fleetWith(reason?: AttentionReason, matching = 1): NonNullable<Answers['fleet']> {
@@ -131,4 +131,15 @@ it.each([
     exit,
     stdout: expect.stringContaining('fleet: service api on a, b and 7 more.'),
   });
+});
+
+it.each([
+  [fromNow(-1_800), true],
+  [fromNow(-5_400), false],
+])('names a caller that sent a disabled token at %s: %s', async (lastAt, isNamed) => {
+  const caller = { version: 1, verifier: 'a/api', address: '10.0.4.7', userAgent: 'report/1', host: null, count: 3 };
+  const secrets = [{ name: 'fleet', versions: [], refusedCallers: [{ ...caller, since: lastAt, lastAt }] }];
+  const { exit, stdout } = await transcript(['status'], { answers: { ...answers, listSecrets: { secrets } } });
+  expect(exit).toBe(0);
+  expect(/callers +report\/1 at 10.0.4.7 sent a disabled.*`rollcall secret show fleet`/s.test(stdout)).toBe(isNamed);
 });

@@ -148,6 +148,7 @@ async function readRotations(context: Context): Promise<Section> {
 async function readSecrets({ hub, view }: Context): Promise<Record<string, Section>> {
   const { secrets } = await hub().call(routes.listSecrets);
   const issuers = describeIssuers(secrets, view);
+  const callers = describeCallers(secrets, view);
   const faults = secrets.flatMap((secret) => secret.faults ?? []).filter(({ fault }) => !hasOwnSection(fault));
   const innerTokens = secrets.flatMap(({ name, innerTokens: rows = [] }) =>
     rows.filter(({ isRetired }) => isRetired).map((row) => ({ secret: name, ...row })),
@@ -159,6 +160,7 @@ async function readSecrets({ hub, view }: Context): Promise<Record<string, Secti
   return {
     ...(faults.length > 0 && { dependents: describeFaults(faults, view) }),
     ...(issuers && { issuers }),
+    ...(callers && { callers }),
     ...(lines.length > 0 && { services: { state: 'ok', json: { innerTokens }, lines } }),
   };
 }
@@ -173,11 +175,10 @@ function describeFaults(faults: NonNullable<SecretRow['faults']>, { style }: Vie
     const paint = isWrongAnswer(group.fault) ? style.bad : style.warn;
     return [{ text: `${nameWithSecret(group)}. ${sentence}`, paint }, fix];
   });
-  const more = faults.length - limits.outputListRows;
   return {
     state: urgent.length > 0 ? 'attention' : 'warning',
     json: { faults },
-    lines: more > 0 ? [...lines, `… and ${more} more (see --json)`] : lines,
+    lines: [...lines, ...countUnlisted(faults)],
   };
 }
 
@@ -201,6 +202,21 @@ function describeIssuers(secrets: readonly SecretRow[], view: View): Section | u
       ...(issuer.refused ? [{ text: issuer.refused, paint: view.style.warn }] : []),
     ]),
   };
+}
+
+/** Anyone with a leaked token can be refused, so this changes no exit code. Issuers list their own callers. */
+function describeCallers(secrets: readonly SecretRow[], view: View): Section | undefined {
+  const refused = secrets.flatMap((secret) => {
+    const text = secret.issuer === undefined ? summarizeRefused(secret, view) : undefined;
+    return text === undefined ? [] : [{ secret: secret.name, text }];
+  });
+  if (refused.length === 0) return undefined;
+  const lines = refused.slice(0, limits.outputListRows).map(({ text }) => ({ text, paint: view.style.warn }));
+  return { state: 'warning', json: { refused }, lines: [...lines, ...countUnlisted(refused)] };
+}
+
+function countUnlisted({ length }: readonly unknown[]): Cell[] {
+  return length > limits.outputListRows ? [`… and ${length - limits.outputListRows} more (see --json)`] : [];
 }
 
 async function readAgent({ io, view }: Context, options: StatusOptions): Promise<Section> {
