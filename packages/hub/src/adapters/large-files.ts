@@ -35,19 +35,31 @@ export function asWriteError(file: string, error: unknown): unknown {
   );
 }
 
-/** Returns fewer than `length` bytes only at the end of the file. Throws `file_unreadable`. */
-export async function readRange(file: string, position: number, length: number): Promise<Buffer> {
+export interface OpenFile {
+  readonly path: string;
+  /** Returns fewer than `length` bytes only at the end of the file. */
+  read(position: number, length: number): Promise<Buffer>;
+}
+
+/** All reads in `use` see one file, even if it is replaced meanwhile. Throws `file_unreadable`. */
+export async function withOpenFile<T>(file: string, use: (opened: OpenFile) => Promise<T>): Promise<T> {
+  const fail = (cause: NodeJS.ErrnoException): never => {
+    throw new RollcallError('file_unreadable', { file, reason: cause.code ?? '' }, { cause });
+  };
+  const handle = await open(file, 'r').catch(fail);
+  const read: OpenFile['read'] = async (position, length) => {
+    const { size } = await handle.stat();
+    const buffer = Buffer.alloc(Math.max(0, Math.min(length, size - position)));
+    const { bytesRead } = await handle.read({ buffer, position });
+    return buffer.subarray(0, bytesRead);
+  };
   try {
-    const handle = await open(file, 'r');
-    try {
-      const { size } = await handle.stat();
-      const buffer = Buffer.alloc(Math.max(0, Math.min(length, size - position)));
-      const { bytesRead } = await handle.read({ buffer, position });
-      return buffer.subarray(0, bytesRead);
-    } finally {
-      await handle.close();
-    }
-  } catch (cause) {
-    throw new RollcallError('file_unreadable', { file, reason: (cause as { code?: string }).code ?? '' }, { cause });
+    return await use({ path: file, read: (position, length) => read(position, length).catch(fail) });
+  } finally {
+    await handle.close().catch(fail);
   }
+}
+
+export function readRange(file: string, position: number, length: number): Promise<Buffer> {
+  return withOpenFile(file, (opened) => opened.read(position, length));
 }

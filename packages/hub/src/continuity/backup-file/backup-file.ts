@@ -11,7 +11,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Random } from '@rollcall/core/ports';
 import type { KeyFile } from '../../adapters/key-source.ts';
-import { readRange, replaceFile } from '../../adapters/large-files.ts';
+import { type OpenFile, replaceFile, withOpenFile } from '../../adapters/large-files.ts';
 import type { Page, Row } from '../../database/table-rows.ts';
 import { readOrUnreadable } from '../../database/trust-row.ts';
 import { createVault, type Place, type Vault } from '../../database/vault.ts';
@@ -81,35 +81,52 @@ export async function writeBackupFile(file: string, keys: BackupKeys, backup: Ba
     }
     yield frame(null);
   }
-  await replaceFile(file, pieces(), async (temporary) => {
-    for (let at = firstLine.length; at < size.bytes; ) at = (await readFrame(temporary, vault, at)).end;
-  });
+  await replaceFile(file, pieces(), (temporary) =>
+    withOpenFile(temporary, async (written) => {
+      for (let at = firstLine.length; at < size.bytes; ) at = (await readFrame(written, vault, at)).end;
+    }),
+  );
   return size;
 }
 
 /** Throws `file_unreadable`, `backup_corrupt` or `kek_wrong`. */
 export async function readBackupFile(file: string, keys: BackupKeys): Promise<Backup> {
-  const start = (await readRange(file, 0, FIRST_LINE_BYTES)).toString('latin1');
+  // Other processes read the header of a checkpoint while a running hub replaces it.
+  const { vault, header } = await withOpenFile(file, (opened) => readStart(opened, keys));
+  const readPage = (at: number): Promise<Decoded<EncodedPage | null>> =>
+    withOpenFile(file, (opened) => readValue(opened, vault, at));
+  return {
+    ...header.value,
+    async *pages() {
+      let next = await readPage(header.end);
+      while (next.value !== null) {
+        yield decodePage(next.value);
+        next = await readPage(next.end);
+      }
+    },
+  };
+}
+
+async function readStart(opened: OpenFile, keys: BackupKeys): Promise<{ vault: Vault; header: Decoded<BackupHeader> }> {
+  const file = opened.path;
+  const start = (await opened.read(0, FIRST_LINE_BYTES)).toString('latin1');
   const [firstLine, expected = '', salt = ''] = FIRST_LINE.exec(start) ?? [];
   if (firstLine === undefined) throw new RollcallError('backup_corrupt', { file, offset: 0 });
   const found = keys.vault.fingerprint;
   if (expected !== found) throw new RollcallError('kek_wrong', { file, expected, found });
   const vault = fileVault(keys, salt);
-  const read = async <T>(at: number) => {
-    const { compressed, end } = await readFrame(file, vault, at);
-    return { value: JSON.parse(zstdDecompressSync(compressed).toString()) as T, end };
-  };
-  const header = await read<BackupHeader>(firstLine.length);
-  return {
-    ...header.value,
-    async *pages() {
-      let next = await read<EncodedPage | null>(header.end);
-      while (next.value !== null) {
-        yield decodePage(next.value);
-        next = await read<EncodedPage | null>(next.end);
-      }
-    },
-  };
+  return { vault, header: await readValue(opened, vault, firstLine.length) };
+}
+
+interface Decoded<T> {
+  readonly value: T;
+  /** The offset of the next frame. */
+  readonly end: number;
+}
+
+async function readValue<T>(opened: OpenFile, vault: Vault, offset: number): Promise<Decoded<T>> {
+  const { compressed, end } = await readFrame(opened, vault, offset);
+  return { value: JSON.parse(zstdDecompressSync(compressed).toString()) as T, end };
 }
 
 /** `start`: the first bytes of a file. */
@@ -117,13 +134,13 @@ export function findRecoveryCopy(start: Buffer): string | undefined {
   return FIRST_LINE.exec(start.toString('latin1'))?.[3];
 }
 
-async function readFrame(file: string, vault: Vault, offset: number) {
-  const prefix = await readRange(file, offset, LENGTH_BYTES);
+async function readFrame(opened: OpenFile, vault: Vault, offset: number) {
+  const prefix = await opened.read(offset, LENGTH_BYTES);
   const length = prefix.length === LENGTH_BYTES ? prefix.readUInt32BE() : 0;
-  const body = await readRange(file, offset + LENGTH_BYTES, Math.min(length, FRAME_MAX_BYTES));
+  const body = await opened.read(offset + LENGTH_BYTES, Math.min(length, FRAME_MAX_BYTES));
   const compressed = readOrUnreadable(() => vault.decrypt(placeAt(offset), body));
   if (compressed === 'unreadable' || body.length !== length)
-    throw new RollcallError('backup_corrupt', { file, offset });
+    throw new RollcallError('backup_corrupt', { file: opened.path, offset });
   return { compressed, end: offset + LENGTH_BYTES + length };
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { encodeHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -95,6 +95,22 @@ describe('a backup', () => {
       expect(await codeOf(read(good.subarray(0, at)))).toBe('backup_corrupt');
     }
     expect(await read(good)).toEqual([page]);
+  });
+
+  it('has a readable header while it is replaced, and never yields the pages of its successor', async () => {
+    const { source, file, add } = await setUp();
+    const position = await positionOf(source);
+    await add('web-2');
+    await backUp(source, `${file}.next`);
+    // The key of a file is derived after its first line is read, and before its header is.
+    const mac: typeof source.vault.mac = (...args) => {
+      renameSync(`${file}.next`, file);
+      return source.vault.mac(...args);
+    };
+    const backup = await readBackupFile(file, { ...source, vault: { ...source.vault, mac } });
+    expect(backup.position).toEqual(position);
+    expect(await codeOf(Array.fromAsync(backup.pages()))).toBe('backup_corrupt');
+    expect(await Array.fromAsync((await readBackupFile(file, source)).pages())).not.toEqual([]);
   });
 
   it('is neither written nor restored with another key-encryption key', async () => {
