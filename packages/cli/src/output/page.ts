@@ -47,7 +47,11 @@ export function indented(text: string, view: View, indent: number): string[] {
 }
 
 /** Formats the first rows, followed by the number of omitted ones. */
-export function firstOf<T>(all: readonly T[], format: (item: T) => readonly string[], indent = 2): string[] {
+export function firstOf<T, Line = string>(
+  all: readonly T[],
+  format: (item: T) => readonly Line[],
+  indent = 2,
+): (Line | string)[] {
   const lines = all.slice(0, limits.outputListRows).flatMap(format);
   const more = all.length - limits.outputListRows;
   return more > 0 ? [...lines, `${' '.repeat(indent)}… and ${more} more (see --json)`] : lines;

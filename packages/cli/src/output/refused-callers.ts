@@ -24,14 +24,14 @@ export function summarizeRefused(
   { name, issuer, refusedCallers = [] }: SecretRow,
   { nowMs }: View,
 ): string | undefined {
-  const [first, ...more] = refusedCallers.filter(({ lastAt }) => nowMs - Date.parse(lastAt) < RECENT_MS);
+  const recent = refusedCallers.filter(({ lastAt }) => nowMs - Date.parse(lastAt) < RECENT_MS);
+  // A caller has a row for each service that it has called.
+  const [first, ...more] = new Set(recent.map(({ userAgent, address }) => `${userAgent || 'a caller'} at ${address}`));
   if (first === undefined) return undefined;
   const [others, was] = more.length === 0 ? ['', 'was'] : [` and ${more.length} more`, 'were'];
   // A service may have accepted the version before it learned of its end.
   const what = issuer === undefined ? 'sent a disabled version' : `${was} refused`;
-  return printable(
-    `${first.userAgent || 'a caller'} at ${first.address}${others} ${what} in the last hour; see \`rollcall secret show ${name}\``,
-  );
+  return printable(`${first}${others} ${what} in the last hour; see \`rollcall secret show ${name}\``);
 }
 
 function formatFailed(callers: readonly RefusedCallerRow[], view: View): readonly string[] {

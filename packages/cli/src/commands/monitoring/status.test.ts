@@ -143,3 +143,13 @@ it.each([
   expect(exit).toBe(0);
   expect(/callers +report\/1 at 10.0.4.7 sent a disabled.*`rollcall secret show fleet`/s.test(stdout)).toBe(isNamed);
 });
+
+it('counts a caller of several services once', async () => {
+  const row = { version: 1, userAgent: 'report/1', host: null, count: 1, since: fromNow(0), lastAt: fromNow(0) };
+  const refusedCallers = ['10.0.4.7', '10.0.4.8'].flatMap((address) =>
+    ['a/api', 'b/api'].map((verifier) => ({ ...row, address, verifier })),
+  );
+  const listSecrets = { secrets: [{ name: 'fleet', versions: [], refusedCallers }] };
+  const { stdout } = await transcript(['status'], { answers: { ...answers, listSecrets } });
+  expect(stdout).toContain('report/1 at 10.0.4.7 and 1 more sent');
+});

@@ -4,7 +4,6 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { hasOwnSection, isWrongAnswer } from '@rollcall/core/internal/faults';
 import { innerTokenFix } from '@rollcall/core/internal/inner-token';
-import { limits } from '@rollcall/core/limits';
 import { countOf, formatAge } from '@rollcall/core/wording';
 import { attentionReasons, type RotationStatus, routes, type SecretRow } from '@rollcall/protocol';
 import { DEFAULT_STATE_DIR, namedStateDir, stateOption } from '../../agent-state.ts';
@@ -14,7 +13,7 @@ import { byAgentClock } from '../../output/agent-view.ts';
 import { nameWithSecret } from '../../output/dependents.ts';
 import { describeInnerTokens, describeLocalInnerTokens } from '../../output/inner-tokens.ts';
 import { formatIssuer } from '../../output/issuer.ts';
-import { formatFields, type View } from '../../output/page.ts';
+import { firstOf, formatFields, type View } from '../../output/page.ts';
 import { summarizeRefused } from '../../output/refused-callers.ts';
 import { formatReplicas } from '../../output/replicas.ts';
 import { formatBrief, isEnded } from '../../output/rotation.ts';
@@ -170,15 +169,15 @@ function describeFaults(faults: NonNullable<SecretRow['faults']>, { style }: Vie
   const { urgent = [], other = [] } = Object.groupBy(faults, ({ fault }) =>
     isWrongAnswer(fault) ? 'urgent' : 'other',
   );
-  const lines = [...urgent, ...other].slice(0, limits.outputListRows).flatMap((group): Cell[] => {
+  const describe = (group: (typeof faults)[number]): Cell[] => {
     const { sentence = '', fix = '' } = describeDependent(group.first) ?? {};
     const paint = isWrongAnswer(group.fault) ? style.bad : style.warn;
     return [{ text: `${nameWithSecret(group)}. ${sentence}`, paint }, fix];
-  });
+  };
   return {
     state: urgent.length > 0 ? 'attention' : 'warning',
     json: { faults },
-    lines: [...lines, ...countUnlisted(faults)],
+    lines: firstOf([...urgent, ...other], describe, 0),
   };
 }
 
@@ -204,19 +203,15 @@ function describeIssuers(secrets: readonly SecretRow[], view: View): Section | u
   };
 }
 
-/** Anyone with a leaked token can be refused, so this changes no exit code. Issuers list their own callers. */
+/** Anyone with an old token can be refused, so this changes no exit code. Issuers list their own callers. */
 function describeCallers(secrets: readonly SecretRow[], view: View): Section | undefined {
   const refused = secrets.flatMap((secret) => {
     const text = secret.issuer === undefined ? summarizeRefused(secret, view) : undefined;
     return text === undefined ? [] : [{ secret: secret.name, text }];
   });
   if (refused.length === 0) return undefined;
-  const lines = refused.slice(0, limits.outputListRows).map(({ text }) => ({ text, paint: view.style.warn }));
-  return { state: 'warning', json: { refused }, lines: [...lines, ...countUnlisted(refused)] };
-}
-
-function countUnlisted({ length }: readonly unknown[]): Cell[] {
-  return length > limits.outputListRows ? [`… and ${length - limits.outputListRows} more (see --json)`] : [];
+  const lines = firstOf(refused, ({ text }) => [{ text, paint: view.style.warn }], 0);
+  return { state: 'warning', json: { refused }, lines };
 }
 
 async function readAgent({ io, view }: Context, options: StatusOptions): Promise<Section> {
