@@ -101,6 +101,11 @@ function startsFromRevoked(ledger: TokenLedger, snapshot: StoreSnapshot, rotatio
   );
 }
 
+/** The hub answers the old version with 503 once its unconfirmed wall clock has passed the deadline of a leak. */
+function isUndecided({ hub }: World, { reason, deadline }: RotationRow): boolean {
+  return reason === 'leak' && hub.time?.mayHavePassed(deadline) === true;
+}
+
 const LATE_SWITCH_MS = 300_000;
 
 /** After a leak, the hub stops waiting for verifiers five minutes before the deadline, or at half time if that is later. */
@@ -118,7 +123,9 @@ const callersSwitchAfterEveryVerifier: Check = {
       if (isRevoked) world.coverage.note('callers switched from a revoked version');
       for (const participant of [HUB, ...verifiers(world, after, rotation)]) {
         const old =
-          isRevoked || ledger.wasAnswered(before, rotation, participant, { what: from_version, isAccepted: true });
+          isRevoked ||
+          (participant === HUB && isUndecided(world, rotation)) ||
+          ledger.wasAnswered(before, rotation, participant, { what: from_version, isAccepted: true });
         const next = ledger.wasAnswered(before, rotation, participant, { what: to_version, isAccepted: true });
         const random = ledger.wasAnswered(before, rotation, participant, { what: 'random', isAccepted: false });
         if (participant !== HUB && !(old && next && random) && isLateSwitch(world, rotation)) {

@@ -29,6 +29,8 @@ export function mustSwitchNow(
   // An untested value, or one that no service accepts, would only start the outage earlier.
   if (blockers.some(({ who }) => who.startsWith('issuer:'))) return false;
   const blocked = new Set(blockers.map(({ who }) => who));
+  // The hub is never a dead host, and callers must not switch to a version that it may refuse.
+  if (participants.some(({ id, kind }) => kind === 'replica' && blocked.has(id))) return false;
   const online = participants.filter(({ kind, fresh }) => kind !== 'replica' && fresh);
   const verifiers = online.filter(({ verifies }) => verifies);
   return (verifiers.length > 0 ? verifiers : online).some(({ id }) => !blocked.has(id));

@@ -1,10 +1,12 @@
+import { RollcallError } from '@rollcall/core/errors';
 import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { beforeEach, expect, it } from 'vitest';
+import { authenticate } from '../../access/authentication/authenticate.ts';
 import { listAudit } from '../../audit/audit.ts';
 import { addWebPool, EXPIRE_AFTER_MS, joinWith, leave, recover, runFor } from '../../fleet/pools/pool.fixture.ts';
 import { createTestHost, joinNew, type TestHost } from '../../host.fixture.ts';
-import { createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { codeOf, createTestHub, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { listDependents } from '../../secrets/dependents/list-dependents.ts';
 import { issueJoinToken } from '../join/add-host.ts';
 import { evictHost, removeHost } from '../manage-hosts/end-host.ts';
@@ -22,10 +24,12 @@ let hub: TestHub;
 let token: string;
 let hosts: TestHost[];
 let launched: number;
+let answerProbe: (text: string) => ReturnType<typeof probeHub>;
 beforeEach(async () => {
+  answerProbe = (text) => probeHub(hub, text);
   hub = await createTestHub({
     settings: { quietWindowMs: WINDOW_MS },
-    ask: { replica: (text) => probeHub(hub, text) },
+    ask: { replica: (text) => answerProbe(text) },
   });
   token = await addWebPool(hub);
   await importToken(hub, ['pool:web']);
@@ -227,6 +231,33 @@ it.each(['dead', 'stuck'])(
       expect(tokens.get('fleet')).toMatchObject({ send: 2, accept: [{ version: 2 }, { version: 1 }] });
   },
 );
+
+it('switches nobody before the deadline of a leak until the hub has passed its own probe', async () => {
+  await rotateSecret(hub, { secret: 'fleet', reason: 'leak', deadlineMs: hub.clock.now() + 12 * MINUTE_MS });
+  answerProbe = () => Promise.reject(new RollcallError('unavailable'));
+  await pass(8 * MINUTE_MS);
+  expect(await status()).toEqual(['accept', 'replica:local hub_not_probed']);
+  answerProbe = (text) => probeHub(hub, text);
+  await pass(2 * MINUTE_MS);
+  for (const { tokens } of hosts) expect(tokens.get('fleet')?.send).toBe(2);
+});
+
+it('switches callers while an unconfirmed clock makes the hub answer the leaked version with 503', async () => {
+  const deadlineMs = hub.clock.now() + 60 * MINUTE_MS;
+  await rotateSecret(hub, { secret: 'fleet', reason: 'leak', deadlineMs, auto: 'to_disable' });
+  for (const host of [...hosts, ...hosts]) await host.heartbeat(hub, { body: reportOf(host) });
+  hub.wall.setWall(deadlineMs + MINUTE_MS);
+  const present = (text = '') => codeOf(authenticate(hub, { rawHeaders: ['X-Node-Token', text] }));
+  const old = hosts[0]?.tokenText('fleet', 1);
+  answerProbe = async (text) => {
+    if ((await present(text)) === 'unavailable') throw new RollcallError('unavailable');
+    return probeHub(hub, text);
+  };
+  await observeRotations(hub, new AbortController().signal);
+  while (await stepRotations(hub));
+  expect((await status())[0]).toBe('switch');
+  expect([await present(old), await present(hosts[0]?.tokenText('fleet', 2))]).toEqual(['unavailable', 'done']);
+});
 
 it('does not wait for the spare names of a join token, but lists them while the token is an imported one', async () => {
   await changeParticipants(hub, 'fleet', { add: ['all'] }, operator);

@@ -21,6 +21,7 @@ import { readMembership } from '../assignments/participants.ts';
 import { REPLICA } from '../evidence/evidence.ts';
 import type { HostReport } from '../evidence/host-reports.ts';
 import { recordRotation } from '../rotation/write.ts';
+import { undecidedOf } from '../versions/accepted-versions.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { listVerifiers } from './verifiers.ts';
 
@@ -82,10 +83,13 @@ function isDue({ probes, clock }: Using<'evidence'>, rotation: Rotation, partici
 async function probeOne(
   hub: Using<'evidence'>,
   rotation: Rotation,
-  values: ReadonlyMap<number, string>,
+  all: ReadonlyMap<number, string>,
   { participant, state, ask, isService }: Target,
 ): Promise<void> {
   const { secret } = rotation;
+  // The 503 for an undecided version would end the probe before it has tested the other one.
+  const skipped = participant === REPLICA ? undecidedOf(rotation, hub.clock) : undefined;
+  const values = new Map([...all].filter(([version]) => version !== skipped));
   let problem: string | undefined;
   try {
     const isRepeated = mayReturn(rotation);
@@ -235,12 +239,14 @@ export function probeOf(
 /**
  * After a restore, the trust record may permanently reject a version that the rotation expects the hub to accept.
  * Ignore that, or the rotation could never finish. The exception is the new version in the accept phase: callers must
- * not switch to a version that the hub rejects.
+ * not switch to a version that the hub rejects. An undecided old version is ignored too, because only the switch ends
+ * the 503 for its callers.
  */
 export function probeOfReplica(hub: Using<'evidence'>, rotation: Rotation): Participant['probe'] {
-  const { secret, phase, to } = rotation;
+  const { secret, phase, from, to } = rotation;
   const probe = hub.probes.find(secret, REPLICA, probedPhaseOf(rotation));
   if (probe === null) return null;
   const excused = hub.secrets.refused(secret).filter((version) => phase !== 'accept' || version !== to);
+  if (phase === 'accept' && undecidedOf(rotation, hub.clock) === from) excused.push(from);
   return { ...probe, accepts: [...probe.accepts, ...excused] };
 }

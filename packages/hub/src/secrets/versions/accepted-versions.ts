@@ -19,6 +19,7 @@ import {
 } from '@rollcall/core/rotation';
 import { createRedactor } from '@rollcall/core/search';
 import { type BearerVerifier, createBearerVerifier, createTokenVerifier, type TokenRole } from '@rollcall/core/verify';
+import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import type { Db } from '../../database/schema.ts';
 import type { Vault } from '../../database/vault.ts';
 import { findRotation } from '../rotation/rotations.ts';
@@ -117,6 +118,11 @@ export function endsOf({ versions, rotation }: SecretRows, trust: RefusedValues)
 
 export function refusedOf(versions: readonly VersionRecord[], trust: RefusedValues): readonly number[] {
   return versions.flatMap(({ version, value }) => (value !== undefined && trust.refuses(value) ? [version] : []));
+}
+
+/** The version that the hub answers with 503, because an unconfirmed clock has passed its deadline after a leak. */
+export function undecidedOf(rotation: Rotation | undefined, clock: HubClock): number | undefined {
+  return rotation?.reason === 'leak' && clock.mayHavePassed(rotation.terms.deadlineMs) ? rotation.from : undefined;
 }
 
 /** Outside a rotation, returns the current version followed by any re-enabled version. */

@@ -28,6 +28,7 @@ import {
   type SecretRows,
   stateOf,
   toPresented,
+  undecidedOf,
 } from './accepted-versions.ts';
 import { type MasterVersionRecord, toMasterKey } from './master-versions.ts';
 import type { RefusedValues } from './refused-values.ts';
@@ -200,10 +201,8 @@ export function createLiveSecrets(
     return prepared;
   };
 
-  const isUndecided = (secret: string, version: number): boolean => {
-    const rotation = held.get(secret)?.rows?.rotation;
-    return rotation?.reason === 'leak' && rotation.from === version && clock.mayHavePassed(rotation.terms.deadlineMs);
-  };
+  const isUndecided = (secret: string, version: number): boolean =>
+    undecidedOf(held.get(secret)?.rows?.rotation, clock) === version;
 
   const assertDecided = (secret: string, version: number): void => {
     if (isUndecided(secret, version)) throw new RollcallError('unavailable', { because: 'hub_time_unconfirmed' });
