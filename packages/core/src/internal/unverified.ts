@@ -6,4 +6,5 @@ export {
   findRecentJwtKey,
   findUnprobedServers,
   judgeAuthorityItems,
+  PUBLISH_AHEAD_MS,
 } from '../rotation/requirements/authority-items.ts';

@@ -90,6 +90,8 @@ export type KeyOfHub =
   | 'revocations'
   /** Present once the hub has issued a JWT-SVID. */
   | 'jwts_issued'
+  /** See `keys/authority/issued-jwts.ts`. */
+  | 'jwt_key_fetches'
   /** When the certificates that a restore may have lost have expired. */
   | 'lost_certificates_until'
   /** The size and the newest hashes of the audit log's tree. */

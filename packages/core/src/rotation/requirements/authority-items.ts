@@ -9,7 +9,7 @@ import { AUTHORITY, type AuthorityHost, splitAuthorityHosts } from './authority.
 /** How often the SPIFFE bundle tells verifiers to fetch it. */
 export const BUNDLE_REFRESH_MS = 300_000;
 /** A verifier can miss two refreshes. */
-const PUBLISH_AHEAD_MS = 3 * BUNDLE_REFRESH_MS;
+export const PUBLISH_AHEAD_MS: number = 3 * BUNDLE_REFRESH_MS;
 
 const WARNING = 'To make rotations of the authority ask about such items, set `unverified: stop` on the hub.';
 

@@ -92,6 +92,6 @@ async function authorizeAll(
       outcomes.set(call, asOutcome(error));
     }
   }
-  if ([...outcomes.values()].some((outcome) => typeof outcome === 'string')) await noteIssuedJwt(tx, hub.vault);
+  if ([...outcomes.values()].some((outcome) => typeof outcome === 'string')) await noteIssuedJwt(hub, tx);
   return outcomes;
 }

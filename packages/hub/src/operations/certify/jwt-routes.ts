@@ -9,6 +9,7 @@ import { createAnonymousLimit, joinRates, publicRates, tooMany } from '../../htt
 import { createRateLimit } from '../../http/rate-limit.ts';
 import { register } from '../../http/register.ts';
 import type { Using } from '../../hub.ts';
+import { noteFetchedKeys } from '../../keys/authority/issued-jwts.ts';
 import { jwtSignerOf } from '../../keys/authority/jwt-signer.ts';
 import { createJwtHandler, issClaimOf } from './issue-jwt.ts';
 
@@ -40,11 +41,17 @@ export function registerJwtRoutes(app: FastifyInstance, hub: Using<'keys'>): voi
     assertRecentlySynced(hub);
     return hub.authorities.trusted.map((version) => toJwtKey(jwtSignerOf(version).spkiDer));
   };
-  register(app, routes.jwks, ({ request }) => toJwks(keysFor(request), 'sig'));
+  const noteFetch = createFetchRecorder(hub);
+  const fetchKeys = async (request: FastifyRequest): Promise<readonly JwtKey[]> => {
+    const keys = keysFor(request);
+    await noteFetch();
+    return keys;
+  };
+  register(app, routes.jwks, async ({ request }) => toJwks(await fetchKeys(request), 'sig'));
   // Not part of `/v1/trust-bundle`, because released agents refuse a bundle that has JWT keys.
-  register(app, routes.spiffeBundle, ({ request }) => {
+  register(app, routes.spiffeBundle, async ({ request }) => {
     const { bundle } = hub.authorities;
-    return { ...bundle, keys: [...bundle.keys, ...toJwks(keysFor(request), 'jwt-svid').keys] };
+    return { ...bundle, keys: [...bundle.keys, ...toJwks(await fetchKeys(request), 'jwt-svid').keys] };
   });
   register(app, routes.jwtDiscovery, ({ request }) => ({
     issuer: issClaimOf(hub),
@@ -53,4 +60,18 @@ export function registerJwtRoutes(app: FastifyInstance, hub: Using<'keys'>): voi
     subject_types_supported: ['public'],
     id_token_signing_alg_values_supported: [...new Set(keysFor(request).map(({ jwk }) => jwk.alg))],
   }));
+}
+
+/** Writes once in each epoch. Verifiers need the keys even if the write fails, so the next fetch repeats it. */
+function createFetchRecorder(hub: Using<'keys'>): () => Promise<void> {
+  let notedEpoch: number | undefined;
+  return async () => {
+    const { epoch } = hub;
+    if (notedEpoch === epoch) return;
+    notedEpoch = epoch;
+    await noteFetchedKeys(hub).catch(() => {
+      notedEpoch = undefined;
+      hub.log.warn('the hub could not record that a verifier fetched its JWT keys; run `rollcall hub status`');
+    });
+  };
 }

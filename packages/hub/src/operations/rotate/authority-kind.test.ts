@@ -2,17 +2,20 @@ import { copyFileSync, rmSync } from 'node:fs';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { generateP256KeyPair } from '@rollcall/protocol/adapters/random';
 import { encodeRootFile, judgeListenerCertificate } from '@rollcall/x509';
+import Fastify from 'fastify';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { writeMeta } from '../../database/meta.ts';
 import { transact } from '../../database/transaction.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { auditOf, codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { issuingOf, listAuthorities, toAuthorityRecord, writeAuthority } from '../../keys/authority/authorities.ts';
 import { requestAuthority } from '../../keys/authority/authority-request.ts';
-import { noteIssuedJwt } from '../../keys/authority/issued-jwts.ts';
+import { noteIssuedJwt, noteUnfetchedKeys } from '../../keys/authority/issued-jwts.ts';
 import { type RootSource, signOffline } from '../../keys/authority/sign-offline.ts';
 import { certify, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { runSelfCheck } from '../../monitoring/health/self-checks.fixture.ts';
 import type { StartInput } from '../../secrets/rotation/kind.ts';
+import { registerJwtRoutes } from '../certify/jwt-routes.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { acceptRestore } from '../restore/accept-restore.ts';
 import { acceptTime } from '../restore/accept-time.ts';
@@ -251,9 +254,103 @@ async function settle(body: (bundle: string) => Partial<HeartbeatBody> = () => (
   return [rotation.phase, ...[...blockers, ...unverified].map(({ who, code }) => `${who} ${code}`)].join(', ');
 }
 
-describe('once the hub has issued a JWT', () => {
-  const HELD = 'accept, authority jwt_key_recent';
-  beforeEach(() => transact(hub.db, (tx) => noteIssuedJwt(tx, hub.vault)));
+const HELD = 'accept, authority jwt_key_recent';
+const issueJwt = () => transact(hub.db, (tx) => noteIssuedJwt(hub, tx));
+const asNewHub = () => transact(hub.db, (tx) => noteUnfetchedKeys(tx, hub.vault));
+
+async function fetchKeys(url = '/v1/jwks', from = hub): Promise<void> {
+  const app = Fastify().setValidatorCompiler(() => () => true);
+  registerJwtRoutes(app, from);
+  expect((await app.inject({ url })).statusCode).toBe(200);
+}
+
+describe('an automatic rotation', () => {
+  const WAIT_MS = HOUR_MS / 4;
+  const rotateAlone = async () => {
+    await rotate(await sign(firstRoot()), { auto: 'all' });
+    return (await settle()).replace(/^done.*/, 'done');
+  };
+
+  it.each<[string, string, () => Promise<unknown>]>([
+    ['nobody has fetched the keys', 'done', async () => undefined],
+    ['only the discovery document was fetched', 'done', () => fetchKeys('/.well-known/openid-configuration')],
+    ['the SPIFFE bundle was fetched', HELD, () => fetchKeys('/v1/spiffe-bundle')],
+    ['the keys were fetched before a restart', HELD, () => fetchKeys().then(async () => (hub = await hub.restart()))],
+    [
+      'another replica has served the keys',
+      HELD,
+      async () => {
+        const other = await hub.replica('other');
+        await fetchKeys('/v1/jwks', other);
+        await transact(hub.db, (tx) => other.replicas.leave(tx));
+      },
+    ],
+    [
+      'the record is damaged',
+      HELD,
+      async () => hub.tamper(`update meta set value = '1' where key = 'jwt_key_fetches'`),
+    ],
+  ])('of a new hub with JWTs: if %s, ends as %s', async (_what, expected, before) => {
+    await asNewHub();
+    await before();
+    await issueJwt();
+    expect(await rotateAlone()).toBe(expected);
+  });
+
+  it('does not wait for readers of keys that have signed nothing', async () => {
+    await asNewHub();
+    await fetchKeys();
+    expect(await rotateAlone()).toBe('done');
+  });
+
+  const beforeFirstJwt: Record<string, () => Promise<unknown>> = {
+    'an upgrade from 0.3.0': async () => undefined,
+    'a new epoch, as after a restore': () => asNewHub().then(() => (hub.epoch += 1)),
+    'a replica of another release': async () => {
+      await asNewHub();
+      hub.tamper(`insert into replicas select 'old', 'old', '0.3.0', renewals, report, mac from replicas`);
+      await issueJwt();
+      hub.tamper(`delete from replicas where id = 'old'`);
+    },
+  };
+  describe.each(Object.entries(beforeFirstJwt))('after %s', (_what, before) => {
+    it.each([
+      [WAIT_MS - 1, HELD],
+      [WAIT_MS, 'done'],
+    ])('and %d ms without a fetch, ends as %s', async (silenceMs, expected) => {
+      await before();
+      await issueJwt();
+      await hub.wall.advance(silenceMs);
+      await issueJwt();
+      expect(await rotateAlone()).toBe(expected);
+    });
+  });
+
+  it('keeps waiting if 0.4.0 has issued JWTs', async () => {
+    await writeMeta(hub.db, hub.vault, 'jwts_issued', 'true');
+    await issueJwt();
+    await hub.wall.advance(HOUR_MS);
+    expect(await rotateAlone()).toBe(HELD);
+  });
+
+  it('lets a script for 0.4.0 end the wait that it has skipped', async () => {
+    const advanceFrom = (phase: 'accept' | 'switch') => codeOf(advanceRotation(hub, 'authority', phase, operator));
+    await asNewHub();
+    expect([await rotateAlone(), await advanceFrom('accept')]).toEqual(['done', 'rotation_moved_on']);
+    await issueJwt();
+    expect([await rotateAlone(), await advanceFrom('accept')]).toEqual(['done', 'done']);
+    expect(await advanceFrom('switch')).toBe('rotation_moved_on');
+    await hub.wall.advance(WAIT_MS);
+    expect(await advanceFrom('accept')).toBe('rotation_moved_on');
+  });
+});
+
+describe('once the hub has issued a JWT, and a verifier has fetched the keys', () => {
+  beforeEach(async () => {
+    await asNewHub();
+    await issueJwt();
+    await fetchKeys();
+  });
 
   it('a new key signs after 15 minutes, also across a restart', async () => {
     const until = new Date(hub.clock.now() + HOUR_MS / 4).toISOString();

@@ -41,7 +41,7 @@ import {
   writeAuthority,
 } from '../../keys/authority/authorities.ts';
 import { redeemAuthorityRequest } from '../../keys/authority/authority-request.ts';
-import { hasIssuedJwts } from '../../keys/authority/issued-jwts.ts';
+import { hasIssuedJwts, mayHaveKeyReaders } from '../../keys/authority/issued-jwts.ts';
 import { bundleIdOf, isRevokedRoot } from '../../keys/authority/live-authorities.ts';
 import { listHolders } from '../../keys/certificates/certificates.ts';
 import { listCertifiedHosts } from '../../keys/revocations/find-revocations.ts';
@@ -245,7 +245,8 @@ async function viewAuthority(hub: Caches, db: Db, rotation: Rotation): Promise<A
   const observations = { hosts, changesRoot: !equalBytes(from.root, to.root) };
   const blockers = findAuthorityBlockers(rotation, observations, hub.settings, nowMs);
   const recentKey = findRecentJwtKey(rotation, parseCertificate(from.certificate).notAfterMs, nowMs);
-  const hold = recentKey !== undefined && (await hasIssuedJwts(db, hub.vault)) ? recentKey : undefined;
+  const isHeld = recentKey !== undefined && (await hasIssuedJwts(db, hub.vault)) && (await mayHaveKeyReaders(hub, db));
+  const hold = isHeld ? recentKey : undefined;
   const unverified = await judgeItems(hub, db, rotation, findUnprobedServers(rotation, hosts).concat(hold ?? []));
   return { ...observations, rotation, blockers, unverified, heldUntilMs: hold?.untilMs, versions: [from, to] };
 }

@@ -3,7 +3,7 @@
  * functions are safe to repeat.
  */
 
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import {
   advanceNeedsRecord,
@@ -22,6 +22,7 @@ import type { Fence } from '../../continuity/replicas/replicas.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { toTimeOrNull } from '../../http/to-time.ts';
 import type { Basics, Using } from '../../hub.ts';
+import { hasSkippedJwtWait } from '../../legacy/jwt-wait.ts';
 import { describeAhead, listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
@@ -137,7 +138,12 @@ export async function stepRotation(hub: Deps, secret: string, fence?: Fence): Pr
  */
 export async function advanceRotation(hub: Deps, id: string, expected: Phase | undefined, actor: Actor): Promise<void> {
   if (advanceNeedsRecord(await readRotation(hub, hub.db, id))) await hub.trust.testWrite();
-  await act(hub, id, (tx, kind, view) => advance(hub, tx, kind, view, expected ?? view.rotation.phase, actor));
+  try {
+    await act(hub, id, (tx, kind, view) => advance(hub, tx, kind, view, expected ?? view.rotation.phase, actor));
+  } catch (error) {
+    const isLate = expected === 'accept' && isRollcallError(error, 'rotation_moved_on');
+    if (!isLate || !(await hasSkippedJwtWait(hub, await readRotation(hub, hub.db, id)))) throw error;
+  }
 }
 
 /** Callers go back to the old version first. Verifiers accept both until then. */
