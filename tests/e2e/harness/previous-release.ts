@@ -27,6 +27,11 @@ const BUNDLE = 'packages/cli/dist/bundle';
 /** Oldest first. */
 export const releases: readonly Release[] = JSON.parse(readFileSync(join(root, 'releases.json'), 'utf8'));
 
+/** That release and all later ones. */
+export function releasesSince(first: string): readonly Release[] {
+  return releases.slice(releases.findIndex(({ name }) => name === first));
+}
+
 /** False in a shallow clone or a source archive. */
 export function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: root }).status === 0;
@@ -51,7 +56,7 @@ export async function buildRelease(
       if (!existsSync(dir)) throw error;
     }
   }
-  confineSearch(join(dir, BUNDLE));
+  if (!releasesSince('0.4.0').some((release) => release.commit === commit)) confineSearch(join(dir, BUNDLE));
   return join(dir, BUNDLE, 'main.js');
 }
 

@@ -1,7 +1,7 @@
 /** Today's hub and agent continue a fleet of an earlier release. `record-connected.ts` says what the archives contain. */
 import { globSync, readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { releases } from '../harness/previous-release.ts';
+import { releasesSince } from '../harness/previous-release.ts';
 import { proxyNames } from '../harness/proxies.ts';
 import { hasVault, startVault, type Vault } from '../harness/vault.ts';
 import { owner } from './archive.ts';
@@ -17,7 +17,7 @@ import {
 import { sampleReleases } from './sample-releases.ts';
 import { Unpacked } from './unpack.ts';
 
-const recorded = releases.slice(releases.findIndex(({ name }) => name === '0.3.0'));
+const recorded = releasesSince('0.3.0');
 const PATIENTLY = { timeout: 90_000, interval: 300 };
 
 describe.each(sampleReleases(recorded))('a connected fleet of $name', ({ commit }) => {
