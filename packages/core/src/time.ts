@@ -1,5 +1,5 @@
 /** Times and durations. Messages use RFC 3339; people may also type the shorter forms of `parseTime`. */
-import { DURATION_PATTERN, durationMsOf } from './duration.ts';
+import { durationMsOf, isDuration } from './duration.ts';
 import { RollcallError } from './errors.ts';
 
 /** A time of day needs a zone, because the operator and the hub are often in different ones. */
@@ -10,12 +10,9 @@ const RFC3339_PATTERN = /^(\d{4}-\d\d-\d\d)[Tt](\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(
 /** The last time with a four-digit year, which is the limit of RFC 3339. */
 const LAST_MS = Date.UTC(9999, 11, 31, 23, 59, 59, 999);
 
-/** Whether the text has the form of a duration, rather than of a time. */
-export function isDuration(text: string): boolean {
-  return DURATION_PATTERN.test(text.trim());
-}
+export { isDuration };
 
-/** Milliseconds of a duration such as `250ms`, `1h30m`, `1.5h` or `2 weeks`. Throws `malformed_time`. */
+/** Milliseconds of a duration such as `250ms`, `1h30m`, `1.5h`, `2 weeks` or `P30D`. Throws `malformed_time`. */
 export function parseDuration(text: string): number {
   const ms = typeof text === 'string' ? durationMsOf(text) : undefined;
   if (ms === undefined) throw new RollcallError('malformed_time');
