@@ -27,7 +27,7 @@ export async function runProgram(typed: readonly string[], given: Io): Promise<n
   let argv = typed;
   let exit = 0;
   const program: Command = createProgram(io, async (verb, args, options) => {
-    const plain = createContext(io, options as GlobalOptions);
+    const plain = { ...createContext(io, options as GlobalOptions), argv };
     const words = program.commands.map((command) => command.name());
     // What these print is a file, and may contain text of users.
     const context = /^(?:export|completion)\b/.test(verb.usage) ? plain : withPodHints(plain, words);

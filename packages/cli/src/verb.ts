@@ -19,6 +19,8 @@ export interface GlobalOptions {
 export interface Context {
   readonly io: Io;
   readonly global: GlobalOptions;
+  /** The words of the command line, for what the options do not tell. */
+  readonly argv?: readonly string[];
   /** Formatting settings for standard output. */
   readonly view: View;
   readonly hub: (where?: { readonly dir?: string | undefined }) => HubClient;

@@ -22,11 +22,7 @@ export interface AllowedHours {
 
 /** Takes days, times or both. Times that pass midnight belong to the day on which they begin. */
 export function parseRanges(typed: string): Range[] | undefined {
-  const text = typed
-    .trim()
-    .toLowerCase()
-    .replaceAll(/\s+/g, ' ')
-    .replaceAll(/ ?[-–] ?/g, '-');
+  const text = normalize(typed);
   const [times = '', fromHour = 0, fromMinute = 0, toHour = 24, toMinute = 0] = TIMES.exec(text) ?? [];
   const from = Number(fromHour) * 60 + Number(fromMinute);
   const to = Number(toHour) * 60 + Number(toMinute);
@@ -34,6 +30,50 @@ export function parseRanges(typed: string): Range[] | undefined {
   const length = to > from ? to - from : to + DAY_MINUTES - from;
   const days = parseDays(text.slice(0, text.length - times.length) || 'mon-sun');
   return days?.map((day) => ({ start: day * DAY_MINUTES + from, length }));
+}
+
+/**
+ * Joins what a shell or YAML has split: days without times take the times that follow them, instead of allowing whole days.
+ * `mayBePiece` says whether the item at an index can have come from such a split.
+ */
+export function joinSplitRanges(
+  items: readonly string[],
+  mayBePiece: (at: number) => boolean,
+): { readonly ranges: string[]; readonly notes: string[] } {
+  const ranges: string[] = [];
+  const notes: string[] = [];
+  let days: string[] = [];
+  for (const [at, item] of items.entries()) {
+    if (mayBePiece(at) && isWholeDays(item)) {
+      days.push(item);
+      continue;
+    }
+    const own = normalize(item).replace(TIMES, '');
+    const joined = `${days.join(',')}${own === '' ? ' ' : ','}${item}`;
+    const count = (text: string): number => new Set(parseDays(normalize(text))).size;
+    // `Sat, Sun, Mon-Fri 18:00-22:00` is no split range, which would not name every day.
+    const isRestOfWeek = count(own) > 1 && count(`${days.join(',')},${own}`) === DAYS.length;
+    if (days.length === 0 || !mayBePiece(at) || isRestOfWeek || !parseRanges(joined)) ranges.push(...days, item);
+    else {
+      ranges.push(joined);
+      notes.push(`"${joined}" is read as one range. For whole days, write "${days.join(',')} 00:00-24:00".`);
+    }
+    days = [];
+  }
+  return { ranges: [...ranges, ...days], notes };
+}
+
+/** Whether the range has days and no times. */
+export function isWholeDays(typed: string): boolean {
+  return parseDays(normalize(typed)) !== undefined;
+}
+
+function normalize(typed: string): string {
+  return typed
+    .trim()
+    .toLowerCase()
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/ ?[-–] ?/g, '-');
 }
 
 function parseDays(text: string): number[] | undefined {

@@ -1,6 +1,7 @@
 /** The policy of a secret in words, for the command line and the dashboard. */
 
 import { durationMsOf } from '../duration.ts';
+import { isWholeDays } from '../policy/allowed-hours.ts';
 import type { Policy } from '../policy/policy.ts';
 import { formatInstant } from './age.ts';
 import { spellCode, spellOut } from './spell-out.ts';
@@ -35,7 +36,7 @@ export function describePolicy(
     rotates: every === undefined ? byCron : `every ${periodMs === undefined ? every : spellOut(periodMs)}`,
     now: next && describeRun(next),
     next: next && describeNext(next, nowMs),
-    'allowed hours': allowedHours === undefined ? 'any' : `${allowedHours.join('; ')} (${timeZone})`,
+    'allowed hours': allowedHours === undefined ? 'any' : `${allowedHours.map(describeRange).join('; ')} (${timeZone})`,
     'time zone': (schedule ?? allowedHours) === undefined && policy.timeZone,
     'quiet window': quietWindowMs !== undefined && spellOut(quietWindowMs) + source,
     unattended: secret === 'master' ? 'always' : policy.unattended ? 'yes, on the reports of agents' : 'no',
@@ -43,6 +44,11 @@ export function describePolicy(
     batch: batch?.toString(),
   };
   return Object.entries(fields).flatMap(([label, text]) => (text ? [[label, text] as const] : []));
+}
+
+function describeRange(range: string): string {
+  if (isWholeDays(range)) return `${range} all day`;
+  return /^\s*\d/.test(range) ? `every day ${range}` : range;
 }
 
 function describeRun({ secret, running, overdue, outlived, problem }: NextRun): string | undefined {

@@ -21,6 +21,12 @@ it.each([
     '--allowed-hours Sat --allowed-hours Mon --unset time-zone',
     { set: { allowedHours: ['Sat', 'Mon'] }, unset: ['timeZone'] },
   ],
+  ['--allowed-hours Mon-Fri 09:00-17:00', { set: { allowedHours: ['Mon-Fri 09:00-17:00'] }, unset: [] }],
+  ['--allowed-hours Mon Wed 09:00-17:00 Sun', { set: { allowedHours: ['Mon,Wed 09:00-17:00', 'Sun'] }, unset: [] }],
+  [
+    '--allowed-hours Sat,Sun --allowed-hours 22:00-06:00',
+    { set: { allowedHours: ['Sat,Sun', '22:00-06:00'] }, unset: [] },
+  ],
 ])('%s sends only those changes, and shows the result in words', async (flags, body) => {
   const { asked, stdout } = await transcript(['secret', 'policy', 'api', ...flags.split(' ')], {
     answers: { changePolicy: answer },
@@ -62,4 +68,16 @@ it.each([false, true])('the calendar offers --unattended unless it is set: %s', 
     answers: { listSchedules: { schedules: [], rotations: [row] } },
   });
   expect(stdout.includes(HINT)).toBe(!unattended);
+});
+
+it('says how it has read a split range, and which ranges allow whole days', async () => {
+  const policy = { allowedHours: ['Sat', '22:00-06:00', 'Mon 09:00-10:00'] };
+  const run = (...ranges: string[]) =>
+    transcript(['secret', 'policy', 'api', '--allowed-hours', ...ranges], {
+      answers: { changePolicy: { ...answer, policy } },
+    });
+  expect((await run('Sat', '22:00-06:00')).stderr).toContain('"Sat 00:00-24:00"');
+  const { asked, stdout, stderr } = await run('Sat', 'Mon 09:00-10:00');
+  expect([asked[0]?.body, stderr]).toEqual([{ set: { allowedHours: ['Sat', 'Mon 09:00-10:00'] }, unset: [] }, '']);
+  expect(stdout).toContain('Sat all day; every day 22:00-06:00; Mon 09:00-10:00');
 });

@@ -1,5 +1,5 @@
 /** `rollcall secret policy`: shows or changes when a secret rotates, and whether that needs a person. */
-import { isScheduled, type PolicyField, policyFields } from '@rollcall/core/internal/policy';
+import { isScheduled, joinSplitRanges, type PolicyField, policyFields } from '@rollcall/core/internal/policy';
 import { parseSecretName } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import type { PolicyAnswer, SecretPolicy } from '@rollcall/protocol/internal/policy';
@@ -37,19 +37,25 @@ export const policy: Verb = defineVerb<PolicyOptions>({
   ],
   run: async (context, [secret], options) => {
     const params = { name: parseSecretName(secret) };
-    const { unset: names = [], batch } = options;
+    const { unset: names = [], batch, allowedHours } = options;
     const given = policyFields.filter((field) => options[field] !== undefined);
     const both = given.map(toFlag).find((flag) => names.includes(flag));
     if (both !== undefined) throw usageError(`--${both} and --unset ${both} cannot be combined`);
+    // The shell has split neither a range with a space, nor ranges that each have their own flag.
+    const isRepeated = (context.argv ?? []).filter((word) => word.startsWith('--allowed-hours')).length > 1;
+    const hours =
+      allowedHours && joinSplitRanges(allowedHours, (at) => !isRepeated && !allowedHours[at]?.includes(' '));
     const set: SecretPolicy = {
       ...Object.fromEntries(given.map((field) => [field, options[field]])),
+      ...(hours && { allowedHours: hours.ranges }),
       ...(batch !== undefined && { batch: wholeNumber('--batch', batch, 1) }),
     };
     const unset = policyFields.filter((field) => names.includes('all') || names.includes(toFlag(field)));
     const answer = await (given.length + unset.length === 0
       ? context.hub().call(routes.showPolicy, { params })
       : context.hub().call(routes.changePolicy, { params, body: { set, unset } }));
-    return { json: answer, text: [...formatPolicy(answer, context.view), ...(await formatAdvice(context, answer))] };
+    const text = [...formatPolicy(answer, context.view), ...(await formatAdvice(context, answer))];
+    return { json: answer, notes: hours?.notes.map((note) => `note: ${note}`) ?? [], text };
   },
 });
 
