@@ -1,5 +1,5 @@
 /** Follows the guide to fleet files with a real hub and agent. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readBlocks } from './harness/documents.ts';
@@ -45,6 +45,14 @@ it('sets up a hub, finds drift, and names what a removal cuts off', { timeout: 4
   expect(await rollcall(3, 'apply -f reverted.yaml --dry-run')).toMatch(/unattended: true.*No changes without/s);
   fleet().write('team.yaml', 'version: 1\nsecrets: {}');
   await rollcall(0, 'apply -f team.yaml --dry-run');
+  const teams = pathOf('teams');
+  mkdirSync(join(teams, 'old'), { recursive: true });
+  expect(await rollcall(2, `apply -f ${teams}`)).toContain('has no fleet file');
+  fleet().write('teams/all.yml', exported);
+  fleet().write('teams/fleet.schema.json', '{"title": "no fleet file"}');
+  expect(await rollcall(0, `apply -f ${teams} --dry-run --prune`)).toMatch(/No changes.*old is a directory/s);
+  fleet().write('teams/mail.json', '{"version": 1, "secrets": {"mail": {"generate": true, "used_by": ["all"]}}}');
+  expect(await rollcall(3, `apply -f ${teams} --dry-run --prune`)).toContain('mail');
   fleet().write('next.yaml', exported.replace('- pool:web', '- db-1').replace(/ {2}ci:\n.*\n/, ''));
   expect(await rollcall(3, 'apply -f next.yaml --dry-run')).toMatch(/kept without --prune.*pool:web.*1 change to/s);
   expect(await rollcall(2, 'apply -f next.yaml --prune')).toMatch(/cuts off:\s+api: .*app on web-1.*--yes/s);

@@ -80,6 +80,16 @@ export function text(accepts: string, isValid: (value: string) => boolean): Conf
   return { accepts, parse: (value) => (typeof value === 'string' && isValid(value) ? value : undefined) };
 }
 
+/** Also takes the words of YAML 1.1, which users of Ansible and Helm write. */
+export const trueOrFalse: ConfigKind<boolean> = {
+  parse: (value) => {
+    const word = typeof value === 'boolean' || typeof value === 'string' ? String(value).toLowerCase() : '';
+    if (['true', 'yes', 'on'].includes(word)) return true;
+    return ['false', 'no', 'off'].includes(word) ? false : undefined;
+  },
+  accepts: 'must be true or false',
+};
+
 export const absolutePath: ConfigKind<string> = {
   parse: (value) => (isPlainPath(value) ? value : undefined),
   accepts: 'must be an absolute path without . or .. or a trailing slash',

@@ -143,13 +143,14 @@ describe('hub configuration', () => {
       'first_use:\n\tmin_age: 1h\n',
       expect.arrayContaining(['hub.yaml:2: indent with spaces, not tabs']),
     ],
-    ['two documents', 'heartbeat: 1s\n---\nheartbeat: 2s\n', ['hub.yaml:2: more than one document']],
+    ['two documents', 'heartbeat: 1s\n---\nheartbeat: 2s\n', ['hub.yaml:3: more than one document']],
     [
-      'an anchor',
-      'heartbeat: &b 10s\ngrace_period: *b\n',
-      ['hub.yaml:1: anchors and aliases are not supported', 'hub.yaml:2: anchors and aliases are not supported'],
+      'an alias without an anchor',
+      'heartbeat: 10s\ngrace_period: *b\n',
+      [expect.stringMatching(/^hub.yaml:2: no anchor/)],
     ],
-    ['a merge key', '<<: { heartbeat: 1s }\n', [expect.stringContaining('hub.yaml:1: <<…: unknown')]],
+    ['an alias of itself', 'dir: &a [*a]\n', [expect.stringMatching(/^hub.yaml:1: no anchor/)]],
+    ['a merge of text', '<<: heartbeat\n', [expect.stringContaining('hub.yaml:1: << needs a mapping')]],
     ['a tag', 'dir: !!binary L2Q=\n', ['hub.yaml:1: tags are not supported']],
     ['a custom tag', 'dir: !env HOME\n', ['hub.yaml:1: tags are not supported']],
     ['an unterminated quote', 'dir: "/a\n', [expect.stringMatching(/^hub\.yaml:\d: invalid YAML/)]],
@@ -157,6 +158,10 @@ describe('hub configuration', () => {
     ['a megabyte', `dir: /${'a'.repeat(1_048_576)}\n`, ['hub.yaml: more than 1048576 bytes']],
   ])('rejects %s and reports the line', (_, text, problems) => {
     expect(faults(text)).toEqual(problems);
+  });
+
+  it('takes anchors, merge keys and a final document marker', () => {
+    expect(faults('---\nx-base: &base { heartbeat: &b 10s }\n<<: *base\nquiet_window: *b\n---\n')).toBe('accepted');
   });
 
   it('reports all errors at once', () => {
@@ -173,7 +178,7 @@ describe('hub configuration', () => {
 
   it('rejects alias bombs and deep nesting quickly', () => {
     const bomb = `a: &a [x]\n${Array.from({ length: 26 }, (_, n) => `b${n}: &b${n} [*${n === 0 ? 'a' : `b${n - 1}`}, *${n === 0 ? 'a' : `b${n - 1}`}]`).join('\n')}\n`;
-    expect(faults(bomb)).toEqual(expect.arrayContaining(['hub.yaml:1: anchors and aliases are not supported']));
+    expect(faults(bomb)).toEqual([expect.stringMatching(/^hub.yaml:\d+: aliases add more than 1048576 bytes/)]);
     for (const deep of ['[', '{a: ', '- ', '? '].map((open) => `dir: ${open.repeat(60_000 / open.length)}`)) {
       expect(faults(deep)).not.toBe('accepted');
     }

@@ -8,7 +8,7 @@ import { isMap, isScalar, LineCounter, type Node, type Pair } from 'yaml';
 import { currentKey } from '../legacy/settings.ts';
 import type { ConfigKind, FlagKind } from './config-kinds.ts';
 import { type ConfigList, isBlank, isLeftOut, type Report, shownKey, unknownKey } from './config-list.ts';
-import { type ConfigSource, parsePlainYaml } from './plain-yaml.ts';
+import { type ConfigSource, parseDocuments } from './plain-yaml.ts';
 
 export { parseYamlData } from './plain-yaml.ts';
 
@@ -95,8 +95,8 @@ function* readFile(table: ConfigTable, { file, text }: ConfigSource, problems: s
   const lines = new LineCounter();
   const at = (node: { range?: readonly number[] | null | undefined } | null | undefined) =>
     `${file}:${lines.linePos(node?.range?.[0] ?? 0).line}`;
-  const document = parsePlainYaml({ file, text }, lines, problems);
-  if (document === undefined) return;
+  const [top = null, second] = parseDocuments({ file, text }, lines, problems);
+  if (second !== undefined) problems.push(`${at(second)}: more than one document`);
   const byKey = new Map(Object.entries(table).map(([name, row]) => [row.key, { name, row }]));
   const sections = new Set([...byKey.keys()].filter((key) => key.includes('.')).map((key) => key.split('.')[0]));
   const seen = new Set<string>();
@@ -137,5 +137,5 @@ function* readFile(table: ConfigTable, { file, text }: ConfigSource, problems: s
     if (parsed === undefined) problems.push(`${at(value ?? keyNode)}: ${key}: ${kind.accepts}`);
     else yield [known.name, parsed];
   }
-  yield* readKeys(document.contents, '');
+  yield* readKeys(top, '');
 }

@@ -2,9 +2,15 @@
 import { isHostId, withoutRootDot } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { parseDuration } from '@rollcall/core/time';
-import { absolutePath, type ConfigKind, isPlainPath, listItems } from '@rollcall/platforms/internal/settings';
+import {
+  absolutePath,
+  type ConfigKind,
+  isPlainPath,
+  listItems,
+  trueOrFalse,
+} from '@rollcall/platforms/internal/settings';
 
-export { absolutePath, type ConfigKind, isPlainPath, listItems };
+export { absolutePath, type ConfigKind, isPlainPath, listItems, trueOrFalse };
 
 /** A kind whose values can also be given by a flag. */
 export interface FlagKind<Value> extends ConfigKind<Value> {
@@ -88,11 +94,6 @@ export const positive: FlagKind<number> = {
   parse: (value) => (typeof value === 'number' && Number.isSafeInteger(value) && value >= 1 ? value : undefined),
   accepts: 'must be a positive integer',
   placeholder: 'n',
-};
-
-export const trueOrFalse: ConfigKind<boolean> = {
-  parse: (value) => (typeof value === 'boolean' ? value : undefined),
-  accepts: 'must be true or false',
 };
 
 export function oneOf<Word extends string>(...words: readonly Word[]): FlagKind<Word> {

@@ -1,61 +1,66 @@
-/** Parses the subset of YAML that configuration files use. */
+/** Parses the YAML of configuration files and fleet files. */
 
 import { limits } from '@rollcall/core/limits';
 import { UNDECODED } from '@rollcall/core/text';
-import {
-  type Document,
-  isAlias,
-  isMap,
-  isNode,
-  isScalar,
-  type LineCounter,
-  type Node,
-  parseDocument,
-  visit,
-} from 'yaml';
+import { isMap, isNode, isScalar, type LineCounter, type Node, parseAllDocuments, parseDocument, visit } from 'yaml';
+import { createAliasResolver } from './yaml-aliases.ts';
 
-/** Rejects anchors, aliases, tags and NUL bytes: adds to `problems` and returns `undefined`. */
-export function parsePlainYaml(
-  { file, text }: ConfigSource,
-  lines: LineCounter,
-  problems: string[],
-): Document.Parsed | undefined {
+/** A key at the top that only holds anchors, as in Docker Compose. */
+const EXTENSION_KEY = /^x-/;
+
+/**
+ * Returns the content of each document that has any, with aliases and merge keys resolved, and without extension keys.
+ * If the text is invalid, or has tags or NUL bytes, it adds to `problems` and returns no document.
+ */
+export function parseDocuments({ file, text }: ConfigSource, lines: LineCounter, problems: string[]): Node[] {
+  const before = problems.length;
+  const report = (offset: number, problem: string): void =>
+    void problems.push(`${file}:${lines.linePos(offset).line}: ${problem}`);
   if (text.length > limits.configFileMaxBytes) problems.push(`${file}: more than ${limits.configFileMaxBytes} bytes`);
   else if (text.includes('\0'))
     problems.push(`${file}:${lineOf(text, text.indexOf('\0'))}: contains a NUL byte; save it as plain text`);
-  if (problems.length > 0) return undefined;
-  const before = problems.length;
-  let document: Document.Parsed;
+  if (problems.length > before) return [];
   try {
-    document = parseDocument(text, {
-      lineCounter: lines,
-      uniqueKeys: false,
-      prettyErrors: false,
-      version: '1.2',
-      merge: false,
-    });
+    const tops = parseValid(text, lines, report);
+    const resolve = createAliasResolver((node, problem) => report(node.range?.[0] ?? 0, problem));
+    for (const top of tops) {
+      checkNodes(top, report);
+      resolve(top);
+      if (isMap(top))
+        top.items = top.items.filter(({ key }) => !(isScalar(key) && EXTENSION_KEY.test(key.source ?? '')));
+    }
+    return problems.length > before ? [] : tops.filter((top) => !isScalar(top) || top.value !== null);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    // Deep nesting overflows the parser's stack.
+    // Deep nesting overflows the stack.
     problems.push(`${file}: nested too deeply`);
-    return undefined;
+    return [];
   }
-  const tab = document.errors.length === 0 ? -1 : text.search(/^ *\t[ \t]*[^\s#]/m);
+}
+
+type Report = (offset: number, problem: string) => void;
+
+function parseValid(text: string, lineCounter: LineCounter, report: Report): Node[] {
+  const options = { lineCounter, uniqueKeys: false, prettyErrors: false, version: '1.2', merge: false } as const;
+  const documents = parseAllDocuments(text, options);
+  const errors = 'empty' in documents ? documents.errors : documents.flatMap((document) => document.errors);
+  if (errors.length === 0) return [...documents].flatMap(({ contents }) => contents ?? []);
+  const tab = text.search(/^ *\t[ \t]*[^\s#]/m);
   // After a tab, the parser misreads the indentation of correct lines too.
-  const errors = tab < 0 ? document.errors : [{ pos: [tab] as const, code: 'TAB_AS_INDENT' }];
-  for (const error of errors) problems.push(`${file}:${lines.linePos(error.pos[0]).line}: ${faultOf(error.code)}`);
-  if (problems.length > before && text.includes('\u00a0'))
-    problems.push(`${file}:${lineOf(text, text.indexOf('\u00a0'))}: has a no-break space; type a normal one`);
-  if (problems.length > before) return undefined;
-  visit(document, (_key, node) => {
+  if (tab >= 0) report(tab, faultOf('TAB_AS_INDENT'));
+  else for (const { pos, code } of errors) report(pos[0], faultOf(code));
+  if (text.includes('\u00a0')) report(text.indexOf('\u00a0'), 'has a no-break space; type a normal one');
+  return [];
+}
+
+function checkNodes(top: Node, report: Report): void {
+  visit(top, (_key, node) => {
     if (!isNode(node)) return;
-    const place = `${file}:${lines.linePos(node.range?.[0] ?? 0).line}`;
-    if (isAlias(node) || node.anchor !== undefined) problems.push(`${place}: anchors and aliases are not supported`);
-    else if (node.tag !== undefined) problems.push(`${place}: tags are not supported`);
-    else if (isScalar(node) && String(node.value).includes(UNDECODED)) problems.push(`${place}: not UTF-8`);
-    for (const at of duplicateKeys(node)) problems.push(`${file}:${lines.linePos(at).line}: duplicate key`);
+    const offset = node.range?.[0] ?? 0;
+    if (node.tag !== undefined) report(offset, 'tags are not supported');
+    else if (isScalar(node) && String(node.value).includes(UNDECODED)) report(offset, 'not UTF-8');
+    for (const at of duplicateKeys(node)) report(at, 'duplicate key');
   });
-  return problems.length > before ? undefined : document;
 }
 
 /** Reads the YAML of another tool. Every scalar but null stays text, so that the host `007` keeps its name. */

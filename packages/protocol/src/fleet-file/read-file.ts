@@ -1,18 +1,22 @@
-/** Reads and validates a fleet file, and remembers the line of everything in it. */
+/** Reads and validates a fleet file, which may consist of several files and documents. Remembers the line of everything in it. */
 import { RollcallError } from '@rollcall/core/errors';
 import { checkFleetFile, type FileProblem, type FleetFile } from '@rollcall/core/internal/fleet-file';
+import { joinSplitRanges } from '@rollcall/core/internal/policy';
 import { containsSecret } from '@rollcall/core/rotation';
-import { isMap, LineCounter, type Node } from 'yaml';
-import { type ConfigSource, parsePlainYaml } from '../config/plain-yaml.ts';
+import { isMap, isScalar, isSeq, LineCounter, type Node, type YAMLSeq } from 'yaml';
+import { type ConfigSource, parseDocuments } from '../config/plain-yaml.ts';
 import { readNode, type Shape } from './read-node.ts';
 import { fleetFile } from './schema.ts';
 
 /** The first half of a YAML file is usually valid too, and pruning would remove the other half. */
 export const END_LINE = '# end';
+const NO_FLEET_FILE = 'is empty or no fleet file, which starts with `version: 1`';
 
 export interface ReadFleetFile {
   readonly file: FleetFile;
-  /** Each as `FILE:LINE: PATH: TEXT`, in the order of the file. */
+  /** How the reader understood what has two possible meanings. */
+  readonly notes: readonly string[];
+  /** Each as `FILE:LINE: PATH: TEXT`, in the order of the files. */
   locate(problems: readonly FileProblem[]): string[];
 }
 
@@ -22,55 +26,126 @@ interface ReadOptions {
   readonly complete?: (file: FleetFile) => FleetFile;
 }
 
-type Located = FileProblem & { readonly line?: number | undefined };
+interface Place {
+  readonly file: string;
+  readonly line: number;
+}
+
+type Located = FileProblem & { readonly place?: Place | undefined };
+
+/** What the documents so far have added. */
+interface Reading {
+  readonly sections: Record<string, unknown>;
+  /** By path. The empty path is always there. */
+  readonly places: Map<string, Place>;
+  readonly malformed: Located[];
+  readonly notes: Located[];
+}
 
 /** Throws `fleet_file_invalid` with every problem. */
-export function readFleetFile(source: ConfigSource, { prune = false, complete }: ReadOptions = {}): ReadFleetFile {
-  const counter = new LineCounter();
-  const top = parse(source, counter);
-  const lines = new Map<string, number>();
-  const lineOf = (node: Node): number => counter.linePos(node.range?.[0] ?? 0).line;
-  const findLine = (path: readonly string[]): number =>
-    lines.get(path.join(' ')) ?? (path.length === 0 ? 1 : findLine(path.slice(0, -1)));
+export function readFleetFile(
+  given: ConfigSource | readonly ConfigSource[],
+  { prune = false, complete }: ReadOptions = {},
+): ReadFleetFile {
+  const sources = [given].flat();
+  const files = sources.map(({ file }) => file);
+  const reading: Reading = { sections: {}, places: new Map(), malformed: [], notes: [] };
+  const { places, malformed } = reading;
   const locate = (all: readonly Located[]): string[] =>
     all
-      .map(({ path, text, line = findLine(path) }) => ({ line, text: `${path.join('.') || 'the file'}: ${text}` }))
-      .sort((a, b) => a.line - b.line)
-      .map(({ line, text }) => `${source.file}:${line}: ${text}`);
+      .map(({ path, text, place = findPlace(path, places) }) => ({
+        ...place,
+        text: `${path.join('.') || 'the file'}: ${text}`,
+      }))
+      .sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)
+      .map(({ file, line, text }) => `${file}:${line}: ${text}`);
 
-  const malformed: Located[] = [];
-  const written = readNode(top, fleetFile as Shape, [], {
-    mark: (path, node) => lines.set(path.join(' '), lineOf(node)),
-    report(path, text, node) {
-      malformed.push({ path, text, line: node && lineOf(node) });
-    },
-  }) as FleetFile;
+  const inLines = parse(sources).flatMap(({ source, tops, counter }) => {
+    const placeOf = (node: Node): Place => ({ file: source.file, line: counter.linePos(node.range?.[0] ?? 0).line });
+    for (const top of tops) readDocument(top, top === tops[0], placeOf, reading);
+    // JSON ends with its closing brace.
+    return checkLines(source, prune && !(tops.length === 1 && isMap(tops[0]) && tops[0].flow));
+  });
+  const written = reading.sections as unknown as FleetFile;
   const file = complete?.(written) ?? written;
   // An invalid field is left out, and must not be reported again as missing.
   const reported = new Set(malformed.flatMap(({ path }) => [path.join(' '), path.slice(0, -1).join(' ')]));
   const broken = checkFleetFile(file).filter(({ path }) => !reported.has(path.join(' ')));
-  // JSON ends with its closing brace.
-  const problems = [...malformed, ...broken, ...checkLines(source.text, prune && !top.flow)];
+  const problems = [...malformed, ...broken, ...inLines];
   if (problems.length > 0) throw new RollcallError('fleet_file_invalid', { problems: locate(problems) });
-  return { file, locate };
+  return { file, notes: locate(reading.notes), locate };
 }
 
-function parse(source: ConfigSource, counter: LineCounter): Node & { readonly flow?: boolean } {
+function parse(sources: readonly ConfigSource[]): { source: ConfigSource; tops: Node[]; counter: LineCounter }[] {
   const problems: string[] = [];
-  const top = parsePlainYaml(source, counter, problems)?.contents;
-  if (isMap(top)) return top;
-  if (problems.length === 0)
-    problems.push(`${source.file}:1: is empty or no fleet file, which starts with \`version: 1\``);
-  throw new RollcallError('fleet_file_invalid', { problems });
+  const parsed = sources.map((source) => {
+    const counter = new LineCounter();
+    const tops = parseDocuments(source, counter, problems);
+    for (const top of tops.filter((one) => !isMap(one)))
+      problems.push(`${source.file}:${counter.linePos(top.range?.[0] ?? 0).line}: ${NO_FLEET_FILE}`);
+    return { source, tops, counter };
+  });
+  if (problems.length === 0 && parsed.every(({ tops }) => tops.length === 0))
+    problems.push(`${sources[0]?.file}:1: ${NO_FLEET_FILE}`);
+  if (problems.length > 0) throw new RollcallError('fleet_file_invalid', { problems });
+  return parsed;
+}
+
+/** Documents add up. Each pool, secret and so on stands in only one of them, so their order never matters. */
+function readDocument(top: Node, isFirstOfFile: boolean, placeOf: (node: Node) => Place, reading: Reading): void {
+  const { sections, places, malformed, notes } = reading;
+  const own = new Map([['', placeOf(top)]]);
+  const shape = { ...fleetFile, ...(!isFirstOfFile && { required: [] }) } as Shape;
+  const read = readNode(top, shape, [], {
+    mark: (path, node) => own.set(path.join(' '), placeOf(node)),
+    report(path, text, node) {
+      malformed.push({ path, text, place: node ? placeOf(node) : findPlace(path, own) });
+    },
+    finish(path, node, value) {
+      if (path.length !== 4 || path[2] !== 'policy') return value;
+      // Each field of a policy is one line.
+      if (typeof value === 'string') return value.replace(/\n+$/, '');
+      if (!isSeq(node)) return value;
+      const joined = joinSplitRanges(value as string[], (at) => isSplitByCommas(node, at));
+      for (const text of joined.notes) notes.push({ path, text });
+      return joined.ranges;
+    },
+  }) as Record<string, unknown>;
+  for (const [section, content] of Object.entries(read)) {
+    const before = sections[section];
+    if (before === undefined || typeof content !== 'object') sections[section] = content;
+    else if (Array.isArray(content)) sections[section] = [...new Set([...(before as string[]), ...content])];
+    else {
+      for (const name of Object.keys(content as object).filter((key) => Object.hasOwn(before as object, key))) {
+        const { file, line } = places.get(`${section} ${name}`) as Place;
+        const text = `is also declared in ${file}:${line}; keep one of the two`;
+        malformed.push({ path: [section, name], text, place: own.get(`${section} ${name}`) });
+      }
+      Object.assign(before as object, content);
+    }
+  }
+  for (const [path, place] of own) places.set(path, place);
+}
+
+/** The place of the path, or else of what contains it. */
+function findPlace(path: readonly string[], places: ReadonlyMap<string, Place>): Place {
+  return places.get(path.join(' ')) ?? findPlace(path.slice(0, -1), places);
+}
+
+/** In `[Mon,Tue 09:00-17:00]`, YAML sees two items. Quotes, or a line for each item, leave no doubt. */
+function isSplitByCommas({ flow, items }: YAMLSeq, at: number): boolean {
+  const item = items[at];
+  return flow === true && isScalar(item) && item.type === 'PLAIN';
 }
 
 /** Includes comments, because they are in git too. */
-function checkLines(content: string, needsEnd: boolean): Located[] {
+function checkLines({ file, text: content }: ConfigSource, needsEnd: boolean): Located[] {
   const lines = content.trimEnd().split('\n');
+  const problem = (line: number, text: string): Located => ({ path: [], place: { file, line }, text });
   const problems = lines.flatMap((text, at) =>
-    containsSecret(text, []) ? { path: [], line: at + 1, text: 'contains a credential; remove it, and rotate it' } : [],
+    containsSecret(text, []) ? problem(at + 1, 'contains a credential; remove it, and rotate it') : [],
   );
   if (!needsEnd || lines.at(-1)?.trim() === END_LINE) return problems;
   const text = `may be cut off; if it is complete, add the last line \`${END_LINE}\`, which --prune requires`;
-  return [...problems, { path: [], line: lines.length, text }];
+  return [...problems, problem(lines.length, text)];
 }

@@ -3,7 +3,8 @@
  * parts of a file are needed for further checks.
  */
 import { isMap, isScalar, isSeq, type Node, type Pair } from 'yaml';
-import { shownKey, unknownKey } from '../config/config-list.ts';
+import { trueOrFalse } from '../config/config-kinds.ts';
+import { isBlank, shownKey, unknownKey } from '../config/config-list.ts';
 
 /** The keywords that the schema of a fleet file uses. */
 export interface Shape {
@@ -29,20 +30,25 @@ export interface Reader {
   mark(path: readonly string[], node: Node): void;
   /** The text never repeats a value. */
   report(path: string[], text: string, node?: Node): undefined;
+  /** Gets the valid value of each key, and returns the value to keep. */
+  finish(path: string[], node: Node | null, value: unknown): unknown;
 }
 
-/** Leaves out invalid fields. Returns `undefined` if the node itself is invalid. */
+/**
+ * Leaves out invalid fields. Returns `undefined` if the node itself is invalid. A mapping or list whose entries are all
+ * commented out is empty, and a single value is a list of one.
+ */
 export function readNode(node: Node | null, shape: Shape, path: string[], reader: Reader): unknown {
   if (shape.type === 'object') {
-    if (!isMap(node)) return reader.report(path, 'must be a mapping of keys to values; write {} for none');
-    return readMapping(node.items as Pair<Node, Node | null>[], shape, path, reader);
+    if (!isMap(node) && !isBlank(node)) return reader.report(path, 'must be a mapping of keys to values');
+    return readMapping(isMap<Node, Node | null>(node) ? node.items : [], shape, path, reader);
   }
   if (shape.items === undefined) return readScalar(node, shape) ?? reader.report(path, `must be ${describe(shape)}`);
-  if (!isSeq<Node>(node)) return reader.report(path, 'must be a list, such as [a, b]; write [] for none');
   const { items, minItems = 0, maxItems = Infinity } = shape;
-  if (node.items.length < minItems) return reader.report(path, 'must not be empty');
-  if (node.items.length > maxItems) return reader.report(path, `must have at most ${maxItems} items`);
-  const values = node.items.map((item, at) => {
+  const nodes = isSeq<Node>(node) ? node.items : [node].filter((one): one is Node => !isBlank(one));
+  if (nodes.length < minItems) return reader.report(path, 'must not be empty');
+  if (nodes.length > maxItems) return reader.report(path, `must have at most ${maxItems} items`);
+  const values = nodes.map((item, at) => {
     reader.mark([...path, String(at)], item);
     const value = readNode(item, items, [...path, String(at)], reader);
     if (typeof value === 'string') reader.mark([...path, value], item);
@@ -56,11 +62,13 @@ function readMapping(pairs: readonly Pair<Node, Node | null>[], shape: Shape, pa
   for (const pair of pairs) {
     const key = isScalar(pair.key) ? (pair.key.source ?? '') : '';
     const field = findField(key, shape);
-    if (typeof field === 'string') reader.report([...path, shownKey(key)], field, pair.key);
+    const hint = path.length === 0 && pair.value?.anchor ? '. A key that only holds an anchor must start with x-' : '';
+    if (typeof field === 'string') reader.report([...path, shownKey(key)], field + hint, pair.key);
     else if (fields.has(key)) reader.report([...path, key], 'duplicate key', pair.key);
     else {
       reader.mark([...path, key], pair.key);
-      fields.set(key, readNode(pair.value, field, [...path, key], reader));
+      const value = readNode(pair.value, field, [...path, key], reader);
+      fields.set(key, value === undefined ? value : reader.finish([...path, key], pair.value, value));
     }
   }
   const lacking = Object.entries(shape.properties ?? {}).filter(
@@ -84,7 +92,10 @@ function findField(key: string, { properties = {}, propertyNames, additionalProp
 
 function readScalar(node: Node | null, shape: Shape): unknown {
   if (!isScalar(node) || node.value === null) return undefined;
-  const text = node.source ?? '';
+  // `>` and `|` end their text with a line break, which only free text can have.
+  const isFreeText = shape.type === 'string' && choicesOf(shape) === undefined && fits(node.source ?? '', shape);
+  const text = (node.type?.startsWith('BLOCK') && !isFreeText ? node.source?.trimEnd() : node.source) ?? '';
+  if (shape.type === 'boolean') return trueOrFalse.parse(text);
   const choices = choicesOf(shape);
   if (choices !== undefined) return choices.find((choice) => choice === node.value || String(choice) === text);
   if (shape.type === 'integer')

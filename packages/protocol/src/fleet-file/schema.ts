@@ -132,6 +132,11 @@ function maxItemsOf(list: TSchema): number {
 
 /** Without our own keyword `kind`, which strict validators refuse. */
 export function renderFleetSchema(): string {
-  const schema = { $schema: 'http://json-schema.org/draft-07/schema#', title: 'Rollcall fleet file', ...fleetFile };
+  const schema = {
+    $schema: 'http://json-schema.org/draft-07/schema#',
+    title: 'Rollcall fleet file',
+    ...fleetFile,
+    patternProperties: { '^x-': { description: 'Holds anchors, and is otherwise ignored.' } },
+  };
   return `${JSON.stringify(schema, (key, value: unknown) => (key === 'kind' ? undefined : value), 2)}\n`;
 }

@@ -1,9 +1,11 @@
 /** `rollcall apply` and `rollcall export`: the setup of a hub as one file. */
+import { join } from 'node:path';
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type FleetFile, findNamed } from '@rollcall/core/internal/fleet-file';
 import { limits } from '@rollcall/core/limits';
-import { routes } from '@rollcall/protocol';
+import { tooLarge, unreadableFile } from '@rollcall/core/text';
+import { type ConfigSource, routes } from '@rollcall/protocol';
 import type { FirstValue, ReadFleetFile, SetupPlan } from '@rollcall/protocol/internal/fleet-file';
 import type { YesOptions } from '../../confirm-change.ts';
 import { openImportedCredential } from '../../credential-file.ts';
@@ -31,7 +33,11 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
     'rollcall apply --file fleet.yaml --prune',
   ],
   options: [
-    { flags: '-f, --file <file>', description: 'fleet file, or - for standard input', required: true },
+    {
+      flags: '-f, --file <file>',
+      description: 'fleet file, a directory of them, or - for standard input',
+      required: true,
+    },
     { flags: '--dry-run', description: 'only show the changes; exit 3 if the hub differs' },
     { flags: '--prune', description: 'also remove what the sections of the file omit' },
     {
@@ -43,8 +49,8 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
   run: async (context, _args, options) => {
     // Other commands start faster without the YAML parser.
     const { readFleetFile } = await import('@rollcall/protocol/internal/fleet-file');
-    const text = await readPlainText(context, options.file, limits.configFileMaxBytes);
-    const read = readFleetFile({ file: options.file, text }, options);
+    const read = readFleetFile(await readSources(context, options.file), options);
+    for (const note of read.notes) context.progress(`note: ${note}`);
     return apply(context, read, options).catch((error: unknown) => {
       throw withLines(error, read);
     });
@@ -64,6 +70,30 @@ export const exportVerb: Verb = defineVerb<{ readonly schema?: boolean }>({
     return { json: file, text: [writeFleetFile(file)] };
   },
 });
+
+/** Of a directory, reads the YAML and JSON files at its top. Together they have the limit of one file. */
+async function readSources(context: Context, path: string): Promise<ConfigSource[]> {
+  const { files, configFiles } = context.io;
+  const isDirectory = async (file: string): Promise<boolean> =>
+    (await files.stat(file).catch(() => undefined))?.kind === 'directory';
+  const maxBytes = limits.configFileMaxBytes;
+  if (path === '-' || !(await isDirectory(path)))
+    return [{ file: path, text: await readPlainText(context, path, maxBytes) }];
+  const sources: ConfigSource[] = [];
+  let size = 0;
+  for (const name of (await configFiles.list(path)).filter((one) => !one.startsWith('.')).sort()) {
+    const file = join(path, name);
+    if (await isDirectory(file)) context.progress(`note: ${file} is a directory, and is not read`);
+    else if (/(?<!\.schema)\.(?:ya?ml|json)$/i.test(name)) {
+      const text = await readPlainText(context, file, maxBytes);
+      size += text.length;
+      if (size > maxBytes) throw unreadableFile(path, tooLarge(), maxBytes);
+      sources.push({ file, text });
+    }
+  }
+  if (sources.length > 0) return sources;
+  throw usageError(`${path} has no fleet file`, 'Name a directory with .yaml, .yml or .json files, or one such file.');
+}
 
 async function apply(context: Context, { file, locate }: ReadFleetFile, options: ApplyOptions): Promise<Result> {
   const { view } = context;

@@ -1,5 +1,5 @@
 import type { IssuerProvider } from '../../issuer-provider.ts';
-import { command as commandKind } from '../../settings.ts';
+import { command as commandKind, trueOrFalse } from '../../settings.ts';
 
 const settings = {
   command: {
@@ -11,10 +11,7 @@ const settings = {
   },
   requireCoverage: {
     key: 'require_coverage',
-    kind: {
-      accepts: 'must be true or false',
-      parse: (value: unknown): boolean | undefined => (typeof value === 'boolean' ? value : undefined),
-    },
+    kind: trueOrFalse,
     about:
       'Treat the usage data of `command` as unverified unless it states that it covers all uses; false by default.',
     example: 'true',
