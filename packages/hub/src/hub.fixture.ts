@@ -10,6 +10,7 @@ import { FakeClock, seededRandom } from '@rollcall/core/testing';
 import type { KmsKey } from '@rollcall/platforms/internal/kms';
 import { generateP256KeyPair } from '@rollcall/protocol/adapters/random';
 import type { Authority } from '@rollcall/x509';
+import { onTestFinished } from 'vitest';
 import type { TrustStorage } from './adapters/files.ts';
 import { type Actor, listAudit } from './audit/audit.ts';
 import { encodeHubTime, NO_FLOOR } from './continuity/clock/hub-clock.ts';
@@ -32,6 +33,7 @@ export const START_MS = Date.UTC(2026, 2, 1, 12);
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 86_400_000;
+const AUTHORITY_LIFETIME_MS = 3_650 * DAY_MS;
 
 export interface TestHub extends Hub {
   readonly wall: FakeClock;
@@ -72,30 +74,21 @@ export function createTestVault(seed: string): Vault {
 export async function createTestHub({
   settings = {},
   master = true,
-  authorityLifetimeMs = 3_650 * DAY_MS,
+  authorityLifetimeMs = AUTHORITY_LIFETIME_MS,
   ask,
   openKms,
 }: TestHubOptions = {}): Promise<TestHub> {
   const database = await createTestDatabase();
   const { db } = database;
   const vault = createTestVault('kek');
-  const root = createHubRoot(random);
+  const { root, hubKey, serverKey, authority } = borrowKeys(authorityLifetimeMs);
   await transact(db, async (tx) => {
-    const { private: seed, record } = createHubKey(random, root, 1);
-    await putHubKeys(tx, vault, { seed, serverKey: createServerKey(generateP256KeyPair) }, record);
+    await putHubKeys(tx, vault, { seed: hubKey.private, serverKey }, hubKey.record);
     await writeMeta(tx, vault, 'hub_root', encodeBase64url(root.public));
     await writeMeta(tx, vault, 'clock', encodeHubTime(NO_FLOOR));
     await writeMeta(tx, vault, 'listen', '127.0.0.1:7443');
     await writeMeta(tx, vault, 'epoch', '1');
     await strictDependents.write(tx, vault, true);
-  });
-  const authority = createFirstAuthority({
-    trustDomain: 'fleet.example',
-    generateKeyPair: generateP256KeyPair,
-    random,
-    // Older than the hub, so that certificates can be backdated.
-    nowMs: START_MS - DAY_MS,
-    lifetimeMs: DAY_MS + authorityLifetimeMs,
   });
   await transact(db, (tx) => storeFirstAuthority(tx, vault, authority, START_MS));
   const hub = await assemble({
@@ -111,6 +104,30 @@ export async function createTestHub({
   });
   if (master) await createSecret(hub, { name: 'master' }, operator);
   return hub;
+}
+
+/** Keys that no running test uses. Creating them is a third of the time that a new hub takes. */
+const spareKeys: ReturnType<typeof createKeys>[] = [];
+
+/** The tests of a file reuse keys, but two hubs of one test never have the same. */
+function borrowKeys(authorityLifetimeMs: number): ReturnType<typeof createKeys> {
+  if (authorityLifetimeMs !== AUTHORITY_LIFETIME_MS) return createKeys(authorityLifetimeMs);
+  const keys = spareKeys.pop() ?? createKeys(authorityLifetimeMs);
+  onTestFinished(() => void spareKeys.push(keys));
+  return keys;
+}
+
+function createKeys(authorityLifetimeMs: number) {
+  const root = createHubRoot(random);
+  const authority = createFirstAuthority({
+    trustDomain: 'fleet.example',
+    generateKeyPair: generateP256KeyPair,
+    random,
+    // Older than the hub, so that certificates can be backdated.
+    nowMs: START_MS - DAY_MS,
+    lifetimeMs: DAY_MS + authorityLifetimeMs,
+  });
+  return { root, hubKey: createHubKey(random, root, 1), serverKey: createServerKey(generateP256KeyPair), authority };
 }
 
 interface Parts extends Pick<TestHubOptions, 'openKms'> {
