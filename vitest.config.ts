@@ -1,8 +1,11 @@
 /** `npm run test:long` runs the projects whose names begin with `long`, and `npm test` runs the others. `.ci/run` lists the long ones. */
+import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { readTimes } from './scripts/testing/file-times.ts';
 import { LongestFirst } from './scripts/testing/longest-first.ts';
+import { findSlowFiles } from './scripts/testing/slow-files.ts';
 
 /** Tests read the packages' sources, so that a stale build can never pass (end-to-end tests bundle them first). */
 const resolve = { conditions: ['rollcall-source'] };
@@ -19,8 +22,15 @@ const alone = 'tests/e2e/**/*.alone.test.ts';
 const timed = 'tests/e2e/**/*.timed.test.ts';
 /** These share one build of the release. The cluster needs a whole core, so only one file runs beside it. */
 const packaged = 'tests/e2e/{kubernetes,package}/**/*.test.ts';
-/** Slow tests that need no fleet. */
-const slow = '{packages/*/src,tests/repo}/**/*.long.test.ts';
+/** Tests that need no fleet, but are slow by design or need other programs. */
+const long = '{packages/*/src,tests/repo}/**/*.long.test.ts';
+const units = ['packages/*/src/**/*.test.ts', 'examples/**/*.test.ts'];
+const rules = 'tests/**/*.test.ts';
+const notRules = 'tests/{e2e,sim,smoke}/**';
+const slow = findSlowFiles(
+  globSync([...units, rules], { cwd: import.meta.dirname, exclude: [long, notRules] }),
+  readTimes(join(import.meta.dirname, 'tests/times.tsv')),
+);
 const shortSimulation = 'tests/sim/sim.test.ts';
 
 const processes = {
@@ -45,21 +55,22 @@ const inSharedWorkers = {
 const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   {
     name: 'unit',
-    include: ['packages/*/src/**/*.test.ts', 'examples/**/*.test.ts'],
-    exclude: [slow, '**/node_modules/**'],
+    include: units,
+    exclude: [long, ...slow, '**/node_modules/**'],
     testTimeout: 20_000,
     ...inSharedWorkers,
   },
   {
     name: 'repo',
-    include: ['tests/**/*.test.ts'],
-    exclude: ['tests/{e2e,sim,smoke}/**', slow],
+    include: [rules],
+    exclude: [notRules, long, ...slow],
     testTimeout: 60_000,
-    ...everyCore,
+    ...inSharedWorkers,
   },
   { name: 'sim', include: [shortSimulation], testTimeout: 900_000, ...everyCore },
   { name: 'smoke', include: ['tests/smoke/**/*.test.ts'], ...processes, ...everyCore },
-  { name: 'long-unit', include: [slow], testTimeout: 60_000, ...inSharedWorkers },
+  { name: 'long-slow', include: slow, testTimeout: 60_000, ...inSharedWorkers },
+  { name: 'long-unit', include: [long], testTimeout: 60_000, ...inSharedWorkers },
   {
     name: 'long-e2e',
     include: ['tests/e2e/**/*.test.ts'],

@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 /**
  * `npm test [-- VITEST ARGUMENTS]` runs lint, type checks and tests, and stops at the first failure. Prints the test
- * counts last. `npm run test:long` passes `--long`, which runs only the long tests.
+ * counts last. `npm run test:long` passes `--long`, which runs the type-aware lint and the long tests instead. A path or a
+ * project runs only those tests.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -21,14 +22,20 @@ const selects = args.some(
 );
 const projects = selects ? [] : [isLong ? '--project=long*' : '--project=!long*'];
 const reporters = [
-  ...['default', 'json', './scripts/testing/file-times.ts', './scripts/testing/report-skips.ts'].map(
-    (name) => `--reporter=${name}`,
-  ),
+  // The short tests print only their failures. The long ones take too long for that.
+  ...[
+    isLong ? 'default' : 'minimal',
+    'json',
+    './scripts/testing/file-times.ts',
+    './scripts/testing/report-skips.ts',
+  ].map((name) => `--reporter=${name}`),
   `--outputFile.json=${report}`,
 ];
+/** It takes as long as all other checks together. */
+const longCheck = { title: 'type-aware lint', command: ['oxlint', '--type-aware', '--deny-warnings'] };
 const checks = [
   { title: 'formatting and lint', command: ['biome', 'check', '--error-on-warnings'] },
-  { title: 'type-aware lint', command: ['oxlint', '--type-aware', '--deny-warnings'] },
+  { title: 'further lint', command: ['oxlint', '--deny-warnings'] },
   // The build checks no types. Each checker works out the shared types again, so more of them gain little.
   { title: 'types', command: ['tsc', '--noEmit', '--checkers', '2', '-p', 'tsconfig.tests.json'] },
   { title: 'types of the dashboard', command: ['tsc', '--checkers', '2', '-p', 'packages/dashboard'] },
@@ -36,7 +43,7 @@ const checks = [
 /** The type checkers are Go programs that keep most of what they allocate, so frequent collections only cost time. */
 const fewerCollections = { GOGC: '400', GOMEMLIMIT: '4GiB', ...process.env };
 const steps = [
-  ...(isLong ? [] : checks.map((check) => ({ ...check, env: fewerCollections }))),
+  ...(selects ? [] : isLong ? [longCheck] : checks).map((check) => ({ ...check, env: fewerCollections })),
   { title: 'tests', command: ['vitest', 'run', ...reporters, ...projects, ...args] },
 ];
 
@@ -48,7 +55,7 @@ rmSync(report, { force: true });
 for (const { title, command, env } of steps) {
   const [program, ...options] = command;
   if (program === 'vitest' && existsSync(preparing)) spawnSync('flock', [preparing, 'true']);
-  console.log(`\n=== ${title} (${program})`);
+  console.log(`=== ${title} (${program})`);
   const bin = join(root, 'node_modules', '.bin', program);
   const { status, signal, error } = spawnSync(bin, options, { cwd: root, env, stdio: 'inherit' });
   if (status === 0) continue;

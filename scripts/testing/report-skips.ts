@@ -26,8 +26,7 @@ export default class ReportSkips implements Reporter {
     const missing = listMissingPrograms(config.root);
     if (skipped.length > 0) logger.log('Skipped tests (see docs/contributing/testing.md#skipped-tests):');
     for (const { path, count, reasons } of skipped) logger.log(`  ${count} in ${path}. ${reasons.join(' ')}`);
-    if (missing.length > 0)
-      logger.log(['Missing programs, which .ci/install-tools installs:', ...missing].join('\n  '));
+    if (missing.length > 0) logger.log(`Missing programs, which .ci/install-tools installs: ${missing.join(', ')}`);
 
     // No script can install the published vectors, so they are required only where someone has provided them.
     const hasVectors = 'ROLLCALL_VECTORS' in process.env || existsSync(join(config.root, '../shared/vectors'));
@@ -48,8 +47,8 @@ function findSkipped(module: TestModule): SkippedFile {
 
 function listMissingPrograms(root: string): string[] {
   const folders = (process.env['PATH'] ?? '').split(':');
-  const rows = readFileSync(join(root, '.ci/tools.txt'), 'utf8').matchAll(/^(\w\S*) (\S+) (\w\S*)$/gm);
+  const rows = readFileSync(join(root, '.ci/tools.txt'), 'utf8').matchAll(/^\w\S* \S+ (\w\S*)$/gm);
   return [...rows]
-    .filter(([, , , program = '']) => !folders.some((folder) => existsSync(join(folder, program))))
-    .map(([, source, name, program]) => `${program}: package ${name} from ${source}`);
+    .map(([, program = '']) => program)
+    .filter((program) => !folders.some((folder) => existsSync(join(folder, program))));
 }

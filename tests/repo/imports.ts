@@ -57,7 +57,8 @@ function judgeRelative(path: string, specifier: string): string | undefined {
   const target = posix.join(posix.dirname(path), specifier);
   const isOwn =
     target.startsWith(`${importRoot(path)}/`) ||
-    ((path.startsWith('tests/repo/') || path === 'vitest.config.ts') && target.startsWith('scripts/')) ||
+    ((path.startsWith('tests/repo/') || path === 'vitest.config.ts') &&
+      (target.startsWith('scripts/') || target === 'vitest.config.ts')) ||
     (path.startsWith('tests/') && target.startsWith('scripts/surface/')) ||
     (path === 'tests/repo/bench.test.ts' && target.startsWith('bench/')) ||
     (path.startsWith('bench/kubernetes/') && target.startsWith('tests/e2e/harness/')) ||

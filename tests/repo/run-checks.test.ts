@@ -12,7 +12,7 @@ const SKIPS = `${PASSES}\n// Skipped without a teapot.\nit.skipIf(true)('brews',
 it('names skipped tests and missing programs, and passes outside CI', () => {
   const { status, output } = run(SKIPS, { program: 'teapot' });
   expect(output).toContain('1 in a.test.js. Skipped without a teapot.');
-  expect(output).toContain('teapot: package kitchen from debian');
+  expect(output).toContain('which .ci/install-tools installs: teapot');
   expect(status).toBe(0);
 });
 

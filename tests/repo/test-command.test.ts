@@ -1,9 +1,11 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { findSlowFiles } from '../../scripts/testing/slow-files.ts';
+import config from '../../vitest.config.ts';
 import { root } from './source-tree.ts';
 
 const PROGRAMS = ['biome', 'oxlint', 'tsc', 'vitest'];
@@ -21,10 +23,17 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 describe('npm test', () => {
   it('runs every step in order and ends with one plain line of counts', () => {
     fakeVitest({ numPassedTests: 7, numFailedTests: 0, numPendingTests: 2, numTodoTests: 1 }, 0);
-    const { status, lastLine } = run('some/path', '-t', 'name');
+    const { status, lastLine } = run('-t', 'name');
     expect({ status, lastLine }).toEqual({ status: 0, lastLine: '7 passed, 0 failed, 3 skipped' });
     expect(calls().map((call) => call.split(' ')[0])).toEqual(['biome', 'oxlint', 'tsc', 'tsc', 'vitest']);
-    expect(calls().at(-1)).toMatch(/^vitest run .*some\/path -t name$/);
+    expect(calls().at(-1)).toMatch(/^vitest run --reporter=minimal .* -t name$/);
+  });
+
+  it('leaves the type-aware lint to the long tests, and checks nothing else before a selected test', () => {
+    run('--long');
+    expect(calls()).toEqual(['oxlint --type-aware --deny-warnings', expect.stringMatching(/^vitest run /)]);
+    run('some/path');
+    expect(calls()).toEqual([expect.stringMatching(/^vitest run .*some\/path$/)]);
   });
 
   it('fails with the tests, and still counts them', () => {
@@ -46,7 +55,7 @@ describe('npm test', () => {
 
   it.each([
     ['biome', 'formatting and lint'],
-    ['oxlint', 'type-aware lint'],
+    ['oxlint', 'further lint'],
     ['tsc', 'types'],
   ])('stops at %s and says so', (program, title) => {
     fakeVitest({ numPassedTests: 7, numFailedTests: 0, numPendingTests: 0, numTodoTests: 0 }, 0);
@@ -96,12 +105,38 @@ describe('npm test', () => {
     const script = readFileSync(join(root, '.ci/run'), 'utf8');
     expect(script).toMatch(/^set -euo pipefail$/m);
     expect(script).toMatch(/^npm test$/m);
+    expect(script).toMatch(/^npm exec -- oxlint --type-aware --deny-warnings$/m);
     const long = readFileSync(join(root, 'vitest.config.ts'), 'utf8').match(/(?<=name: ')long[\w-]*/g);
     expect(long).toContain('long-e2e');
     expect(new Set(script.match(/(?<=--project=)[\w-]+/g))).toEqual(new Set(long));
     expect(script).toMatch(/^wait "\$preparing"$/m);
     expect(script).toMatch(/^wait "\$testing_units"$/m);
     expect(script).toMatch(/^wait "\$simulating"$/m);
+  });
+});
+
+describe('the split by time', () => {
+  it('keeps the quickest files and new ones, on a fast machine as on a slow one', () => {
+    for (const speed of [1, 7]) {
+      const seconds = Object.entries({ a: 60, b: 4, c: 30, d: 6 });
+      const times = new Map(seconds.map(([file, used]) => [file, { seconds: 1, processorSeconds: used * speed }]));
+      expect(findSlowFiles(['a', 'b', 'c', 'd', 'new'], times)).toEqual(['c', 'a']);
+    }
+  });
+
+  it('puts each test file into one project, and leaves `npm test` tests of every package', () => {
+    const projects = (config.test?.projects ?? []) as {
+      test: { name: string; include: string[]; exclude?: string[] };
+    }[];
+    const found = projects.flatMap(({ test: { name, include, exclude = [] } }) =>
+      globSync(include, { cwd: root, exclude }).map((file) => ({ name, file })),
+    );
+    const all = globSync('{packages/*/src,examples,tests}/**/*.test.ts', { cwd: root });
+    expect(found.map(({ file }) => file).sort()).toEqual(all.sort());
+    const quick = found.filter(({ name }) => !name.startsWith('long')).map(({ file }) => file);
+    const packages = globSync('packages/*', { cwd: root });
+    expect(packages.filter((folder) => !quick.some((file) => file.startsWith(`${folder}/`)))).toEqual([]);
+    expect(packages).toContain('packages/hub');
   });
 });
 

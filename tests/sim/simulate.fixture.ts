@@ -19,7 +19,7 @@ export function expectToPass(...args: readonly string[]): string {
   const summary = `npm run sim -- ${args.join(' ')}\n${output.replaceAll(/^ +\d+ .*\n/gm, '')}`;
   expect(status, summary).toBe(0);
   expect(output).toMatch(/ 0 failed\n$/);
-  process.stdout.write(summary);
+  console.log(summary);
   return output;
 }
 
