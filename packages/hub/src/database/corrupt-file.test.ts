@@ -44,7 +44,7 @@ it.each([true, false])(
     onTestFinished(() => rmSync(parent, { recursive: true }));
     const dir = join(parent, 'hub');
     await initHub({ dir, listen: '127.0.0.1:0' });
-    const hub = await startHub({ dir });
+    const hub = await startHub({ dir, logLevel: 'silent' });
     const sqlite = new SqliteDatabase(join(dir, 'hub.db'));
     if (isDamaged) sqlite.exec('alter table meta rename to away');
     sqlite.close();
