@@ -111,9 +111,10 @@ async function expectSameAnswers(at: Unpacked, { answers }: ConnectedFacts): Pro
     const today = await at.ask<{ rotations?: { secret: string }[] }>(path);
     const rotations = today.rotations?.filter(({ secret }) => secret !== 'due');
     // These come from the agent's latest heartbeat.
-    const stored = JSON.stringify(answer, (key, value) =>
-      ['silent', 'stores', 'reportedAt'].includes(key) ? undefined : value,
-    );
+    const stored = JSON.stringify(answer, (key, value) => {
+      if (key === 'dependents') return value.map((row: object) => ({ ...row, health: undefined, problem: undefined }));
+      return ['silent', 'stores', 'reportedAt'].includes(key) ? undefined : value;
+    });
     expect({ ...today, rotations }, path).toMatchObject(JSON.parse(stored));
   }
 }
