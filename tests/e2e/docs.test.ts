@@ -80,7 +80,7 @@ describe('a document that is wrong', () => {
   });
 
   test.each([
-    ['with matching output', '```sh\nrollcall --version\n```\n\n```text\n0.4.0\n```'],
+    ['with matching output', '```sh\nrollcall --version\n```\n\n```text\n0.5.0\n```'],
     ['inside a list', '1. Run:\n\n   ```sh\n   echo a\n   ```\n\n   ```text\n   a\n   ```'],
     ['with an exit code', '<!-- run: exit 2 -->\n```sh\nrollcall --version > /dev/null\nrollcall hosts\n```'],
     ['with an exported variable', '```sh\nexport X=1\n```\n\n```sh\ntest "$X" = 1\n```'],
