@@ -66,7 +66,8 @@ export interface ListedCredential {
 export interface Changes {
   /** A repeated attempt must leave only one new credential. */
   create(current: string, attempt: Attempt): Promise<string>;
-  enable(value: string): Promise<void>;
+  /** `isRestored`: the login of the value has had another password since. */
+  enable(value: string, history?: { readonly isRestored?: boolean | undefined }): Promise<void>;
   disable(value: string, ending: Ending): Promise<void>;
   destroy(value: string, ending: Ending): Promise<void>;
 }

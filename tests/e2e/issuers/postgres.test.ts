@@ -31,6 +31,7 @@ describe.runIf(hasPostgres)('the PostgreSQL issuer', { timeout: 180_000 }, () =>
     startAgent = await addIssuerHost(fleet(), [
       ...issuers,
       { secret: 'shop', ...database.settings, owner: 'shop', logins: ['shop', 'shop_a', 'shop_b'], alternate: true },
+      { secret: 'till', ...database.settings, owner: 'till', logins: ['till', 'till_a'] },
     ]);
     agent = startAgent();
   }, 120_000);
@@ -102,6 +103,45 @@ describe.runIf(hasPostgres)('the PostgreSQL issuer', { timeout: 180_000 }, () =>
       await secret.until('the old login works', () => works(old));
       await fleet().ask('POST', '/v1/secrets/shop/disable', { version: 1 });
     }
+  });
+
+  it('lets a forgotten job back in after two legs, and returns by itself, across kills', async () => {
+    await database.query(
+      `create role till login password 'thé ｆirst password of the till'; grant till to rollcall with admin option`,
+    );
+    const old = `postgresql://till:${encodeURIComponent('thé ｆirst password of the till')}@127.0.0.1:${database.port}/postgres`;
+    const secret = await new IssuedSecret(fleet(), 'till').import(old);
+    const endOn = (version: number) =>
+      secret.until(`version ${version}`, async () => {
+        const { rotation } = await secret.status();
+        return rotation.phase === 'done' && rotation.to === version;
+      });
+    const restart = async () => {
+      await Promise.all([fleet().hub().kill('SIGKILL'), agent.kill('SIGKILL')]);
+      await fleet().startHub();
+      agent = startAgent();
+    };
+    const results = await whileCalling(
+      () => works(secret.read('url'), 'program'),
+      async () => {
+        await secret.start({ auto: 'all' });
+        await endOn(3);
+        expect(await works(old, 'job')).toBe(false);
+        const advice = await secret.until('the advice', async () => {
+          const { stdout } = await fleet().rollcall('secret', 'show', 'till');
+          return /rollcall (secret enable .*)/.exec(stdout)?.[1];
+        });
+        const enabled = await fleet().rollcall(...advice.split(' '));
+        expect([enabled.code, enabled.stdout]).toEqual([0, expect.stringContaining('Version 1 does not work yet')]);
+        await restart();
+        await secret.until('the old password works', () => works(old, 'job'));
+        expect(secret.read('user')).toBe('till_a');
+        await fleet().ask('POST', '/v1/secrets/till/enable', { version: 1, forMs: 1_000 });
+        await restart();
+        await endOn(5);
+      },
+    );
+    expect([results, secret.read('user'), await works(old)]).toEqual([[true], 'till', false]);
   });
 
   it('keeps role names as data in SQL and in every format, and passwords out of all logs', async () => {

@@ -26,7 +26,7 @@ export function reportOriginal(situation: Situation): IssuerReport['original'] {
   const away = situation.order.versions
     .filter((one) => !hasEnded(one) && one.value !== undefined && !original.isLoginOf(one.value))
     .map(({ version }) => version);
-  return { login: original.name, returns: endsOnOriginal(situation), away };
+  return { login: original.name, returns: endsOnOriginal(situation), away, restores: true };
 }
 
 export async function foresee(

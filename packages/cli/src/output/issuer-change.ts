@@ -1,4 +1,19 @@
+import { formatSpan, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
+import { type View, wrap } from './page.ts';
+
+/** `undefined` unless programs must first leave the login of the enabled version. */
+export function formatWaitingVersion({ name, detour }: SecretRow, view: View): string[] | undefined {
+  if (detour?.waitsFor === undefined) return undefined;
+  const [login, time] = [printable(detour.login), formatSpan(detour.waitsFor.forMs)];
+  return [
+    ...wrap(
+      `Version ${detour.version} does not work yet, because ${login} can have only one password. Programs first move to a second login, which takes a quiet window. The version then works for ${time}. After that, programs return to ${login} with a new password.`,
+      view.width,
+    ),
+    `To follow the move, or to shorten it: rollcall rotation status ${name}`,
+  ];
+}
 
 /** The hub cannot enable or disable a credential that another system checks, so this says who does. */
 export function formatIssuerChange(

@@ -16,7 +16,7 @@ export function formatRefusedCallers(
 ): readonly string[] {
   const failed = callers.filter(({ isVersionValid }) => isVersionValid);
   const disabled = callers.filter(({ isVersionValid }) => !isVersionValid);
-  return [...formatDisabled(secret, disabled, view), ...formatFailed(failed, view)];
+  return [...formatDisabled(secret, disabled, view), ...formatFailed(secret, failed, view)];
 }
 
 /** One line for `rollcall status`, if a caller was refused within the last hour. */
@@ -34,13 +34,15 @@ export function summarizeRefused(
   return printable(`${first}${others} ${what} in the last hour; see \`rollcall secret show ${name}\``);
 }
 
-function formatFailed(callers: readonly RefusedCallerRow[], view: View): readonly string[] {
+function formatFailed(secret: string, callers: readonly RefusedCallerRow[], view: View): readonly string[] {
   if (callers.length === 0) return [];
+  const earlier = callers.find(({ earlierVersion }) => earlierVersion !== undefined)?.earlierVersion;
   return [
     '',
     view.style.warn('These callers could not log in, perhaps because of an earlier password or their address:'),
     ...list(callers, view),
     'If they are yours, check that they have the current version, and that the server admits its user from there.',
+    ...(earlier === undefined ? [] : ['To re-enable the earlier password:', formatEnable(secret, earlier)]),
   ];
 }
 
@@ -63,9 +65,13 @@ function formatDisabled(secret: string, callers: readonly RefusedCallerRow[], vi
       ? [`Version ${first.version} counts as leaked. Give the current one only to callers that you know.`]
       : [
           'If they are yours, give them the current version, or re-enable the old one:',
-          `  rollcall secret enable ${printable(secret)} --version ${first.version} --for 24h`,
+          formatEnable(secret, first.version),
         ]),
   ];
+}
+
+function formatEnable(secret: string, version: number): string {
+  return `  rollcall secret enable ${printable(secret)} --version ${version} --for 24h`;
 }
 
 function describe({

@@ -3,7 +3,7 @@
 import { isUnhealthy } from '@rollcall/core/internal/dependents';
 import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
-import { countOf, formatAge, formatInstant, printable } from '@rollcall/core/wording';
+import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import { formatDependents } from './dependents.ts';
 import { formatEndings } from './endings.ts';
@@ -27,7 +27,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     ['current', current === undefined ? 'none' : formatCurrent(current)],
     ['created', formatInstant(current?.createdAt ?? null, view.nowMs)],
     ['previous', previous === undefined ? 'none' : formatPrevious(secret, previous, view)],
-    ...secret.versions.flatMap((version) => formatDisabled(version, view)),
+    ...secret.versions.flatMap((version) => formatDisabled(secret, version, view)),
     ['destroyed', countOf(destroyed, 'version')],
     ...(secret.usedBy === undefined ? [] : [['used by', secret.usedBy.join(', ') || 'none'] as [string, Cell]]),
     ...formatIssuer(secret.issuer, view),
@@ -119,14 +119,24 @@ function formatUntil({ state, verifyUntil, destroyAt, revoked }: VersionRow, vie
   return verifyUntil === null || state === 'destroyed' ? '-' : formatInstant(verifyUntil, view.nowMs);
 }
 
-function formatDisabled({ version, state, verifyUntil, destroyAt, revoked }: VersionRow, view: View): [string, Cell][] {
+function formatDisabled(
+  { detour }: SecretRow,
+  { version, state, verifyUntil, destroyAt, revoked }: VersionRow,
+  view: View,
+): [string, Cell][] {
   if (state === 'enabled') {
     if (revoked === true) return [['disabled', formatRevoked(version)]];
-    const text = `version ${version}, accepted again until ${formatInstant(verifyUntil, view.nowMs)}`;
+    const until = `accepted again until ${formatInstant(verifyUntil, view.nowMs)}`;
+    const text = `version ${version}, ${detour === undefined ? until : describeDetour(detour, until)}`;
     return [['enabled', { text, paint: view.style.warn }]];
   }
   if (state !== 'disabled') return [];
   return [['disabled', `version ${version}, will be destroyed at ${formatInstant(destroyAt ?? null, view.nowMs)}`]];
+}
+
+function describeDetour({ login, waitsFor }: NonNullable<SecretRow['detour']>, until: string): string {
+  if (waitsFor === undefined) return `${until}. Programs use a second login, and then return to ${login}`;
+  return `not accepted yet. It works for ${formatSpan(waitsFor.forMs)} once programs have left ${login}: \`rollcall rotation status ${waitsFor.rotation}\``;
 }
 
 export function formatSecrets(secrets: readonly SecretRow[], view: View): string[] {

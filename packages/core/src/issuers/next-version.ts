@@ -7,6 +7,7 @@ import type { Reason } from '../rotation/model/blocker.ts';
 import type { Rotation, RotationReason } from '../rotation/model/phases.ts';
 import { shortestDeadlineMs } from '../rotation/time/shortest-deadline.ts';
 import type { IssuerEvidence } from './dated-report.ts';
+import type { OldPasswords } from './old-password.ts';
 
 export interface IssuerState {
   readonly host: string;
@@ -19,6 +20,7 @@ export interface IssuerState {
   readonly overwrites?: boolean | undefined;
   /** Where rotations end by default. The first report decides. Absent if logins alternate, as for all secrets of 0.3. */
   readonly endsOn?: 'undecided' | 'original' | undefined;
+  readonly oldPasswords?: OldPasswords | undefined;
 }
 
 /** Time for the issuer to test the new version. */

@@ -3,6 +3,7 @@
 import { retiringVersion, stayingVersion } from '../rotation/model/participant.ts';
 import { isRunning, phases, type Rotation } from '../rotation/model/phases.ts';
 import { isEnabled, isLeaked, type TokenVersion } from '../rotation/versions/disabled-versions.ts';
+import type { OldPasswords } from './old-password.ts';
 
 /** `working` is tested. `retiring` is left alone, because a test would count as a use. */
 export type Goal = 'working' | 'retiring' | 'enabled' | 'disabled' | 'destroyed';
@@ -16,6 +17,8 @@ export interface OrderedVersion {
   readonly value?: string | undefined;
   /** Ends open connections, and does not wait until the other version works. */
   readonly isUrgent: boolean;
+  /** The login has had another password since. Such a version has a new `id`, because its earlier one stays destroyed. */
+  readonly isRestored?: boolean;
 }
 
 export interface IssuerOrder {
@@ -48,6 +51,7 @@ export interface OrderFacts {
   readonly request: { readonly id: string; readonly isLeak: boolean } | undefined;
   readonly check?: string | undefined;
   readonly returns?: boolean;
+  readonly oldPasswords?: Pick<OldPasswords, 'displaced' | 'restoredAtMs'> | undefined;
   readonly isStrict?: boolean;
   readonly testSpreadMs?: number;
   readonly heartbeatMs: number;
@@ -64,14 +68,17 @@ export function decideOrder(facts: OrderFacts, nowMs: number): IssuerOrder {
   const running = rotation !== undefined && isRunning(rotation) ? rotation : undefined;
   const versions = facts.versions.map((one): OrderedVersion => {
     const { version } = one;
-    const goal = goalOf(one, running, nowMs);
+    const isDisplaced = one.state === 'disabled' && facts.oldPasswords?.displaced?.includes(version) === true;
+    const restoredAtMs = facts.oldPasswords?.restoredAtMs?.[version];
+    const goal = isDisplaced ? 'destroyed' : goalOf(one, running, nowMs);
     const hasDeadline = running?.from === version && running.terms.deadlineMs !== null;
     return {
       version,
-      id: `${version}-${one.createdAtMs}`,
+      id: [version, one.createdAtMs, restoredAtMs ?? []].flat().join('-'),
       // A restored database must not enable a version that was disabled since.
       goal: goal === 'enabled' && facts.revoked.includes(version) ? 'disabled' : goal,
-      value: one.text,
+      value: isDisplaced ? undefined : one.text,
+      ...(restoredAtMs !== undefined && { isRestored: true }),
       isUrgent: hasDeadline || request?.isLeak === true || isLeaked(version, rotation === undefined ? [] : [rotation]),
     };
   });
@@ -94,7 +101,8 @@ export function decideOrder(facts: OrderFacts, nowMs: number): IssuerOrder {
 function chooseEnded(versions: readonly OrderedVersion[], { rotation, replaced = [] }: OrderFacts): OrderedVersion[] {
   const ended = versions.filter(hasEnded);
   const disabled = ended.filter(({ goal }) => goal === 'disabled');
-  const newest = new Set([...ended.slice(-ENDED_VERSIONS), ...disabled.slice(-ENDED_VERSIONS)]);
+  const restored = ended.filter(({ isRestored }) => isRestored);
+  const newest = new Set([ended, disabled, restored].flatMap((some) => some.slice(-ENDED_VERSIONS)));
   return ended.filter((one) => newest.has(one) || one.version === rotation?.from || replaced.includes(one.version));
 }
 

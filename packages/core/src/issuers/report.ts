@@ -65,7 +65,13 @@ export interface IssuerReport {
   readonly waitsFor?: string | undefined;
   /** The login that suits programs best, whether rotations end there, and the versions in use that have another one. */
   readonly original?:
-    | { readonly login: string; readonly returns: boolean; readonly away: readonly number[] }
+    | {
+        readonly login: string;
+        readonly returns: boolean;
+        readonly away: readonly number[];
+        /** The issuer can give the login an old password again. Agents before 0.5 cannot. */
+        readonly restores?: boolean;
+      }
     | undefined;
 }
 
@@ -100,11 +106,12 @@ function parseWarnings(json: JsonValue): string[] {
 }
 
 function parseOriginal(json: JsonValue): IssuerReport['original'] {
-  const { login, returns, away } = readObject(json, 'original');
+  const { login, returns, away, restores } = readObject(json, 'original');
   return {
     login: readText(login, 'login', limits.placeCharacters),
     returns: returns === true,
     away: parseVersions(away),
+    ...(restores === true && { restores }),
   };
 }
 

@@ -1,5 +1,6 @@
 /** When a rotation returns to the login that programs had before. */
 import { isWayBack, wayBackIdOf } from '../rotation/model/legs.ts';
+import { stayingVersion } from '../rotation/model/participant.ts';
 import { isRunning, phases, type Rotation } from '../rotation/model/phases.ts';
 import { issuerId } from './evidence.ts';
 import type { IssuerState } from './next-version.ts';
@@ -43,6 +44,14 @@ export function isFirstLeg(rotation: Rotation, { host, evidence }: IssuerState):
   // The issuer may not have seen the new version yet.
   if (phase === 'planned' || phase === 'accept') return original.away.includes(to) || !original.away.includes(from);
   return phases[phase].callerSends.after === 'new' && original.away.includes(to);
+}
+
+/** A leg of a detour. It needs no operator, and waits for the hosts that `newest` has excluded, which may be back. */
+export function decideMove(id: string, newest: Rotation, highestVersion: number, nowMs: number): Rotation {
+  // A rotation that was canceled without a value keeps its number.
+  const leg = decideWayBack(newest, Math.max(highestVersion, newest.to));
+  const times = { startedAtMs: nowMs, phaseStartedAtMs: nowMs };
+  return { ...leg, ...times, id, from: stayingVersion(newest), excluded: [], terms: { ...leg.terms, auto: 'all' } };
 }
 
 /** Nothing can refuse this start: what would refuse another one blocks a phase instead. */

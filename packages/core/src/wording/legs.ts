@@ -1,21 +1,32 @@
 /** The two legs of a rotation in words. */
 
 interface LegStatus {
-  readonly rotation: { readonly from: number };
+  readonly rotation: { readonly secret: string; readonly from: number; readonly phase: string };
   readonly leg: {
     readonly number: number;
     readonly login: string;
     readonly other?: string;
     readonly followsLeak?: boolean;
+    readonly enables?: number;
   };
 }
 
 export function describeLeg({ rotation, leg }: LegStatus): string {
-  const { number, login, other, followsLeak } = leg;
+  const { number, login, other, followsLeak, enables } = leg;
+  if (enables !== undefined) return describeDetour(rotation, login, enables);
   const command = `\`rollcall rotation status ${other}\``;
   if (number === 2)
     return `2 of 2, back to ${login} with a new password${followsLeak ? `. The leaked version is already refused: ${command}` : ''}`;
   return other === undefined
-    ? `1 of 2, to a second login. The way back to ${login} follows by itself, and destroys version ${rotation.from}`
+    ? `1 of 2, to a second login. The way back to ${login} follows by itself, and replaces the password of version ${rotation.from}`
     : `1 of 2. For the way back to ${login}, see ${command}`;
+}
+
+function describeDetour({ secret, phase }: LegStatus['rotation'], login: string, version: number): string {
+  const leg = `1 of 2, to a second login, so that ${login} can have the password of version ${version} again. The way back follows when that version is disabled`;
+  if (phase === 'observe')
+    return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: \`rollcall rotation set-deadline ${secret} --until 1m\``;
+  if (phase === 'reverting')
+    return `${leg}. To wait less, shorten the quiet window until this rollback has ended: \`rollcall secret policy ${secret} --quiet-window 10m\``;
+  return leg;
 }

@@ -76,7 +76,7 @@ function describeLogin({ originalLogin }: Plan): string {
     return `alternates. To end each rotation on ${name}, give the issuer the setting \`alternate: false\`, and restart its agent`;
   return legs === 1
     ? `back to ${name} with a new password`
-    : `two legs: to a second login, then back to ${name} with a new password. After the first, the old password cannot be enabled again`;
+    : `two legs: to a second login, then back to ${name} with a new password`;
 }
 
 export function startOf({ kind, secret }: Plan): string {

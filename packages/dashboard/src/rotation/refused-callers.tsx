@@ -25,7 +25,7 @@ export function RefusedCallers({ secret }: { readonly secret: SecretRow }) {
       <ul class="notices">
         {concerned.map((version) => (
           <li key={version.version}>
-            <VersionNotice secret={name} version={version} callers={callersOf(version)} />
+            <VersionNotice secret={name} version={version} callers={callersOf(version)} detour={secret.detour} />
           </li>
         ))}
       </ul>
@@ -52,10 +52,23 @@ interface Props {
   readonly secret: string;
   readonly version: Version;
   readonly callers: readonly RefusedCallerRow[];
+  readonly detour?: SecretRow['detour'];
 }
 
 function VersionNotice(props: Props) {
   const { version, state, verifyUntil } = props.version;
+  const { detour } = props;
+  if (state === 'enabled' && detour?.waitsFor !== undefined) {
+    return (
+      <Notice
+        tone="warn"
+        title={`Version ${version} is not accepted yet`}
+        action={<ActionButton action={disable(props)} />}
+      >
+        Programs first move to a second login, which takes a quiet window.
+      </Notice>
+    );
+  }
   if (state === 'enabled') {
     return (
       <Notice
@@ -68,14 +81,16 @@ function VersionNotice(props: Props) {
     );
   }
   if (props.callers.every(({ isVersionValid }) => isVersionValid)) {
+    const earlier = props.callers.find(({ earlierVersion }) => earlierVersion !== undefined)?.earlierVersion;
+    const action = earlier !== undefined && <ActionButton action={enable(props, earlier)} />;
     return (
-      <Notice tone="bad" title={`These callers could not log in with the user of version ${version}`}>
+      <Notice tone="bad" title={`These callers could not log in with the user of version ${version}`} action={action}>
         Check that they have the current version, and that the server admits its user from their address.
       </Notice>
     );
   }
   const mayEnable = state === 'disabled' && !props.callers.some(({ isLeaked }) => isLeaked);
-  const action = mayEnable && <ActionButton action={enable(props)} isPrimary />;
+  const action = mayEnable && <ActionButton action={enable(props, version)} isPrimary />;
   return (
     <Notice tone="bad" title={`Version ${version} is ${state}, and these callers sent it`} action={action}>
       Make sure that they have the current version.
@@ -84,7 +99,7 @@ function VersionNotice(props: Props) {
   );
 }
 
-function enable({ secret, version: { version }, callers }: Props): Action<'enableVersion'> {
+function enable({ secret, callers }: Props, version: number): Action<'enableVersion'> {
   return {
     label: 'Let them back in',
     question: `Accept version ${version} of ${secret} again?`,
@@ -103,7 +118,7 @@ function enable({ secret, version: { version }, callers }: Props): Action<'enabl
     field: { label: 'Accept it for', options: { 1: '1 hour', 8: '8 hours', 24: '24 hours', 168: '7 days' } },
     route: 'enableVersion',
     input: (hours) => ({ params: { name: secret }, body: { version, forMs: Number(hours) * HOUR_MS } }),
-    result: `The hub accepts version ${version}. Hosts accept it after their next heartbeat.`,
+    result: `Version ${version} is enabled. Hosts accept it after their next heartbeat, unless programs must first leave its login.`,
   };
 }
 

@@ -142,6 +142,8 @@ export const rotationStatus = Type.Object({
       login: sentence(),
       other: Type.Optional(word()),
       followsLeak: Type.Optional(Type.Boolean()),
+      /** The old version that gets `login` when this leg ends. The way back waits until it is disabled again. */
+      enables: Type.Optional(count(1)),
     }),
   ),
   /** The phase can end when this list is empty. */

@@ -62,6 +62,8 @@ export const refusedCaller = Type.Object({
   isVersionValid: Type.Optional(Type.Boolean()),
   /** The version cannot be enabled again, because it or a later one has leaked. */
   isLeaked: Type.Optional(Type.Boolean()),
+  /** With `isVersionValid`: a disabled version with the same user, which the caller may have. */
+  earlierVersion: Type.Optional(count(1)),
 });
 export type RefusedCallerRow = Static<typeof refusedCaller>;
 
@@ -100,6 +102,15 @@ export const secretRow = Type.Object({
   unreported: Type.Optional(Type.Array(hostId())),
   ending: Type.Optional(endingRow),
   issuer: Type.Optional(issuerRow),
+  /** Programs use a second login while this enabled version has `login`. */
+  detour: Type.Optional(
+    Type.Object({
+      version: count(1),
+      login: sentence(),
+      /** The version works only when this rotation has ended, and then for this long. Its `verifyUntil` is the earliest end. */
+      waitsFor: Type.Optional(Type.Object({ rotation: word(), forMs: count(1) })),
+    }),
+  ),
   /** Only after choosing an issuer: the id of the rotation that was waiting for its value. */
   canceled: Type.Optional(word()),
   /** Absent if no agent keeps the secret in a store. */

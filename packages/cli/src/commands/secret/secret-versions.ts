@@ -1,10 +1,10 @@
 /** `rollcall secret enable`, `disable` and `destroy` manage disabled versions. `delete` undoes a mistaken import. */
 
 import { parseSecretName } from '@rollcall/core/keys';
-import { formatInstant } from '@rollcall/core/wording';
+import { formatInstant, printable } from '@rollcall/core/wording';
 import { routes, type SecretRow } from '@rollcall/protocol';
 import { confirmChange, confirmRisk, type YesOptions } from '../../confirm-change.ts';
-import { formatIssuerChange } from '../../output/issuer-change.ts';
+import { formatIssuerChange, formatWaitingVersion } from '../../output/issuer-change.ts';
 import { wrap } from '../../output/page.ts';
 import { formatSendersOf } from '../../output/secrets.ts';
 import { durationOption } from '../../time-option.ts';
@@ -25,7 +25,8 @@ const versionOption: VerbOptions = {
 export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: string }>({
   usage: 'enable <secret>',
   summary: 'Temporarily accept a disabled version again',
-  details: 'Warns, and asks on a terminal, if the version may have leaked in a period that a restore has lost.',
+  details:
+    'If programs use the database login of that version, they first move to the second login, which takes a quiet window. Warns, and asks on a terminal, if the version may have leaked in a period that a restore has lost.',
   examples: ['rollcall secret enable fleet-token --version 1 --for 24h'],
   options: [
     versionOption,
@@ -47,8 +48,10 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
     return {
       json: answer,
       text: [
-        `The hub accepts version ${body.version} until ${formatInstant(until, context.view.nowMs)}.`,
-        ...(formatIssuerChange(answer, 'enable', body.version) ?? ['Hosts accept it after their next heartbeat.']),
+        ...(formatWaitingVersion(answer, context.view) ?? [
+          `The hub accepts version ${body.version} until ${formatInstant(until, context.view.nowMs)}.`,
+          ...(formatIssuerChange(answer, 'enable', body.version) ?? ['Hosts accept it after their next heartbeat.']),
+        ]),
         `To disable it sooner: rollcall secret disable ${secret} --version ${body.version}`,
       ],
     };
@@ -77,9 +80,14 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
     const next = `To see which hosts may still accept it: rollcall secret show ${secret}`;
     return {
       json: answer,
-      text: formatIssuerChange(answer, 'disable', body.version) ?? [
-        `Version ${body.version} of ${secret} is disabled again.`,
-        next,
+      text: [
+        ...(formatIssuerChange(answer, 'disable', body.version) ?? [
+          `Version ${body.version} of ${secret} is disabled again.`,
+          next,
+        ]),
+        ...(shown.detour === undefined
+          ? []
+          : [`Programs then return to ${printable(shown.detour.login)}: rollcall rotation watch ${secret}`]),
       ],
     };
   },

@@ -5,6 +5,8 @@
 
 import { decodeUtf8, encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import { type Detour, findDetour, findWaiting, isRolledBack, needsDetour } from '@rollcall/core/internal/legs';
+import { isSilent } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import {
   assertDestroyable,
@@ -14,6 +16,7 @@ import {
   dueChange,
   type EnableRequest,
   isEnabled,
+  isRunning,
   type Participant,
 } from '@rollcall/core/rotation';
 import type { SecretRow } from '@rollcall/protocol';
@@ -27,6 +30,8 @@ import { transact } from '../../database/transaction.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { type IssueOptions, issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
+import { describeGoneIssuer, type IssuerRecord, isIssuerGone } from '../../secrets/issuers/issuer-record.ts';
+import { changeOldPasswords, findLogins } from '../../secrets/issuers/old-passwords.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
@@ -43,7 +48,7 @@ import {
 import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { showSecret } from './show-secret.ts';
 
-/** `secret enable`: verifiers accept the version again for a while. */
+/** `secret enable`: verifiers accept the version again for a while. If programs use its login, this only plans a detour. */
 export async function enableVersion(
   hub: Using<'evidence'>,
   secret: string,
@@ -52,23 +57,77 @@ export async function enableVersion(
 ): Promise<SecretRow> {
   await transact(hub.db, async (tx) => {
     const versions = await readVersions(hub, tx, secret);
-    const untilMs = decideEnable(versions, await listRotationsOf(tx, hub.vault, secret), request, hub.clock.now());
+    const logins = await findLogins(hub, tx, secret);
+    const after = logins !== undefined && needsDetour(logins, request.version) ? logins.newest : undefined;
+    // A detour waits for the running leg.
+    const rotations = (await listRotationsOf(tx, hub.vault, secret)).filter(
+      (rotation) => rotation.id !== after?.id || !isRunning(rotation),
+    );
+    const untilMs = decideEnable(versions, rotations, request, hub.clock.now());
     const version = withNumber(versions, request.version);
-    const digest = encodeHex(version.digest);
-    // A restored database may still contain a version that has since leaked or been destroyed.
-    const recorded = hub.trust.record.versions.get(digest);
-    if (recorded?.isLeaked) throw new RollcallError('version_leaked', { version: version.version });
-    if (version.value === undefined || recorded?.refused === 'destroyed')
-      throw new RollcallError('version_destroyed', { version: version.version });
+    const ban = findBan(hub, version);
+    if (ban !== undefined) throw new RollcallError(ban, { version: version.version });
     await assertMayChange(hub, tx, secret);
-    await writeVersion(tx, hub.vault, { ...version, enabledUntilMs: untilMs });
+    if (logins === undefined || after === undefined) return storeEnabled(hub, tx, version, untilMs, actor);
+    assertRestores(hub, secret, logins.issuer);
+    const hasMoved = isRunning(after) && !isRolledBack(after) && findDetour(logins)?.hasMoved === true;
+    const { forMs } = request;
+    const detour = { version: version.version, forMs, by: actor.id, after: after.id, hasMoved, epoch: hub.epoch };
+    await changeOldPasswords(hub, tx, secret, { detour });
+    // Its retention period must not end while it waits.
+    await disableVersion(tx, hub.vault, version, hub.clock.now());
     await hub.clock.save(tx);
-    await record(hub, tx, actor, 'version.enabled', version, { until: toTime(untilMs) });
-    await propagate(hub, tx, secret, { enables: version.version });
-    await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest });
+    await record(hub, tx, actor, 'version.enable_requested', version, { forMs });
   }).catch((error: unknown) => throwWithEnding(hub, secret, error));
   await refresh(hub);
   return showSecret(hub, hub.db, secret);
+}
+
+/** A restored database may still contain a version that has since leaked or been destroyed. */
+export function findBan(
+  { trust }: Pick<Hub, 'trust'>,
+  { digest, value }: VersionRecord,
+): 'version_leaked' | 'version_destroyed' | undefined {
+  const recorded = trust.record.versions.get(encodeHex(digest));
+  if (recorded?.isLeaked) return 'version_leaked';
+  return value === undefined || recorded?.refused === 'destroyed' ? 'version_destroyed' : undefined;
+}
+
+/** Call last in its transaction. */
+export async function storeEnabled(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  version: VersionRecord,
+  untilMs: number,
+  actor: Actor,
+  details: AuditEntry['details'] = {},
+): Promise<void> {
+  await writeVersion(tx, hub.vault, { ...version, enabledUntilMs: untilMs });
+  await hub.clock.save(tx);
+  await record(hub, tx, actor, 'version.enabled', version, { until: toTime(untilMs), ...details });
+  await propagate(hub, tx, version.secret, { enables: version.version });
+  await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(version.digest) });
+}
+
+/** Programs must not move for an issuer that cannot give the password back. */
+function assertRestores(hub: Using<'evidence'>, secret: string, issuer: IssuerRecord): void {
+  const { host, evidence } = issuer;
+  if (isIssuerGone(hub, issuer))
+    throw new RollcallError('issuer_unavailable', { host, ...describeGoneIssuer(secret, issuer) });
+  if (isSilent(evidence, hub.clock.now()) || evidence?.original === undefined)
+    throw new RollcallError('issuer_unavailable', { host });
+  if (evidence.original.restores !== true) throw new RollcallError('agents_too_old', { hosts: [host] });
+}
+
+async function findWaitingVersion(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  secret: string,
+  wanted: number,
+): Promise<Detour | undefined> {
+  const logins = await findLogins(hub, tx, secret);
+  const waiting = logins && findWaiting(logins);
+  return waiting?.version === wanted ? waiting : undefined;
 }
 
 /** `secret disable`: disables a re-enabled version, or that of a superseded rotation, before it expires. */
@@ -79,10 +138,14 @@ export function endEnabledVersion(
   actor: Actor,
 ): Promise<SecretRow> {
   return change(hub, secret, async (tx, versions) => {
-    assertEnabled(versions, wanted, hub.clock.now());
-    const rotation = await findRotation(tx, hub.vault, secret);
-    if (rotation?.phase === 'planned')
-      assertMayEndHandover(rotation, (await viewToken(hub, tx, rotation)).participants);
+    const waiting = await findWaitingVersion(hub, tx, secret, wanted);
+    if (waiting !== undefined) await changeOldPasswords(hub, tx, secret, { detour: { ...waiting, forMs: null } });
+    else {
+      assertEnabled(versions, wanted, hub.clock.now());
+      const rotation = await findRotation(tx, hub.vault, secret);
+      if (rotation?.phase === 'planned')
+        assertMayEndHandover(rotation, (await viewToken(hub, tx, rotation)).participants);
+    }
     const version = withNumber(versions, wanted);
     await disableVersion(tx, hub.vault, version, hub.clock.now());
     await record(hub, tx, actor, 'version.disabled', version, { because: 'operator' });
@@ -98,6 +161,8 @@ export function destroyDisabledVersion(
 ): Promise<SecretRow> {
   return change(hub, secret, async (tx, versions) => {
     assertDestroyable(versions, wanted, hub.clock.now());
+    if (await findWaitingVersion(hub, tx, secret, wanted))
+      throw new RollcallError('version_enabled', { version: wanted });
     await destroy(hub, tx, withNumber(versions, wanted), actor, 'operator');
   });
 }

@@ -7,7 +7,7 @@ import { changeOwners, showOwners } from '../../secrets/versions/owners.ts';
 import { showMap } from '../show-map/show-map.ts';
 import { changeParticipants, createSecret } from './create-secret.ts';
 import { deleteSecret } from './delete-secret.ts';
-import { destroyDisabledVersion, enableVersion, endEnabledVersion } from './disabled-versions.ts';
+import { destroyDisabledVersion, endEnabledVersion } from './disabled-versions.ts';
 import { previewChange } from './preview-change.ts';
 import { withDependents, withFaults } from './show-dependents.ts';
 import { listSecretRows, showSecret } from './show-secret.ts';
@@ -30,7 +30,6 @@ export function registerSecretRoutes(on: OperatorRegister, hub: Using<'evidence'
   );
   on(routes.listOwners, async ({ name }) => showOwners(hub, name));
   on(routes.changeOwners, async ({ name, body, actor }) => changeOwners(hub, name, body, actor));
-  on(routes.enableVersion, async ({ name, body, actor }) => enableVersion(hub, name, body, actor));
   on(routes.disableVersion, async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor), {
     expect: ({ name, body }) => expectRefusedVersion(hub, name, body.version, 'disabled'),
   });

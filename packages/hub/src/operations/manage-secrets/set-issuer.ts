@@ -63,6 +63,7 @@ export async function assignIssuer(
     evidence,
     endsOn,
     isStrict: typeof before === 'object' ? before.isStrict : true,
+    ...(typeof before === 'object' && { oldPasswords: before.oldPasswords }),
     ...(takesOver && { overwrites: before.overwrites }),
   });
   const canceled = running?.lacksValue && !takesOver ? running.id : undefined;

@@ -2,6 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
+import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
 import {
   destroyAtMs,
   isEnabled,
@@ -23,6 +24,7 @@ import type { AheadHub } from '../../secrets/assignments/hosts-ahead.ts';
 import { listParticipants, showParticipant } from '../../secrets/assignments/participants.ts';
 import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
 import { findIssuer, showIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { findLogins } from '../../secrets/issuers/old-passwords.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
@@ -31,7 +33,7 @@ import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import { showStores } from './show-stores.ts';
 
-type SecretHub = RevertedHub & GapHub & Pick<Hub, 'clock' | 'trust' | 'recentCallers' | 'refused'>;
+type SecretHub = RevertedHub & GapHub & Pick<Hub, 'clock' | 'epoch' | 'trust' | 'recentCallers' | 'refused'>;
 
 /** Includes reverted hosts, and the accepted and refused callers of a shared token. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
@@ -46,6 +48,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
     ...row,
+    ...(await showDetour(hub, db, row)),
     ...(await showStores(hub, db, name)),
     ...showIssuer(name, await findIssuer(hub, db, name), hub.clock.now(), hub.secrets.rotation(name)),
     ...(await showInnerTokens(hub, name)),
@@ -53,12 +56,34 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
     ...(await showRestoreGap(hub, name)),
     ...(await showOutdatedFiles(hub, row)),
     recentCallers: recent.map(({ atMs, ...caller }) => ({ ...caller, lastAt: toTime(atMs) })),
-    refusedCallers: await markLeaked(hub, db, name, refused),
+    refusedCallers: await judgeRefused(hub, db, name, refused),
   };
 }
 
-export async function markLeaked(
-  hub: Pick<Hub, 'vault' | 'secrets' | 'trust'>,
+/** A version that waits for its login counts as enabled, as does one that waits for the issuer. */
+async function showDetour(hub: SecretHub, db: Db, { name, versions }: SecretRow): Promise<Partial<SecretRow>> {
+  const mayHaveOne =
+    hub.secrets.isIssued(name) && versions.some(({ state }) => state === 'disabled' || state === 'enabled');
+  const [logins, nowMs] = [mayHaveOne ? await findLogins(hub, db, name) : undefined, hub.clock.now()];
+  const [version, login] = [logins && findDetourVersion(logins, nowMs), logins?.issuer.evidence?.original?.login];
+  if (logins === undefined || version === undefined || login === undefined) return {};
+  const waiting = findWaiting(logins);
+  if (waiting === undefined) return { detour: { version, login } };
+  const { after: rotation, forMs } = waiting;
+  const asEnabled = ({ destroyAt: _kept, ...row }: SecretRow['versions'][number]): typeof row => ({
+    ...row,
+    state: 'enabled',
+    verifyUntil: toTime(nowMs + forMs),
+  });
+  return {
+    detour: { version, login, waitsFor: { rotation, forMs } },
+    versions: versions.map((row) => (row.version === version ? asEnabled(row) : row)),
+  };
+}
+
+/** Adds whether `secret enable` can help each caller. */
+export async function judgeRefused(
+  hub: Pick<Hub, 'vault' | 'epoch' | 'secrets' | 'trust'>,
   db: Db,
   secret: string,
   callers: RefusedCallerRow[],
@@ -66,7 +91,12 @@ export async function markLeaked(
   const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, hub.vault, secret));
   if (rotations === 'unreadable') return callers;
   const hasLeaked = (version: number) => isLeaked(version, rotations) || findRecorded(hub, secret, version)?.isLeaked;
-  return callers.map((caller) => (hasLeaked(caller.version) ? { ...caller, isLeaked: true } : caller));
+  const logins = callers.some(({ isVersionValid }) => isVersionValid) ? await findLogins(hub, db, secret) : undefined;
+  return callers.map((caller) => {
+    if (hasLeaked(caller.version)) return { ...caller, isLeaked: true };
+    const earlierVersion = logins && caller.isVersionValid ? findEarlierPassword(logins, caller.version) : undefined;
+    return earlierVersion === undefined || hasLeaked(earlierVersion) ? caller : { ...caller, earlierVersion };
+  });
 }
 
 async function showVersions({ vault, clock, trust }: SecretHub, db: Db, name: string): Promise<SecretRow> {

@@ -27,8 +27,9 @@ import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts
 import { wouldMisread } from '../../secrets/assignments/old-readers.ts';
 import { timingOf } from '../../secrets/evidence/timing.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
-import { catchUp } from '../../transactions/refresh.ts';
+import { catchUp, refresh } from '../../transactions/refresh.ts';
 import { readOrderFacts, receiveValue } from './issued-value.ts';
+import { continueDetour } from './way-back.ts';
 
 type Deps = Using<'evidence' | 'keys'>;
 type Offer = NonNullable<HeartbeatBody['issuers']>[number];
@@ -110,11 +111,13 @@ async function recordReport(hub: Deps, entry: HostTrust, secret: string, sealed:
       endsOn: settleEnding(due.issuer, report, due.order),
     });
     const hasIssued = await issueTestedVersion(hub, tx, secret, due.order, report.accepts);
-    return { hasIssued, issuer: due.issuer, evidence, request: due.order.request, created: report.created };
+    const hasMoved = due.issuer.oldPasswords?.detour !== undefined && (await continueDetour(hub, tx, secret));
+    return { hasIssued, hasMoved, issuer: due.issuer, evidence, request: due.order.request, created: report.created };
   });
   if (stored === undefined) return;
   const { issuer, evidence, request, created } = stored;
-  if (stored.hasIssued) await catchUp(hub);
+  if (stored.hasMoved) await refresh(hub);
+  else if (stored.hasIssued) await catchUp(hub);
   noteCallers(hub, secret, issuer, evidence);
   await receiveValue(hub, secret, request, created);
   if (evidence.refuses.join() !== issuer.evidence?.refuses.join()) hub.samples.wake(secret);

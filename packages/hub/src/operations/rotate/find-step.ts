@@ -6,6 +6,7 @@ import {
   type Batch,
   decideAdvance,
   isRehearsal,
+  isRunning,
   judgePhase,
   type Phase,
   type Rotation,
@@ -20,7 +21,7 @@ import { disableAtOnce, recordRotation, storeRotation } from '../../secrets/rota
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { findRoomStep } from './obtain-value.ts';
 import { waitsAfterRestore } from './restored-kind.ts';
-import { startWayBack } from './way-back.ts';
+import { startNextLeg } from './way-back.ts';
 
 interface DueStep {
   readonly take: Step;
@@ -78,7 +79,7 @@ export async function advance(
   const after = decideAdvance(view.rotation, view.blockers, expected, hub.clock.now());
   const because = judgePhase(view).verdict === 'proven' ? 'no_blockers' : 'unverified';
   await enterPhase(hub, tx, { kind, view, after, actor, because });
-  if (after.phase === 'done') await startWayBack(hub, tx, view, after);
+  if (!isRunning(after)) await startNextLeg(hub, tx, view, after);
 }
 
 async function applyBatch(

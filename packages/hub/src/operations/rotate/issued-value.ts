@@ -2,7 +2,7 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
-import { returnsByDefault } from '@rollcall/core/internal/legs';
+import { planRoom, returnsByDefault } from '@rollcall/core/internal/legs';
 import { loginTestSpreadMs } from '@rollcall/core/internal/login-test';
 import type { OrderFacts } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
@@ -10,13 +10,12 @@ import { auditChange, hubActor } from '../../audit/audit.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { findValueRequest, withoutValueRequest } from '../../legacy/value-request.ts';
-import { textOf } from '../../secrets/issuers/check-start.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { readLogins } from '../../secrets/issuers/old-passwords.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { findRotation, listCompleted } from '../../secrets/rotation/rotations.ts';
 import { isOldIssuer } from '../../secrets/shared-tokens/old-issuer.ts';
 import { refusedOf } from '../../secrets/versions/accepted-versions.ts';
-import { listVersions } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { acceptValue, mayObtain } from './obtain-value.ts';
 import { assertRecordWritable, storeStart } from './rotation.ts';
@@ -27,12 +26,14 @@ type Deps = Using<'evidence' | 'keys'>;
 const REPLACED_VERSIONS = 2;
 
 export async function readOrderFacts(hub: Deps, db: Db, secret: string, issuer: IssuerRecord): Promise<OrderFacts> {
-  const versions = await listVersions(db, hub.vault, secret);
-  const rotation = await findRotation(db, hub.vault, secret);
-  const hasRoom = versions.every(({ state }) => state !== 'disabled');
+  const logins = await readLogins(hub, db, secret, issuer);
+  const { versions, newest: rotation } = logins;
+  const { destroy, displace } = planRoom(logins);
+  const hasRoom = destroy.length + displace.length === 0;
   const isAsking = awaitsValue(rotation) && hasRoom && (await mayObtain(hub, db, rotation, issuer));
   return {
-    versions: versions.map((version) => ({ ...version, text: textOf(version) })),
+    versions,
+    oldPasswords: issuer.oldPasswords,
     rotation,
     replaced: (await listCompleted(db, hub.vault, secret, REPLACED_VERSIONS)).map(({ from }) => from),
     revoked: refusedOf(versions, hub.trust),

@@ -9,6 +9,7 @@ import {
   isReplacedByLost,
   whyKeepDisabled,
 } from '@rollcall/core/internal/awaited-value';
+import { isDisplaced, planRoom } from '@rollcall/core/internal/legs';
 import { isEnabled, type Rotation, waitsForRestoreGap } from '@rollcall/core/rotation';
 import { type Actor, auditChange, hubActor } from '../../audit/audit.ts';
 import { alignDeadline } from '../../continuity/lost-changes/lost-rotations.ts';
@@ -20,6 +21,7 @@ import { findValueRequest, withoutValueRequest } from '../../legacy/value-reques
 import { listHostsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { verifyNextValue } from '../../secrets/issuers/check-start.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { changeOldPasswords, readLogins } from '../../secrets/issuers/old-passwords.ts';
 import { enterPhase } from '../../secrets/phases/enter-phase.ts';
 import type { StartInput, Step } from '../../secrets/rotation/kind.ts';
 import { storeNextVersion, tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
@@ -53,7 +55,7 @@ export async function mayObtain(hub: Deps, db: Db, rotation: Rotation, issuer: I
   return !waitsForRestoreGap(rotation, { unreported, ahead });
 }
 
-/** The step that destroys the disabled versions, because the new one takes their place: a second login or key. */
+/** The step that destroys or displaces the disabled versions, because the new one takes their place: a second login or key. */
 export async function findRoomStep(
   hub: Deps,
   tx: Tx,
@@ -62,13 +64,19 @@ export async function findRoomStep(
   const { secret } = rotation;
   // The answer also shows that the issuer has the values that it must destroy.
   if (issuer === undefined || isHandingOver || !hasAnsweredCheck(issuer)) return undefined;
-  const replaced = (await listVersions(tx, hub.vault, secret)).filter(({ state }) => state === 'disabled');
-  if (replaced.length === 0 || !(await mayObtain(hub, tx, rotation, issuer))) return undefined;
+  const logins = await readLogins(hub, tx, secret, issuer);
+  const { destroy, displace } = planRoom(logins);
+  if (destroy.length + displace.length === 0 || !(await mayObtain(hub, tx, rotation, issuer))) return undefined;
   // No check can pass while the version of a superseded rotation has the second place.
-  const endsHandover = replaced.every((version) => isEnabled(version, hub.clock.now()));
+  const placed = [...destroy, ...displace].filter((version) => !isDisplaced(issuer, version));
+  const endsHandover = placed.length > 0 && placed.every((version) => isEnabled(version, hub.clock.now()));
   if (!endsHandover && whyKeepDisabled(rotation, issuer) !== undefined) return undefined;
   return async () => {
-    for (const version of replaced) {
+    if (displace.length > 0) {
+      const kept = logins.versions.filter((version) => displace.includes(version) || isDisplaced(issuer, version));
+      await changeOldPasswords(hub, tx, secret, { displaced: kept.map(({ version }) => version) });
+    }
+    for (const version of destroy) {
       await destroyVersion(tx, hub.vault, version);
       await hub.refused.forget(tx, secret, version.version);
       await auditChange(hub, tx, hubActor, 'version.destroyed', secret, {

@@ -15,6 +15,7 @@ import { acceptUnverified } from './accept-unverified.ts';
 import { awaitCheck, awaitValue } from './await-issuer.ts';
 import { excludeRotation, pauseRotation, resumeRotation, setDeadline } from './change-rotation.ts';
 import { chooseIssuer } from './choose-issuer.ts';
+import { enableWithDetour } from './enable-with-detour.ts';
 import { planRotation, showStop } from './plan.ts';
 import { retireDependents } from './retire-dependents.ts';
 import { advanceRotation, rollBackRotation, startRotation, stepRotation } from './rotation.ts';
@@ -55,6 +56,7 @@ export function registerRotationRoutes(
   };
   on(routes.startRotation, ({ body, actor }) => start(body, actor));
   on(routes.addVersion, ({ name, body, actor }) => start({ ...body, secret: name }, actor, body.value));
+  on(routes.enableVersion, ({ name, body, actor }) => enableWithDetour(hub, name, body, actor));
   on(routes.setIssuer, ({ name, body, actor }) => chooseIssuer(hub, name, body, actor));
 
   const show = (name: string, change: Promise<unknown>) => change.then(() => showRotation(hub, name));

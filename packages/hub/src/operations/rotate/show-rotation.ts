@@ -25,7 +25,7 @@ import { MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import { showUnassigned } from '../manage-secrets/scan-hosts.ts';
-import { markLeaked } from '../manage-secrets/show-secret.ts';
+import { judgeRefused } from '../manage-secrets/show-secret.ts';
 import { hostsDeadlineWouldCutOff, kindOf } from './kind-of.ts';
 import { showRunPolicy } from './policy-kind.ts';
 import { readCutOffOfLegs, showLeg } from './way-back.ts';
@@ -56,7 +56,7 @@ export async function showRotation(
     ...(await showRunPolicy(hub, view)),
     ...(await showLeg(hub, view)),
     ...progress,
-    ...(refusedCallers && { refusedCallers: await markLeaked(hub, hub.db, rotation.secret, refusedCallers) }),
+    ...(refusedCallers && { refusedCallers: await judgeRefused(hub, hub.db, rotation.secret, refusedCallers) }),
     ...(await showInnerTokens(hub, rotation.secret)),
     ...(await showUnconfirmed(hub, rotation.secret)),
     ...(await showReverted(hub, hub.db, rotation.secret)),

@@ -86,9 +86,15 @@ export function showIssuer(
 }
 
 /** After a way back was rolled back or lost, or once an operator has opted in. */
-function warnOfSecondLogin(secret: string, { evidence }: IssuerRecord, newest: Rotation | undefined): string[] {
+function warnOfSecondLogin(
+  secret: string,
+  { evidence, oldPasswords }: IssuerRecord,
+  newest: Rotation | undefined,
+): string[] {
   if (newest === undefined || isRunning(newest) || evidence?.rotation !== newest.id || evidence.phase !== newest.phase)
     return [];
+  // The hub ends a detour by itself.
+  if (oldPasswords?.detour !== undefined) return [];
   const { original } = evidence;
   if (!original?.returns || !original.away.includes(stayingVersion(newest))) return [];
   // After the return, a session with the leaked password would pass for one with the new password.

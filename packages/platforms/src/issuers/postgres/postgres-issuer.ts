@@ -4,7 +4,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import { withLogin } from '@rollcall/core/internal/credentials';
 import { type PostgresLogin, postgresLoginOf } from '@rollcall/core/issuers';
 import { describeError } from '../../error-text.ts';
-import type { Attempt, Course, Ending, Issuer, ListedCredential } from '../../issuer.ts';
+import type { Attempt, Changes, Course, Ending, Issuer, ListedCredential } from '../../issuer.ts';
 import { assertChangeable, findExtraPrivilege } from './compare-roles.ts';
 import { createSessionEnder, terminateSessions } from './end-sessions.ts';
 import type { PostgresPorts } from './postgres-usage.ts';
@@ -150,10 +150,15 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       });
     };
 
-  const enable = async (value: string): Promise<void> => {
-    const { user } = loginOf(value);
+  const enable: Changes['enable'] = async (value, { isRestored = false } = {}) => {
+    const { user, password } = loginOf(value);
     const expiry = user === owner ? ` valid until 'infinity'` : '';
-    await asAdmin((query) => query(`alter role ${quoteName(user)} login${expiry}`));
+    await asAdmin(async (query) => {
+      // Someone may use the password of a role that can log in.
+      const setsPassword = isRestored && !isEnabled(await findRole(query, user), owner);
+      const option = setsPassword ? ` password '${scramVerifier(password, ports.random(16))}'` : '';
+      await query(`alter role ${quoteName(user)} login${expiry}${option}`);
+    });
   };
 
   /** Also copies what has changed since `create`. */

@@ -31,9 +31,15 @@ export function isDenied(error: unknown): boolean {
 
 const ITERATIONS = 4_096;
 
-/** What the server stores (RFC 5803), so that no statement contains the password. `password` must be ASCII. */
+/** SASLprep (RFC 4013), as clients apply it. They use a password with a prohibited or unassigned character as it is. */
+function normalize(password: string): string {
+  const mapped = password.replaceAll(/\p{Zs}/gu, ' ').replaceAll('\u00ad', '');
+  return /[\p{C}\p{Emoji_Presentation}]/u.test(mapped) ? password : mapped.normalize('NFKC');
+}
+
+/** What the server stores (RFC 5803), so that no statement contains the password. */
 export function scramVerifier(password: string, salt: Uint8Array): string {
-  const salted = pbkdf2Sync(password, salt, ITERATIONS, 32, 'sha256');
+  const salted = pbkdf2Sync(normalize(password), salt, ITERATIONS, 32, 'sha256');
   const keyOf = (name: string) => createHmac('sha256', salted).update(name).digest();
   const keys = `${hash('sha256', keyOf('Client Key'), 'base64')}:${keyOf('Server Key').toString('base64')}`;
   return `SCRAM-SHA-256$${ITERATIONS}:${Buffer.from(salt).toString('base64')}$${keys}`;
