@@ -1,5 +1,5 @@
 /** Follows what `rollcall service` prints, from running sites to leaving Rollcall, while callers use each site. */
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Edit } from '@rollcall/protocol/internal/proxies';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -166,13 +166,40 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('the ad
     await expectNoFinding();
   });
 
-  it('removes a service from its proxy', async () => {
-    const removed = unwrapped(await host.service('remove', 'nginx'));
-    sites.write('nginx');
-    await sites.reload('nginx');
-    rmSync(/Then delete (\S+)\. /.exec(removed)?.[1] ?? '', { recursive: true });
-    await sites.reload('nginx');
-    expect((await sites.ask('nginx', 'wrong')).status).toBe(403);
+  it.each([
+    ['nginx', 'site.conf', /(?<=proxy_pass http:..)[\d.:]+/],
+    ['haproxy', 'haproxy.cfg', /(?<=server app )[\d.:]+/],
+    ['caddy', 'Caddyfile', /(?<=reverse_proxy )[\d.:]+/],
+  ] as const)('removes a service from %s', async (proxy, file, upstream) => {
+    const connected = read(file);
+    const removed = await host.service('remove', proxy);
+    expect(unwrapped(removed)).toContain('a service with an inner token refuses every caller');
+    const [listen, to] = [await freePort(), await freePort()];
+    const second = host.start(
+      (/^ {2}(rollcall run .*)/m.exec(removed.stdout)?.[1] ?? 'false')
+        .replace('VARIABLE', 'NODE_TOKEN')
+        .replace('ADDRESS', `127.0.0.1:${listen}`)
+        .replace('NEW_PORT', String(to))
+        .replace('PROGRAM', `./node-daemon ${to}`),
+    );
+    const ask = () => fetch(`http://127.0.0.1:${listen}`, { headers: { 'x-node-token': TOKEN } });
+    await host.fleet().waitUntil('the second instance runs', async () => (await ask()).ok);
+    const keepsGlobalLine = unwrapped(removed).includes('Keep the global line');
+    sites.write(proxy, keepsGlobalLine ? (/import .*caddy-options.*/.exec(connected)?.[0] ?? 'missing') : '');
+    sites.replace(proxy, upstream, `127.0.0.1:${listen}`);
+    await sites.reload(proxy);
+    const directory = /then delete (\S+)/.exec(unwrapped(removed))?.[1] ?? '';
+    renameSync(directory, host.path('deleted'));
+    await sites.reload(proxy);
+    expect((await sites.ask(proxy, 'wrong')).status).toBe(401);
+    await expectNoFinding(`port-${listen}`);
+
+    // The later tests need the first instance, and the lines.
+    renameSync(host.path('deleted'), directory);
+    host.write(file, connected);
+    await sites.reload(proxy);
+    second.kill();
+    if (proxy === 'nginx') sites.write(proxy);
   });
 
   it('refuses a site that would change, with its line, and offers `rollcall run`', async () => {

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { freePort, type Ran } from '../harness/fleet.ts';
+import { runTool } from '../harness/tool.ts';
 import { gid, uid, useUserHost } from './user-host.ts';
 
 const TOKEN = 'the-shared-token-0123456789abcdef';
@@ -61,8 +62,14 @@ it.skipIf(process.getuid?.() !== 0)(
   async () => {
     expectRefusal(await host.service('check', 'new'), 'service_unknown');
     const add = ['add', 'new', '--secret', 'fleet-token', '--send-only', '--state', host.path('web-1')];
-    expectRefusal(await host.fleet().rollcall('service', ...add), `'#${uid}'`);
-    expect((await host.service(...add, '--json')).json()).toMatchObject({ check: { ok: true } });
+    const refused = await host.fleet().rollcall('service', ...add);
+    expectRefusal(refused, `'#${uid}'`);
+    const prefix = /`(setpriv .*?)`/.exec(refused.stderr.replaceAll(/\s+/g, ' '))?.[1] ?? 'false';
+    const added = await runTool('sh', ['-c', `${prefix} ./rollcall service ${add.join(' ')} --json`], {
+      cwd: host.path(''),
+      env: { PATH: `${host.path('')}:/usr/bin:/bin` },
+    });
+    expect(JSON.parse(added.stdout.toString())).toMatchObject({ check: { ok: true } });
   },
 );
 

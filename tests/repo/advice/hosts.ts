@@ -127,7 +127,7 @@ export const hosts: Ledger = {
   'output:agent_user': asAgent,
   'output:proxy_edits': proxies('connects running sites, whose configuration it finds itself'),
   'output:proxy_risks': proxies('keeps the files and lines of 0.3.0 working, names their risks, and replaces them'),
-  'output:service_removed': proxies('removes a service from its proxy'),
+  'output:service_removed': proxies('removes a service from %s'),
 
   // Service identities
   malformed_identity: elsewhere('`rollcall identity`'),

@@ -106,6 +106,11 @@ export const rotations: Ledger = {
     'packages/hub/src/operations/turnover/return-host.test.ts',
     false,
   )('holds up a rotation across a restart, until %s'),
+  'output:leak': atHub('after a leak, the intruder gets no new version, and an earlier deadline locks it out'),
+  'output:detour': testsIn(
+    'packages/hub/src/operations/rotate/enable-with-detour.long.test.ts',
+    true,
+  )('can be hastened as the status says'),
   deadline_pending: atHub('deadline_pending: the deadline is moved'),
 
   issuer_gone: withIssuer('issuer_gone: a leak rotation continues when another agent takes over'),

@@ -1,4 +1,5 @@
 /** Formats the copies that block a rotation: one line for each place, and each fix once. */
+import { MAY_BE_INTRUDER } from '@rollcall/core/internal/leak-wording';
 import { fixOfClusterCopy } from '@rollcall/core/internal/workloads';
 import { firstOf, formatNames, indented, type View } from './page.ts';
 import type { Problem } from './problems.ts';
@@ -18,6 +19,10 @@ export function formatCopies(groups: readonly Problem[], secret: string, view: V
   return [
     view.style.bold(`  Copies of version ${groups[0]?.version}`),
     ...firstOf(copies, ({ place, names }) => indented(`${place} on ${formatNames(names)}`, view, 4)),
-    ...indented([...new Set(fixes), again].join(' '), view, 4),
+    ...indented(
+      [...(groups.some(({ isLeaked }) => isLeaked) ? [MAY_BE_INTRUDER] : []), ...new Set(fixes), again].join(' '),
+      view,
+      4,
+    ),
   ];
 }

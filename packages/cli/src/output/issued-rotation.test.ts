@@ -42,3 +42,18 @@ it('says that a leaked token sends heartbeats, and a leaked login does not', () 
   const leaked = token({ phase: 'accept', reason: 'leak' });
   expect([verdictFor(leaked), verdictFor({ ...leaked, issuer })]).toEqual(['can', 'cannot']);
 });
+
+it.each(['leak', 'planned'] as const)('offers an earlier deadline only after a leak: %s', async (reason) => {
+  const caller = {
+    who: 'web-1/api',
+    code: 'old_version_used',
+    version: 1,
+    address: '10.0.0.7',
+    since: done.rotation.startedAt,
+  };
+  const blockers = [{ ...caller, isLeaked: reason === 'leak' }];
+  const answers = { showRotation: { ...token({ phase: 'observe', reason }), blockers } };
+  const { stdout } = await transcript(['rotation', 'status', 'db'], { answers });
+  const offers = ['rollcall rotation set-deadline db --until 1m', 'rollcall run'].map((text) => stdout.includes(text));
+  expect(offers).toEqual([reason === 'leak', reason !== 'leak']);
+});

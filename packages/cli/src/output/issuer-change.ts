@@ -8,7 +8,7 @@ export function formatWaitingVersion({ name, detour }: SecretRow, view: View): s
   const [login, time] = [printable(detour.login), formatSpan(detour.waitsFor.forMs)];
   return [
     ...wrap(
-      `Version ${detour.version} does not work yet, because ${login} can have only one password. Programs first move to a second login, which takes a quiet window. The version then works for ${time}. After that, programs return to ${login} with a new password.`,
+      `Version ${detour.version} does not work yet, because programs use ${login} with a newer password. They first move to a second login, which takes a quiet window. The version then works for ${time}. After that, programs return to ${login} with a new password.`,
       view.width,
     ),
     `To follow the move, or to shorten it: rollcall rotation status ${name}`,

@@ -1,6 +1,7 @@
 /** Formats a rotation's progress, blockers and next step. */
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
+import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
 import {
   countOf,
@@ -74,12 +75,14 @@ export function formatRotation(
 function formatPage(answer: RotationStatus, fields: readonly Field[], view: View, detail: Detail): string[] {
   const status = { ...answer, unverified: unverifiedOf(answer) };
   const { rotation } = status;
+  const sooner = describeEarlierDeadline(rotation);
   return [
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
     ...formatFields([...fields, ...formatIssuerNotes(status, view), ...reportField(rotation)], view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...formatVerdict(status, view, detail),
+    ...(sooner === undefined ? [] : wrap(sooner, view.width)),
     ...(isEnded(rotation.phase) ? [] : formatOutlook(status, view)),
     ...formatUnconfirmed(status.unconfirmed, view),
     ...formatInnerTokens(

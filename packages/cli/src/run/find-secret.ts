@@ -7,7 +7,7 @@ import { dropInDirectoryOf } from '../agent-config.ts';
 import { agentConfigFileOf, DEFAULT_AGENT_CONFIG, stateDirOf } from '../agent-state.ts';
 import { type AgentSetup, choiceFlags, findStateDir, readSetup, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
-import type { RunOptions, WantedSecret } from './read-options.ts';
+import { isAccount, type RunOptions, type WantedSecret } from './read-options.ts';
 import { isRegistered, register, tokenFileNameOf } from './register.ts';
 
 type ListRunFiles = (directory: string) => readonly UsableRunFile[];
@@ -96,7 +96,7 @@ function notGranted({ io }: Context, options: RunOptions, { secret, service }: W
   const flags = Object.entries({
     secret,
     ...(service && { listen: options.listen, name: options.name, 'tls-identity': service.identity }),
-    grant: io.user,
+    grant: isAccount(io.user) ? io.user : String(io.configFiles.uid),
   }).flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${shellWord(value)}`));
   const command = `\`rollcall run ${flags.join(' ')}${choiceFlags(options)}\``;
   const hint =

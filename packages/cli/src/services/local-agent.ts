@@ -67,7 +67,10 @@ export async function readSetup(context: Context, choice: AgentChoice): Promise<
   const uid = (await statOf(stateDir))?.uid ?? io.configFiles.uid;
   // The agent could not write into the directories of another user.
   if (uid !== io.configFiles.uid)
-    throw usageError('the agent runs as another user', `Repeat the command with \`sudo -u '#${uid}'\`.`);
+    throw usageError(
+      'the agent runs as another user',
+      `Repeat the command with \`sudo -u '#${uid}'\`. If sudo does not know that user, put this before the command as root: \`setpriv --reuid ${uid} --regid $(stat -c %g ${shellWord(stateDir)}) --clear-groups\`.`,
+    );
   const isPackaged = file === DEFAULT_AGENT_CONFIG && uid === 0;
   return {
     stateDir,

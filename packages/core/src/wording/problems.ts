@@ -7,6 +7,7 @@ import { VERIFIER_PREFIX } from '../keys/participant.ts';
 import type { HostProblemCode, Reason } from '../rotation/index.ts';
 import { formatAge, formatInstant } from './age.ts';
 import { explanations, serviceExplanations } from './explanations.ts';
+import { fixAfterLeak } from './leak.ts';
 import { countOf } from './phrases.ts';
 import { TAKE_OVER_STORE, unverifiedExplanations } from './unverified.ts';
 import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
@@ -45,8 +46,9 @@ export function nameOf(participant: string): string {
 /** The sentence and the fix, with placeholders for `fillIn`. Commands are in backticks. */
 export function templatesOf(problem: Problem): readonly string[] {
   const templates = usualTemplatesOf(problem);
-  const fix = fixInCluster(problem);
-  return fix === undefined ? templates : templates.with(1, fix);
+  const usual = fixInCluster(problem) ?? templates[1];
+  if (usual === undefined) return templates;
+  return templates.with(1, problem.isLeaked === true ? fixAfterLeak(problem.code, usual) : usual);
 }
 
 function fixInCluster({ code, place = '', until, address = '' }: Problem): string | undefined {

@@ -132,7 +132,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
 
   connections_open: [
     'Connections that may have been opened with {version} are still open: {count}{fromPlace}.',
-    'Switch those callers, then end the connections: see docs/guides/respond-to-a-leak.md#end-open-connections.',
+    'Switch the callers that you know, then end the connections: see docs/guides/respond-to-a-leak.md#end-open-connections.',
   ],
   connections_unknown: [
     'The agent cannot see the open connections of the proxy.',

@@ -1,7 +1,8 @@
+import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { describeVerdict, formatClock, judgePhase } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
-import { Untrusted } from '../ui/prose.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
 import { nextStepOf, type Step } from './describe-rotation.ts';
 import { advance, resume } from './rotation-actions.tsx';
 
@@ -9,10 +10,11 @@ import { advance, resume } from './rotation-actions.tsx';
 export function NextStep({ status }: { readonly status: RotationStatus }) {
   const { rotation, blockers } = status;
   const next = nextStepOf(rotation) ?? lastStepOf(status);
+  const sooner = describeEarlierDeadline(rotation);
   return (
     <div class="next-step">
       <p role="status">
-        <Untrusted text={describe(status)} />
+        <Untrusted text={describe(status)} /> {sooner !== undefined && <Prose text={sooner} />}
       </p>
       {rotation.pausedBecause === null ? (
         next !== undefined && <ActionButton action={advance(status, next)} isPrimary isDisabled={blockers.length > 0} />

@@ -1,3 +1,4 @@
+import { MAY_BE_INTRUDER } from '@rollcall/core/internal/leak-wording';
 import { nameOf } from '@rollcall/core/wording';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
 import type { Action } from '../actions/action.ts';
@@ -85,15 +86,17 @@ function VersionNotice(props: Props) {
     const action = earlier !== undefined && <ActionButton action={enable(props, earlier)} />;
     return (
       <Notice tone="bad" title={`These callers could not log in with the user of version ${version}`} action={action}>
-        Check that they have the current version, and that the server admits its user from their address.
+        If they are yours, check that they have the current version, and that the server admits its user from their
+        address.
       </Notice>
     );
   }
-  const mayEnable = state === 'disabled' && !props.callers.some(({ isLeaked }) => isLeaked);
+  const hasLeaked = props.callers.some(({ isLeaked }) => isLeaked);
+  const mayEnable = state === 'disabled' && !hasLeaked;
   const action = mayEnable && <ActionButton action={enable(props, version)} isPrimary />;
   return (
     <Notice tone="bad" title={`Version ${version} is ${state}, and these callers sent it`} action={action}>
-      Make sure that they have the current version.
+      {hasLeaked ? MAY_BE_INTRUDER : 'Make sure that they have the current version.'}
       {action && ' Until then, you can accept the old one again.'}
     </Notice>
   );

@@ -87,6 +87,8 @@ export const blocker = Type.Object({
     Type.Array(Type.Object({ place: sentence(limits.placeCharacters), pid: Type.Optional(count(1)) })),
   ),
   problem: Type.Optional(word()),
+  /** The version has leaked, so its caller or holder may be the intruder. */
+  isLeaked: Type.Optional(Type.Boolean()),
   /** How many things the evidence has missed. */
   count: Type.Optional(count(1)),
   /** Whether it needs only time, or a fix. */
@@ -100,8 +102,19 @@ export const acceptance = Type.Object({ reason: sentence(200), by: sentence(200)
 
 /** Something that a phase depends on, and that Rollcall cannot verify. */
 export const unverifiedRow = Type.Object({
-  ...Type.Pick(blocker, ['who', 'code', 'since', 'version', 'at', 'address', 'userAgent', 'place', 'count', 'unlisted'])
-    .properties,
+  ...Type.Pick(blocker, [
+    'who',
+    'code',
+    'since',
+    'version',
+    'at',
+    'address',
+    'userAgent',
+    'place',
+    'count',
+    'isLeaked',
+    'unlisted',
+  ]).properties,
   /** Until then, the hub waits for the next run of this caller, and no person is needed. */
   until: Type.Optional(time()),
   /** An operator has accepted the item for all rotations of the secret. */

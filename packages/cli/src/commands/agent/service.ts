@@ -1,12 +1,14 @@
 /** `rollcall service`: connects the programs of this host to its agent. */
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
+import { readAgentConfig } from '@rollcall/protocol';
 import { stateOption } from '../../agent-state.ts';
 import { readInnerToken } from '../../imported-value.ts';
 import { innerTokenSettings } from '../../inner-token-settings.ts';
 import { formatLocalInnerTokens } from '../../output/inner-tokens.ts';
 import { type View, wrap } from '../../output/page.ts';
 import { conflictsOf, editsOf, formatProxySteps } from '../../output/proxy-steps.ts';
+import { formatProxyRemoval } from '../../output/removed-service.ts';
 import { formatCheck } from '../../output/service-checks.ts';
 import { formatTable } from '../../output/table.ts';
 import { addService, removeService } from '../../services/change-service.ts';
@@ -17,12 +19,14 @@ import {
   type AgentChoice,
   type AgentSetup,
   choiceFlags,
+  findDropIn,
   findStateDir,
   readSetup,
   readStatus,
 } from '../../services/local-agent.ts';
 import { proxyDirectoryOf } from '../../services/plan-service.ts';
 import { type ProxyName, proxyNames } from '../../services/proxies.ts';
+import { readRecord } from '../../services/proxy-record.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { durationOption } from '../../time-option.ts';
 import { defineVerb, type Noun, type VerbOptions } from '../../verb.ts';
@@ -210,20 +214,21 @@ const remove = defineVerb<AgentChoice>({
   run: async (context, [name = ''], options) => {
     parseSetting('name', name);
     const setup = await readSetup(context, options);
+    const tokenFile = readAgentConfig(findDropIn(setup, name).existing, {}).tokenFiles?.[0];
     const changed = await removeService(context, setup, name);
+    const { view, io } = context;
     const directory = proxyDirectoryOf(setup, name);
-    const hasProxy = (await context.io.configFiles.list(directory)).length > 0;
-    const sentences = [
-      changed
-        ? `Removed ${name}. Its token file gets no new tokens, and rotations no longer wait for it.`
-        : `There is no service ${name}.`,
-      ...(hasProxy
-        ? [
-            `Remove its lines from the proxy before the next rotation. Then delete ${directory}. Without them, only the service’s own check protects it: see docs/guides/leave-rollcall.md.`,
-          ]
-        : []),
-    ];
-    return { json: { name, changed }, text: wrap(sentences.join(' '), context.view.width) };
+    const hasProxy = (await io.configFiles.list(directory)).length > 0;
+    // A damaged record must not keep a service from being removed.
+    const record = await readRecord(io.configFiles, directory).catch(() => undefined);
+    const removed = { directory, tokenFile, record, agentFlags: choiceFlags(options) };
+    const headline = changed
+      ? `Removed ${name}. Its token file gets no new tokens, and rotations no longer wait for it.`
+      : `There is no service ${name}.`;
+    return {
+      json: { name, changed },
+      text: [...wrap(headline, view.width), ...(hasProxy ? formatProxyRemoval(removed, view) : [])],
+    };
   },
 });
 

@@ -87,7 +87,7 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
         ]),
         ...(shown.detour === undefined
           ? []
-          : [`Programs then return to ${printable(shown.detour.login)}: rollcall rotation watch ${secret}`]),
+          : [`Programs then return to ${printable(shown.detour.login)}, in a rotation that the hub starts.`]),
       ],
     };
   },

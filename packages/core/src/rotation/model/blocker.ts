@@ -29,6 +29,8 @@ export interface Reason {
   readonly others?: { readonly place: string; readonly pid?: number }[];
   /** The error code that the host reported. */
   readonly problem?: string;
+  /** The version has leaked, so its caller or holder may be the intruder. */
+  readonly isLeaked?: boolean;
 }
 
 export type BlockerCode =

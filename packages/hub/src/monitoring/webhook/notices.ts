@@ -2,6 +2,7 @@
 
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } from '@rollcall/core/internal/causes';
+import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
 import { type Attention, findAttention, isRehearsal, isRunning } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
@@ -125,7 +126,7 @@ async function describeRotation(hub: Deps, id: string, hasWayBack: boolean): Pro
     notices.push({
       ...identity,
       type: 'rotation.needs_operator',
-      text: `${title}, in phase ${phase}, ${situation}${names}. ${next}`,
+      text: `${title}, in phase ${phase}, ${situation}${names}. ${[next, describeEarlierDeadline(rotation) ?? []].flat().join(' ')}`,
       data: { ...data, reason, count: all.length, items: listed },
     });
   }

@@ -1,6 +1,8 @@
 /** Follows the advice of `rotation status` at the hub, which must accept every heartbeat and every request of a job. */
 import { X509Certificate } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
+import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
+import { parseDuration } from '@rollcall/core/time';
 import { templatesOf } from '@rollcall/core/wording';
 import { generateP256KeyPair } from '@rollcall/protocol/adapters/random';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -18,6 +20,7 @@ import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { requestAuthority } from '../../keys/authority/authority-request.ts';
 import { signOffline } from '../../keys/authority/sign-offline.ts';
 import { certify, leafOf, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
+import { listNotices } from '../../monitoring/webhook/notices.ts';
 import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
 import type { StartInput } from '../../secrets/rotation/kind.ts';
 import { addHost, issueJoinToken, rejoinHost } from '../join/add-host.ts';
@@ -278,6 +281,30 @@ describe('listeners and callers', () => {
     await start();
     await runJob(OLD_TOKEN);
     await follow('caller_not_switched', 'run it once', () => runJob(a.tokenText('fleet')));
+  });
+
+  it('after a leak, the intruder gets no new version, and an earlier deadline locks it out', async () => {
+    const intrude = () => authenticateAndNote(hub, requestWith(['X-Node-Token', OLD_TOKEN]), '/v1/whoami');
+    await start('fleet', { reason: 'leak', deadlineMs: hub.clock.now() + 7_200_000 });
+    job = () => ['X-Node-Token', OLD_TOKEN];
+    await reach('observe');
+    for (let count = 0; count < 4; count += 1) await round();
+    const { rotation, blockers, unverified = [] } = await showRotation(hub, secret);
+    const fixes = [...blockers, ...unverified]
+      .filter(({ address }) => address !== undefined)
+      .map((row) => [row.code, templatesOf({ ...row, names: [row.who] })[1]]);
+    const warning = expect.stringMatching(/^This may be the intruder\.(?!.*rollcall run)/);
+    expect(fixes).toEqual([
+      ['old_version_used', warning],
+      ['caller_not_switched', warning],
+    ]);
+    const advice = describeEarlierDeadline(rotation) ?? 'missing';
+    expect(await listNotices(hub, 0)).toMatchObject([{ text: expect.stringContaining(advice) }]);
+    const untilMs = hub.clock.now() + parseDuration(/set-deadline fleet --until (\w+)/.exec(advice)?.[1] ?? '');
+    await setDeadline(hub, secret, { untilMs, exclude: [] }, operator);
+    job = () => ['X-Node-Token', a.tokenText('fleet')];
+    await reach('done');
+    await expect(intrude()).rejects.toBeInstanceOf(RollcallError);
   });
 
   it('caller_unseen: the caller gets the token of a host, and is unassigned after the rotation', async () => {

@@ -2,6 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
+import { markLeaked } from '@rollcall/core/internal/leak-wording';
 import { judgeLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
 import {
   type Blocker,
@@ -61,9 +62,11 @@ export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotati
     callersBehind,
     issuer,
     isHandingOver: rotation.phase === 'planned' && blockers.length > 0,
-    blockers:
+    blockers: markLeaked(
       issuer === undefined ? blockers : [...issuerBlockers(hub, issuer, rotation, participants, excused), ...blockers],
-    unverified: findUnverified(rotation, { ...evidence, vanished }),
+      rotation,
+    ),
+    unverified: markLeaked(findUnverified(rotation, { ...evidence, vanished }), rotation),
     warnsBecause: evidence.warnsBecause,
   };
 }

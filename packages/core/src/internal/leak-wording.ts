@@ -1,0 +1,1 @@
+export * from '../wording/leak.ts';
