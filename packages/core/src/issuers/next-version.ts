@@ -7,7 +7,7 @@ import type { Reason } from '../rotation/model/blocker.ts';
 import type { Rotation, RotationReason } from '../rotation/model/phases.ts';
 import { shortestDeadlineMs } from '../rotation/time/shortest-deadline.ts';
 import type { IssuerEvidence } from './dated-report.ts';
-import type { OldPasswords } from './old-password.ts';
+import type { OldPasswords } from './detour.ts';
 
 export interface IssuerState {
   readonly host: string;

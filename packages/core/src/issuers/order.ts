@@ -3,7 +3,7 @@
 import { retiringVersion, stayingVersion } from '../rotation/model/participant.ts';
 import { isRunning, phases, type Rotation } from '../rotation/model/phases.ts';
 import { isEnabled, isLeaked, type TokenVersion } from '../rotation/versions/disabled-versions.ts';
-import type { OldPasswords } from './old-password.ts';
+import type { OldPasswords } from './detour.ts';
 
 /** `working` is tested. `retiring` is left alone, because a test would count as a use. */
 export type Goal = 'working' | 'retiring' | 'enabled' | 'disabled' | 'destroyed';
