@@ -19,7 +19,12 @@ it.each([
     },
   };
   const io = { user, env: {}, clock, files: { stat: missing }, configFiles: { uid: 61_234 } };
-  const found = findSecret({ io } as unknown as Context, { state: '/state' }, { secret: 'fleet' }, () => []);
+  const found = findSecret(
+    { io } as unknown as Context,
+    { state: '/state' },
+    { secret: 'fleet', variable: undefined },
+    () => [],
+  );
   const { details } = await found.then(
     () => expect.fail('the user has access'),
     (error: unknown) => error as RollcallError,

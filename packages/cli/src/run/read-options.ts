@@ -97,7 +97,7 @@ export function readGrant(text: string): Grant {
 
 /** Whether `--grant` takes this name. A user may have none, or one such as `ada@example.com`. */
 export function isAccount(name: string): boolean {
-  return tokenFileList.items.owner.kind.parse(name) !== undefined;
+  return tokenFileList.items['owner']?.kind.parse(name) !== undefined;
 }
 
 export function readProxy(options: RunOptions): ProxyPlan | undefined {
