@@ -5,7 +5,7 @@ export const restoreBugs: readonly Bug[] = [
   {
     name: 'silence-is-a-report',
     description: 'a restored hub changes a token before its hosts have reported',
-    file: 'hub/dist/continuity/lost-changes/restore-gap.js',
+    file: 'hub/dist/secrets/assignments/hosts-ahead.js',
     from: "return isUnknown ? 'unreported' : null;",
     to: 'return (isUnknown && BUG(), null);',
     scenario: 'restores',

@@ -8,5 +8,5 @@ export const backupRows = {
   database_copy_differs: [500, 1, 'The copy in PostgreSQL differs from the SQLite database, so it was discarded.', 'Check that the new database has the encoding UTF8, and check the SQLite database with `rollcall doctor --dir DIR`.'],
   database_not_empty: [409, 2, 'This command needs an empty database.', 'Stop the hub. For SQLite, move hub.db and hub.db-wal to another directory. For PostgreSQL, create a new database.'],
   // --- Restores
-  hosts_unreported: [409, 3, 'Some hosts have not reported since the hub was restored. They may have newer tokens, and this change would move them back.', 'Wait for their next heartbeat, then repeat the command. To continue without a host, exclude it from the rotation, or run `rollcall host suspend HOST`.'],
+  hosts_unreported: [409, 3, 'Some hosts have not reported since the hub was restored. They may have newer tokens, and this change would move them back.', 'Wait for their next heartbeat, then repeat the command. If the hub rejects a host, let it rejoin: `rollcall host rejoin HOST`. To continue without a host, exclude it from the rotation, or run `rollcall host suspend HOST`.'],
 } as const;

@@ -3,12 +3,10 @@ import { assertNoRestoreGap, type ChangeAfterRestore, type RestoreGap, type Rota
 import { inBatches } from '../../database/batches.ts';
 import type { Db } from '../../database/schema.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
-import type { Hub, Using } from '../../hub.ts';
-import { type AheadHub, isAheadOfRotation, isHolder, showHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
+import type { Using } from '../../hub.ts';
+import { type GapHub, gapOf, isHolder, showHostsAhead, wasHeard } from '../../secrets/assignments/hosts-ahead.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
-
-export type GapHub = AheadHub & Pick<Hub, 'epoch' | 'trust'>;
 
 const FIRST_EPOCH = 1;
 
@@ -30,28 +28,6 @@ export async function markUnreported({ db, registry, reports }: Using<'evidence'
       ),
     );
   }
-}
-
-/** A restore restarts the hub, and no restored row sets `seenMonotonic`. */
-function wasHeard({ seenMonotonic, strongestSeenMonotonic }: HostEntry): boolean {
-  return seenMonotonic !== null && strongestSeenMonotonic !== null;
-}
-
-/** Why the hub does not know this host's tokens. The gap ends with the host's first assignment after the restore. */
-export function gapOf(
-  hub: GapHub,
-  entry: HostEntry,
-  secret: string,
-  running: Rotation | null = null,
-): keyof RestoreGap | null {
-  if (secret === MASTER || !isHolder(entry, secret)) return null;
-  const issuedIn = entry.assignments.find((held) => held.secret === secret)?.wanted?.epoch ?? hub.epoch;
-  const isAccepted = hub.trust.problem === null;
-  if (isAccepted && issuedIn >= hub.epoch) return null;
-  if (isAheadOfRotation(hub, entry, secret, running)) return 'ahead';
-  const { predatesEpoch = 0 } = hub.reports.of(entry.id, entry.incarnation);
-  const isUnknown = issuedIn < predatesEpoch || hub.reports.isDamaged(entry.id) || (!isAccepted && !wasHeard(entry));
-  return isUnknown ? 'unreported' : null;
 }
 
 /** `db`: see `Registry.visitAll`. A host that has only switched in `running` does not count as ahead. */

@@ -2,11 +2,10 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { classifyAssignment, isRunning, stayingVersion } from '@rollcall/core/rotation';
 import type { HeartbeatAnswer } from '@rollcall/protocol';
-import { gapOf } from '../../continuity/lost-changes/restore-gap.ts';
 import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
 import type { Using } from '../../hub.ts';
 import { assignmentOf, hasToken } from '../../secrets/assignments/assignment-entries.ts';
-import { isAheadOfRotation } from '../../secrets/assignments/hosts-ahead.ts';
+import { gapOf, isAheadOfRotation } from '../../secrets/assignments/hosts-ahead.ts';
 import { listRetired, retiredKeyOf } from '../../secrets/versions/retired-tokens.ts';
 import { listVersions, MASTER, readSecret } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';

@@ -31,7 +31,7 @@ import { toTime } from '../../http/to-time.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { sendIdentities } from '../../keys/certificates/assign-identity.ts';
 import { sendNames } from '../../keys/names/grant-names.ts';
-import { NO_DELIVERIES } from '../../secrets/assignments/due-deliveries.ts';
+import { NO_DELIVERIES, sendDeliveries } from '../../secrets/assignments/due-deliveries.ts';
 import { recordProofs } from '../../secrets/assignments/record-proofs.ts';
 import { sendVariables } from '../../secrets/assignments/variables.ts';
 import { authenticateAndNote } from '../../secrets/evidence/note-uses.ts';
@@ -44,7 +44,6 @@ import { judgeHostKey, pinForIgnored } from '../pin-keys/publish-host-key.ts';
 import { collectLostTokens } from '../restore/collect-lost-tokens.ts';
 import { takeBackCertificates } from '../restore/take-back-certificates.ts';
 import { exchangeLists } from '../restore/take-back-lists.ts';
-import { sendCurrentDeliveries } from '../restore/withhold-tokens.ts';
 import { exchangeOrders } from '../rotate/exchange-orders.ts';
 import { answerStores } from './answer-stores.ts';
 import { correctAssignments } from './correct-assignments.ts';
@@ -94,7 +93,7 @@ const subjects: readonly Subject[] = [
   perSecret(correctAssignments, () => ''),
   // Also before them, so that they include the assignment for which a program restarts.
   perSecret(grantRestarts, () => ''),
-  perSecret(sendCurrentDeliveries, () => NO_DELIVERIES),
+  perSecret(sendDeliveries, () => NO_DELIVERIES),
   perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
   requestLoginTests,
   answerStores,

@@ -38,7 +38,7 @@ import { NAMED_ROTATIONS } from '../rotate/kind-of.ts';
 import { clearDeparted, newMember, withdrawLostTokens } from '../turnover/former-members.ts';
 import { answerJoin, type JoinCertificate } from './answer-join.ts';
 
-type Deps = Using<'keys' | 'pools'>;
+type Deps = Using<'evidence' | 'keys' | 'pools'>;
 
 /** What a join method has verified. */
 export interface PoolJoin extends UsedJoin {

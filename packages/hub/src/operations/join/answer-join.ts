@@ -14,7 +14,7 @@ import type { HostCertificateRequest } from '../certify/issue-host-certificate.t
 export type JoinCertificate = Pick<HostCertificateRequest, 'request' | 'use'>;
 
 export async function answerJoin(
-  hub: Using<'keys'>,
+  hub: Using<'evidence' | 'keys'>,
   host: HostRecord,
   wanted: JoinCertificate | undefined,
   from: string,

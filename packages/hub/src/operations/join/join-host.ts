@@ -28,7 +28,11 @@ import { byJoinToken, type JoiningHost, type JoinMethod, type JoinRequest } from
 export const TOKEN_REUSE_ALERT_MS = 600_000; // 10 min
 
 /** Throws the same `unauthenticated` regardless of why the host cannot join. */
-export async function joinHost(hub: Using<'keys' | 'pools'>, body: JoinBody, from: string): Promise<JoinAnswer> {
+export async function joinHost(
+  hub: Using<'evidence' | 'keys' | 'pools'>,
+  body: JoinBody,
+  from: string,
+): Promise<JoinAnswer> {
   const request = decodeRequest(body);
   // Another replica may have just issued the pool token.
   await hub.registry.catchUp();

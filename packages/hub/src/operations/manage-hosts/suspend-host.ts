@@ -4,7 +4,6 @@ import { RollcallError } from '@rollcall/core/errors';
 import { decideRestoredHost } from '@rollcall/core/pins';
 import type { HostChangeAnswer } from '@rollcall/protocol';
 import { type Actor, auditChange } from '../../audit/audit.ts';
-import { gapOf } from '../../continuity/lost-changes/restore-gap.ts';
 import { writeLiftedBan } from '../../continuity/trust-changes/lifted-bans.ts';
 import type { Tx } from '../../database/schema.ts';
 import { type HostRecord, readHost, updateHost } from '../../fleet/hosts/host-rows.ts';
@@ -12,6 +11,7 @@ import { type RevokedJoinTokens, revokeTokenOfHost } from '../../fleet/join-toke
 import type { Caches, Using } from '../../hub.ts';
 import { describeUnrevocable } from '../../keys/certificates/certificates.ts';
 import { warnOfLostCertificates } from '../../keys/revocations/list-gaps.ts';
+import { gapOf } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAllAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 
@@ -33,7 +33,7 @@ export function resumeHost(hub: Using<'evidence'>, id: string, actor: Actor): Pr
     const entry = hub.registry.get(id);
     const mayHaveNewer = (secret: string) =>
       entry !== undefined && gapOf(hub, { ...entry, status: 'active' }, secret) !== null;
-    await issueAllAssignments(hub, tx, id, mayHaveNewer);
+    await issueAllAssignments(hub, tx, id, { keeps: mayHaveNewer });
     return { ...host, status: 'active' };
   });
 }

@@ -22,13 +22,14 @@ import {
 import type { SecretRow } from '@rollcall/protocol';
 import { type Actor, type AuditEntry, auditChange, hubActor } from '../../audit/audit.ts';
 import { throwWithEnding } from '../../continuity/lost-changes/lost-rotations.ts';
-import { assertMayChange, gapOf } from '../../continuity/lost-changes/restore-gap.ts';
+import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import { writeLiftedBan } from '../../continuity/trust-changes/lifted-bans.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Hub, Using } from '../../hub.ts';
+import { gapOf } from '../../secrets/assignments/hosts-ahead.ts';
 import { type IssueOptions, issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { describeGoneIssuer, type IssuerRecord, isIssuerGone } from '../../secrets/issuers/issuer-record.ts';
 import { changeOldPasswords, findLogins } from '../../secrets/issuers/old-passwords.ts';

@@ -14,13 +14,13 @@ import {
 } from '@rollcall/core/rotation';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
 import { findEnding, findRecorded } from '../../continuity/lost-changes/lost-rotations.ts';
-import { type GapHub, showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
+import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { type RevertedHub, showReverted } from '../../fleet/liveness/show-reverted.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
 import type { Hub } from '../../hub.ts';
-import type { AheadHub } from '../../secrets/assignments/hosts-ahead.ts';
+import type { AheadHub, GapHub } from '../../secrets/assignments/hosts-ahead.ts';
 import { listParticipants, showParticipant } from '../../secrets/assignments/participants.ts';
 import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
 import { findIssuer, showIssuer } from '../../secrets/issuers/issuer-record.ts';

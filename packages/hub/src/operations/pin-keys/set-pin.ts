@@ -65,6 +65,6 @@ export async function setPin(
   );
   // Tokens are valid for one incarnation only.
   if (taken.raisesIncarnation) await deleteHostTokens(tx, host.id);
-  await issueAllAssignments(hub, tx, host.id);
+  await issueAllAssignments(hub, tx, host.id, { hasJoined: true });
   return after;
 }

@@ -105,7 +105,7 @@ export async function storeLostHost(hub: Using<'evidence'>, tx: Tx, ticket: Tick
 export async function keepLaterTokens(
   { vault, epoch, clock }: Basics,
   tx: Tx,
-  { host, held = [] }: KeyProofBody,
+  { host, held = [] }: Pick<KeyProofBody, 'host' | 'held'>,
 ): Promise<void> {
   const secrets = await listTokensOf(tx, vault, host);
   for (const own of held.filter((one) => one.epoch < epoch && secrets.includes(one.secret))) {

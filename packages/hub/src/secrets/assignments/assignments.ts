@@ -21,6 +21,7 @@ export interface AssignmentRecord {
   readonly refuse: readonly number[];
   readonly issuedAt: number;
   readonly ackedRevision: number;
+  /** `null` until the host has proven the secret, and again after it has rejoined or dropped the secret. */
   readonly ackedAt: number | null;
 }
 
@@ -87,6 +88,8 @@ export interface NewRevision
   readonly before: Readable<AssignmentRecord> | undefined;
   /** How many revisions after `before` the host already has. */
   readonly skips?: number;
+  /** The earlier proofs say nothing about what the host has now. */
+  readonly startsOver?: boolean;
 }
 
 /**
@@ -99,12 +102,12 @@ export async function issueRevisions(tx: Tx, vault: Vault, revisions: readonly N
   await writeAssignments(
     tx,
     vault,
-    revisions.map(({ before, refuse = [], skips = 0, ...rest }) => {
+    revisions.map(({ before, refuse = [], skips = 0, startsOver = false, ...rest }) => {
       const fields = { ...rest, refuse };
       if (before === 'unreadable')
         return { ...fields, revision: numberAbove(rest.issuedAt), ackedRevision: 0, ackedAt: null };
       const { revision = used, ackedRevision = 0, ackedAt = null } = before ?? {};
-      return { ...fields, revision: revision + skips + 1, ackedRevision, ackedAt };
+      return { ...fields, revision: revision + skips + 1, ackedRevision, ackedAt: startsOver ? null : ackedAt };
     }),
   );
 }

@@ -48,7 +48,7 @@ export function chooseDeliveries(
 /**
  * A join does not show what the agent can hold, so a host with many secrets gets them with its heartbeats. So does a host
  * with issued credentials, because only the response to a heartbeat marks those. So does every host after a restore,
- * because only a heartbeat checks whether other hosts have later tokens.
+ * because only a heartbeat shows whether the host itself has later tokens.
  */
 export function chooseJoinDeliveries(hub: Pick<Hub, 'secrets' | 'revocations'>, entry: HostTrust): ReadonlySet<string> {
   const fits = entry.assignments.length <= limits.deliveriesPerAnswer && listWithheld(hub, entry, {}).size === 0;

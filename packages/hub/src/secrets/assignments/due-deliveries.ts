@@ -16,19 +16,16 @@ import type { AssignmentEntry } from './assignment-entries.ts';
 import type { AssignmentRecord } from './assignments.ts';
 import { chooseDeliveries } from './choose-deliveries.ts';
 import { wouldMisread } from './old-readers.ts';
+import { findLaterVersions, isWithheld, type WithholdingHub } from './withhold-tokens.ts';
 
 const NONE: readonly never[] = [];
 
-type DeliveryHub = Pick<Hub, 'clock' | 'hubKey' | 'random' | 'registry' | 'secrets'>;
+type DeliveryHub = WithholdingHub & Pick<Hub, 'hubKey' | 'random'>;
 
 /** Every response has this field. */
 export const NO_DELIVERIES = ',"deliveries":[]';
 
-export function sendDeliveries(
-  hub: Using<'keys'>,
-  heartbeat: ReceivedHeartbeat,
-  isWithheld?: (wanted: AssignmentRecord) => boolean,
-): Part {
+export function sendDeliveries(hub: Using<'evidence' | 'keys'>, heartbeat: ReceivedHeartbeat): Part {
   const { entry } = heartbeat.sender;
   const { held } = heartbeat.body;
   if (!getsDeliveries(hub, heartbeat)) return NO_DELIVERIES;
@@ -40,7 +37,7 @@ export function sendDeliveries(
       hub,
       entry,
       heartbeat.body,
-      all.map(({ wanted }) => wanted).filter((wanted) => isWithheld?.(wanted) !== true),
+      all.map(({ wanted }) => wanted).filter((wanted) => findLaterVersions(hub, heartbeat.body, wanted) === undefined),
     );
   } catch (error) {
     return postponeDeliveries(hub, entry, error);
@@ -103,7 +100,8 @@ function listDue(
     const { secret, wanted, delivery } = assignment;
     if (wanted === undefined || only?.has(secret) === false) continue;
     const isBehind = classifyAssignment(held[secret], wanted) === 'behind';
-    if (isBehind && isDeliverable(hub, entry, wanted)) due.push(assignment as Due);
+    if (isBehind && isDeliverable(hub, entry, wanted) && !isWithheld(hub, wanted, held[secret]))
+      due.push(assignment as Due);
     else if (delivery !== null && reusable(hub, entry, assignment) === undefined) assignment.delivery = null;
   }
   return due;

@@ -1,8 +1,14 @@
 /** Finds hosts that have applied a later assignment of a shared token than the hub knows, as after a restore. */
 import { limits } from '@rollcall/core/limits';
-import { classifyAssignment, countLostVersions, isMajority, type Rotation } from '@rollcall/core/rotation';
+import {
+  classifyAssignment,
+  countLostVersions,
+  isMajority,
+  type RestoreGap,
+  type Rotation,
+} from '@rollcall/core/rotation';
 import type { Tx } from '../../database/schema.ts';
-import type { HostTrust } from '../../fleet/registry/host-entry.ts';
+import type { HostEntry, HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import type { AheadReport, HostReport } from '../evidence/host-reports.ts';
@@ -19,6 +25,7 @@ interface ClassifiedReport extends AheadReport {
 }
 
 export type AheadHub = Pick<Hub, 'clock' | 'registry' | 'reports' | 'secrets'>;
+export type GapHub = AheadHub & Pick<Hub, 'epoch' | 'trust'>;
 
 /**
  * Compares again, because the hub may have issued or loaded a later assignment since the host's report. Includes
@@ -98,7 +105,29 @@ export function isHolder(entry: HostTrust, secret: string): boolean {
   return entry.status === 'active' && hasToken(entry, secret);
 }
 
-/** The holders whose word counts. A host that has joined since the restore, and still waits for the token, knows nothing. */
+/** A restore restarts the hub, and no restored row sets `seenMonotonic`. */
+export function wasHeard({ seenMonotonic, strongestSeenMonotonic }: HostEntry): boolean {
+  return seenMonotonic !== null && strongestSeenMonotonic !== null;
+}
+
+/** Why the hub does not know this host's tokens. The gap ends with the host's first assignment after the restore. */
+export function gapOf(
+  hub: GapHub,
+  entry: HostEntry,
+  secret: string,
+  running: Rotation | null = null,
+): keyof RestoreGap | null {
+  if (secret === MASTER || !isHolder(entry, secret)) return null;
+  const issuedIn = entry.assignments.find((held) => held.secret === secret)?.wanted?.epoch ?? hub.epoch;
+  const isAccepted = hub.trust.problem === null;
+  if (isAccepted && issuedIn >= hub.epoch) return null;
+  if (isAheadOfRotation(hub, entry, secret, running)) return 'ahead';
+  const { predatesEpoch = 0 } = hub.reports.of(entry.id, entry.incarnation);
+  const isUnknown = issuedIn < predatesEpoch || hub.reports.isDamaged(entry.id) || (!isAccepted && !wasHeard(entry));
+  return isUnknown ? 'unreported' : null;
+}
+
+/** The holders whose word counts. A host that has joined or rejoined since the restore, and still waits for the token, knows nothing. */
 export async function listWitnesses(hub: AheadHub, secret: string): Promise<HostTrust[]> {
   const holders: HostTrust[] = [];
   let lostEpoch: number | undefined;
@@ -110,7 +139,7 @@ export async function listWitnesses(hub: AheadHub, secret: string): Promise<Host
   });
   return holders.filter((entry) => {
     const wanted = assignmentOf(entry, secret)?.wanted;
-    return wanted?.ackedRevision !== 0 || wanted.epoch <= (lostEpoch ?? wanted.epoch);
+    return wanted?.ackedAt !== null || wanted.epoch <= (lostEpoch ?? wanted.epoch);
   });
 }
 

@@ -33,6 +33,8 @@ export interface IssueOptions {
   readonly switches?: readonly string[];
   /** Issue a revision even if nothing changes, because the host may have lost its state. */
   readonly always?: boolean;
+  /** The hosts have a new key, and may be other machines. */
+  readonly hasJoined?: boolean;
   /** The version that this transaction enables. The trust record rejects it until the commit. */
   readonly enables?: number;
   /** The issuer has tested the new version of the running rotation. */
@@ -50,7 +52,7 @@ export async function issueAssignments(
   tx: Tx,
   secret: string,
   hosts: readonly string[],
-  { switches = [], always = false, enables, isTested = false, isDryRun }: IssueOptions = {},
+  { switches = [], always = false, hasJoined = false, enables, isTested = false, isDryRun }: IssueOptions = {},
 ): Promise<boolean> {
   const versions = await listVersions(tx, hub.vault, secret);
   const current = versions.find(({ state }) => state === 'current');
@@ -85,7 +87,9 @@ export async function issueAssignments(
     const sent = isEarly && ofPhase.accept.includes(rotation.to) ? { ...ofPhase, send: rotation.to } : ofPhase;
     const sets = withDisabledVersions(sent, trusted, !hasRoomForEnabled(rotation, now), now);
     if (!always && typeof before === 'object' && isSame(before, sets)) return [];
-    return [{ host, secret, epoch: hub.epoch, issuedAt: now, ...sets, before, skips: lostRevisions(hub, before) }];
+    const startsOver = secret !== MASTER && (hasJoined || (typeof before === 'object' && isDrop(before)));
+    const skips = lostRevisions(hub, before);
+    return [{ host, secret, epoch: hub.epoch, issuedAt: now, ...sets, before, skips, startsOver }];
   });
   if (!isDryRun) await issueRevisions(tx, hub.vault, revisions);
   return revisions.length > 0;
@@ -112,10 +116,10 @@ export async function issueAllAssignments(
   hub: IssuingHub,
   tx: Tx,
   host: string,
-  keeps?: (secret: string) => boolean,
+  { keeps, hasJoined = false }: { readonly keeps?: (secret: string) => boolean; readonly hasJoined?: boolean } = {},
 ): Promise<void> {
   for (const secret of [MASTER, ...(await listTokensOf(tx, hub.vault, host))]) {
-    if (keeps?.(secret) !== true) await issueAssignments(hub, tx, secret, [host], { always: true });
+    if (keeps?.(secret) !== true) await issueAssignments(hub, tx, secret, [host], { always: true, hasJoined });
   }
 }
 

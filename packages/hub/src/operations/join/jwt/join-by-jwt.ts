@@ -15,7 +15,10 @@ import { admitToPool } from '../admit-to-pool.ts';
 import { createPlatformKeys, type PlatformKeys } from './platform-keys.ts';
 import { verifySignature } from './verify-signature.ts';
 
-export function registerJwtJoin(app: FastifyInstance, hub: Using<'cluster' | 'keys' | 'pools' | 'replicas'>): void {
+export function registerJwtJoin(
+  app: FastifyInstance,
+  hub: Using<'cluster' | 'evidence' | 'keys' | 'pools' | 'replicas'>,
+): void {
   const limitJoins = createAnonymousLimit(shareRates(joinRates, hub.replicas));
   const joinByJwt = createJwtJoin(hub);
   register(
@@ -31,7 +34,7 @@ export function registerJwtJoin(app: FastifyInstance, hub: Using<'cluster' | 'ke
 
 /** The returned function tells operators why it refuses a JWT, and throws the same `unauthenticated` for each cause. */
 export function createJwtJoin(
-  hub: Using<'cluster' | 'keys' | 'pools'>,
+  hub: Using<'cluster' | 'evidence' | 'keys' | 'pools'>,
 ): (body: JwtJoinBody, from: string) => Promise<JoinAnswer & { host: string }> {
   const queueJoin = createRequestQueue(hub.clock, limits.queueWaitMs);
   const keysByPool = new Map<string, { readonly source: string; readonly keys: PlatformKeys }>();
