@@ -95,7 +95,7 @@ describe('the hub tells only operators why it refuses, and stores nothing', () =
     }
   });
 
-  it('for a replay, a full pool and an instance that was removed', async () => {
+  it('for a replay, a full pool and an instance that was banned and removed', async () => {
     await addPool('small', {}, 1);
     const [first, second, key] = [
       issuer.sign({ aud, sub: 'vm-1' }),
@@ -106,6 +106,9 @@ describe('the hub tells only operators why it refuses, and stores nothing', () =
     expect((await present('small', first, key)).json()).toMatchObject({ host });
     await expectRefusal('small', first, 'already registered');
     await expectRefusal('small', second, 'full');
+    await run('host', 'remove', host, '--yes');
+    expect((await present('small', first)).json()).toMatchObject({ host });
+    await run('host', 'evict', host, '--ban', '--yes');
     await run('host', 'remove', host, '--yes');
     await expectRefusal('small', first, 'joined before');
     expect((await present('small', second)).status).toBe(200);

@@ -7,6 +7,7 @@ export type PoolRefusal = ReturnRefusal | 'instance_taken' | 'joined_before' | '
 export function describePoolRefusal(cause: PoolRefusal, pool: string, host: string): string {
   const redeem = 'Then run `rollcall agent join FILE --rejoin` on the machine.';
   const rejoin = `\`rollcall host rejoin ${host}\`. ${redeem}`;
+  const remove = `\`rollcall host remove ${host}\`, and its agent joins again by itself. To keep what you assigned to this host, instead run ${rejoin}`;
   const newToken = `\`rollcall agent join FILE\` on the machine, with the current token or one from \`rollcall pool token ${pool}\`.`;
   const texts: Record<PoolRefusal, string> = {
     suspended: `The host ${host} is suspended. If you trust it again, run \`rollcall host resume ${host}\`.`,
@@ -14,8 +15,8 @@ export function describePoolRefusal(cause: PoolRefusal, pool: string, host: stri
     banned: `The host ${host} is banned.`,
     removed: `The host ${host} has joined before, and was removed. If you trust it again, run \`rollcall host add ${host}\` and \`rollcall pool set ${pool} --add-hosts ${host}\`. ${redeem}`,
     taken: `The host ${host} is already registered, with another key. If this machine replaces it, run ${rejoin} Otherwise, join with an empty state directory and another --host.`,
-    instance_taken: `The host ${host} is already registered, with another key. If the machine has a new disk or image, run ${rejoin} Machines that share one identity, as in a scale set, need a pool token.`,
-    joined_before: `The instance of ${host} has joined before. If it has left or lost its disk, run ${rejoin}`,
+    instance_taken: `The host ${host} is already registered, with another key. If the machine has a new disk or image, run ${remove} Machines that share one identity, as in a scale set, need a pool token.`,
+    joined_before: `The instance of ${host} has joined before. If it has left or lost its disk, run ${remove}`,
     forgotten: `The host ${host} can no longer return with its key. An agent with a JWT or pool token joins again by itself. Otherwise, run ${newToken}`,
     token_ended: `The pool token has expired, was replaced, or is not of this pool. Run ${newToken}`,
     full: `The pool is full. Raise its maximum: \`rollcall pool set ${pool} --max-hosts N\`.`,

@@ -54,9 +54,10 @@ export async function readSetup(
     .map(([name, pool]) => withValidCredentials(hub.trust, intact(pool, 'pools', name)));
   const members = [...(await findMembers(tx, vault, everyHost))].map(([id, row]) => intact(row, 'pool_members', id));
   const hosts = await readHosts(hub, tx, members);
-  // Only a host that an operator has put into its pool lacks the incarnation of a join.
+  // Only a host that an operator has put into its pool lacks both the incarnation and the digest of a join.
   const placed = members.filter(
-    ({ host, state, incarnation }) => state === 'member' && incarnation === null && hosts.has(host),
+    ({ host, state, incarnation, joined_by }) =>
+      state === 'member' && (incarnation ?? joined_by) === null && hosts.has(host),
   );
   const secrets = new Map<string, DeclaredSecret>();
   for (const name of await listSecretNames(tx))

@@ -4,6 +4,7 @@ import type { Actor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { findHost, listHostsIgnoringCase, putHosts } from '../../fleet/hosts/host-rows.ts';
+import { setMayJoinAgain } from '../../fleet/pools/used-joins.ts';
 import type { Using } from '../../hub.ts';
 import { storeEviction, storeRemoval } from '../manage-hosts/end-host.ts';
 import { blankHost } from '../pin-keys/repair-rows.ts';
@@ -36,5 +37,6 @@ export async function lockOutSuspect(hub: Using<'evidence'>, tx: Tx, id: string,
     return;
   }
   await recallDeparted(hub, tx, id);
-  if ((await findHost(tx, hub.vault, id))?.status !== 'removed') await storeRemoval(hub, tx, id, actor);
+  if ((await findHost(tx, hub.vault, id))?.status === 'removed') await setMayJoinAgain(tx, id, false);
+  else await storeRemoval(hub, tx, id, actor);
 }

@@ -26,7 +26,7 @@ import {
 } from '../../fleet/pools/pool-rows.ts';
 import { withValidCredentials } from '../../fleet/pools/pools.ts';
 import { readPurged } from '../../fleet/pools/purged-hosts.ts';
-import { type UsedJoin, useJoin } from '../../fleet/pools/used-joins.ts';
+import { forgetAllowedJoin, type UsedJoin, useJoin } from '../../fleet/pools/used-joins.ts';
 import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
@@ -85,6 +85,8 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
   }
   if (hub.revocations.isLockedOut(id)) return describePoolRefusal('removed', pool.name, id);
   if ((await countMembers(tx, pool.name)) >= pool.maxHosts) return describePoolRefusal('full', pool.name, id);
+  const wasRemoved = former !== undefined && member === undefined;
+  if (wasRemoved) await forgetAllowedJoin(tx, id, join);
   const isFirst = await useJoin(tx, join);
   if (!isFirst && !mayJoinAgain(join, key, member, former))
     return describePoolRefusal(member === undefined ? 'removed' : 'joined_before', pool.name, id);
@@ -96,7 +98,6 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
   );
   const invited = newMember(pool, { id, incarnation, added_at: nowMs }, former);
   await putHosts(tx, vault, [invited]);
-  const wasRemoved = former !== undefined && member === undefined;
   await writeMember(tx, vault, {
     host: id,
     pool: pool.name,

@@ -8,11 +8,13 @@ import { deleteHostTokens } from '../../access/host-tokens/host-tokens.ts';
 import { type Actor, type AuditEntry, auditChange } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable, numberAbove } from '../../database/trust-row.ts';
-import { type HostRecord, identitiesOf, updateHost } from '../../fleet/hosts/host-rows.ts';
+import { compromises } from '../../fleet/hosts/compromises.ts';
+import { findHost, type HostRecord, identitiesOf, updateHost } from '../../fleet/hosts/host-rows.ts';
 import { deleteInventory, writeCeilings } from '../../fleet/inventory/inventories.ts';
 import { revokeTokenOfHost } from '../../fleet/join-tokens/join-tokens.ts';
 import { deleteHostKeys } from '../../fleet/pins/host-keys.ts';
 import { deleteMember } from '../../fleet/pools/pool-rows.ts';
+import { setMayJoinAgain } from '../../fleet/pools/used-joins.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { deleteCertificates, describeUnrevocable } from '../../keys/certificates/certificates.ts';
 import { warnOfLostCertificates } from '../../keys/revocations/list-gaps.ts';
@@ -80,9 +82,18 @@ export function storeEviction(
   });
 }
 
-/** Removes the host from the registry. Its row stays, so that a new host with this id gets a higher incarnation. */
+/**
+ * Removes the host from the registry. Its row stays, so that a new host with this id gets a higher incarnation. Its
+ * instance can join again with a JWT, unless an attacker may have one.
+ */
 export function removeHost(hub: Using<'evidence'>, id: string, actor: Actor): Promise<HostChangeAnswer> {
-  return commitEnd(hub, (tx) => storeRemoval(hub, tx, id, actor));
+  return commitEnd(hub, async (tx) => {
+    const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
+    const isCompromised = (await awaitOrUnreadable(compromises.find(tx, hub.vault, id))) !== undefined;
+    const answer = await storeRemoval(hub, tx, id, actor);
+    await setMayJoinAgain(tx, id, typeof row === 'object' && row.banned === 0 && !isCompromised);
+    return answer;
+  });
 }
 
 export function storeRemoval(
@@ -103,6 +114,7 @@ export function storeRemoval(
     const excludedTokens = await excludeTokens(hub, tx, id, actor);
     await keepDependents(hub, tx, id, 'ended');
     await deleteMember(tx, id);
+    await setMayJoinAgain(tx, id, false);
     await withdrawLostTokens(hub, tx, id);
     const details = { excludedInRotation: isExcluded, excludedInTokens: excludedTokens, repaired };
     // Otherwise, the rules would apply to a new host with this id.

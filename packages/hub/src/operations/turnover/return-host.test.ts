@@ -20,10 +20,13 @@ import { signPending } from '../../keys/hub-keys/rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from '../../keys/hub-keys/rotate-hub-keys.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { exportSetup } from '../apply/read-setup.ts';
+import { containHost } from '../contain/contain-host.ts';
+import { lockOutSuspect } from '../contain/lock-out.ts';
 import { addHost } from '../join/add-host.ts';
 import { admitToPool } from '../join/admit-to-pool.ts';
 import { evictHost, removeHost } from '../manage-hosts/end-host.ts';
-import { resumeHost, suspendHost } from '../manage-hosts/suspend-host.ts';
+import { resumeHost, suspendHost, unbanHost } from '../manage-hosts/suspend-host.ts';
 import { issuePoolToken } from '../manage-pools/issue-pool-token.ts';
 import { removePool, setPool } from '../manage-pools/manage-pools.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
@@ -89,6 +92,50 @@ async function expectBack(host: TestHost): Promise<void> {
 async function expectRefusal(attempt: Promise<unknown>, code: string, hint: string): Promise<void> {
   expect([await codeOf(attempt), hub.pools.refusalsOf('web')[0]?.cause]).toEqual([code, expect.stringContaining(hint)]);
 }
+
+describe('a reimaged machine with a JWT', () => {
+  const remove = ({ id }: TestHost) => removeHost(hub, id, operator);
+  const suspect = ({ id }: TestHost) => commitChange(hub, (tx) => lockOutSuspect(hub, tx, id, operator));
+
+  it.each([
+    ['registered', false],
+    ['expired', false],
+    ['registered', true],
+  ])('joins once after an operator has removed its %s host; long-lived JWT: %s', async (state, isLongLived) => {
+    const former = await byJwt('a', isLongLived);
+    if (state === 'expired') await expire();
+    await expectRefusal(byJwt('a', isLongLived), 'unauthenticated', `rollcall host remove ${former.id}`);
+    await remove(former);
+    await expectBack(await byJwt('a', isLongLived));
+    expect(await codeOf(former.heartbeat(hub))).toBe('unauthenticated');
+    expect((await exportSetup(hub, undefined)).pools?.['web']?.members ?? []).toEqual([]);
+    await expire();
+    await expectRefusal(byJwt('a', isLongLived), 'unauthenticated', 'has joined before');
+  });
+
+  it.each<[string, (host: TestHost) => Promise<unknown>]>([
+    ['banned and removed', (host) => evictHost(hub, host.id, true, operator).then(() => remove(host))],
+    [
+      'compromised, unbanned and removed',
+      async (host) => {
+        await containHost(hub, host.id, {}, operator);
+        await unbanHost(hub, host.id, operator);
+        await remove(host);
+      },
+    ],
+    ['locked out as a suspect while it was away', (host) => expire().then(() => suspect(host))],
+    ['removed, and then locked out as a suspect', (host) => remove(host).then(() => suspect(host))],
+  ])('needs `host add` if it was %s', async (_, end) => {
+    const { id } = await byJwt('a');
+    const machine = createTestHost(id);
+    await end(machine);
+    await expectRefusal(byJwt('a'), 'unauthenticated', `rollcall host add ${id}`);
+    const added = await addHost(hub, { host: id }, operator);
+    await setPool(hub, 'web', { addHosts: [id] }, operator);
+    await machine.join(hub, added.token ?? '');
+    await expectBack(machine);
+  });
+});
 
 describe.each([
   ['a pool token', byToken],
