@@ -43,7 +43,9 @@ export function formatRestore(answer: RestoreAnswer): string[] {
         ? `  remove the verifier ${holder} of ${of} again.`
         : kind === 'pool'
           ? `  take ${holder} out of the pool ${of} again.`
-          : `  unassign ${of} from ${holder} again.`,
+          : kind === 'limit'
+            ? `  take ${of} out of the limits of the operator ${holder} again.`
+            : `  unassign ${of} from ${holder} again.`,
     ),
     ...operators.map((name) => `  remove the operator ${name}: its token was later revoked or replaced.`),
     ...versions.map((row) => `  ${row.secret} version ${row.version} was later revoked. ${adviseRevoked(row)}`),

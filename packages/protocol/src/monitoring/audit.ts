@@ -110,7 +110,7 @@ export type LostChange = Static<typeof lostChange>;
 
 /** `of`: the secret or the service identity. `holder`: the verifier's name, or the participant. */
 const removedGrant = Type.Object({
-  kind: Type.Enum(['verifier', 'token', 'identity', 'name', 'pool', 'adoption']),
+  kind: Type.Enum(['verifier', 'token', 'identity', 'name', 'pool', 'adoption', 'limit']),
   of: sentence(),
   holder: sentence(),
 });

@@ -131,7 +131,7 @@ export const operatorNoun: Noun = {
 function formatScope(scope: OperatorScope | undefined): string {
   return scope === undefined
     ? ''
-    : ` for ${[...scope.pools.map((pool) => `pool:${pool}`), ...scope.secrets].join(', ')}`;
+    : ` for ${[...scope.pools.map((pool) => `pool:${pool}`), ...scope.secrets].join(', ') || 'nothing'}`;
 }
 
 function operatorName(text: string | undefined): string {

@@ -7,7 +7,7 @@ import type { RouteAuth } from '@rollcall/protocol';
 import type { FastifyRequest } from 'fastify';
 import { type AnonymousRates, createAnonymousLimit, publicRates, tooMany } from '../../http/anonymous-limit.ts';
 import { createRateLimit, forgetOldest } from '../../http/rate-limit.ts';
-import { assertRole, findOperatorByToken, type Operator, type OperatorSource } from './operators.ts';
+import { assertLimitsKept, assertRole, findOperatorByToken, type Operator, type OperatorSource } from './operators.ts';
 import { assertRouteInScope } from './scope.ts';
 
 /** Throws `unauthenticated`, or `role_too_low` for a known operator. */
@@ -46,7 +46,9 @@ export function identifyByToken(hub: OperatorSource): Identify {
       scope,
       tokenDigest,
       assertStillAccepted: async (db) => {
-        if (!(await findOperatorByToken(hub, db, tokenDigest))) throw new RollcallError('unauthenticated');
+        const now = await findOperatorByToken(hub, db, tokenDigest);
+        if (now === undefined) throw new RollcallError('unauthenticated');
+        assertLimitsKept(scope, now.scope);
       },
     };
   };

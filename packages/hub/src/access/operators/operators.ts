@@ -1,13 +1,14 @@
 /** The operators in the database, by name or by the digest of their token. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { POOL_PREFIX } from '@rollcall/core/keys';
 import { type OperatorRole, type OperatorScope, operatorRoles, type RouteAuth } from '@rollcall/protocol';
 import type { Actor } from '../../audit/audit.ts';
 import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import type { TrustKeeper } from '../../continuity/trust-record/trust-record.ts';
 import { upsertRows } from '../../database/batches.ts';
 import type { Db, OperatorsTable, Tx } from '../../database/schema.ts';
-import { openRow, sealRow, type Tables } from '../../database/trust-row.ts';
+import { openRow, readOrUnreadable, sealRow, type Tables } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
 
 export type OperatorRecord = Omit<OperatorsTable, 'mac'> & Pick<Operator, 'scope'>;
@@ -54,6 +55,23 @@ export async function findOperatorByToken(
 export async function listOperators(db: Db, vault: Vault): Promise<OperatorRecord[]> {
   const rows = await db.selectFrom('operators').selectAll().orderBy('name').execute();
   return rows.map((row) => openOperator(vault, row));
+}
+
+/** Omits damaged rows, which grant nothing. */
+export async function listIntactOperators(db: Db, vault: Vault): Promise<OperatorRecord[]> {
+  const rows = await db.selectFrom('operators').selectAll().orderBy('name').execute();
+  return rows.map((row) => readOrUnreadable(() => openOperator(vault, row))).filter((one) => one !== 'unreadable');
+}
+
+/** The secrets, and the pools as `pool:NAME`. */
+export function namesOf({ pools, secrets }: OperatorScope = { pools: [], secrets: [] }): string[] {
+  return [...pools.map((pool) => POOL_PREFIX + pool), ...secrets];
+}
+
+/** A request may have begun before a name left the limits, and went to another team. Throws `out_of_scope`. */
+export function assertLimitsKept(before: OperatorScope | undefined, now: OperatorScope | undefined): void {
+  if (now !== undefined && !namesOf(before).every((name) => namesOf(now).includes(name)))
+    throw new RollcallError('out_of_scope', { hint: 'Your limits changed during the request. Repeat the command.' });
 }
 
 /** The limits follow the role in its column. In a row of their own, deleting them would give access to everything. */

@@ -8,7 +8,7 @@ import { register } from '../../http/register.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { type Identify, limitLookups } from '../operators/identify.ts';
-import { assertRole, type Operator } from '../operators/operators.ts';
+import { assertLimitsKept, assertRole, type Operator } from '../operators/operators.ts';
 import { assertRouteInScope } from '../operators/scope.ts';
 import { defineCookie } from './cookies.ts';
 import { digestSecret, findSession, operatorOfSession, type SessionRecord, type SessionSecret } from './sessions.ts';
@@ -48,7 +48,9 @@ export function createSessionAuth(hub: Basics): SessionAuth {
         ...operatorOfSession(session),
         scope: session.scope,
         assertStillAccepted: async (db) => {
-          if (!(await findSession(hub, db, secretOf(request)))) throw new RollcallError('unauthenticated');
+          const now = await findSession(hub, db, secretOf(request));
+          if (now === undefined) throw new RollcallError('unauthenticated');
+          assertLimitsKept(session.scope, now.scope);
         },
       };
     },

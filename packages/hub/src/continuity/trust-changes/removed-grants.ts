@@ -12,7 +12,7 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
 
 /** The kind, the secret, identity or pool, and the holder. None of them contains a space. */
-export type Grant = `${'verifier' | 'token' | 'identity' | 'name' | 'pool' | 'adoption'} ${string} ${string}`;
+export type Grant = `${'verifier' | 'token' | 'identity' | 'name' | 'pool' | 'adoption' | 'limit'} ${string} ${string}`;
 
 const removedGrants = hubRecord<readonly string[]>('removed_grants');
 

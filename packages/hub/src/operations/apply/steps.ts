@@ -9,8 +9,11 @@ import {
   type DeclaredVerifier,
   type EntryKind,
   findNamed,
+  idOf,
   keyOfRisk,
+  listEntries,
   pathOf,
+  referencesOf,
   scopeOf,
   sectionOf,
 } from '@rollcall/core/internal/fleet-file';
@@ -18,6 +21,7 @@ import { normalizePolicy } from '@rollcall/core/internal/policy';
 import { parseServiceIdentity } from '@rollcall/core/keys';
 import { parseDuration } from '@rollcall/core/time';
 import { type PoolSettings, type Route, routes } from '@rollcall/protocol';
+import { releaseName } from '../../access/operators/limits.ts';
 import type { Actor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
 import { findMember, readPool } from '../../fleet/pools/pool-rows.ts';
@@ -131,6 +135,7 @@ export function listSteps(work: Work): Step[] {
   return [
     ...phases.flatMap((phase) => stepsOf(work, phase, ready)),
     ...stepsOf(work, [any('identity'), assignIdentity], listEndangeredIdentities(plan)),
+    ...stepsOf(work, [any('operator'), setOperator], listEndangeredLimits(plan)),
     ...stepsOf(work, deletion, plan.changes),
   ];
 }
@@ -160,6 +165,14 @@ function listEndangeredIdentities({ wanted, present, changes }: Plan): Change[] 
   );
 }
 
+/** A new pool or secret loses the operators of its predecessor, even if the file gives it to the same ones. */
+function listEndangeredLimits({ wanted: { operators = {} }, changes }: Plan): Change[] {
+  const changed = new Set(changes.map(idOf));
+  return listEntries({ version: 1, operators })
+    .filter((entry) => !changed.has(idOf(entry)) && referencesOf(entry).some((one) => changed.has(idOf(one))))
+    .map((entry): Change => ({ ...entry, action: 'change' }));
+}
+
 function addSecret({ hub, tx, actor, values }: Work, { name }: Group): Write {
   return {
     route: routes.createSecret,
@@ -173,7 +186,15 @@ function allowAdoption({ hub, tx, actor }: Work, { name, changes }: Group): Writ
     added: changes.filter(added('adoption')).map(({ key }) => key),
     removed: changes.filter(removed('adoption')).map(({ key }) => key),
   };
-  return { route: routes.createSecret, write: () => changePermission(hub, tx, name, uris, actor) };
+  return {
+    route: routes.createSecret,
+    // A secret without a value begins and ends with its permission.
+    async write() {
+      await releaseName(hub, tx, name, actor);
+      await changePermission(hub, tx, name, uris, actor);
+      await releaseName(hub, tx, name, actor);
+    },
+  };
 }
 
 function addHosts({ hub, tx, actor }: Work, { changes }: Group): Write {

@@ -14,15 +14,18 @@ import {
   routes,
 } from '@rollcall/protocol';
 import { expectRevokedOperator } from '../../access/operators/confirm-revocation.ts';
+import { limitGrant, listLimitableSecrets } from '../../access/operators/limits.ts';
 import {
   deleteOperator,
   findOperator,
   listOperators,
+  namesOf,
   type OperatorRecord,
   writeOperator,
 } from '../../access/operators/operators.ts';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
+import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import type { Tx } from '../../database/schema.ts';
 import { listHostsInvitedBy, revokeTokensOfOperator } from '../../fleet/join-tokens/join-tokens.ts';
 import { deleteApprovedKeys } from '../../fleet/pins/host-keys.ts';
@@ -31,7 +34,6 @@ import { revokePoolTokensOf } from '../../fleet/pools/pool-tokens.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { listAllVerifiers } from '../../secrets/probes/verifiers.ts';
-import { listTokenNames } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 
 export function registerOperatorRoutes(on: OperatorRegister, hub: Caches): void {
@@ -64,7 +66,7 @@ export async function insertOperator(
   limit?: OperatorScope,
 ): Promise<OperatorToken> {
   if ((await findOperator(tx, hub.vault, name)) !== undefined) throw new RollcallError('operator_exists', { name });
-  const scope = limit && (await readScope(hub, tx, role, limit));
+  const scope = limit && (await grantScope(hub, tx, { name, role }, limit));
   return issueToken(hub, tx, { name, role, scope, added_at: hub.clock.now() }, 'operator.added', actor);
 }
 
@@ -79,7 +81,7 @@ export async function changeOperator(
   actor: Actor,
 ): Promise<void> {
   const { name, role } = change;
-  const scope = change.scope && (await readScope(hub, tx, role, change.scope));
+  const scope = change.scope && (await grantScope(hub, tx, change, change.scope));
   const operator = { ...(await readOperator(hub, tx, name)), role, scope };
   await auditChange(hub, tx, actor, 'operator.changed', name, { role, ...scope });
   if (change.revokesToken) await issueToken(hub, tx, operator, 'operator.token_rotated', actor);
@@ -87,18 +89,20 @@ export async function changeOperator(
 }
 
 /** Only shared tokens can be named, because the master key and the authority concern every host. */
-async function readScope(
+async function grantScope(
   { vault }: Basics,
   tx: Tx,
-  role: OperatorRole,
+  { name, role }: Pick<OperatorRecord, 'name' | 'role'>,
   { pools, secrets }: OperatorScope,
 ): Promise<OperatorScope> {
   if (role === 'admin')
     throw new RollcallError('usage', { what: 'an admin cannot be limited; choose the role operator' });
   for (const pool of pools) await readPool(tx, vault, pool);
-  const tokens = await listTokenNames(tx);
+  const tokens = await listLimitableSecrets(tx);
   const secret = secrets.find((one) => !tokens.includes(one));
   if (secret !== undefined) throw new RollcallError('secret_unknown', { secret });
+  const granted = new Set<string>(namesOf({ pools, secrets }).map((one) => limitGrant(one, name)));
+  await noteGrants(tx, vault, [], (grant) => granted.has(grant));
   return { pools: [...new Set(pools)].sort(), secrets: [...new Set(secrets)].sort() };
 }
 

@@ -1,6 +1,7 @@
 /** Evicts and removes hosts. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { ALL_HOSTS } from '@rollcall/core/keys';
 import { isSuperseded, type Rotation } from '@rollcall/core/rotation';
 import type { HostChangeAnswer } from '@rollcall/protocol';
 import { deleteAuthPolicy } from '../../access/auth-methods/auth-policies.ts';
@@ -19,6 +20,7 @@ import type { Basics, Using } from '../../hub.ts';
 import { deleteCertificates, describeUnrevocable } from '../../keys/certificates/certificates.ts';
 import { warnOfLostCertificates } from '../../keys/revocations/list-gaps.ts';
 import { latestNowMs } from '../../keys/revocations/recovered-entries.ts';
+import { undeclareHolder } from '../../secrets/adoption/permissions.ts';
 import { findAssignments } from '../../secrets/assignments/assignments.ts';
 import { withdrawToken } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf, removeParticipant } from '../../secrets/assignments/participants.ts';
@@ -119,6 +121,7 @@ export function storeRemoval(
     const details = { excludedInRotation: isExcluded, excludedInTokens: excludedTokens, repaired };
     // Otherwise, the rules would apply to a new host with this id.
     await deleteAuthPolicy(tx, id);
+    if (id !== ALL_HOSTS) await undeclareHolder(hub, tx, id);
     await writeCeilings(tx, hub.vault, id, {});
     await record(hub, tx, { action: 'host.removed', host, actor, details });
     return { ...host, status: 'removed', banned: 0, incarnation: lastToEnd(hub, found, decision) };

@@ -5,6 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { isPoolPattern, POOL_PREFIX, parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { PoolSettings } from '@rollcall/protocol';
+import { releaseName } from '../../access/operators/limits.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { noteChange } from '../../database/changes.ts';
@@ -28,6 +29,7 @@ import { withValidCredentials } from '../../fleet/pools/pools.ts';
 import type { Using } from '../../hub.ts';
 import { deleteGrantedNames } from '../../keys/names/name-rows.ts';
 import { stopsForOrphans } from '../../legacy/strict-dependents.ts';
+import { undeclareHolder } from '../../secrets/adoption/permissions.ts';
 import { assertTokenLimit } from '../../secrets/assignments/host-capacity.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
@@ -57,6 +59,7 @@ export async function insertPool(hub: Deps, tx: Tx, name: string, settings: Pool
   if (typeof pools.get(parseSecretName(name)) === 'object') throw new RollcallError('pool_exists', { name });
   if (!pools.has(name) && pools.size >= MAX_POOLS)
     throw invalid(`A hub has at most ${MAX_POOLS} pools. Remove one first.`);
+  await releaseName(hub, tx, POOL_PREFIX + name, actor);
   const blank = {
     name,
     id: encodeHex(hub.random(16)),
@@ -117,6 +120,8 @@ export async function deletePool(hub: Deps, tx: Tx, name: string, actor: Actor):
   );
   await deleteGrantedNames(tx, `pool:${name}`);
   await tx.deleteFrom('pools').where('name', '=', name).execute();
+  await undeclareHolder(hub, tx, holder);
+  await releaseName(hub, tx, holder, actor);
   await noteChange(tx);
   await auditChange(hub, tx, actor, 'pool.removed', name, { secrets });
 }

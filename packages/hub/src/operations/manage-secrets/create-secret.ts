@@ -8,6 +8,7 @@ import { refusalAt } from '@rollcall/core/pins';
 import { AUTHORITY, assertNoRestoreGap, type RestoreGap } from '@rollcall/core/rotation';
 import { createTokenVerifier } from '@rollcall/core/verify';
 import type { CreateSecretBody, ParticipantsBody, SecretRow } from '@rollcall/protocol';
+import { releaseName } from '../../access/operators/limits.ts';
 import { type Actor, appendAudit, auditChange } from '../../audit/audit.ts';
 import { findRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
@@ -82,6 +83,7 @@ export async function storeSecret(
   // The trust record outlives a deleted secret, and would reject this value now or at its recorded expiry.
   const recorded = hub.trust.record.versions.get(encodeHex(version.digest));
   if (refusalAt(recorded, Number.POSITIVE_INFINITY) !== null) throw new RollcallError('secret_value_revoked');
+  await releaseName(hub, tx, name, actor);
   await writeSecret(tx, hub.vault, { name, weak, createdAtMs: now });
   await writeVersion(tx, hub.vault, version);
   if (body.variable !== undefined) await writeMeta(tx, hub.vault, `variable ${name}`, body.variable);

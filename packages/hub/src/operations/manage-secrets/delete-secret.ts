@@ -3,6 +3,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { isRunning } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
+import { releaseName } from '../../access/operators/limits.ts';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { deleteRecordsOfRotation } from '../../database/records.ts';
@@ -64,6 +65,7 @@ export async function eraseSecret(
   // The issuer then gets the order to forget its values.
   if (valid !== undefined) await noteGrants(tx, hub.vault, [`issuer ${name} ${valid.issuer}`]);
   await deleteSecretRows(tx, name);
+  await releaseName(hub, tx, name, actor);
   await auditChange(
     hub,
     tx,

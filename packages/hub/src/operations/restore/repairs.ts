@@ -3,7 +3,8 @@
 import { POOL_PREFIX } from '@rollcall/core/keys';
 import { decideRestoredHost, refusalAt, type TrustFactKind } from '@rollcall/core/pins';
 import type { RemovedGrant, RestoreAnswer } from '@rollcall/protocol';
-import { deleteOperator } from '../../access/operators/operators.ts';
+import { limitGrant, removeFromLimits } from '../../access/operators/limits.ts';
+import { deleteOperator, listIntactOperators, namesOf } from '../../access/operators/operators.ts';
 import type { Actor, AuditEntry } from '../../audit/audit.ts';
 import { type Grant, noteGrants, verifierGrant } from '../../continuity/trust-changes/removed-grants.ts';
 import { readVersions } from '../../continuity/trust-record/trust-seen.ts';
@@ -165,7 +166,15 @@ async function listLostRemovals(hub: Basics, hosts: readonly HostRecord[]): Prom
   }
   for (const { name: of, holder } of (await listNames(hub)).names)
     check(`name ${of} ${holder}`, { kind: 'name', of, holder });
-  return [...found, ...(await listLostWithdrawals(hub, removed))];
+  return [...found, ...(await listLostWithdrawals(hub, removed)), ...(await listLostLimits(hub, removed))];
+}
+
+async function listLostLimits({ db, vault }: Basics, removed: ReadonlySet<string>): Promise<RemovedGrant[]> {
+  return (await listIntactOperators(db, vault)).flatMap(({ name: holder, scope }) =>
+    namesOf(scope)
+      .filter((of) => removed.has(limitGrant(of, holder)))
+      .map((of): RemovedGrant => ({ kind: 'limit', of, holder })),
+  );
 }
 
 async function listLostWithdrawals({ db, vault }: Basics, removed: ReadonlySet<string>): Promise<RemovedGrant[]> {
@@ -185,6 +194,7 @@ async function repeatRemovals(hub: Using<'evidence'>, lost: readonly RemovedGran
     else if (kind === 'adoption')
       await transact(hub.db, (tx) => changePermission(hub, tx, of, { added: [], removed: holders }, actor));
     else if (kind === 'identity') await changeIdentity(hub, 'unassign', { identity: of, hosts: holders }, actor);
+    else if (kind === 'limit') await transact(hub.db, (tx) => removeFromLimits(hub, tx, of, actor, holders));
     else if (kind === 'pool') await setPool(hub, of, { removeHosts: holders }, actor);
     else if (kind === 'name') for (const holder of holders) await removeNames(hub, { holder, names: [of] }, actor);
     else for (const remove of holders) await changeVerifiers(hub, of, { remove }, actor);

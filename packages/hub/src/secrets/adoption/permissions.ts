@@ -38,3 +38,13 @@ export async function changePermission(
   await noteGrants(tx, hub.vault, removed.map(toGrant), (grant) => granted.has(grant));
   await auditChange(hub, tx, actor, 'secret.adopt_from_changed', secret, { added, removed });
 }
+
+/** Secrets that wait for their value must not go to a later host or `pool:NAME` with this name. */
+export async function undeclareHolder({ vault }: Basics, tx: Tx, holder: string): Promise<void> {
+  for (const [secret, permission] of await permissions.list(tx, vault)) {
+    if (permission === 'unreadable' || !permission.waiting?.declared.used_by?.includes(holder)) continue;
+    const { declared, by } = permission.waiting;
+    const used_by = declared.used_by?.filter((one) => one !== holder) ?? [];
+    await permissions.write(tx, vault, secret, { ...permission, waiting: { declared: { ...declared, used_by }, by } });
+  }
+}
