@@ -55,6 +55,7 @@ groups:
           min by (job, check) (
             rollcall_check_ok{check=~"webhook|weak_secrets|checkpoint|certificate_renewal|connection_limit|replica_settings"}
             or label_replace(rollcall_chart_ok, "check", "chart", "", "")
+            or label_replace(rollcall_startup_ok, "check", "startup", "", "")
           ) == 0
         for: 30m
         labels: { severity: ticket }

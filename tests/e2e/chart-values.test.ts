@@ -33,7 +33,7 @@ describe.skipIf(findTool('helm') === undefined)('the chart', () => {
   it('mounts the receivers of notifications from a Secret', async () => {
     const text = await render({ hub: { webhookSecret: 'chat' } });
     expect(text).toContain('webhook_url_file: /keys/webhook-url');
-    expect(text).toContain('{name: "chat", items: [{key: url, path: webhook-url}]}');
+    expect(text).toContain('{name: "chat", optional: true, items: [{key: url, path: webhook-url}]}');
   });
 
   it('does not restart the hub for another fleet', async () => {

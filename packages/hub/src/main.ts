@@ -16,11 +16,12 @@ import { createLog, logProxyFallbacks } from '@rollcall/protocol/adapters/log';
 import { generateP256KeyPair, systemRandom } from '@rollcall/protocol/adapters/random';
 import { assertSafeForRoot } from '@rollcall/protocol/adapters/safe-paths';
 import { notifyReady } from '@rollcall/protocol/adapters/systemd';
+import type { FastifyInstance } from 'fastify';
 import { awaitFile } from './adapters/await-file.ts';
 import { createChallengeThread } from './adapters/challenge-thread.ts';
 import { yieldAfterPages } from './adapters/event-loop.ts';
 import { createTrustStorage, exists, type TrustStorage } from './adapters/files.ts';
-import { hubPaths } from './adapters/hub-paths.ts';
+import { type HubPaths, hubPaths } from './adapters/hub-paths.ts';
 import { type KeyFile, readKeyFile } from './adapters/key-source.ts';
 import { openKmsKey } from './adapters/kms/open-kms-key.ts';
 import { openOwnCluster } from './adapters/own-cluster.ts';
@@ -31,7 +32,7 @@ import {
   replicaNameOf,
   tuneHeap,
 } from './adapters/process.ts';
-import { openWebhook } from './adapters/send-webhook.ts';
+import { assertUsable, openWebhook } from './adapters/send-webhook.ts';
 import { guardTrustStorage } from './continuity/trust-record/guarded-storage.ts';
 import { asDatabaseError } from './database/failures.ts';
 import { assertKek, readMeta } from './database/meta.ts';
@@ -62,6 +63,7 @@ import { type InitOptions, type InitResult, initHub as initHubWith } from './ser
 import { loadDashboard, reloadDashboardTls } from './server/load-dashboard.ts';
 import { defaultMetricsAddress, open, openOperatorSocket } from './server/open-listener.ts';
 import { createOperatorSocket, createOperatorTcp } from './server/operator-listener.ts';
+import { createOptionalParts, isUnused, type OptionalParts } from './server/optional-parts.ts';
 import { type OutboundJobs, runOutboundJobs } from './server/outbound-jobs.ts';
 import { createReload, DEFAULT_LOG_LEVEL, type LiveOptions } from './server/reload.ts';
 import { type Jobs, runJobs } from './server/run-jobs.ts';
@@ -192,7 +194,9 @@ export async function startHub(
   if (options.database === undefined) assertSqliteExists(paths);
   else if (!exists(paths.dir)) throw new RollcallError('hub_missing', { dir: paths.dir });
   const webhook = openWebhook(options);
-  const cluster = options.chartFile === undefined ? undefined : await openOwnCluster(options.chartFile);
+  const { chartFile } = options;
+  // `startChart` reports a failure.
+  const cluster = chartFile === undefined ? undefined : await openOwnCluster(chartFile).catch(() => undefined);
   // `hub prepare` may have created the Secret a moment ago.
   if (cluster?.chart.createsKek && previous === undefined) await awaitFile(paths.kek);
   // A database failover must also succeed during an outage of the KMS.
@@ -251,12 +255,14 @@ export async function startHub(
         url: async (target, token) => asked(ask).url(target, token),
       },
     });
-    hub.cluster = cluster;
     hub.wrappedKek = keyFile.wrapped;
-    const chart = cluster && (await import('./operations/chart/follow-chart.ts')).followChart(hub, cluster, paths);
+    const isStrict = previous === undefined && (await isUnused(hub));
+    if (isStrict) assertUsable(webhook);
+    const optional = createOptionalParts(hub, isStrict);
+    const chart = chartFile === undefined ? undefined : await startChart(hub, optional, chartFile, paths);
     await previous?.stop();
     jobs = runJobs(hub, clock, certificate, () => ask !== undefined);
-    outbound = runOutboundJobs(hub, keyFile.wrapped, webhook, chart);
+    outbound = runOutboundJobs(hub, keyFile.wrapped, webhook, { startup: optional, ...(chart && { chart }) });
     await keepHubRootFile(hub, paths.hubRoot);
     checkpoints = keepCheckpoint(hub, storage, previous?.writers.checkpoints);
     const listeners = await listen(hub, jobs, certificate, {
@@ -265,6 +271,7 @@ export async function startHub(
       checkpoints,
       isCorrupt,
       outbound,
+      optional,
       chart,
     });
     ask = createAskVerifier(hub, createHostClient(hub, clock), listeners.addresses.fleetAddress);
@@ -291,6 +298,21 @@ export async function startHub(
   }
 }
 
+/** The job is idle until the hub can read the chart's file. */
+async function startChart(hub: Hub, optional: OptionalParts, file: string, paths: HubPaths): Promise<ChartJob> {
+  const { followChart } = await import('./operations/chart/follow-chart.ts');
+  let job: ChartJob | undefined;
+  await optional.start('chart_file', async () => {
+    hub.cluster = await openOwnCluster(file);
+    job = followChart(hub, hub.cluster, paths);
+  });
+  return {
+    round: async () => job?.round() ?? hub.settings.heartbeatMs,
+    checks: () => job?.checks() ?? [],
+    reminders: () => job?.reminders() ?? [],
+  };
+}
+
 function asked(ask: AskVerifier | undefined): AskVerifier {
   if (ask === undefined) throw new RollcallError('hub_unreachable');
   return ask;
@@ -301,6 +323,7 @@ interface ListenParts {
   readonly operatorSocket: string;
   readonly checkpoints: Checkpoints;
   readonly outbound: OutboundJobs;
+  readonly optional: OptionalParts;
   readonly chart: ChartJob | undefined;
   readonly isCorrupt: (() => boolean) | undefined;
 }
@@ -309,7 +332,7 @@ async function listen(
   hub: Hub,
   jobs: Jobs,
   certificate: ServerCertificate,
-  { options, operatorSocket, chart, ...observed }: ListenParts,
+  { options, operatorSocket, chart, optional, ...observed }: ListenParts,
 ) {
   const checks = createSelfChecks(hub, {
     areJobsAlive: jobs.areAlive,
@@ -331,33 +354,42 @@ async function listen(
     },
   ];
   const metrics = createMetricsListener(hub, createMetrics(hub, { version, checks, jobs, certificates }));
-  const facts: HubInfo = { version, fleetAddress: '', metricsAddress: '' };
+  const facts: HubInfo = { version, fleetAddress: '', metricsAddress: metricsAt.text };
   const status = createHubStatus(hub, checks, facts, chart);
   const operator = createOperatorSocket(hub, checks, status);
   const remote = options.operators === undefined ? undefined : createOperatorTcp(hub, tls, checks, status);
-  const dashboard =
-    options.dashboard === undefined
-      ? undefined
-      : createDashboardListener(hub, await loadDashboard(options, hub.log), checks, status);
+  let dashboard: FastifyInstance | undefined;
   for (const app of [fleet, remote]) if (app !== undefined) certificate.onRenewal((next) => setCertificate(app, next));
   const { tunnelListen, trustedProxies } = options;
   for (const app of [fleet, remote]) if (app !== undefined) acceptTunnels(app, trustedProxies);
   const tunnels = tunnelListen === undefined ? undefined : createTunnelListener(hub, fleet, trustedProxies);
   const close = async () => {
+    await optional.stop();
     for (const app of [fleet, tunnels, metrics, operator, remote, dashboard]) await app?.close();
   };
   try {
     // The routes that return these addresses exist already, but the ports are known only now.
     facts.fleetAddress = await open(fleet, fleetAt);
-    if (tunnels !== undefined) await open(tunnels, parseListenAddress(tunnelListen ?? ''));
-    facts.metricsAddress = await open(metrics, metricsAt);
-    if (dashboard !== undefined) {
-      const address = await open(dashboard, parseListenAddress(options.dashboard ?? ''));
-      facts.dashboardUrl = options.dashboardUrl ?? `http://${address}`;
-      hub.dashboardUrl = facts.dashboardUrl;
+    if (tunnels !== undefined)
+      await optional.start('tunnel_listen', () => open(tunnels, parseListenAddress(tunnelListen ?? '')));
+    await optional.start('metrics', async () => {
+      facts.metricsAddress = await open(metrics, metricsAt);
+    });
+    if (options.dashboard !== undefined) {
+      await optional.start('dashboard', async () => {
+        // Without its certificate or client secret, no part of the dashboard is served.
+        dashboard ??= createDashboardListener(hub, await loadDashboard(options, hub.log), checks, status);
+        const address = await open(dashboard, parseListenAddress(options.dashboard ?? ''));
+        facts.dashboardUrl = options.dashboardUrl ?? `http://${address}`;
+        hub.dashboardUrl = facts.dashboardUrl;
+      });
     }
     await openOperatorSocket(operator, operatorSocket);
-    if (remote !== undefined) facts.operatorsAddress = await open(remote, parseListenAddress(options.operators ?? ''));
+    if (remote !== undefined) {
+      await optional.start('operators', async () => {
+        facts.operatorsAddress = await open(remote, parseListenAddress(options.operators ?? ''));
+      });
+    }
   } catch (error) {
     await close();
     throw error;

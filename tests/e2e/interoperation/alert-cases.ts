@@ -192,6 +192,13 @@ export const alertCases: readonly AlertCase[] = [
     silent: { when: 'the mistake is corrected', series: { rollcall_chart_ok: '0x10 1x60' } },
   },
   {
+    alert: 'RollcallHubCheckWarning',
+    labels: { severity: 'ticket', check: 'startup' },
+    at: '35m',
+    fires: { when: 'the dashboard lacks its key', series: { rollcall_startup_ok: '0x60' } },
+    silent: { when: 'the key is back', series: { rollcall_startup_ok: '0x10 1x60' } },
+  },
+  {
     alert: 'RollcallHubTimeUnconfirmed',
     labels: { severity: 'page' },
     at: '16m',

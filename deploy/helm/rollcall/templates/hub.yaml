@@ -112,7 +112,7 @@ spec:
               - secret: {name: {{ quote . }}, items: [{key: password, path: database-password}]}
               {{- end }}
               {{- with $hub.webhookSecret }}
-              - secret: {name: {{ quote . }}, items: [{key: url, path: webhook-url}]}
+              - secret: {name: {{ quote . }}, optional: true, items: [{key: url, path: webhook-url}]}
               - secret: {name: {{ quote . }}, optional: true, items: [{key: secret, path: webhook-secret}]}
               {{- end }}
         {{- range $hub.volumes }}

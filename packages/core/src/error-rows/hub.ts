@@ -21,7 +21,7 @@ export const hubRows = {
   config_invalid: [400, 2, 'Invalid configuration.', 'Fix these errors. Nothing was started or changed.'],
   config_absent: [409, 2, 'This process has no configuration file to reload.', 'Start it with --config FILE.'],
   hub_missing: [400, 2, 'No hub was found.', 'Pass the hub’s --config, or check --dir and --database. If the data is lost, use `rollcall hub restore BACKUP --config FILE`. For another replica, use `rollcall hub add-replica --config FILE`. Run `rollcall hub init --dir DIR` only if this hub never existed.'],
-  listen_failed: [500, 1, 'Cannot listen on the address.', 'Another process may be using it: see `ss -ltnp`. The hub also listens for metrics, by default on the port after `listen`. Change that with `metrics`.'],
+  listen_failed: [500, 1, 'Cannot listen on the address.', 'Another process may be using it: see `ss -ltnp`. For EADDRNOTAVAIL, set an address of this machine. The hub also listens for metrics, by default on the port after `listen`. Change that with `metrics`.'],
   malformed_address: [400, 2, 'Invalid address.', 'Use HOST:PORT, for example 0.0.0.0:7443 or [::]:7443.'],
 
   // --- Operators
@@ -32,7 +32,7 @@ export const hubRows = {
   // --- Dashboard
   webhook_off: [409, 2, 'This hub has no webhook.', 'Set `webhook_url_file`, or `hub.webhookSecret` in the Helm chart, and restart the hub.'],
   webhook_failed: [502, 1, 'A receiver did not accept the test.', 'Repair the receiver, or its line in `webhook_url_file`. The hub needs no restart.'],
-  dashboard_off: [409, 2, 'This hub does not serve the dashboard.', 'Set `dashboard: 127.0.0.1:7446` in its configuration file, or start it with --dashboard.'],
+  dashboard_off: [409, 2, 'This hub does not serve the dashboard.', 'Set `dashboard: 127.0.0.1:7446` in its configuration file, or start it with --dashboard. If that is set, `rollcall hub status` shows why the dashboard is off.'],
   origin_refused: [403, 1, 'The dashboard is not served under this name, or to this site.', 'Open it at dashboard_url, or at localhost if that is not set. A proxy must pass the Host header on unchanged.'],
   sign_in_refused: [401, 1, 'The link has expired or was already used.', 'Create a new one: `rollcall dashboard`.'],
   already_signed_in: [409, 1, 'This browser is signed in under another name.', 'Reload the page to stay signed in. To change names, sign out and open the link again.'],

@@ -23,8 +23,12 @@ export interface WebhookRequest {
 export interface WebhookPort {
   /** Only a configured one: the readers of a message cannot open the hub's loopback address. */
   readonly dashboardUrl?: string | undefined;
-  /** The usable receivers, and the first problem of the file. */
-  read(): { readonly receivers: readonly Receiver[]; readonly problem?: RollcallError };
+  /** The usable receivers, and the first problem of each file. Without its secret, a signed request fails. */
+  read(): {
+    readonly receivers: readonly Receiver[];
+    readonly problem?: RollcallError;
+    readonly secretProblem?: RollcallError;
+  };
   /** Never rejects. */
   post(request: WebhookRequest, signal: AbortSignal): Promise<Answer>;
 }
@@ -34,15 +38,31 @@ const ANSWER_BYTES = 1_048_576;
 /** At least 24 bytes. */
 const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]{32,}={0,2})$/;
 
-/** Returns `undefined` without a webhook. Checks both files now, and reads them again at each use. */
+/** Returns `undefined` without a webhook. Reads both files at each use. */
 export function openWebhook(config: WebhookConfig & Pick<DashboardConfig, 'dashboardUrl'>): WebhookPort | undefined {
   const { webhookUrlFile: urlFile, webhookSecretFile: secretFile, dashboardUrl } = config;
   if (urlFile === undefined) return undefined;
-  const read: WebhookPort['read'] = () => readReceivers(urlFile, secretFile !== undefined);
-  const { problem } = read();
-  if (problem !== undefined) throw problem;
-  if (secretFile !== undefined) readSecrets(secretFile);
+  const read: WebhookPort['read'] = () => ({
+    ...readReceivers(urlFile, secretFile !== undefined),
+    ...checkSecrets(secretFile),
+  });
   return { dashboardUrl, read, post: (request, signal) => post(request, secretFile, signal) };
+}
+
+/** Throws the first problem of the webhook's files. */
+export function assertUsable(port: WebhookPort | undefined): void {
+  const { secretProblem, problem = secretProblem } = port?.read() ?? {};
+  if (problem !== undefined) throw problem;
+}
+
+function checkSecrets(file: string | undefined): { readonly secretProblem?: RollcallError } {
+  try {
+    if (file !== undefined) readSecrets(file);
+    return {};
+  } catch (secretProblem) {
+    if (isRollcallError(secretProblem)) return { secretProblem };
+    throw secretProblem;
+  }
 }
 
 function readReceivers(file: string, canSign: boolean): ReturnType<WebhookPort['read']> {

@@ -1,4 +1,4 @@
-/** The jobs that wait for other systems: the KMS, the webhook and Kubernetes. Their failures never make the hub unready. */
+/** The jobs that wait for other systems: the KMS, the webhook, Kubernetes, and parts that did not start. Their failures never make the hub unready. */
 
 import { retryJob } from '@rollcall/core/liveness';
 import type { HubCheck } from '@rollcall/core/rotation';
@@ -20,7 +20,7 @@ export function runOutboundJobs(
   hub: Hub,
   wrapped: WrappedKek | undefined,
   port: WebhookPort | undefined,
-  chart?: ChartJob,
+  others: Readonly<Record<string, Pick<ChartJob, 'round' | 'checks'>>>,
 ): OutboundJobs {
   const stopping = new AbortController();
   const { signal } = stopping;
@@ -29,7 +29,7 @@ export function runOutboundJobs(
   const jobs = Object.entries({
     kms: watchKms(hub, wrapped),
     ...(webhook && { webhook }),
-    ...(chart && { chart }),
+    ...others,
   });
   const loops = jobs.map(async ([name, job]) => {
     for (let failures = 0; !signal.aborted; ) {

@@ -95,6 +95,11 @@ export const metricTable = {
     help: '0 if the hub cannot use one of its keys in a KMS, else 1.',
     labels: {},
   },
+  rollcall_startup_ok: {
+    type: 'gauge',
+    help: '0 if the hub runs without a listener or its chart, because it cannot start them, else 1.',
+    labels: {},
+  },
   rollcall_chart_ok: {
     type: 'gauge',
     help: '0 if the hub cannot follow the values of its Helm chart, else 1.',

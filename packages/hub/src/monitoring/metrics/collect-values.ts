@@ -80,8 +80,9 @@ export async function collectValues(
     rollcall_info: [{ labels: { version: sources.version }, value: 1 }],
     rollcall_kms_ok: [{ value: checks.some(({ code, ok }) => code === 'kms' && !ok) ? 0 : 1 }],
     rollcall_chart_ok: [{ value: checks.some(({ code, ok }) => code === 'chart' && !ok) ? 0 : 1 }],
+    rollcall_startup_ok: [{ value: checks.some(({ code, ok }) => code === 'startup' && !ok) ? 0 : 1 }],
     rollcall_check_ok: checks
-      .filter(({ code }) => code !== 'kms' && code !== 'chart')
+      .filter(({ code }) => !['kms', 'chart', 'startup'].includes(code))
       .map(({ code, ok }) => ({ labels: { check: code }, value: ok ? 1 : 0 })),
     ...countValues(hub),
     ...poolValues(hub),

@@ -43,7 +43,9 @@ export function createFillOutbox(
     const news = announce(notices, announced, atMs).map((notice) => {
       const { secret } = notice.data;
       const owner = typeof secret === 'string' ? policyOf(hub, secret).owner : undefined;
-      return { ...createEvent(hub, notice, owner, dashboardUrl), owner: receiverOf(receivers, owner)?.owner };
+      // While the file is unreadable, the owner may still have a receiver.
+      const receiver = receiverOf(receivers, owner) ?? { owner: owner?.trim().normalize() };
+      return { ...createEvent(hub, notice, owner, dashboardUrl), owner: receiver.owner };
     });
 
     let pending: readonly QueuedEvent[] = [];

@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import type { ChatFormat } from '@rollcall/core/internal/webhook';
 import { Webhook as Verifier } from 'standardwebhooks';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { openWebhook, type WebhookPort } from '../../adapters/send-webhook.ts';
+import { assertUsable, openWebhook, type WebhookPort } from '../../adapters/send-webhook.ts';
 import { codeOf, createTestHub, type TestHub } from '../../hub.fixture.ts';
 import { chatTools, type Outcome } from './chat-tools.fixture.ts';
 import { createEvent, toRequest } from './events.ts';
@@ -94,10 +94,10 @@ it('signs so that the library of Standard Webhooks accepts each secret, and no o
 });
 
 it('needs a secret only for the standard body', async () => {
-  expect([await codeOf(() => open(origin)), await codeOf(() => open(`slack ${origin}`))]).toEqual([
-    'config_invalid',
-    'done',
-  ]);
+  expect([
+    await codeOf(() => assertUsable(open(origin))),
+    await codeOf(() => assertUsable(open(`slack ${origin}`))),
+  ]).toEqual(['config_invalid', 'done']);
 });
 
 it('passes Retry-After on', async () => {

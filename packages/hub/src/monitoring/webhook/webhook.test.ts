@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { COPY_AFTER_MS, EVENT_KEPT_MS, parseReceivers, RETRY_MAX_MS } from '@rollcall/core/internal/webhook';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { openWebhook, type WebhookPort, type WebhookRequest } from '../../adapters/send-webhook.ts';
+import { assertUsable, openWebhook, type WebhookPort, type WebhookRequest } from '../../adapters/send-webhook.ts';
 import { hubRecord } from '../../database/records.ts';
 import { joinNew } from '../../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
@@ -130,7 +130,7 @@ it('refuses a URL without TLS and a short secret, before it sends anything', asy
   const openWith = (url: string, secret: string) => {
     writeFileSync(files.webhookUrlFile, url, { mode: 0o600 });
     writeFileSync(files.webhookSecretFile, secret, { mode: 0o600 });
-    return codeOf(() => openWebhook(files));
+    return codeOf(() => assertUsable(openWebhook(files)));
   };
   expect(await openWith('http://chat.invalid/hook', 'A'.repeat(32))).toBe('malformed_file');
   expect(await openWith('https://chat.invalid/hook', 'A'.repeat(31))).toBe('malformed_file');
@@ -212,6 +212,14 @@ describe('a secret with an owner', () => {
     await refuse('192.0.2.2');
     expect(await after(0)).toMatchObject([{ url: DEFAULT, data: { owner: 'web' } }]);
     expect(await webhook.test()).toMatchObject({ ownersWithoutReceiver: ['web'] });
+  });
+
+  it('keeps an event for its owner while the file has no receivers', async () => {
+    const before = lines;
+    lines = '';
+    expect(await after(0)).toEqual([]);
+    lines = before;
+    expect(await after(0)).toMatchObject([{ url: OWN }]);
   });
 
   it('gives waiting events to the default receiver if the owner’s line is removed', async () => {

@@ -1,12 +1,12 @@
 /** The job that delivers each event at least once. Only the holder of the job lease sends. */
 
-import type { RollcallError } from '@rollcall/core/errors';
 import { doubtFormat, queueOf, type Receiver, summarizeAnswer } from '@rollcall/core/internal/webhook';
 import { limits } from '@rollcall/core/limits';
 import type { HubCheck } from '@rollcall/core/rotation';
 import type { WebhookPort } from '../../adapters/send-webhook.ts';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import type { Using } from '../../hub.ts';
+import { describeSetupError } from '../health/setup-error.ts';
 import { createFillOutbox } from './fill-outbox.ts';
 import { sendTest } from './send-test.ts';
 import { createSender, type Sender } from './sender.ts';
@@ -35,7 +35,7 @@ export function createWebhook(
   const running = new Map<Owner, Promise<unknown>>();
   /** Errors of the database during deliveries. The next round reports them. */
   const errors: unknown[] = [];
-  let problem: RollcallError | undefined;
+  let problems: readonly string[] = [];
 
   /** A changed line gets a new sender, which has no backoff. */
   const keepSenders = (receivers: readonly Receiver[]): void => {
@@ -69,9 +69,10 @@ export function createWebhook(
   return {
     async round() {
       const [fence, file] = [hub.replicas.lead(), port.read()];
-      if (file.problem !== undefined && problem === undefined)
-        hub.log.warn('webhook_url_file has a problem; run `rollcall hub test-webhook`', { code: file.problem.code });
-      problem = file.problem;
+      const found = describeFiles(file);
+      for (const problem of found.filter((one) => !problems.includes(one)))
+        hub.log.warn('a file of the webhook has a problem; fix it, and run `rollcall hub test-webhook`', { problem });
+      problems = found;
       keepSenders(fence === undefined ? [] : file.receivers);
       const earlier = errors.splice(0);
       if (fence !== undefined && hub.registry.isLoaded && hub.trust.problem === null)
@@ -83,7 +84,7 @@ export function createWebhook(
     async settled() {
       await Promise.all(running.values());
     },
-    checks: () => [checkWebhook([...senders.values()], problem)],
+    checks: () => [checkWebhook([...senders.values()], problems)],
     async test(only) {
       const tested = await sendTest(hub, port, only, signal);
       for (const { owner, ok } of tested.receivers) if (ok) senders.get(owner ?? undefined)?.resume();
@@ -92,12 +93,22 @@ export function createWebhook(
   };
 }
 
-function checkWebhook(senders: readonly Sender[], problem: RollcallError | undefined): HubCheck {
+function describeFiles({ problem, secretProblem }: ReturnType<WebhookPort['read']>): string[] {
+  return Object.entries({ webhook_url_file: problem, webhook_secret_file: secretProblem }).flatMap(([key, error]) =>
+    error === undefined ? [] : `Fix \`${key}\`: ${describeSetupError(error)}`,
+  );
+}
+
+function checkWebhook(senders: readonly Sender[], problems: readonly string[]): HubCheck {
   const failures = senders.flatMap((sender) => {
     const failure = sender.failure();
     return failure === undefined ? [] : `${sender.receiver.owner ?? 'default receiver'}: ${summarizeAnswer(failure)}`;
   });
-  if (problem !== undefined) failures.unshift(`webhook_url_file: ${problem.code}`);
-  const hint = `The webhook failed (${failures.slice(0, FAILURES_IN_HINT).join('; ')}). The hub retries each event for 3 days. Run \`rollcall hub test-webhook\`.`;
-  return { code: 'webhook', ok: failures.length === 0, hint, isWarning: true };
+  const answers = failures.length === 0 ? '' : ` (${failures.slice(0, FAILURES_IN_HINT).join('; ')})`;
+  const hint = [
+    `The webhook failed${answers}.`,
+    ...problems,
+    'The hub retries each event for 3 days. Run `rollcall hub test-webhook`.',
+  ].join(' ');
+  return { code: 'webhook', ok: failures.length + problems.length === 0, hint, isWarning: true };
 }
