@@ -78,9 +78,11 @@ async function askOnce(plan: ProxyPlan, token: string, timeoutMs: number): Promi
 
 function ask({ url, headers }: PlacedToken, timeoutMs: number): Promise<number | undefined> {
   return new Promise((resolve) => {
+    // The timeout may come from a measured time, and Node throws unless it is a whole number.
+    const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
     const sent = request(
       url,
-      { agent: false, signal: AbortSignal.timeout(timeoutMs), headers: { ...headers, 'User-Agent': 'rollcall-run' } },
+      { agent: false, signal, headers: { ...headers, 'User-Agent': 'rollcall-run' } },
       (answer) => {
         resolve(answer.statusCode);
         answer.on('error', () => undefined).resume();
