@@ -1,5 +1,5 @@
 #!/bin/sh
-# `debian-root.sh SUITE DIRECTORY` installs a small Debian with systemd, nginx and curl, unless the directory exists.
+# `debian-root.sh SUITE DIRECTORY` installs a small Debian with systemd, nginx, gunicorn and curl, unless the directory exists.
 set -eu
 suite=$1 target=$2
 if [ -d "$target" ]; then exit; fi
@@ -8,7 +8,7 @@ root=$(mktemp -d "$target-XXXXXX")/root
 # Without the hook, Debian 12 installs all of Perl to merge /usr.
 if [ "$suite" = bookworm ]; then set -- --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr; else set --; fi
 for unread in doc info locale man; do set -- "$@" "--dpkgopt=path-exclude=/usr/share/$unread/*"; done
-unshare --mount mmdebstrap --mode=root --variant=apt --include=systemd,systemd-sysv,dbus,nginx,curl,passwd,mawk \
+unshare --mount mmdebstrap --mode=root --variant=apt --include=systemd,systemd-sysv,dbus,nginx,gunicorn,curl,passwd,mawk \
   --skip=cleanup/apt --dpkgopt=force-unsafe-io "$@" "$suite" "$root" http://deb.debian.org/debian
 
 chroot "$root" sh -e <<'INSIDE'

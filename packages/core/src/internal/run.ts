@@ -2,3 +2,4 @@ export * from '../run/claims.ts';
 export * from '../run/judge-listeners.ts';
 export * from '../run/judge-processes.ts';
 export * from '../run/program-answers.ts';
+export * from '../run/unit-messages.ts';

@@ -8,6 +8,11 @@ interface Libc {
   waitid(type: number, id: number, info: Buffer, options: number): number;
   sigprocmask(how: number, set: Buffer, before: bigint): number;
   execvp(program: string, argv: Buffer): number;
+  socket(domain: number, type: number, protocol: number): number;
+  setsockopt(fd: number, level: number, option: number, value: Buffer, length: number): number;
+  bind(fd: number, address: Buffer, length: number): number;
+  recvmsg(fd: number, message: Buffer, flags: number): bigint;
+  sendmsg(fd: number, message: Buffer, flags: number): bigint;
   addressOf(bytes: Buffer): bigint;
 }
 
@@ -25,6 +30,11 @@ export function libc(): Libc {
     waitid: { arguments: ['int32', 'int32', 'pointer', 'int32'], return: 'int32' },
     sigprocmask: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
     execvp: { arguments: ['string', 'pointer'], return: 'int32' },
+    socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
+    setsockopt: { arguments: ['int32', 'int32', 'int32', 'pointer', 'int32'], return: 'int32' },
+    bind: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
+    recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
+    sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
   });
   loaded = { ...functions, addressOf: ffi.getRawPointer };
   return loaded;

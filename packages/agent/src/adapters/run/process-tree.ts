@@ -48,6 +48,10 @@ export function isInForeground(pid: number): boolean {
   return readStat(pid)?.isInForeground === true;
 }
 
+export function hasTerminal(): boolean {
+  return readStat('self')?.hasTerminal === true;
+}
+
 /** Ends this process as the program ended. */
 export function exitAs({ status, signal }: Ending): never {
   if (signal !== undefined) {
@@ -59,17 +63,25 @@ export function exitAs({ status, signal }: Ending): never {
   process.exit(status);
 }
 
-function readStat(
-  of: number | 'self',
-): { pid: number; parent: number; session: number; isZombie: boolean; isInForeground: boolean } | undefined {
+interface Stat {
+  readonly pid: number;
+  readonly parent: number;
+  readonly session: number;
+  readonly isZombie: boolean;
+  readonly hasTerminal: boolean;
+  readonly isInForeground: boolean;
+}
+
+function readStat(of: number | 'self'): Stat | undefined {
   const text = attempt(() => readFileSync(`/proc/${of}/stat`, 'latin1'));
   if (text === undefined) return undefined;
-  const [state, parent, group, session, , foreground] = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  const [state, parent, group, session, terminal, foreground] = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return {
     pid: Number.parseInt(text, 10),
     parent: Number(parent),
     session: Number(session),
     isZombie: state === 'Z',
+    hasTerminal: terminal !== '0',
     isInForeground: group === foreground,
   };
 }

@@ -9,6 +9,12 @@ import { type Ending, listDescendants } from './process-tree.ts';
 import type { HeldCredential } from './take-credential.ts';
 import { attempt } from './usable-files.ts';
 
+export interface Invocation {
+  readonly command: RunPlan['command'];
+  /** Besides those of the wrapper and of the credentials. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
 const LOOK_MS = 20;
 
 export class Program {
@@ -18,9 +24,13 @@ export class Program {
   /** Such as the logger of a start script that has replaced itself with `rollcall run`. */
   readonly #strangers = new Set(listDescendants());
 
-  constructor([file, ...args]: RunPlan['command'], credentials: readonly HeldCredential[], onEnd: () => void) {
+  constructor(
+    { command: [file, ...args], variables }: Invocation,
+    credentials: readonly HeldCredential[],
+    onEnd: () => void,
+  ) {
     this.credentials = credentials;
-    const env = { ...process.env, ...environmentOf(credentials, process.env[MARK_VARIABLE]) };
+    const env = { ...process.env, ...variables, ...environmentOf(credentials, process.env[MARK_VARIABLE]) };
     for (const { claims } of credentials) claims.setInherited(true);
     this.#child = spawn(file, args, { env, stdio: 'inherit' });
     for (const { claims } of credentials) claims.setInherited(false);

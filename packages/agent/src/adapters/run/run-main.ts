@@ -1,23 +1,26 @@
 /** The entry point of the wrapper, which `launch.ts` starts for a daemon. */
+import { constants } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { RunPlan } from '../../run/plan.ts';
 import { PLAN_VARIABLE, passOnFiles } from './launch.ts';
 import { unblockSignals } from './libc.ts';
-import { adoptOrphans, exitAs } from './process-tree.ts';
+import { adoptOrphans, exitAs, hasTerminal } from './process-tree.ts';
 import { Supervisor, warn } from './supervisor.ts';
 
-const FORWARDED = [
-  'SIGHUP',
-  'SIGINT',
-  'SIGQUIT',
-  'SIGTERM',
-  'SIGUSR1',
-  'SIGUSR2',
-  'SIGALRM',
-  'SIGWINCH',
-  'SIGPWR',
-] as const;
+/** Signals that cannot be caught, that are about the wrapper itself, or that it must not survive. */
+const OWN = /^SIG(?:KILL|STOP|CHLD|PIPE|XFSZ|SEGV|BUS|FPE|ILL|TRAP|SYS)$/;
+/** A terminal sends these to the wrapper and the program alike, and the shell waits until both have stopped. */
+const JOB_CONTROL = /^SIG(?:TSTP|TTIN|TTOU|CONT)$/;
+
+function listForwarded(): NodeJS.Signals[] {
+  const keepsJobControl = hasTerminal();
+  const names = (Object.keys(constants.signals) as NodeJS.Signals[]).filter(
+    (name) => !OWN.test(name) && !(keepsJobControl && JOB_CONTROL.test(name)),
+  );
+  // Some signals have two names.
+  return [...new Map(names.map((name) => [constants.signals[name], name])).values()];
+}
 
 async function main(): Promise<void> {
   const plan = JSON.parse(process.env[PLAN_VARIABLE] ?? '') as RunPlan;
@@ -29,7 +32,7 @@ async function main(): Promise<void> {
   const isMounted = plan.secrets[0]?.acceptPath !== undefined;
   const proxy = plan.proxy && new (await import('./proxy.ts')).TokenProxy(plan.proxy, isMounted);
   const supervisor = new Supervisor(plan, proxy);
-  for (const signal of FORWARDED) process.on(signal, () => supervisor.forward(signal));
+  for (const signal of listForwarded()) process.on(signal, () => supervisor.forward(signal));
   unblockSignals();
   exitAs(await supervisor.run());
 }

@@ -19,6 +19,7 @@ import { type HeldClaims, openClaims } from './claim-locks.ts';
 import { type Ending, isInForeground, reapOrphans } from './process-tree.ts';
 import { Program } from './program.ts';
 import type { TokenProxy } from './proxy.ts';
+import { SystemdUnit } from './systemd-unit.ts';
 import { takeCredential } from './take-credential.ts';
 import { attempt, readTokens } from './usable-files.ts';
 
@@ -36,6 +37,7 @@ export class Supervisor {
   readonly #proxy: TokenProxy | undefined;
   readonly #clock = createSystemClock();
   readonly #wakeup = createWakeup();
+  readonly #unit = new SystemdUnit();
   /** For each secret. The program does not inherit these. */
   readonly #claims: readonly HeldClaims[];
   #tokens: readonly (Tokens | undefined)[] = [];
@@ -77,6 +79,8 @@ export class Supervisor {
     } finally {
       if (this.#plan.restarts) await this.#program?.stop(this.#timeoutMs);
       clearInterval(looking);
+      this.#unit.relay(false);
+      this.#unit.close();
       await this.#proxy?.close(isOrderly);
     }
   }
@@ -178,7 +182,7 @@ export class Supervisor {
       return undefined;
     }
     const credentials = this.#plan.secrets.map((secret, at) => takeCredential(secret, preferred[at]));
-    this.#program = new Program(this.#plan.command, credentials, this.#wakeup.notify);
+    this.#program = new Program(this.#unit.handOver(this.#plan.command), credentials, this.#wakeup.notify);
     this.#look();
     for (const { claims } of before?.credentials ?? []) claims.close();
     const failure = await this.#awaitAnswer(timeoutMs);
@@ -232,6 +236,9 @@ export class Supervisor {
     // An unreadable file leaves the last tokens valid.
     this.#tokens = this.#plan.secrets.map((secret, at) => readTokens(secret) ?? this.#tokens[at]);
     if (this.#tokens[0] !== undefined) this.#proxy?.update(this.#tokens[0]);
+    const isSwitching = this.#isRestarting && this.#stopSignal === undefined;
+    this.#unit.relay(isSwitching);
+    if (isSwitching && !this.#isSilent) this.#unit.feedWatchdog();
     reapOrphans(this.#program?.pid);
     const place = this.#proxy?.misplaced?.place;
     if (place !== undefined && !this.#isMisplaced) warn('run_token_misplaced', `it was in ${place}`);
