@@ -13,7 +13,7 @@ import {
   routes,
 } from '@rollcall/protocol';
 import type { FastifyRequest } from 'fastify';
-import { findMember } from '../../fleet/pools/pool-rows.ts';
+import { findMember, findPoolOf } from '../../fleet/pools/pool-rows.ts';
 import type { Call } from '../../http/register.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
@@ -204,5 +204,9 @@ export function poolFilter(
 }
 
 async function isInPools({ db, vault }: Basics, { pools }: OperatorScope, hostOrPool: string): Promise<boolean> {
-  return pools.includes(poolNamedBy(hostOrPool) ?? (await findMember(db, vault, hostOrPool))?.pool ?? '');
+  const named = poolNamedBy(hostOrPool);
+  if (named !== undefined) return pools.includes(named);
+  const member = await findMember(db, vault, hostOrPool);
+  if (member === undefined || !pools.includes(member.pool)) return false;
+  return member.state === 'member' || (await findPoolOf(db, vault, member)) !== undefined;
 }

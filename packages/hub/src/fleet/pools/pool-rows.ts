@@ -29,6 +29,8 @@ export interface Pool {
   readonly tokens: readonly PoolToken[];
   /** Random hex digits that tell it from an earlier pool with its name. Absent in pools of release 0.3.0. */
   readonly id?: string;
+  /** Hosts that departed before this time were in an earlier pool with its name. Absent in pools of releases up to 0.4.0. */
+  readonly createdAtMs?: number;
   /** Tickets of earlier epochs no longer bring back a host that a restore has lost. */
   readonly ticketsFromEpoch?: number;
 }
@@ -64,6 +66,16 @@ export function readablePools(pools: ReadonlyMap<string, Readable<Pool>>): Pool[
 export async function findPool(db: Db, vault: Vault, name: string): Promise<Pool | undefined> {
   const row = await db.selectFrom('pools').selectAll().where('name', '=', name).executeTakeFirst();
   return row && openPool(vault, row);
+}
+
+/** `undefined` if the pool that the host has left was deleted, even if a later one has its name. */
+export async function findPoolOf(
+  db: Db,
+  vault: Vault,
+  { pool: name, state, since }: Member,
+): Promise<Pool | undefined> {
+  const pool = await findPool(db, vault, name);
+  return state === 'member' || since >= (pool?.createdAtMs ?? 0) ? pool : undefined;
 }
 
 /** Throws `pool_unknown`. */

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
 import { shortCredentialId } from '@rollcall/core/internal/signed-lists';
 import { describePoolRefusal, type PoolRefusal } from '@rollcall/core/internal/turnover';
-import { matchesPoolPattern } from '@rollcall/core/keys';
+import { matchesPoolPattern, POOL_PREFIX } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type HostPublicKey, parseHostPublicKey } from '@rollcall/core/seal';
 import type { JoinAnswer, JoinBody } from '@rollcall/protocol';
@@ -20,6 +20,7 @@ import {
   credentialIdsOf,
   findMember,
   findPool,
+  findPoolOf,
   type Member,
   type Pool,
   writeMember,
@@ -31,6 +32,7 @@ import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
+import { listIssuers } from '../../secrets/issuers/issuer-record.ts';
 import { findRunning, includeAgain } from '../../secrets/rotation/rotations.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { setPin } from '../pin-keys/set-pin.ts';
@@ -83,8 +85,8 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
     }
     if (host.id === id) former = host;
   }
-  if (hub.revocations.isLockedOut(id)) return describePoolRefusal('removed', pool.name, id);
-  if ((await countMembers(tx, pool.name)) >= pool.maxHosts) return describePoolRefusal('full', pool.name, id);
+  const obstacle = await findObstacle(hub, tx, { ...join, pool }, member);
+  if (obstacle !== undefined) return obstacle;
   const wasRemoved = former !== undefined && member === undefined;
   if (wasRemoved) await forgetAllowedJoin(tx, id, join);
   const isFirst = await useJoin(tx, join);
@@ -130,6 +132,39 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
     ...describeCredential(hub, join),
   });
   return host;
+}
+
+/** Why the pool cannot take a host with this id, although no host has it. */
+async function findObstacle(
+  hub: Deps,
+  tx: Tx,
+  join: PoolJoin,
+  member: Member | undefined,
+): Promise<string | undefined> {
+  const { host: id, pool } = join;
+  if (hub.revocations.isLockedOut(id)) return describePoolRefusal('removed', pool.name, id);
+  const issued = await findForeignSecret(hub, tx, join, member);
+  if (issued !== undefined)
+    return `The id ${id} is reserved for the issuer of ${issued}, and the pool does not have that secret. Join with another --host. To make that host the issuer, run \`rollcall secret issuer ${issued} NEW_HOST\`.`;
+  return (await countMembers(tx, pool.name)) >= pool.maxHosts ? describePoolRefusal('full', pool.name, id) : undefined;
+}
+
+/**
+ * An issuer gets every version of its secret, and with a pool token a machine chooses its own id. Returns a secret that
+ * the pool would gain through the id of an issuer that is gone.
+ */
+async function findForeignSecret(
+  { vault }: Deps,
+  tx: Tx,
+  { host, pool, tokenId }: PoolJoin,
+  member: Member | undefined,
+): Promise<string | undefined> {
+  if (tokenId === undefined) return undefined;
+  const issued = (await listIssuers(tx, vault)).filter(([, issuer]) => issuer !== 'unreadable' && issuer.host === host);
+  if (issued.length === 0) return undefined;
+  if (member?.pool === pool.name && (await findPoolOf(tx, vault, member)) !== undefined) return undefined;
+  const own = await listTokensOf(tx, vault, POOL_PREFIX + pool.name);
+  return issued.map(([secret]) => secret).find((secret) => !own.includes(secret));
 }
 
 /** A restored hub may learn later that this token or rule was revoked. */

@@ -63,6 +63,7 @@ export async function insertPool(hub: Deps, tx: Tx, name: string, settings: Pool
   const blank = {
     name,
     id: encodeHex(hub.random(16)),
+    ...(!pools.has(name) && { createdAtMs: hub.clock.now() }),
     ...defaultSettings,
     expireAfterMs: null,
     vanishedHosts: (await stopsForOrphans(hub, tx)) ? ('stop' as const) : undefined,

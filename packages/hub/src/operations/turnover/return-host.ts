@@ -14,7 +14,7 @@ import {
   deleteMember,
   findMember,
   findPool,
-  type Member,
+  findPoolOf,
   writeMember,
 } from '../../fleet/pools/pool-rows.ts';
 import { verifyTicket } from '../../fleet/pools/tickets.ts';
@@ -130,7 +130,7 @@ export async function readmit(
 export async function inviteDeparted(hub: Basics, tx: Tx, id: string): Promise<void> {
   const { vault } = hub;
   const member = (await isAway(tx, id)) ? await findMember(tx, vault, id) : undefined;
-  const pool = member && (await findPool(tx, vault, member.pool));
+  const pool = member && (await findPoolOf(tx, vault, member));
   const host = pool && (await findDeparted(hub, tx, id));
   if (member === undefined || host === undefined) return;
   const invited = { ...host, status: 'invited', incarnation: host.incarnation + 1, proven_version: null } as const;
@@ -151,9 +151,10 @@ export async function recallDeparted(hub: Basics, tx: Tx, id: string): Promise<v
   const member = await awaitOrUnreadable(findMember(tx, hub.vault, id));
   if (member === 'unreadable') await deleteMember(tx, id);
   const host = typeof member === 'object' && member.state !== 'member' ? await findDeparted(hub, tx, id) : undefined;
-  if (host === undefined) return;
+  if (typeof member !== 'object' || host === undefined) return;
   await updateHost(tx, hub.vault, { ...host, status: 'active' });
-  await writeMember(tx, hub.vault, { ...(member as Member), state: 'member', joined_by: null });
+  if ((await awaitOrUnreadable(findPoolOf(tx, hub.vault, member))) === undefined) await deleteMember(tx, id);
+  else await writeMember(tx, hub.vault, { ...member, state: 'member', joined_by: null });
 }
 
 /** `undefined` if another host has taken the id, in any case. */
