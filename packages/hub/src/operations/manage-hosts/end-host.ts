@@ -93,7 +93,8 @@ export function removeHost(hub: Using<'evidence'>, id: string, actor: Actor): Pr
     const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
     const isCompromised = (await awaitOrUnreadable(compromises.find(tx, hub.vault, id))) !== undefined;
     const answer = await storeRemoval(hub, tx, id, actor);
-    await setMayJoinAgain(tx, id, typeof row === 'object' && row.banned === 0 && !isCompromised);
+    const isTrusted = typeof row === 'object' && row.status !== 'evicted' && row.banned === 0 && !isCompromised;
+    await setMayJoinAgain(tx, id, isTrusted);
     return answer;
   });
 }

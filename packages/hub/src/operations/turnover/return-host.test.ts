@@ -114,6 +114,7 @@ describe('a reimaged machine with a JWT', () => {
   });
 
   it.each<[string, (host: TestHost) => Promise<unknown>]>([
+    ['evicted and removed', (host) => evictHost(hub, host.id, false, operator).then(() => remove(host))],
     ['banned and removed', (host) => evictHost(hub, host.id, true, operator).then(() => remove(host))],
     [
       'compromised, unbanned and removed',
