@@ -57,6 +57,8 @@ export class Supervisor {
   #isLingering = false;
   #stopSignal: NodeJS.Signals | undefined;
   #stopSignalAtMs = 0;
+  /** Until then, a restarted program may still be starting, and unable to feed systemd's watchdog. */
+  #startsUntilMs = 0;
 
   constructor(plan: RunPlan, proxy: TokenProxy | undefined) {
     this.#plan = plan;
@@ -182,6 +184,7 @@ export class Supervisor {
       return undefined;
     }
     const credentials = this.#plan.secrets.map((secret, at) => takeCredential(secret, preferred[at]));
+    if (before !== undefined) this.#startsUntilMs = this.#clock.monotonic() + this.#startTimeoutMs;
     this.#program = new Program(this.#unit.handOver(this.#plan.command), credentials, this.#wakeup.notify);
     this.#look();
     for (const { claims } of before?.credentials ?? []) claims.close();
@@ -238,7 +241,7 @@ export class Supervisor {
     if (this.#tokens[0] !== undefined) this.#proxy?.update(this.#tokens[0]);
     const isSwitching = this.#isRestarting && this.#stopSignal === undefined;
     this.#unit.relay(isSwitching);
-    if (isSwitching && !this.#isSilent) this.#unit.feedWatchdog();
+    if ((isSwitching && !this.#isSilent) || this.#clock.monotonic() < this.#startsUntilMs) this.#unit.feedWatchdog();
     reapOrphans(this.#program?.pid);
     const place = this.#proxy?.misplaced?.place;
     if (place !== undefined && !this.#isMisplaced) warn('run_token_misplaced', `it was in ${place}`);
