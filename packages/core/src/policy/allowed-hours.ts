@@ -60,7 +60,23 @@ export function joinSplitRanges(
     }
     days = [];
   }
-  return { ranges: [...ranges, ...days], notes };
+  ranges.push(...days);
+  const pieces = items.filter((item, at) => mayBePiece(at) && ranges.includes(item));
+  return { ranges, notes: [...notes, ...pieces.flatMap((piece) => explainPiece(piece, ranges))] };
+}
+
+/** What stays apart may still be half of a range, if another range has the days or the times that it lacks. */
+function explainPiece(piece: string, ranges: readonly string[]): string[] {
+  if (isWholeDays(piece))
+    return ranges.every(isWholeDays) ? [] : [`"${piece}" allows the whole day. To limit it, add its times.`];
+  return isEveryDay(piece) && !ranges.every(isEveryDay)
+    ? [`"${piece}" applies on every day. To limit it, put its days first.`]
+    : [];
+}
+
+/** Whether the range has times and no days. */
+export function isEveryDay(typed: string): boolean {
+  return normalize(typed).replace(TIMES, '') === '';
 }
 
 /** Whether the range has days and no times. */

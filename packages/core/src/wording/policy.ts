@@ -1,7 +1,7 @@
 /** The policy of a secret in words, for the command line and the dashboard. */
 
 import { durationMsOf } from '../duration.ts';
-import { isWholeDays } from '../policy/allowed-hours.ts';
+import { isEveryDay, isWholeDays } from '../policy/allowed-hours.ts';
 import type { Policy } from '../policy/policy.ts';
 import { formatInstant } from './age.ts';
 import { spellCode, spellOut } from './spell-out.ts';
@@ -48,7 +48,7 @@ export function describePolicy(
 
 function describeRange(range: string): string {
   if (isWholeDays(range)) return `${range} all day`;
-  return /^\s*\d/.test(range) ? `every day ${range}` : range;
+  return isEveryDay(range) ? `every day ${range}` : range;
 }
 
 function describeRun({ secret, running, overdue, outlived, problem }: NextRun): string | undefined {

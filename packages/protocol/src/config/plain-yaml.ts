@@ -29,13 +29,17 @@ export function parseDocuments({ file, text }: ConfigSource, lines: LineCounter,
       if (isMap(top))
         top.items = top.items.filter(({ key }) => !(isScalar(key) && EXTENSION_KEY.test(key.source ?? '')));
     }
-    return problems.length > before ? [] : tops.filter((top) => !isScalar(top) || top.value !== null);
+    return problems.length > before ? [] : tops.filter(hasContent);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     // Deep nesting overflows the stack.
     problems.push(`${file}: nested too deeply`);
     return [];
   }
+}
+
+function hasContent(top: Node): boolean {
+  return isMap(top) ? top.items.length > 0 : !isScalar(top) || top.value !== null;
 }
 
 type Report = (offset: number, problem: string) => void;

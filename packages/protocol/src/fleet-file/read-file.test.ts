@@ -105,6 +105,8 @@ secrets:
       b: { used_by: ['all'], policy: { every: '7d', owner: 'web', allowed_hours: ['22:00-06:00'] } },
     },
   });
+  const [version, monthly, ...rest] = text.split('\n');
+  expect(read([monthly, '---', version, ...rest].join('\n'))).toEqual(read(text));
   expect(problemsOf(text.replace('30d', 'often'))).toEqual([expect.stringMatching(/^f:2: secrets.a.policy.every/)]);
   expect(problemsOf(text.replace('x-night', 'night'))).toEqual([expect.stringMatching(/^f:3: night: .*with x-/)]);
 });
@@ -154,11 +156,13 @@ operators:
 
 it.each([
   ['[Mon,Tue 09:00-09:59]', ['Mon,Tue 09:00-09:59'], 1],
-  ['[Mon, Wed-Thu, Fri 09:00-17:00, Sun]', ['Mon,Wed-Thu,Fri 09:00-17:00', 'Sun'], 1],
+  ['[Mon, Wed-Thu, Fri 09:00-17:00, Sun]', ['Mon,Wed-Thu,Fri 09:00-17:00', 'Sun'], 2],
   ['[Mon-Fri, 09:00-17:00]', ['Mon-Fri 09:00-17:00'], 1],
   ['[Mon,Tue,Wed,Thu,Fri,Sat,Sun 09:00-17:00]', ['Mon,Tue,Wed,Thu,Fri,Sat,Sun 09:00-17:00'], 1],
   ['[Sat, Sun]', ['Sat', 'Sun'], 0],
-  ['[Sat, Sun, Mon-Fri 18:00-22:00]', ['Sat', 'Sun', 'Mon-Fri 18:00-22:00'], 0],
+  ['[Sat, Sun, Mon-Fri 18:00-22:00]', ['Sat', 'Sun', 'Mon-Fri 18:00-22:00'], 2],
+  ['[Mon-Fri 09:00-12:00,14:00-17:00]', ['Mon-Fri 09:00-12:00', '14:00-17:00'], 1],
+  ['[09:00-12:00, 14:00-17:00]', ['09:00-12:00', '14:00-17:00'], 0],
   ['[Mon 00:00-24:00, Tue 09:00-09:59]', ['Mon 00:00-24:00', 'Tue 09:00-09:59'], 0],
   ['["Mon", "Tue 09:00-09:59"]', ['Mon', 'Tue 09:00-09:59'], 0],
   ['\n        - Mon\n        - Tue 09:00-09:59', ['Mon', 'Tue 09:00-09:59'], 0],

@@ -78,6 +78,9 @@ it('says how it has read a split range, and which ranges allow whole days', asyn
     });
   expect((await run('Sat', '22:00-06:00')).stderr).toContain('"Sat 00:00-24:00"');
   const { asked, stdout, stderr } = await run('Sat', 'Mon 09:00-10:00');
-  expect([asked[0]?.body, stderr]).toEqual([{ set: { allowedHours: ['Sat', 'Mon 09:00-10:00'] }, unset: [] }, '']);
+  expect([asked[0]?.body, stderr]).toEqual([
+    { set: { allowedHours: ['Sat', 'Mon 09:00-10:00'] }, unset: [] },
+    expect.stringContaining('"Sat" allows the whole day'),
+  ]);
   expect(stdout).toContain('Sat all day; every day 22:00-06:00; Mon 09:00-10:00');
 });
