@@ -4,6 +4,7 @@ import { poolNamedBy } from '../keys/participant.ts';
 import { sha256Hex } from '../keys/sha256.ts';
 import { type Change, describeHiddenRemoval, type HubSetup, isRemoval } from './difference.ts';
 import { idOf, listEntries, pathOf, referencesOf } from './entries.ts';
+import { findNamed } from './file.ts';
 
 export interface ShownChange {
   readonly action: Change['action'];
@@ -21,9 +22,17 @@ export function describeChanges(changes: readonly Change[], hub: HubSetup): Show
   const references = listEntries(hub.file).flatMap((entry) => referencesOf(entry).map((to) => ({ entry, to })));
   const users = Map.groupBy(references, ({ to }) => idOf(to));
   const members = Map.groupBy(hub.hosts.keys(), (id) => hub.hosts.get(id)?.pool);
+  const newUsers = Map.groupBy(
+    changes.filter(({ kind, action, waitsFor }) => kind === 'assignment' && action === 'add' && !waitsFor),
+    ({ name }) => name,
+  );
   const noteOn = (change: Change): string | undefined => {
     const { kind, action, key, waitsFor } = change;
-    if (waitsFor) return `waits for ${list(waitsFor)} to ${action === 'remove' ? 'drop the secret' : 'return'}`;
+    if (waitsFor && action === 'remove')
+      return `waits for ${list(waitsFor)} to drop the secret. The name is not free until you then repeat the command`;
+    if (waitsFor) return `waits for ${list(waitsFor)} to return`;
+    if (kind === 'assignment' && action === 'add')
+      return newUsers.get(change.name)?.[0] === change ? describeEarlierValue(change.name, hub) : undefined;
     if (kind === 'issuer' && action === 'change')
       return 'cancels a rotation that waits for its new version, unless the old host is evicted, suspended or removed';
     if (action !== 'remove') return describeHiddenRemoval(change);
@@ -47,6 +56,23 @@ export function describeChanges(changes: readonly Change[], hub: HubSetup): Show
       ...(waitsFor && { isWaiting: true }),
     };
   });
+}
+
+/** A secret without users may be left from a prune. The hub cannot tell whether a file undoes that, or reuses the name. */
+function describeEarlierValue(name: string, { file, waiting }: HubSetup): string | undefined {
+  if (findNamed(file.secrets, name)?.used_by?.length !== 0 || waiting?.includes(name)) return undefined;
+  const limited = Object.entries(file.operators ?? {}).flatMap(([id, { secrets }]) =>
+    secrets?.includes(name) ? id : [],
+  );
+  return [
+    `${name} already exists without users, and keeps its earlier value.`,
+    // A limited operator does not see the others.
+    file.operators === undefined
+      ? 'Other limited operators may have it.'
+      : `Limited operators that have it now: ${list(limited) || 'none'}.`,
+    `For a fresh secret, choose another name, or run \`rollcall secret delete ${name}\` and apply again.`,
+    `If it has users by then, first run \`rollcall secret unassign ${name} HOST\` for each.`,
+  ].join(' ');
 }
 
 function list(names: readonly string[]): string {

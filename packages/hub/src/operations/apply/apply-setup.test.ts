@@ -139,6 +139,35 @@ it('deletes a secret only after its hosts have dropped it, and never the master 
   expect(await prune(await exported())).toEqual([]);
 });
 
+it('says that a pruned name is not free, and that new users get the earlier value', async () => {
+  const notes = async (secrets: NonNullable<FleetFile['secrets']>, options = {}, actor = admin) => {
+    const { changes } = await planSetup(hub, { file: { version: 1, secrets }, ...options }, actor);
+    return changes.filter(({ path }) => path[1] === 'api').flatMap(({ note }) => note ?? []);
+  };
+  const value = () => hub.secrets.versions('api').map(textOf);
+  const reused = { api: { generate: true, used_by: ['007', 'db-1'] } };
+  const [host, earlier] = [await joinWeb(), value()];
+  expect(await notes(reused)).toEqual([]);
+  expect(await notes({}, { prune: true })).toContainEqual(expect.stringContaining('The name is not free'));
+  await prune({ secrets: {} });
+
+  const warning = /keeps its earlier value.*have it now: team\..*`rollcall secret delete api`/;
+  expect(await notes(reused)).toEqual([expect.stringMatching(warning)]);
+  const limited: Operator = { ...operator, role: 'operator', scope: { pools: ['web'], secrets: ['api'] } };
+  expect(await notes({ api }, {}, limited)).toEqual([expect.stringContaining('Other limited operators may have it')]);
+  const { changes } = await applySetup(hub, { file: { version: 1, secrets: reused } }, admin);
+  expect([changes[0]?.note, value()]).toEqual([expect.stringMatching(warning), earlier]);
+
+  await changeParticipants(hub, 'api', { remove: reused.api.used_by }, operator);
+  await host.heartbeat(hub);
+  await host.heartbeat(hub);
+  await deleteSecret(hub, 'api', operator);
+  expect(await notes(reused)).toEqual([]);
+  await apply({ secrets: reused });
+  expect(value()).not.toEqual(earlier);
+  expect((await exported()).operators?.['team']?.secrets).toEqual([]);
+});
+
 it('adds during a rotation, but takes nothing from it', async () => {
   await joinWeb();
   await rotateSecret(hub, { secret: 'api' });
