@@ -102,3 +102,7 @@ it('the hub_unreachable hint does not suggest starting a hub, because agents sho
 it('tells a host that a restored hub lacks how to join again', () => {
   expect(errorTable.challenge_unopenable.hint).toMatch(/`rollcall host add HOST`.*`rollcall agent join FILE --rejoin`/);
 });
+
+it.each(['challenge_unopenable', 'tokens_unconfirmed'] as const)('%s names the rejoin of a rejected host', (code) => {
+  expect(errorTable[code].hint).toContain('`rollcall host rejoin HOST`');
+});

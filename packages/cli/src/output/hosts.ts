@@ -112,7 +112,7 @@ export function formatHost(answer: ShowHostAnswer, view: View, isVerbose = false
     ),
     ...formatDependents(withoutFileProblems(answer), view, nameWithSecret),
     ...formatReverted(answer.reverted, view),
-    ...formatUnreadable(host.id, answer.unreadable, view),
+    ...(answer.unreadable.length > 0 ? formatUnreadable(host.id, answer.unreadable, view) : formatRejected(host, view)),
   ];
 }
 
@@ -159,6 +159,18 @@ function joinTokenFields({ joinToken }: ShowHostAnswer, { nowMs }: View): [strin
   return [
     ['join token', `unused, issued by ${joinToken.issuedBy ?? 'unknown'}`],
     ['', `expires ${formatInstant(joinToken.expiresAt, nowMs)}`],
+  ];
+}
+
+function formatRejected({ id, authFailing }: HostRow, view: View): string[] {
+  if (!authFailing) return [];
+  return [
+    '',
+    ...wrap(
+      'The hub rejects heartbeats in the name of this host. Check `rollcall agent status` on the host. If it lost its credentials, or the hub was restored to a time before it last joined, let it rejoin:',
+      view.width,
+    ).map(view.style.bad),
+    `  rollcall host rejoin ${id}`,
   ];
 }
 

@@ -19,7 +19,7 @@ export const trustRows = {
   delivery_contradicts: [400, 1, 'The decrypted delivery contradicts its envelope.', 'Nothing was applied. Compare the versions of hub and agent.'],
   statement_malformed: [400, 1, 'Invalid signed statement.', 'Compare it with docs/reference/protocol.md.'],
   challenge_malformed: [400, 1, 'The agent received an invalid challenge.', 'Compare the versions of hub and agent, and check the proxies between them.'],
-  challenge_unopenable: [400, 1, 'The challenge cannot be decrypted for this host and purpose.', 'The hub may have pinned another key. Before you rejoin, follow docs/guides/recover-a-host.md#another-key-is-pinned. If a restored hub lacks this host, create a join token with `rollcall host add HOST`, and run `rollcall agent join FILE --rejoin` on the host.'],
+  challenge_unopenable: [400, 1, 'The challenge cannot be decrypted for this host and purpose.', 'The hub may have pinned another key. Before you rejoin, follow docs/guides/recover-a-host.md#another-key-is-pinned. Create a join token with `rollcall host rejoin HOST`, or with `rollcall host add HOST` if a restored hub lacks this host. Then run `rollcall agent join FILE --rejoin` on the host.'],
 
   // --- Certificates
   malformed_certificate: [400, 2, 'Invalid certificate.', 'Send one X.509 v3 certificate in DER, without duplicate or unknown critical extensions.'],

@@ -144,6 +144,12 @@ describe('rollcall host show', () => {
     );
   });
 
+  it.each([true, false])('names the rejoin only if the hub rejects the host: %s', async (authFailing) => {
+    const showHost = { ...shownHost, host: { ...shownHost.host, authFailing } };
+    const { stdout } = await transcript(['host', 'show', LONG_ID], { answers: { showHost } });
+    expect(stdout.includes(`rollcall host rejoin ${LONG_ID}`)).toBe(authFailing);
+  });
+
   it('keeps the id in one segment of the path', async () => {
     const { asked } = await transcript(['host', 'show', 'a.b_c-d'], { answers: { showHost: shownHost } });
     expect(asked[0]?.path).toBe('/v1/hosts/a.b_c-d');
