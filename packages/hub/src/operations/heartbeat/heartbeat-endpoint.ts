@@ -43,6 +43,7 @@ export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck)
     const parse = check;
     const startedAt = clock.monotonic();
     let waitedMs = 0;
+    let digest: string | undefined;
     receiveHeartbeat(hub, request, async (sender) => {
       let body = reports.restore(request, sender);
       let nowMs = clock.monotonic();
@@ -55,8 +56,7 @@ export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck)
           nowMs += waitedMs;
         }
         body = parseBody(parse, bytes, sender);
-        const digest = reports.store(request, sender, body, bytes.length);
-        if (digest !== undefined) response.setHeader(REPORT_HEADER, digest);
+        digest = reports.store(request, sender, body, bytes.length);
       }
       const retryMs = limit(sender, body.instance, request.socket.remoteAddress ?? '', nowMs);
       if (retryMs > 0) throw tooMany(retryMs);
@@ -65,6 +65,8 @@ export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck)
       (text) => {
         counts.heartbeatSeconds.observe((clock.monotonic() - startedAt - waitedMs) / 1_000);
         counts.add('heartbeats', 'ok');
+        // A refusal must not show that the sender had passed authentication before.
+        if (digest !== undefined) response.setHeader(REPORT_HEADER, digest);
         sendText(response, text);
       },
       (error: unknown) => {

@@ -69,6 +69,34 @@ it('a cached report does not authenticate', async () => {
   expect((await send(unchanged())).status).toBe(401);
 });
 
+it.each([
+  [false, 200, DIGEST],
+  [true, 401, undefined],
+])(
+  'a host that is suspended during its body (%s) gets %i, and a refusal confirms nothing',
+  async (suspends, ...expected) => {
+    const credentials = { authorization: `Bearer ${host.bearer()}`, 'x-rollcall-host': host.id };
+    const headers = {
+      ...credentials,
+      'content-type': 'application/json',
+      expect: '100-continue',
+      [REPORT_HEADER]: DIGEST,
+    };
+    const sent = request({
+      host: '127.0.0.1',
+      port,
+      method: 'POST',
+      path: '/v1/heartbeat',
+      agent: connection,
+      headers,
+    });
+    await once(sent, 'continue');
+    if (suspends) await suspendHost(hub, host.id, operator);
+    const [response] = (await once(sent.end(report({ seq: 101 })), 'response')) as [IncomingMessage];
+    expect([response.statusCode, response.headers[REPORT_HEADER]]).toEqual(expected);
+  },
+);
+
 it('a host gets one cached report of a limited size', async () => {
   const agent = connect();
   const body = report({ pad: 'x'.repeat(CACHED_REPORT_BYTES) });
