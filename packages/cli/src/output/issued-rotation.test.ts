@@ -1,7 +1,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { done } from '../answers.fixture.ts';
-import { transcript } from '../transcript.fixture.ts';
+import { at, transcript } from '../transcript.fixture.ts';
 import { attackerFacts } from './attacker.ts';
 
 const terms = { auto: 'off', batch: 1, deadline: null } as const;
@@ -54,6 +54,19 @@ it.each(['leak', 'planned'] as const)('offers an earlier deadline only after a l
   const blockers = [{ ...caller, isLeaked: reason === 'leak' }];
   const answers = { showRotation: { ...token({ phase: 'observe', reason }), blockers } };
   const { stdout } = await transcript(['rotation', 'status', 'db'], { answers });
-  const offers = ['rollcall rotation set-deadline db --until 1m', 'rollcall run'].map((text) => stdout.includes(text));
+  const offers = ['rollcall rotation set-deadline db --until 0s', 'rollcall run'].map((text) => stdout.includes(text));
   expect(offers).toEqual([reason === 'leak', reason !== 'leak']);
+});
+
+it.each([
+  [58, 1],
+  [0, 0],
+])('with %i s left after a leak, status and watch offer to end it at once %i times', async (seconds, times) => {
+  const leaked = token({ phase: 'observe', reason: 'leak', terms: { ...terms, deadline: at(seconds) } });
+  const status = await transcript(['rotation', 'status', 'db'], { answers: { showRotation: leaked } });
+  const turns = [leaked, leaked];
+  const showRotation = () => turns.shift() ?? token({});
+  const watch = await transcript(['rotation', 'watch', 'db'], { answers: { showRotation } });
+  for (const text of [status.stdout, watch.stderr])
+    expect(text.match(/--until \w+/g) ?? []).toEqual(Array(times).fill('--until 0s'));
 });

@@ -75,14 +75,13 @@ export function formatRotation(
 function formatPage(answer: RotationStatus, fields: readonly Field[], view: View, detail: Detail): string[] {
   const status = { ...answer, unverified: unverifiedOf(answer) };
   const { rotation } = status;
-  const sooner = describeEarlierDeadline(rotation);
   return [
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
     ...formatFields([...fields, ...formatIssuerNotes(status, view), ...reportField(rotation)], view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...formatVerdict(status, view, detail),
-    ...(sooner === undefined ? [] : wrap(sooner, view.width)),
+    ...formatEarlierDeadline(rotation, view),
     ...(isEnded(rotation.phase) ? [] : formatOutlook(status, view)),
     ...formatUnconfirmed(status.unconfirmed, view),
     ...formatInnerTokens(
@@ -93,6 +92,16 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
   ];
+}
+
+/** A closer deadline passes before the operator can enter a command. */
+const TIME_TO_TYPE_MS = 5_000;
+
+export function formatEarlierDeadline(rotation: RotationRow, view: View): readonly string[] {
+  const deadline = rotation.terms?.deadline ?? null;
+  const isDue = deadline !== null && Date.parse(deadline) - view.nowMs < TIME_TO_TYPE_MS;
+  const advice = isDue ? undefined : describeEarlierDeadline(rotation);
+  return advice === undefined ? [] : wrap(advice, view.width);
 }
 
 function reportField(rotation: RotationRow): Field[] {

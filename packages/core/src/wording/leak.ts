@@ -39,5 +39,5 @@ export function fixAfterLeak(code: string, usualFix: string): string {
 /** Before the observe phase, the hub refuses a deadline that would lock out hosts. */
 export function describeEarlierDeadline({ secret, reason, phase, from }: Leak): string | undefined {
   if (reason !== 'leak' || phase !== 'observe') return undefined;
-  return `To lock out everyone who still has the leaked version ${from}, set an earlier deadline: \`rollcall rotation set-deadline ${secret} --until 1m\`.`;
+  return `To lock out everyone who still has the leaked version ${from}, end it at once: \`rollcall rotation set-deadline ${secret} --until 0s\`.`;
 }

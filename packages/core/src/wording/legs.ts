@@ -25,7 +25,7 @@ export function describeLeg({ rotation, leg }: LegStatus): string {
 function describeDetour({ secret, phase }: LegStatus['rotation'], login: string, version: number): string {
   const leg = `1 of 2, to a second login, so that ${login} can have the password of version ${version} again. The way back follows when that version is disabled`;
   if (phase === 'observe')
-    return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: \`rollcall rotation set-deadline ${secret} --until 1m\``;
+    return `${leg}. To skip the rest of the quiet window, and cut off whatever still uses ${login}: \`rollcall rotation set-deadline ${secret} --until 0s\``;
   if (phase === 'reverting')
     return `${leg}. To wait less, shorten the quiet window until this rollback has ended: \`rollcall secret policy ${secret} --quiet-window 10m\``;
   return leg;

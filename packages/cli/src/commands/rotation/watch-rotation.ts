@@ -10,7 +10,14 @@ import { createCopyList } from '../../old-copies.ts';
 import { createLiveBlock } from '../../output/live-block.ts';
 import { formatOutlook } from '../../output/policy.ts';
 import { formatProgressBar } from '../../output/progress-bar.ts';
-import { formatBrief, formatRotation, formatSummary, isEnded, phaseOrder } from '../../output/rotation.ts';
+import {
+  formatBrief,
+  formatEarlierDeadline,
+  formatRotation,
+  formatSummary,
+  isEnded,
+  phaseOrder,
+} from '../../output/rotation.ts';
 import { createStyle } from '../../output/style.ts';
 import { formatToFix, formatUnverified, formatWarnings } from '../../output/verdict.ts';
 import { adaptHints } from '../../pod-hints.ts';
@@ -107,6 +114,7 @@ function createPlainDisplay(context: Context): Display {
   const style = createStyle(io.stderr, io.env, global);
   let before = '';
   let stepBefore = '';
+  let soonerBefore = '';
   const shown = new Set<string>();
   const advise = async (lines: readonly string[]): Promise<void> => {
     for (const line of await adaptHints(context, lines)) progress(line);
@@ -134,6 +142,9 @@ function createPlainDisplay(context: Context): Display {
       const vanished = accepted.filter(({ code, who }) => code === 'service_vanished' && !shown.has(who));
       for (const { who } of vanished) shown.add(who);
       await advise(formatWarnings(vanished, secret, view));
+      const sooner = formatEarlierDeadline(status.rotation, view);
+      if (sooner.join() !== soonerBefore) await advise(sooner);
+      soonerBefore = sooner.join();
       const needsOperator = !isEnded(phase) && !isRehearsal(status.rotation) && status.advancesAutomatically !== true;
       const step = needsOperator ? formatOutlook(status, view) : [];
       if (step.join() !== stepBefore) await advise(step);
