@@ -56,12 +56,17 @@ export function hasOriginalLogin({ evidence }: IssuerState, { text }: LoginVersi
   return loginOf(text, system)?.user === evidence.original.login;
 }
 
-/** For a caller that was refused with the user of this version: the first password of that user that can be enabled. */
-export function findEarlierPassword(facts: LoginFacts, refused: number): number | undefined {
-  const { issuer, versions } = facts;
+/** For a caller that was refused with the user of this version: the first password of that user that the hub keeps. */
+export function findEarlierPassword({ issuer, versions }: LoginFacts, refused: number): number | undefined {
   const isOriginal = versions.some((one) => one.version === refused && hasOriginalLogin(issuer, one));
-  if (!isOriginal || findWaiting(facts) !== undefined) return undefined;
+  if (!isOriginal) return undefined;
   return versions.find((one) => one.version < refused && isDisplaced(issuer, one))?.version;
+}
+
+/** Whether a detour has given the login of this version to another one, to which its refusals now count. */
+export function hasLostLogin({ oldPasswords }: IssuerState, version: number): boolean {
+  const { detour, displaced = [] } = oldPasswords ?? {};
+  return detour?.forMs === null && detour.version !== version && displaced.includes(version);
 }
 
 /** What must happen to the disabled versions before the issuer creates the value of the newest rotation. */

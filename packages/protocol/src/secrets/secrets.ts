@@ -58,7 +58,7 @@ export const refusedCaller = Type.Object({
   count: count(1),
   since: time(),
   lastAt: time(),
-  /** A database refused the user of this version while the version was valid, as it does for an earlier password. */
+  /** A database refused the user of this version while the version was valid, or the hub keeps an earlier password of it. */
   isVersionValid: Type.Optional(Type.Boolean()),
   /** The version cannot be enabled again, because it or a later one has leaked. */
   isLeaked: Type.Optional(Type.Boolean()),

@@ -91,11 +91,13 @@ export async function judgeRefused(
   const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, hub.vault, secret));
   if (rotations === 'unreadable') return callers;
   const hasLeaked = (version: number) => isLeaked(version, rotations) || findRecorded(hub, secret, version)?.isLeaked;
-  const logins = callers.some(({ isVersionValid }) => isVersionValid) ? await findLogins(hub, db, secret) : undefined;
+  const logins = callers.length > 0 && hub.secrets.isIssued(secret) ? await findLogins(hub, db, secret) : undefined;
   return callers.map((caller) => {
     if (hasLeaked(caller.version)) return { ...caller, isLeaked: true };
-    const earlierVersion = logins && caller.isVersionValid ? findEarlierPassword(logins, caller.version) : undefined;
-    return earlierVersion === undefined || hasLeaked(earlierVersion) ? caller : { ...caller, earlierVersion };
+    const earlierVersion = logins && findEarlierPassword(logins, caller.version);
+    if (logins === undefined || earlierVersion === undefined || hasLeaked(earlierVersion)) return caller;
+    // A refusal shows only the user, so it is no sign that the caller has the later password.
+    return { ...caller, isVersionValid: true, ...(findWaiting(logins) === undefined && { earlierVersion }) };
   });
 }
 

@@ -20,6 +20,8 @@ import { rotateSecret } from './rotation.fixture.ts';
 import { rollBackRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
 
+type IssuerRefusal = NonNullable<NonNullable<IssuerReport['usage']>['refusals']>[number];
+
 const ROUND_MS = 10_000;
 const OLD = encodeCredential({ user: 'app', password: 'the-first-password-0123456789-abcdef' });
 let hub: TestHub;
@@ -31,6 +33,7 @@ let users: Map<string, string>;
 /** As in an agent's journal: the values by id, and `null` for an id that is destroyed for good. */
 let journal: Map<string, string | null>;
 let pending: string | undefined;
+let refusals: IssuerRefusal[];
 
 const userOf = (value: string): string => loginOf(value, kind)?.user ?? '';
 const works = (value: string): boolean => users.get(userOf(value)) === value;
@@ -47,6 +50,7 @@ afterEach(() => hub.close());
 
 async function setUp(system: Database = 'postgres'): Promise<void> {
   [kind, restores, users, journal, pending] = [system, true, new Map([['app', OLD]]), new Map(), undefined];
+  refusals = [];
   const replica = async (token: string) =>
     hub.secrets.accepts('db').includes(hub.secrets.findToken(token)?.version ?? 0) ? 'accepted' : 'refused';
   hub = await createTestHub({ settings: { quietWindowMs: 2 * ROUND_MS }, ask: { replica } });
@@ -91,7 +95,7 @@ function follow({ versions, request, returns = false }: IssuerOrder): IssuerRepo
     ageMs: 0,
     accepts: tested(true),
     refuses: tested(false),
-    usage: { session: 's', delayMs: 0, callers: [], gaps: [] },
+    usage: { session: 's', delayMs: 0, callers: [], gaps: [], refusals },
     created: pending,
     original: { login: 'app', returns, away, restores },
   };
@@ -227,12 +231,43 @@ it('makes a scheduled rotation wait, which the way back then replaces', async ()
   expect([(await newest()).to, (await findRotationRow(hub, 'db'))?.problem]).toEqual([5, null]);
 });
 
+it('waits for the allowed hours only to return', async () => {
+  await afterTwoLegs();
+  const hour = String((new Date(hub.clock.now()).getUTCHours() + 12) % 24).padStart(2, '0');
+  await changePolicy(hub, 'db', { set: { allowedHours: [`${hour}:00-${hour}:30`] } }, operator);
+  await enable();
+  await until(() => works(OLD));
+  await until(async () => (await showRotation(hub, 'db')).policy?.heldUntil !== undefined);
+  expect([works(OLD), programs(), (await newest()).to]).toEqual([false, 'app_a', 5]);
+});
+
+it('does not blame a refused job on a later password of its user', async () => {
+  const refuse = async (version: number, isVersionValid: boolean) => {
+    const serial = (refusals[0]?.serial ?? 0) + 1;
+    refusals = [{ version, address: '10.0.0.7', userAgent: '', isVersionValid, count: serial, serial }];
+    await round();
+    return (await show()).refusedCallers;
+  };
+  await afterTwoLegs();
+  expect(await refuse(3, true)).toMatchObject([{ version: 3, earlierVersion: 1 }]);
+  await enable();
+  await reach('observe', 4);
+  expect(await refuse(3, false)).toMatchObject([{ version: 3, isVersionValid: true }]);
+  await until(() => works(OLD));
+  // This report comes late.
+  expect(await refuse(3, false)).toEqual([]);
+  await expectReturn();
+  expect(await refuse(5, true)).toMatchObject([{ version: 5, earlierVersion: 1 }]);
+  // Control: the second login has no earlier password.
+  expect((await refuse(4, false))?.map(({ isVersionValid }) => isVersionValid)).toEqual([undefined, true]);
+});
+
 it('can be hastened as the status says', async () => {
   await afterTwoLegs();
   await changePolicy(hub, 'db', { set: { quietWindow: '50h' } }, operator);
   await enable();
   await reach('observe', 4);
-  await setDeadline(hub, 'db', { untilMs: hub.clock.now() + MINUTE_MS, exclude: [] }, operator);
+  await setDeadline(hub, 'db', { untilMs: hub.clock.now(), exclude: [] }, operator);
   await until(() => works(OLD));
   await reach('observe', 5);
   await enable();

@@ -1,7 +1,7 @@
 /** The issuers' part of a heartbeat: stores their reports, and sends the orders that they lack. */
 
 import { findNewRefusals } from '@rollcall/core/internal/issuer-refusals';
-import { settleEnding } from '@rollcall/core/internal/legs';
+import { hasLostLogin, settleEnding } from '@rollcall/core/internal/legs';
 import {
   dateReport,
   decideOrder,
@@ -143,15 +143,13 @@ async function issueTestedVersion(
   return waiting.length > 0 && issueAssignments(hub, tx, secret, waiting, { isTested: true });
 }
 
-function noteCallers(
-  hub: Deps,
-  secret: string,
-  { host, evidence: before }: IssuerRecord,
-  { usage, refuses }: IssuerEvidence,
-): void {
+function noteCallers(hub: Deps, secret: string, issuer: IssuerRecord, { usage, refuses }: IssuerEvidence): void {
+  const { host, evidence: before } = issuer;
   for (const refusal of findNewRefusals(before?.usage?.refusals, usage?.refusals)) {
     const { version, address, userAgent, count, isVersionValid } = refusal;
     if (!hub.secrets.versions(secret).some((one) => one.version === version)) continue;
+    // A late report must not bring back the refusals that the detour has cleared.
+    if (hasLostLogin(issuer, version)) continue;
     const use = { verifier: issuerId(host), address, userAgent, count, atMs: hub.clock.now(), host: null };
     hub.refused.note(secret, version, { ...use, ...(isVersionValid && { isVersionValid }) });
   }

@@ -1,4 +1,5 @@
 /** Applies the policy of a secret to the steps that the hub takes by itself. */
+import { findWaiting } from '@rollcall/core/internal/legs';
 import { findHoldMs, type RunPolicy, underPolicy } from '@rollcall/core/internal/policy';
 import { type Batch, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import type { RotationStatus } from '@rollcall/protocol';
@@ -6,6 +7,7 @@ import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches } from '../../hub.ts';
+import { findLogins } from '../../secrets/issuers/old-passwords.ts';
 import { policyOf, scheduledRunRecord } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation, RotationKind } from '../../secrets/rotation/kind.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
@@ -34,6 +36,9 @@ export function withPolicy(kind: RotationKind<TokenView>): RotationKind<TokenVie
       const nowMs = hub.clock.now();
       const opensMs = findHoldMs(rotation, policy, nowMs);
       if (opensMs === undefined) return view;
+      // An operator has asked for this move with `secret enable`, and a job is locked out until it ends.
+      const logins = view.issuer?.oldPasswords?.detour && (await findLogins(hub, db, rotation.secret));
+      if (logins && findWaiting(logins) !== undefined) return view;
       const hasStep =
         rotation.phase === 'switch'
           ? switchesHosts(kind.planBatch(view, nowMs, hub.settings.heartbeatMs))
