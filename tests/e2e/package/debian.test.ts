@@ -241,6 +241,19 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await web2.run(`systemctl restart rollcall-agent; ${runsNewer}; kill -0 $(cat /run/daemon.pid)`);
   });
 
+  it('follows docs/operations/notifications.md, and serves hosts after those files are lost', async () => {
+    const page = readFileSync(join(root, 'docs/operations/notifications.md'), 'utf8');
+    control.write('/root/settings', /```yaml\n(.*?)```/s.exec(page)?.[1] ?? '');
+    control.write('/etc/nginx/conf.d/receiver.conf', 'server { listen 127.0.0.1:8099; return 204; }\n');
+    await control.run(`${commandsOf('notifications').join('\n')}
+      echo http://127.0.0.1:8099/ > /etc/rollcall/webhook-url; cat settings >> /etc/rollcall/hub.yaml
+      systemctl reload nginx; systemctl restart rollcall-hub`);
+    await eventually(control, 'rollcall hub test-webhook');
+    await control.run('rm /etc/rollcall/webhook-*; systemctl restart rollcall-hub');
+    await eventually(control, 'rollcall status | grep webhook-url');
+    await eventually(control, `rollcall host list --json | grep '"fresh": *true'`);
+  });
+
   it('keeps keys, state and token files in a purge', async () => {
     await control.run('apt-get purge rollcall; ! systemctl is-active rollcall-hub rollcall-agent');
     await control.run('ls /etc/rollcall/kek /var/lib/rollcall/hub.db /var/lib/rollcall-agent/*');
