@@ -19,8 +19,9 @@ async function expectUsable(page: Page): Promise<void> {
   expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBeLessThanOrEqual(0);
 }
 
+/** A notice links to a host only while that host is late, so its link can vanish between Tab and Enter. */
 async function follow(page: Page, name: string): Promise<void> {
-  await press(page.getByRole('link', { name, exact: true }).first());
+  await press(page.getByRole('link', { name, exact: true }).and(page.locator('a:not(.notices a)')).first());
   await page.getByRole('heading', { level: 1, name }).waitFor();
 }
 
