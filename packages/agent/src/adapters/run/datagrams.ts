@@ -47,8 +47,8 @@ export function receiveDatagram(fd: number): Datagram | undefined {
   };
 }
 
-/** Returns whether it was sent. */
-export function sendDatagram(fd: number, path: string, text: string, files: readonly number[] = []): boolean {
+/** Never waits, so the message is lost if the receiver is gone or its queue is full. */
+export function sendDatagram(fd: number, path: string, text: string, files: readonly number[] = []): void {
   const address = addressOf(path);
   const controlBytes = files.length === 0 ? 0 : CONTROL_HEADER_BYTES + 4 * files.length;
   const { header, name, data, control } = layOut(address.length, text.length, controlBytes);
@@ -60,7 +60,7 @@ export function sendDatagram(fd: number, path: string, text: string, files: read
     control.writeInt32LE(SCM_RIGHTS, 12);
     for (const [at, file] of files.entries()) control.writeInt32LE(file, CONTROL_HEADER_BYTES + 4 * at);
   }
-  return libc().sendmsg(fd, header, 0) >= 0n;
+  libc().sendmsg(fd, header, 0);
 }
 
 function addressOf(path: string): Buffer {
