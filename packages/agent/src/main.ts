@@ -425,7 +425,8 @@ async function serve(at: {
           logins.update(next.lastAnswer?.testLogins);
           scans.hold(next.lastAnswer?.scan, next.durable.assignments);
           // A delivery in the same response must reach the token file first, or the program would restart twice.
-          if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart);
+          if (next.doing.kind !== 'persisting')
+            tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
         },
       });
     } finally {

@@ -60,6 +60,8 @@ const table = {
   rehearsalFindings: 200,
   listedRehearsals: 50,
   tokenFilesPerHost: 1_000,
+  /** Daemons under `rollcall run` that share one token file. */
+  programsPerTokenFile: 256,
   /** Services that a host reports, and those that it reported earlier in the running rotation. Grows with its reports. */
   servicesPerHost: 32,
   /** Names of services that the metrics of one secret have. Hosts choose them, so further ones share one label. */

@@ -62,6 +62,8 @@ export interface ParsedHeartbeatAnswer {
   readonly restart: readonly string[];
   /** The part of `restart` that a failed drain must not prevent. */
   readonly urgentRestart: readonly string[];
+  /** The ids of the programs that may restart now. Absent if the hub grants no such turns. */
+  readonly turns?: readonly string[];
   readonly variables?: ReadonlyMap<string, string | null>;
 }
 
@@ -105,6 +107,7 @@ export function parseHeartbeatAnswer(body: Uint8Array): ParsedHeartbeatAnswer {
       ...readIdentities(readMember(answer, 'identities')),
       restart: readTokenFileNames(answer, 'restart'),
       urgentRestart: readTokenFileNames(answer, 'urgentRestart'),
+      ...(readMember(answer, 'turns') !== undefined && { turns: readTokenFileNames(answer, 'turns') }),
       ...readVariables(answer),
       ...readIssued(answer),
       ...readTestLogins(answer),

@@ -84,6 +84,8 @@ export interface AgentState {
   readonly restart?: readonly string[];
   /** The part of `restart` that a failed drain must not prevent. */
   readonly urgentRestart?: readonly string[];
+  /** The ids of the programs that may restart now. `ungranted`: the hub is of an earlier release, and grants no such turns. */
+  readonly turns?: readonly string[] | 'ungranted';
   /** From the last response: the environment variable that each secret was imported from. */
   readonly variables?: ReadonlyMap<string, string | null> | undefined;
   /** Takes the place of `durable.issued` at once, even if the disk is full. */

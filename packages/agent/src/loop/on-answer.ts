@@ -147,6 +147,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     names: noteNames(before, parsed.names, now.monotonicMs),
     restart: parsed.restart,
     urgentRestart: parsed.urgentRestart,
+    turns: parsed.turns ?? 'ungranted',
     variables: parsed.variables,
     issued: marked.issued,
     ...(parsed.identities === undefined ? {} : { identities: parsed.identities }),

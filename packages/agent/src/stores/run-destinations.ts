@@ -73,7 +73,7 @@ export function createDestinations(
       findIdentity = find;
       each((loop) => loop.holdIdentities(find));
     },
-    mayRestart: (names, urgent) => void each((loop) => loop.mayRestart(names, urgent)),
+    mayRestart: (...granted) => void each((loop) => loop.mayRestart(...granted)),
     states: () =>
       each((loop) => loop.states())
         .flat()

@@ -55,7 +55,15 @@ export interface Stored {
 export interface TokenFileState
   extends Pick<
     TokenFileReport,
-    'name' | 'secret' | 'version' | 'revision' | 'state' | 'checksTokens' | 'restartsAtSwitch'
+    | 'name'
+    | 'secret'
+    | 'version'
+    | 'revision'
+    | 'state'
+    | 'checksTokens'
+    | 'restartsAtSwitch'
+    | 'programs'
+    | 'skipsTurns'
   > {
   /** A directory, or the URI of a store. */
   readonly path: string;

@@ -122,7 +122,11 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
   };
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
   const cause = tokenFile.isRun && tokenFile.cause && { cause: forHub(tokenFile.cause) };
-  const program = { checksTokens, ...cause, restartsAtSwitch: tokenFile.restartsAtSwitch === true };
+  const programs = tokenFile.programs && {
+    programs: tokenFile.programs,
+    ...(tokenFile.skipsTurns && { skipsTurns: true as const }),
+  };
+  const program = { checksTokens, ...cause, restartsAtSwitch: tokenFile.restartsAtSwitch === true, ...programs };
   return { name, secret, version, revision, digest, ...also, state, ...program, ...findings, ...store };
 }
 

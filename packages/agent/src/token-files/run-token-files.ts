@@ -6,6 +6,7 @@ import { backoffMs } from '@rollcall/core/liveness';
 import type { Assignment } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type FindIdentity, identityFor, stampOf } from '../identities/svid.ts';
+import type { AgentState } from '../loop/agent-state.ts';
 import type { ReportsPort } from '../loop/loop.ts';
 import { problemLine } from '../reports/problem-line.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
@@ -39,7 +40,7 @@ export interface TokenFiles {
   /** Like `hold`, for certificates. */
   readonly holdIdentities: (find: FindIdentity) => void;
   /** Token files whose programs this host may restart now. Others wait for their turn. `urgent`: even if the drain fails. */
-  readonly mayRestart: (names: readonly string[], urgent?: readonly string[]) => void;
+  readonly mayRestart: (names: readonly string[], urgent?: readonly string[], programs?: AgentState['turns']) => void;
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
   /** The state of every token file, in configuration order. The hub waits only for the files listed here. */
   readonly states: () => readonly TokenFileState[];

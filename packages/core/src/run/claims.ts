@@ -21,6 +21,14 @@ const kinds = [
   'unlisted',
   /** The wrapper on the port `id` refuses callers who send an accepted token in another place. */
   'misplaced',
+  /** These three describe a program that takes turns to restart: see `program-claims.ts`. */
+  'text',
+  'measured',
+  'state',
+  /** From the agent: the program `id` may restart now. */
+  'turn',
+  /** From the agent: it has seen how the program `id` ended. */
+  'noted',
 ] as const;
 
 export interface Claim {

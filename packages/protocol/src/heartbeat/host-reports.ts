@@ -1,7 +1,17 @@
 /** The evidence in a heartbeat: probes, usage, token files, services and scans. */
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
-import { fingerprint, hostId, instance, name, networkAddress, sentence, time, word } from '../schema/text-kinds.ts';
+import {
+  budget,
+  fingerprint,
+  hostId,
+  instance,
+  name,
+  networkAddress,
+  sentence,
+  time,
+  word,
+} from '../schema/text-kinds.ts';
 import { storeReport } from './stores.ts';
 
 /** An integer that JSON represents exactly. */
@@ -73,6 +83,26 @@ export const scanCovered = Type.Object({
   processScope: Type.Optional(word()),
 });
 
+/** A program that reads a token file, and restarts only in its turn. It appears under each of its token files. */
+export const programReport = Type.Object({
+  /** Unique on its host. */
+  id: name(),
+  /** Programs with the same service and secret share one budget. */
+  service: name(),
+  /** `starting`, `up`, `restarting`, `failed`, `stopped`, `crashed` or `lost`. */
+  state: word(),
+  /** It needs a restart to get what this token file has. */
+  isBehind: Type.Boolean(),
+  /** What a restart means for callers: `closes`, `holds` or `overlaps`. */
+  handover: word(),
+  budget: budget(),
+  /** How long its last restart took, or before that its start. */
+  restartMs: Type.Optional(count()),
+  /** How it failed or ended, such as `exited with status 1`. */
+  cause: Type.Optional(sentence(limits.placeCharacters)),
+});
+export type ProgramReport = Static<typeof programReport>;
+
 export const tokenFileReport = Type.Object({
   name: name(),
   secret: name(),
@@ -92,8 +122,12 @@ export const tokenFileReport = Type.Object({
   problem: Type.Optional(word()),
   /** The configuration shows that a program checks tokens with this file. Older agents do not say. */
   checksTokens: Type.Optional(Type.Boolean()),
-  /** The program restarts when the host switches, without a turn. Older agents do not say. */
+  /** A program restarts when the host switches, and in no other phase. Older agents do not say. */
   restartsAtSwitch: Type.Optional(Type.Boolean()),
+  /** The programs that take turns to restart. Absent before 0.5, and if the file can have none. */
+  programs: Type.Optional(Type.Array(programReport, { maxItems: limits.programsPerTokenFile })),
+  /** A wrapper from before 0.5 also reads the file, and restarts its program without a turn. */
+  skipsTurns: Type.Optional(Type.Literal(true)),
   /** For `rollcall run`: the processes that have another version, or why a program did not start. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
   store: Type.Optional(storeReport),

@@ -4,6 +4,7 @@
  */
 
 import { disablings } from '@rollcall/core/auth-methods';
+import { BUDGET_PATTERN } from '@rollcall/core/internal/run';
 import { SERVICE_IDENTITY } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type TString, Type } from 'typebox';
@@ -80,6 +81,8 @@ export const certificateUse = (): TString =>
 export const pem = (): TString => text('certificate', { maxLength: limits.authorityChainMaxBytes });
 /** An identifier from a fixed set, such as an error code, phase or state. */
 export const word = (): TString => text('word', { maxLength: 64, pattern: '^[A-Za-z0-9_.:-]*$' });
+/** How many instances of a service may be unavailable: a number, or a share such as `25%`. */
+export const budget = (): TString => text('word', { maxLength: 5, pattern: BUDGET_PATTERN.source });
 /**
  * A participant of a rotation: a host id, `HOST/NAME` for a service of a host, `caller:NAME` for a caller that is not a
  * host, `all` for every host of the registry.
