@@ -19,7 +19,7 @@ export const sources = {
     cli: 'packages/cli/src/main.ts',
     search: 'packages/agent/src/adapters/scan/search-main.ts',
     login: 'packages/agent/src/adapters/logins/login-main.ts',
-    wrapper: 'packages/agent/src/adapters/run/run-main.ts',
+    wrapper: 'packages/run/src/adapters/run-main.ts',
     challenge: 'packages/hub/src/adapters/challenge-main.ts',
   },
   platform: 'node',

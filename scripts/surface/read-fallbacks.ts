@@ -15,13 +15,14 @@ type Limits = Readonly<Record<string, unknown>>;
 
 /** The name for all constants that call themselves a default, so that each may be renamed. */
 export const CONSTANT = 'constant';
-const TAKES_INPUT = /^(?:agent|cli|hub)\/|^(?:protocol|wire)\/.*config|^platforms\/.*\/provider\.ts$/;
+const TAKES_INPUT =
+  /^(?:agent|cli|hub|run)\/|^(?:protocol|wire)\/.*config|^platforms\/.*\/(?:provider|field-formats)\.ts$/;
 /** What the code calls an object of flags, settings or fields of a request. */
 const INPUT_OBJECT = /^(?:options|config|item|given|body|query|request)$/;
 
 export function readFallbacks(root: string, limits: Limits): readonly Fallback[] {
   const cwd = join(root, 'packages');
-  const sources = globSync('{agent,platforms,cli,core,hub,protocol,wire}/src/**/*.ts', { cwd })
+  const sources = globSync('{agent,platforms,cli,core,hub,protocol,run,wire}/src/**/*.ts', { cwd })
     .filter((file) => !/\.(?:test|fixture)\.ts$|\/(?:testing|legacy|output)\//.test(file))
     .sort()
     .map((file) => ({ file, text: readFileSync(join(cwd, file), 'utf8') }))

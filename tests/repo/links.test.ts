@@ -11,7 +11,7 @@ it('finds no broken link in the repository', () => {
 
 it('finds every source path that the architecture names', () => {
   const page = files.find(({ path }) => path === 'docs/ARCHITECTURE.md')?.text ?? '';
-  const named = [...page.matchAll(/`(agent|cli|core|hub|platforms|protocol|x509)\/([^`]+)`/g)].map(
+  const named = [...page.matchAll(/`(agent|cli|core|hub|platforms|protocol|run|x509)\/([^`]+)`/g)].map(
     ([, name, rest]) => `packages/${name}/src/${rest}`,
   );
   expect(named.length).toBeGreaterThan(30);

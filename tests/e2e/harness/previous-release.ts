@@ -104,6 +104,7 @@ async function bundle(dir: string): Promise<void> {
     'packages/agent/src/adapters/scan/search-main.ts',
     'packages/agent/src/adapters/logins/login-main.ts',
     'packages/agent/src/adapters/run/run-main.ts',
+    'packages/run/src/adapters/run-main.ts',
     'packages/hub/src/adapters/challenge-main.ts',
   ];
   await build({

@@ -13,7 +13,7 @@ const inTopology = testsIn('packages/platforms/src/issuers/postgres/topology.lon
 const standbyListed = inTopology('standby_unseen, sessions_unseen: the standby is listed');
 const atPostgres = testsIn('packages/platforms/src/issuers/postgres/contract.long.test.ts', true);
 /** The advice is a restart, which interrupts the program. */
-const wrapped = testsIn('packages/agent/src/adapters/run/advice.long.test.ts', false);
+const wrapped = testsIn('packages/run/src/adapters/advice.long.test.ts', false);
 const byAddress = testsIn('packages/platforms/src/issuers/postgres/hba.long.test.ts', false);
 const ofAuthority = testsIn('packages/hub/src/operations/rotate/authority-kind.test.ts', false);
 const serverFixed = ofAuthority('holds the rotation until its probe shows the new certificate');

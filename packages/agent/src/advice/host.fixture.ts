@@ -12,7 +12,7 @@ import { expect, onTestFinished } from 'vitest';
 import { systemLogFiles } from '../adapters/logs/log-files.ts';
 import { probeService } from '../adapters/services/probe-service.ts';
 import { openServiceSockets } from '../adapters/services/service-server.ts';
-import { listConnections } from '../adapters/sockets/tcp-sockets.ts';
+import { listConnections } from '../adapters/sockets/list-connections.ts';
 import { systemAccounts } from '../adapters/system/system-accounts.ts';
 import { systemProcesses } from '../adapters/system/system-processes.ts';
 import { openSystemStore } from '../adapters/token-files/system-stores.ts';

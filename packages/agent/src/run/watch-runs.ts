@@ -3,12 +3,12 @@ import { type Claim, judgeProcesses } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
+import { markOf } from '@rollcall/run/internal/credentials';
 import { readTokens } from '../listener/acceptance.ts';
 import { createWakeup, joinReports, plainReport, wakingReport } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../token-files/destination.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
-import { markOf } from './marks.ts';
 
 export interface RunPorts {
   readonly clock: Clock;

@@ -1,6 +1,6 @@
+import { createCallerAddress } from '@rollcall/protocol/internal/network';
 import { describe, expect, it } from 'vitest';
 import { dropping, tokenRevision, tokenText } from '../listener/listener.fixture.ts';
-import { createCallerAddress } from './caller-address.ts';
 import { type CheckView, checkCaller, createServiceTokens } from './check-caller.ts';
 
 const HOST = { 'X-Rollcall-Host': 'web-7', Authorization: 'Bearer rcb_good' };

@@ -5,12 +5,17 @@ import { errorTable } from '@rollcall/core/errors';
 import { isHostId } from '@rollcall/core/keys';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import { type TokenFileConfig, unauthenticatedBody } from '@rollcall/protocol';
+import {
+  basicPassword,
+  type CallerAddress,
+  plainAddress,
+  queryValues,
+  type TokenPlacement,
+} from '@rollcall/protocol/internal/network';
 import type { VerifiedJwt, VerifyJwt } from '../identities/verify-jwt.ts';
 import { type AcceptedToken, byDigest, readTokens } from '../listener/acceptance.ts';
 import type { SeenCaller } from '../listener/token-counters.ts';
-import { type CallerAddress, plainAddress } from './caller-address.ts';
 import { parseConnection, type RequestConnection } from './open-connections.ts';
-import { basicPassword, queryValues, type TokenPlacement } from './token-placement.ts';
 
 export interface CheckAnswer {
   readonly status: number;

@@ -4,10 +4,8 @@ import { utf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Clock } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
+import { numberOf, parseAnswer, parseQuestion, tokensOfMount, UseLog } from '@rollcall/run/internal/pods';
 import { beforeEach, expect, it } from 'vitest';
-import { numberOf, tokensOfMount } from '../run/mounted-tokens.ts';
-import { UseLog } from '../run/use-log.ts';
-import { parseAnswer, parseQuestion } from './pod-messages.ts';
 import { type KeptPod, type ServicePods, WrappedPods } from './wrapped-pods.ts';
 
 let nowMs = 0;

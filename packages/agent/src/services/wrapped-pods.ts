@@ -3,9 +3,9 @@ import { hash } from 'node:crypto';
 import type { Clock } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import type { CoverageGap } from '@rollcall/protocol';
+import { type PodAnswer, type PodQuestion, type PodUse, proofOf } from '@rollcall/run/internal/pods';
 import type { Endpoint } from '../kubernetes/endpoints.ts';
 import { readTokens } from '../listener/acceptance.ts';
-import { type PodAnswer, type PodQuestion, type PodUse, proofOf } from './pod-messages.ts';
 
 export interface ServicePods {
   list(): Promise<readonly Endpoint[]>;

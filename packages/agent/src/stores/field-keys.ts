@@ -2,8 +2,8 @@
 import { decodeUtf8, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { isSingle, namesFor, type Shaped, shapedOf } from '@rollcall/core/internal/credentials';
+import { VALUE_FILE } from '@rollcall/platforms/internal/field-formats';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { VALUE_FILE } from '../token-files/field-formats.ts';
 import type { TokenFileContent } from '../token-files/project-assignment.ts';
 
 /** Adds each field as if it were a file. */

@@ -1,6 +1,6 @@
 import { encodeCredential, parsePostgresLogin } from '@rollcall/core/issuers';
+import { formatFieldFiles, variablesOf } from '@rollcall/platforms/internal/field-formats';
 import { expect, it } from 'vitest';
-import { formatFieldFiles, variablesOf } from './field-formats.ts';
 import { fillTemplate } from './fill-template.ts';
 
 const token = encodeCredential(parsePostgresLogin('postgres://app:a%3A%22b@db/shop?sslmode=verify-full'));

@@ -3,9 +3,9 @@
 import { hash } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
 import { quoteForShell, sentTextOf } from '@rollcall/core/internal/credentials';
+import { basicCredential, variablesOf } from '@rollcall/platforms/internal/field-formats';
 import type { ServiceConfig } from '@rollcall/protocol';
 import { peerFileNames } from '../identities/peer-checks.ts';
-import { basicCredential, variablesOf } from './field-formats.ts';
 
 export interface VersionedToken {
   readonly version: number;

@@ -5,11 +5,11 @@ import { decodeUtf8, encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment, AssignmentValue, MasterValue } from '@rollcall/core/seal';
+import { formatFieldFiles, VALUE_FILE } from '@rollcall/platforms/internal/field-formats';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { encodeCertificatePem, encodeKeyStore, encodePem, encodeTrustStore } from '@rollcall/x509';
 import type { Svid } from '../identities/svid.ts';
 import { aliasFiles, isIntactAlias } from '../legacy/token-file-aliases.ts';
-import { formatFieldFiles, VALUE_FILE } from './field-formats.ts';
 import {
   formatFiles,
   type identityFileNames,

@@ -3,10 +3,10 @@
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
+import { fieldFileNames } from '@rollcall/platforms/internal/field-formats';
 import { aliasFileNames } from '../legacy/token-file-aliases.ts';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
 import { writeNewFile } from '../state/write-new-file.ts';
-import { fieldFileNames } from './field-formats.ts';
 import { fileNames, identityFileNames } from './file-formats.ts';
 import type { TokenMount } from './mounts.ts';
 import type { Permissions, TokenFileStorage } from './ports.ts';

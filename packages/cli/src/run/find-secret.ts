@@ -1,8 +1,8 @@
 /** Finds the token file for one secret of `rollcall run`. Only a first run needs the agent. */
 import { dirname } from 'node:path';
-import type { RunSecret, UsableRunFile } from '@rollcall/agent/internal/run';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
+import type { RunSecret, UsableRunFile } from '@rollcall/run/internal/launch';
 import { dropInDirectoryOf } from '../agent-config.ts';
 import { agentConfigFileOf, DEFAULT_AGENT_CONFIG, stateDirOf } from '../agent-state.ts';
 import { type AgentSetup, choiceFlags, findStateDir, readSetup, tokenFilesOf } from '../services/local-agent.ts';

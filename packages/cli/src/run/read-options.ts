@@ -1,7 +1,7 @@
 /** Checks the flags of `rollcall run`, before anything is registered or started. */
 import { resolve } from 'node:path';
-import type { ProxyPlan } from '@rollcall/agent/internal/run';
 import { parseListenAddress, tokenFileList } from '@rollcall/protocol';
+import type { ProxyPlan } from '@rollcall/run/internal/launch';
 import type { AgentChoice } from '../services/local-agent.ts';
 import { durationOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';

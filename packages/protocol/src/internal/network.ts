@@ -1,2 +1,3 @@
 /** For the wrapper of `rollcall run`, which must not load the schemas. */
-export { forwardedAddresses } from '../network/network.ts';
+export * from '../network/caller-address.ts';
+export * from '../network/token-placement.ts';

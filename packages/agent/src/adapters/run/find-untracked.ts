@@ -1,9 +1,8 @@
 /** Keeps the scan from listing what `rollcall run` gave to a process, as long as an agent tracks that process. */
 import { readFileSync } from 'node:fs';
-import { marksIn, verifyMark } from '../../run/marks.ts';
+import { marksIn, verifyMark } from '@rollcall/run/internal/credentials';
+import { attempt, readClaims } from '@rollcall/run/internal/run-files';
 import type { SearchedToken } from '../../scan/search.ts';
-import { readClaims } from './claim-locks.ts';
-import { attempt } from './usable-files.ts';
 
 /** Any other version in the process is still a stray copy. */
 export function findUntracked(pid: number, search: () => ReadonlySet<SearchedToken>): ReadonlySet<SearchedToken> {

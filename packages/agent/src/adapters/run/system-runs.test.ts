@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
+import { MARK_VARIABLE } from '@rollcall/run/internal/credentials';
 import { expect, it, onTestFinished } from 'vitest';
-import { MARK_VARIABLE } from '../../run/marks.ts';
 import { createSystemRuns } from './system-runs.ts';
 
 it('looks for marks only in the processes that `scan_processes` selects', async () => {

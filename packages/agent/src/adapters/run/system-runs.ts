@@ -3,15 +3,14 @@ import { constants } from 'node:fs';
 import { open, readdir, readFile, rm } from 'node:fs/promises';
 import type { Claim } from '@rollcall/core/internal/run';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { marksIn } from '../../run/marks.ts';
-import { RUN_FILE_SUFFIX, type RunFile } from '../../run/plan.ts';
+import { marksIn, RUN_FILE_SUFFIX, type RunFile } from '@rollcall/run/internal/credentials';
+import { Claims, readClaims } from '@rollcall/run/internal/run-files';
 import type { RunPorts } from '../../run/watch-runs.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
 import { idOf } from '../../token-files/desired-token-file.ts';
 import { isDirectoryName, parentOf } from '../../token-files/token-file-names.ts';
 import { listProcesses, listProcessTree } from '../system/read-proc.ts';
 import { systemAccounts } from '../system/system-accounts.ts';
-import { Claims, readClaims } from './claim-locks.ts';
 
 const RUN_FILE_BYTES = 4_096;
 

@@ -8,8 +8,8 @@ import type { Pod } from '@rollcall/platforms/internal/kubernetes-objects';
 import type { NamespaceView } from '@rollcall/platforms/internal/kubernetes-view';
 import type { ServiceConfig } from '@rollcall/protocol';
 import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
+import { type PodQuestion, parseAnswer, USES_HEADER } from '@rollcall/run/internal/pods';
 import { type Endpoint, endpointsOf, isOwnPod } from '../../kubernetes/endpoints.ts';
-import { type PodQuestion, parseAnswer, USES_HEADER } from '../../services/pod-messages.ts';
 import type { ServicePods } from '../../services/wrapped-pods.ts';
 
 /** Unless the watch has announced a change. */

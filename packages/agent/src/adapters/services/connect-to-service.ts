@@ -4,8 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
 import { isTrustedListener } from '@rollcall/core/rotation';
 import type { ServiceConfig } from '@rollcall/protocol';
+import { readTcpListeners, readTcpSockets, type TcpSocket, unmapped } from '@rollcall/protocol/internal/tcp-sockets';
 import { isPrivilegedPort } from '../sockets/privileged-port.ts';
-import { readTcpListeners, readTcpSockets, type TcpSocket, unmapped } from '../sockets/tcp-sockets.ts';
 import { systemAccounts } from '../system/system-accounts.ts';
 
 /** Within one probe, the listeners after a connection also serve as those before the next. */

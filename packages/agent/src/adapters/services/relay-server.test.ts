@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { type PodAnswer, parseAnswer, proofOf, USES_HEADER } from '@rollcall/run/internal/pods';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type PodAnswer, parseAnswer, proofOf, USES_HEADER } from '../../services/pod-messages.ts';
 import { type OpenRelay, openRelay } from './relay-server.ts';
 
 const OLD = { version: 1, token: 'old-token' };

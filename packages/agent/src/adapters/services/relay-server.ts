@@ -8,12 +8,11 @@ import { join } from 'node:path';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
-import type { Tokens } from '../../run/plan.ts';
-import { Relay } from '../../run/relay.ts';
-import { UseLog } from '../../run/use-log.ts';
-import { parseQuestion, USES_HEADER } from '../../services/pod-messages.ts';
+import type { Tokens } from '@rollcall/run/internal/credentials';
+import { parseQuestion, USES_HEADER, UseLog } from '@rollcall/run/internal/pods';
+import { attempt } from '@rollcall/run/internal/run-files';
+import { Relay } from '../../services/relay.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
-import { attempt } from '../run/usable-files.ts';
 import { readBody } from '../sockets/read-body.ts';
 
 export interface OpenRelay {

@@ -4,6 +4,7 @@ import type { Log } from '@rollcall/core/ports';
 import { parseListenAddress, type TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
+import { readClaims } from '@rollcall/run/internal/run-files';
 import { assignmentsInUse } from '../../deliveries/assignments-in-use.ts';
 import { verifyJwt } from '../../identities/verify-jwt.ts';
 import type { AgentState } from '../../loop/agent-state.ts';
@@ -15,9 +16,8 @@ import { keepCounters, readKeptCounters, SERVICES } from '../../state/kept-count
 import type { StateDirectory } from '../../state/load.ts';
 import { createTlsTransport } from '../hub/tls-transport.ts';
 import { systemLogFiles } from '../logs/log-files.ts';
-import { readClaims } from '../run/claim-locks.ts';
+import { listConnections } from '../sockets/list-connections.ts';
 import { isPrivilegedPort } from '../sockets/privileged-port.ts';
-import { listConnections } from '../sockets/tcp-sockets.ts';
 import type { LateLock } from '../state/late-lock.ts';
 import { systemAccounts } from '../system/system-accounts.ts';
 import { openServicePods } from './ask-pods.ts';

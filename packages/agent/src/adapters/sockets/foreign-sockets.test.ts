@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { listConnections } from './tcp-sockets.ts';
+import { listConnections } from './list-connections.ts';
 
 const portOf = (server: Server): number => (server.address() as AddressInfo).port;
 

@@ -1,7 +1,8 @@
 /** `rollcall run`: starts an unchanged program with current credentials. */
-import type { RunSecret } from '@rollcall/agent/internal/run';
+
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
+import type { RunSecret } from '@rollcall/run/internal/launch';
 import { stateOption } from '../../agent-state.ts';
 import { describeFailure, formatFailure } from '../../failure.ts';
 import { findSecret } from '../../run/find-secret.ts';
@@ -81,7 +82,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     const [wanted, proxy] = [readSecrets(options), readProxy(options)];
     const drainTimeoutMs = readTimeout('--drain-timeout', options.drainTimeout);
     const startTimeoutMs = readTimeout('--start-timeout', options.startTimeout);
-    const runner = await import('@rollcall/agent/internal/run');
+    const runner = await import('@rollcall/run/internal/launch');
     runner.exitOnSignals();
     const found = runner.findProgram(program);
     if (found !== 'found') return cannotStart(context, program, found === 'missing' ? 127 : 126);
@@ -112,7 +113,7 @@ function cannotStart({ io, view }: Context, program: string, exit: number): Resu
 }
 
 async function install(directory: string): Promise<Result> {
-  const executable = (await import('@rollcall/agent/internal/run')).installExecutable(directory);
+  const executable = (await import('@rollcall/run/internal/launch')).installExecutable(directory);
   return { json: { executable }, text: [`Installed ${printable(executable)}.`] };
 }
 

@@ -1,0 +1,82 @@
+/** The TCP sockets of this network namespace, from the tables of Linux. */
+import { open, readFile } from 'node:fs/promises';
+import { SocketAddress } from 'node:net';
+import { endianness } from 'node:os';
+
+interface Endpoint {
+  readonly address: string;
+  readonly port: number;
+}
+
+export interface TcpSocket extends Endpoint {
+  readonly remote: Endpoint;
+  readonly isListening: boolean;
+  readonly uid: number;
+  /** `0` if no process holds the socket. */
+  readonly inode: string;
+}
+
+/** The sockets with this local port, or one of these remote ports. Rejects if a table is unreadable. */
+export async function readTcpSockets(port: number, remotePorts?: ReadonlySet<number>): Promise<readonly TcpSocket[]> {
+  const tables = await Promise.all([
+    readFile('/proc/net/tcp', 'latin1'),
+    // A host without IPv6 has no such table.
+    readFile('/proc/net/tcp6', 'latin1').catch((error: unknown) => {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
+      throw error;
+    }),
+  ]);
+  return parseTable(tables.join(''), port, remotePorts);
+}
+
+/**
+ * The listeners of one address family. They come first in its table, so the kernel need not print the connections.
+ * Rejects if the table is unreadable.
+ */
+export async function readTcpListeners(port: number, isIPv6: boolean): Promise<readonly TcpSocket[]> {
+  const table = await open(isIPv6 ? '/proc/net/tcp6' : '/proc/net/tcp', 'r');
+  try {
+    const buffer = Buffer.alloc(4_096);
+    let [text, part] = ['', ''];
+    do {
+      part = buffer.toString('latin1', 0, (await table.read(buffer)).bytesRead);
+      text += part;
+    } while (part !== '' && !OTHER_STATE.test(part));
+    return parseTable(text.slice(0, text.lastIndexOf('\n')), port).filter(({ isListening }) => isListening);
+  } finally {
+    await table.close();
+  }
+}
+
+function parseTable(text: string, port: number, remotePorts?: ReadonlySet<number>): readonly TcpSocket[] {
+  const sockets: TcpSocket[] = [];
+  for (const [, local = '', remote = '', rest = ''] of text.matchAll(/^ *\d+: (\S+) (\S+) (.*)/gm)) {
+    if (portOf(local) !== port && remotePorts?.has(portOf(remote)) !== true) continue;
+    const [state, , , , uid, , inode = ''] = rest.split(/ +/);
+    const isListening = state === LISTEN;
+    sockets.push({ ...parseEndpoint(local), remote: parseEndpoint(remote), isListening, uid: Number(uid), inode });
+  }
+  return sockets;
+}
+
+const LISTEN = '0A';
+const OTHER_STATE = /\n *\d+: \S+ \S+ 0[^A] /;
+
+function portOf(endpoint: string): number {
+  return Number.parseInt(endpoint.slice(-4), 16);
+}
+
+/** The kernel prints an address as 32-bit words in the byte order of the machine. */
+function parseEndpoint(text: string): Endpoint {
+  const bytes = Buffer.from(text.slice(0, -5), 'hex');
+  if (endianness() === 'LE') bytes.swap32();
+  const address =
+    bytes.length === 4
+      ? bytes.join('.')
+      : new SocketAddress({ family: 'ipv6', address: bytes.toString('hex').replaceAll(/(.{4})(?!$)/g, '$1:') }).address;
+  return { address: unmapped(address), port: portOf(text) };
+}
+
+export function unmapped(address: string): string {
+  return address.replace(/^::ffff:(?=\d+\.)/, '');
+}

@@ -1,0 +1,87 @@
+/** Places and lists claims, as locks of open file descriptions. They work across containers and on read-only mounts. */
+import { closeSync, constants, openSync } from 'node:fs';
+import { RollcallError } from '@rollcall/core/errors';
+import { CLAIMS_END, type Claim, decodeClaim, encodeClaim } from '@rollcall/core/internal/run';
+import { RUN_FILE_SUFFIX, type RunSecret } from '../../plan.ts';
+import { F_DUPFD, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, libc } from '../system/libc.ts';
+
+const [READ_LOCK, WRITE_LOCK, NO_LOCK] = [0, 1, 2];
+/** Above the numbers that shell scripts choose, such as 9 and 200. */
+const FIRST_FD = 300n;
+const MAX_CLAIMS = 2_000;
+
+export class Claims {
+  readonly #fd: number;
+  #offsets: ReadonlySet<bigint> = new Set();
+
+  /** `path` is the token file. */
+  constructor(path: string) {
+    const fd = openRunFile(path);
+    const moved = libc().fcntl(fd, F_DUPFD, FIRST_FD);
+    if (moved >= 0) closeSync(fd);
+    this.#fd = moved >= 0 ? moved : fd;
+    this.setInherited(false);
+  }
+
+  /** Whether the programs that start from now on keep these claims alive. */
+  setInherited(isInherited: boolean): void {
+    libc().fcntl(this.#fd, F_SETFD, isInherited ? 0n : 1n);
+  }
+
+  /** Adds before it removes. */
+  set(claims: readonly Claim[]): void {
+    const next = new Set(claims.map(encodeClaim));
+    for (const offset of next) if (!this.#offsets.has(offset)) lock(this.#fd, F_OFD_SETLK, READ_LOCK, offset, 1n);
+    for (const offset of this.#offsets) if (!next.has(offset)) lock(this.#fd, F_OFD_SETLK, NO_LOCK, offset, 1n);
+    this.#offsets = next;
+  }
+
+  close(): void {
+    closeSync(this.#fd);
+  }
+}
+
+export type HeldClaims = Pick<Claims, keyof Claims>;
+
+/** No agent sees the locks on a mounted Secret. It asks the proxy instead. */
+export function openClaims({ path, acceptPath }: RunSecret): HeldClaims {
+  const ignore = (): void => undefined;
+  return acceptPath === undefined ? new Claims(path) : { set: ignore, setInherited: ignore, close: ignore };
+}
+
+/** Throws rather than return a part. */
+export function readClaims(path: string): readonly Claim[] {
+  const fd = openRunFile(path);
+  try {
+    const offsets: bigint[] = [];
+    const ranges: (readonly [bigint, bigint])[] = [[0n, CLAIMS_END]];
+    // The kernel names one lock in a range, so the search continues on both sides of it.
+    for (const [start, end] of ranges) {
+      const found = start < end ? lock(fd, F_OFD_GETLK, WRITE_LOCK, start, end - start) : undefined;
+      if (found === undefined || found.readInt16LE(0) === NO_LOCK) continue;
+      // A longer lock is not ours, and could hide claims.
+      if (found.readBigInt64LE(16) !== 1n || offsets.length >= MAX_CLAIMS)
+        throw new RollcallError('run_processes_unknown');
+      const offset = found.readBigInt64LE(8);
+      offsets.push(offset);
+      ranges.push([start, offset], [offset + 1n, end]);
+    }
+    return offsets.flatMap((offset) => decodeClaim(offset) ?? []);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function openRunFile(path: string): number {
+  return openSync(path + RUN_FILE_SUFFIX, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+}
+
+/** Returns the `struct flock`. */
+function lock(fd: number, command: number, type: number, start: bigint, length: bigint): Buffer {
+  const flock = Buffer.alloc(32);
+  flock.writeInt16LE(type, 0);
+  flock.writeBigInt64LE(start, 8);
+  flock.writeBigInt64LE(length, 16);
+  if (libc().fcntl(fd, command, flock) !== 0) throw new RollcallError('run_processes_unknown');
+  return flock;
+}

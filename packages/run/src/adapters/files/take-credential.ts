@@ -1,0 +1,34 @@
+/** Takes a version out of a token file, so that the agent cannot miss the process that gets it. */
+import { RollcallError } from '@rollcall/core/errors';
+import type { Credential } from '../../credentials/environment.ts';
+import type { RunSecret } from '../../plan.ts';
+import { type HeldClaims, openClaims } from './claim-locks.ts';
+import { readTokens } from './usable-files.ts';
+
+export interface HeldCredential extends Credential {
+  readonly claims: HeldClaims;
+}
+
+/** Takes the version `preferred` while it is accepted, and otherwise the one to send. */
+export function takeCredential(of: RunSecret, preferred?: number): HeldCredential {
+  const claims = openClaims(of);
+  let claimed: number | undefined;
+  // The agent lists the claims after it has written the file. So a claim is safe once the file is unchanged after it.
+  for (;;) {
+    const tokens = readTokens(of);
+    const [chosen] = [preferred, tokens?.send].flatMap(
+      (wanted) => tokens?.accept.find(({ version }) => version === wanted) ?? [],
+    );
+    if (chosen === undefined) {
+      claims.close();
+      if (of.acceptPath !== undefined)
+        throw new RollcallError('run_mount_unusable', { file: `${of.path}, ${of.acceptPath}` });
+      throw new RollcallError(tokens === undefined ? 'run_secret_missing' : 'run_secret_withdrawn', {
+        secret: of.secret,
+      });
+    }
+    if (chosen.version === claimed) return { ...of, version: chosen.version, token: chosen.token, claims };
+    claimed = chosen.version;
+    claims.set([{ kind: 'holds', version: claimed, id: process.pid }]);
+  }
+}

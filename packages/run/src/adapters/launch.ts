@@ -1,0 +1,100 @@
+/**
+ * Replaces the process of the command line. A job takes its place, so signals, terminal and exit status need no
+ * forwarding. A daemon gets the wrapper, which starts without the memory of the command line.
+ */
+import { accessSync, constants, readlinkSync, statSync } from 'node:fs';
+import { constants as system } from 'node:os';
+import { extname, resolve } from 'node:path';
+import { isSea } from 'node:sea';
+import { fileURLToPath } from 'node:url';
+import { RollcallError } from '@rollcall/core/errors';
+import { environmentOf } from '../credentials/environment.ts';
+import { MARK_VARIABLE } from '../credentials/marks.ts';
+import type { RunPlan } from '../plan.ts';
+import { takeCredential } from './files/take-credential.ts';
+import { attempt } from './files/usable-files.ts';
+import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
+
+export const PLAN_VARIABLE = 'ROLLCALL_RUN_PLAN';
+/** Under this name, the single executable runs `run-main.ts` instead of the CLI. */
+const WRAPPER_NAME = 'rollcall-run';
+
+/** Returns only if the program cannot be executed. */
+export function launch(plan: RunPlan): void {
+  const credentials = plan.secrets.map((secret) => takeCredential(secret));
+  const variables = environmentOf(credentials, process.env[MARK_VARIABLE]);
+  // The first process of a container must reap orphans, which an ordinary job does not.
+  if (!plan.restarts && process.pid !== 1) {
+    Object.assign(process.env, variables);
+    for (const { claims } of credentials) claims.setInherited(true);
+    execute(plan.command[0], plan.command);
+    return;
+  }
+  // A unit may still load the old token, which would stay in the wrapper as a stray copy.
+  for (const name of Object.keys(variables)) if (name !== MARK_VARIABLE) delete process.env[name];
+  process.env[PLAN_VARIABLE] = JSON.stringify(plan);
+  // The arguments are only for `ps`.
+  execute(process.execPath, [WRAPPER_NAME, ...wrapperScript(), ...process.argv.slice(2)]);
+  throw new RollcallError('run_unsupported');
+}
+
+function wrapperScript(): string[] {
+  if (isSea()) return [];
+  const extension = extname(import.meta.url);
+  const flags = extension === '.ts' ? ['--conditions=rollcall-source'] : [];
+  return [...flags, '--disable-sigusr1', '--', fileURLToPath(new URL(`run-main${extension}`, import.meta.url))];
+}
+
+/** The kernel gives the first process of a container only the signals that it handles. */
+export function exitOnSignals(): void {
+  if (process.pid !== 1) return;
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.on(signal, () => process.exit(128 + system.signals[signal]));
+}
+
+/** Searches as a shell does. Throws `run_unsupported` where no program could be started. */
+export function findProgram(name: string): 'found' | 'missing' | 'not_executable' {
+  libc();
+  const paths = name.includes('/')
+    ? [name]
+    : (process.env['PATH'] ?? '/bin:/usr/bin').split(':').map((directory) => resolve(directory, name));
+  const files = paths.filter((path) => attempt(() => statSync(path).isFile()));
+  if (files.length === 0) return 'missing';
+  return files.some(isExecutable) ? 'found' : 'not_executable';
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Node marks inherited files as close-on-exec. Those below its own first descriptor are certainly inherited. */
+export function passOnFiles(): void {
+  for (
+    let fd = 0;
+    fd < 3 || attempt(() => readlinkSync(`/proc/self/fd/${fd}`).startsWith('anon_inode:')) === false;
+    fd += 1
+  )
+    libc().fcntl(fd, F_SETFD, 0n);
+}
+
+function execute(program: string, argv: readonly string[]): void {
+  const c = libc();
+  passOnFiles();
+  // Programs expect blocking streams, and to end when their reader does. Node has changed both.
+  for (const fd of [0, 1, 2]) c.fcntl(fd, F_SETFL, BigInt(c.fcntl(fd, F_GETFL, 0n) & ~constants.O_NONBLOCK));
+  for (const signal of [system.signals.SIGPIPE, system.signals.SIGXFSZ]) c.signal(signal, SIG_DFL);
+  unblockSignals();
+  // One buffer has the pointers and the texts, so that no text is collected before the call.
+  let at = 8 * (argv.length + 1);
+  const block = Buffer.from(new ArrayBuffer(at + Buffer.byteLength(argv.join('\0')) + 1));
+  for (const [index, text] of argv.entries()) {
+    block.writeBigUInt64LE(c.addressOf(block) + BigInt(at), 8 * index);
+    at += block.write(text, at) + 1;
+  }
+  c.execvp(program, block);
+}

@@ -1,0 +1,88 @@
+/** The wrapper's descendants and terminal. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import { attempt } from '../files/usable-files.ts';
+import { libc, SIG_DFL } from '../system/libc.ts';
+
+const [PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER] = [4, 36];
+const [P_ALL, P_PID] = [0, 1];
+const [WNOHANG, WEXITED, WNOWAIT] = [1, 4, 0x1000000];
+
+export interface Ending {
+  /** As a shell reports it. */
+  readonly status: number;
+  readonly signal?: NodeJS.Signals;
+}
+
+/** Keeps the program's workers among the descendants when their parent ends. */
+export function adoptOrphans(): void {
+  libc().prctl(PR_SET_CHILD_SUBREAPER, 1n);
+}
+
+/** Leaves `child` to Node, which needs its exit status. */
+export function reapOrphans(child: number | undefined): void {
+  for (;;) {
+    const info = Buffer.alloc(128);
+    libc().waitid(P_ALL, 0, info, WEXITED | WNOHANG | WNOWAIT);
+    const pid = info.readInt32LE(16);
+    if (pid === 0 || pid === child) return;
+    libc().waitid(P_PID, pid, info, WEXITED | WNOHANG);
+  }
+}
+
+/** Leaves out processes that began their own session, because they are meant to outlive the program. */
+export function listDescendants(): number[] {
+  const own = readStat('self');
+  // This /proc belongs to another namespace, where the same numbers mean other processes.
+  if (own?.pid !== process.pid) return [];
+  const all = (attempt(() => readdirSync('/proc')) ?? []).flatMap(
+    (name) => (/^\d+$/.test(name) && readStat(Number(name))) || [],
+  );
+  const children = Map.groupBy(all, ({ parent }) => parent);
+  const found = new Set(children.get(process.pid));
+  for (const { pid } of found) for (const child of children.get(pid) ?? []) found.add(child);
+  return [...found].filter(({ session, isZombie }) => session === own.session && !isZombie).map(({ pid }) => pid);
+}
+
+/** Whether the terminal sends Ctrl-C to this process too. */
+export function isInForeground(pid: number): boolean {
+  return readStat(pid)?.isInForeground === true;
+}
+
+export function hasTerminal(): boolean {
+  return readStat('self')?.hasTerminal === true;
+}
+
+/** Ends this process as the program ended. */
+export function exitAs({ status, signal }: Ending): never {
+  if (signal !== undefined) {
+    // A core dump would contain the tokens, and replace that of the program.
+    libc().prctl(PR_SET_DUMPABLE, 0n);
+    libc().signal(constants.signals[signal], SIG_DFL);
+    process.kill(process.pid, signal);
+  }
+  process.exit(status);
+}
+
+interface Stat {
+  readonly pid: number;
+  readonly parent: number;
+  readonly session: number;
+  readonly isZombie: boolean;
+  readonly hasTerminal: boolean;
+  readonly isInForeground: boolean;
+}
+
+function readStat(of: number | 'self'): Stat | undefined {
+  const text = attempt(() => readFileSync(`/proc/${of}/stat`, 'latin1'));
+  if (text === undefined) return undefined;
+  const [state, parent, group, session, terminal, foreground] = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  return {
+    pid: Number.parseInt(text, 10),
+    parent: Number(parent),
+    session: Number(session),
+    isZombie: state === 'Z',
+    hasTerminal: terminal !== '0',
+    isInForeground: group === foreground,
+  };
+}

@@ -1,0 +1,6 @@
+/** What the command `rollcall run` needs. It loads nothing of the wrapper. */
+
+export { listRunFiles, type UsableRunFile } from '../adapters/files/usable-files.ts';
+export { installExecutable } from '../adapters/install.ts';
+export { exitOnSignals, findProgram, launch } from '../adapters/launch.ts';
+export type { ProxyPlan, RunPlan, RunSecret } from '../plan.ts';

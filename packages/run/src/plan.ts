@@ -1,0 +1,59 @@
+/** What the command line hands to the wrapper of `rollcall run`. It contains no secret. */
+import type { TokenPlacement } from '@rollcall/protocol/internal/network';
+
+export interface RunPlan {
+  readonly command: readonly [string, ...string[]];
+  /** The proxy checks the first one. */
+  readonly secrets: readonly RunSecret[];
+  readonly restarts: boolean;
+  readonly proxy?: ProxyPlan | undefined;
+  readonly drainTimeoutMs: number;
+  readonly startTimeoutMs: number;
+  /** Without --start-timeout, a restart may also take twice as long as the first start. */
+  readonly adaptsStartTimeout: boolean;
+  readonly isQuiet: boolean;
+}
+
+export interface RunSecret {
+  readonly secret: string;
+  /** The token file. */
+  readonly path: string;
+  /** The same, as the agent sees it. */
+  readonly agentPath: string;
+  readonly variable: string | undefined;
+  /** The list of accepted tokens in a mounted Secret. `path` is then a plain file there, and no agent is on this host. */
+  readonly acceptPath?: string | undefined;
+}
+
+export interface ProxyPlan extends TokenPlacement {
+  /** Without a host, all addresses. */
+  readonly listen: { readonly host?: string; readonly port: number };
+  readonly to: { readonly host: string; readonly port: number; readonly text: string };
+  readonly exemptPaths: readonly string[];
+  readonly readyPath: string;
+  readonly trustedProxies: readonly string[];
+  readonly tls?: { readonly cert: string; readonly key: string } | undefined;
+  readonly holdLimit: number;
+  readonly holdTimeoutMs: number;
+}
+
+/** The content of the file beside a token file on which processes place their claims. */
+export interface RunFile {
+  readonly secret: string;
+  readonly agentPath: string;
+  readonly hasProxy: boolean;
+  /** The variable that the secret was imported from, or `null` for none. Absent until the hub has answered. */
+  readonly variable?: string | null | undefined;
+}
+
+export const RUN_FILE_SUFFIX = '.run';
+
+/** The content of `tokens.json`. */
+export interface Tokens {
+  readonly secret?: string;
+  /** Absent after a withdrawal. */
+  readonly send?: number;
+  readonly accept: readonly { readonly version: number; readonly token: string }[];
+  readonly disabled: readonly { readonly version: number; readonly sha256: string }[];
+  readonly socket?: string;
+}
