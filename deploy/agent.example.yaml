@@ -86,8 +86,9 @@ join: /etc/rollcall/join-token
 #    # reload_unit: web.service  # Unit for `systemctl reload`.
 #    # reload_command: [/usr/sbin/web, --reload]  # Command to run, without a shell.
 #    # reload_haproxy_socket: /run/haproxy/admin.sock  # Stats socket of HAProxy, with level admin. The agent changes the map of the running HAProxy.
-#    # restart_unit: web.service  # For a program that cannot reload: unit for `systemctl restart`. Needs a probe (one host restarts at a time) or send_only.
-#    # restart_command: [/usr/local/bin/restart-web]  # Command that restarts the program. Needs a probe (one host restarts at a time) or send_only.
+#    # restart_unit: web.service  # For a program that cannot reload: unit for `systemctl restart`. Needs a probe or send_only.
+#    # restart_command: [/usr/local/bin/restart-web]  # Command that restarts the program. Needs a probe or send_only.
+#    # max_unavailable: 25%  # How many hosts may restart the program at the same time: a number or a share; 1 by default.
 #    # drain_command: [/usr/local/bin/drain-web]  # Command to run before restart_unit or restart_command, for example to stop new requests.
 #    # reload_timeout: 10s  # The agent aborts a reload that takes longer; 10s by default.
 #    # restart_timeout: 5m  # The agent aborts a restart that takes longer; by default reload_timeout if that is set, or else 5m.

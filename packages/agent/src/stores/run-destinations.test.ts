@@ -142,6 +142,19 @@ it('writes directories and other stores while one store hangs', async () => {
   expect(all.states()[0]).toMatchObject({ state: 'unwritten', live: null });
 });
 
+it('restarts a unit once for a store and a directory', async () => {
+  const { all, processes, until } = start(VAULT, first);
+  const restarted = { restart_unit: 'web.service', send_only: true };
+  all.configure(configs({ ...VAULT, ...restarted }, { name: 'web', path: place.path, ...restarted }));
+  all.mayRestart(['ci', 'web']);
+  const restarts = () => processes.ran.filter((command) => command.includes(' restart '));
+  for (const at of [0, 1]) await until({ state: 'reloaded', version: 1 }, at);
+  expect(restarts()).toHaveLength(1);
+  all.hold(holding(switched));
+  for (const at of [0, 1]) await until({ state: 'reloaded', version: 2 }, at);
+  expect(restarts()).toHaveLength(2);
+});
+
 it('takes a stale read neither as proof of a rollback nor as a reason to write again', async () => {
   const { until, hold, nextMinute } = start(VAULT, first);
   await until({ version: 1 });

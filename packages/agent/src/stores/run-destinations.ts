@@ -9,6 +9,7 @@ import {
   type TokenFilePorts,
   type TokenFiles,
 } from '../token-files/run-token-files.ts';
+import { createReloads } from '../token-files/schedule-reloads.ts';
 import { createStoreDestination } from './store-destination.ts';
 import type { StorePorts } from './store-ports.ts';
 import { storeIdOf } from './store-record.ts';
@@ -23,8 +24,9 @@ export function createDestinations(
   initiallyHeld: HeldAssignments,
 ): TokenFiles {
   const changed = createWakeup();
+  const reloads = createReloads(ports);
   const stopping = new AbortController();
-  const directories = createTokenFiles(ports, [], initiallyHeld, { changed });
+  const directories = createTokenFiles(ports, [], initiallyHeld, { changed, reloads });
   /** The loop of a store that is no longer configured stays idle, so that two loops never write to one store. */
   const loops = new Map([['', directories]]);
   let running: Promise<void>[] | undefined;
@@ -39,7 +41,7 @@ export function createDestinations(
     const inTurn = turns.get(kind) ?? takeTurns(STORES_AT_ONCE);
     turns.set(kind, inTurn);
     const destination = createStoreDestination(ports, id, stopping.signal);
-    const loop = createTokenFiles(ports, [], held, { changed, destination, inTurn });
+    const loop = createTokenFiles(ports, [], held, { changed, reloads, destination, inTurn });
     loop.holdIdentities(findIdentity);
     if (isConfirmed) loop.confirm();
     loops.set(id, loop);
@@ -73,16 +75,14 @@ export function createDestinations(
       findIdentity = find;
       each((loop) => loop.holdIdentities(find));
     },
-    mayRestart: (...granted) => void each((loop) => loop.mayRestart(...granted)),
+    mayRestart: reloads.grant,
     states: () =>
       each((loop) => loop.states())
         .flat()
         .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0)),
     reports: directories.reports,
     retryReloads: () => void each((loop) => loop.retryReloads()),
-    async finishReloads() {
-      await Promise.all(each((loop) => loop.finishReloads()));
-    },
+    finishReloads: reloads.finish,
     async run(signal) {
       addAbortListener(signal, () => stopping.abort());
       running = each((loop) => loop.run(stopping.signal));

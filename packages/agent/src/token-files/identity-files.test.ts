@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { IDENTITY, stateWithIdentity, svidOf, withAnotherRoot } from '../identities/svid.fixture.ts';
 import type { HeldIdentity, Svid } from '../identities/svid.ts';
 import { hasStaleFiles } from './report-token-files.ts';
+import { IDENTITY_RELOAD_SETTLE_MS } from './run-reload.ts';
 import { FakeProcesses, makePlace, type Place, type Running, runTokenFiles } from './running-token-files.fixture.ts';
-import { IDENTITY_RELOAD_SETTLE_MS } from './schedule-reloads.ts';
 import { tokenFileConfig } from './token-file.fixture.ts';
 
 let place: Place;

@@ -30,44 +30,50 @@ export interface ReloadOptions {
   readonly ownerId: number | undefined;
   /** Kills a reload, but not a restart. */
   readonly signal: AbortSignal;
-  /** Kills the drain. */
-  readonly drainSignal?: AbortSignal;
   /** How many earlier attempts have timed out. */
   readonly timeouts?: number;
-  /** Decides whether the program restarts although its drain has failed. By default, it does not. */
-  readonly skipsDrain?: (failure: Failure) => boolean;
 }
+
+type ReloadedFile = Pick<TokenFileConfig, 'name' | 'path'> & { readonly reload: TokenFileReload };
 
 /** Rejects with a `RollcallError`. */
 export async function reloadProgram(
   ports: ReloadPorts,
-  tokenFile: Pick<TokenFileConfig, 'name' | 'path'> & { readonly reload: TokenFileReload },
-  { ownerId, signal, skipsDrain, drainSignal = signal, timeouts = 0 }: ReloadOptions,
+  tokenFile: ReloadedFile,
+  { ownerId, signal, timeouts = 0 }: ReloadOptions,
 ): Promise<void> {
   const { reload } = tokenFile;
   if (reload.by === 'signal') return signalProgram(ports, reload, ownerId);
   if (reload.by === 'haproxy') {
     return reloadHaproxy(ports, tokenFile.path, reload.socket, { timeoutMs: reload.timeoutMs, signal });
   }
-  const environment = {
-    PATH: SYSTEM_PATH,
-    ROLLCALL_TOKEN_FILE_NAME: tokenFile.name,
-    ROLLCALL_TOKEN_FILE_PATH: tokenFile.path,
-  };
   const verb = reload.restart === undefined ? 'reload' : 'restart';
   const command = reload.by === 'unit' ? [...SYSTEMCTL, verb, '--', reload.unit] : reload.command;
-  // A timeout that is too short would otherwise kill every attempt at the same point.
-  const extended = (timeoutMs: number) => timeoutMs * 2 ** Math.min(timeouts, MAX_DOUBLINGS);
-  const options = { environment, timeoutMs: extended(reload.timeoutMs), signal };
-  if (reload.restart === undefined) return run(ports, `reload_${reload.by}`, command, options);
+  const options = { environment: environmentOf(tokenFile), timeoutMs: extended(reload.timeoutMs, timeouts), signal };
+  const finish = verb === 'restart' && { finishMs: FINISH_MS[reload.by] };
+  return run(ports, `${verb}_${reload.by}`, command, { ...options, ...finish });
+}
+
+/** Runs the `drain_command`, if there is one. Rejects with a `RollcallError`. */
+export async function drainProgram(
+  ports: ReloadPorts,
+  tokenFile: Pick<TokenFileConfig, 'name' | 'path' | 'reload'>,
+  { signal, timeouts = 0 }: Omit<ReloadOptions, 'ownerId'>,
+): Promise<void> {
+  const { reload } = tokenFile;
+  if (reload?.restart?.drain === undefined || reload.by === 'signal') return;
   const { drain, drainTimeoutMs = reload.timeoutMs } = reload.restart;
-  try {
-    const draining = { environment, timeoutMs: extended(drainTimeoutMs), signal: drainSignal };
-    if (drain !== undefined) await run(ports, 'drain_command', drain, draining);
-  } catch (error) {
-    if (skipsDrain?.(failureOf(error)) !== true) throw error;
-  }
-  await run(ports, `restart_${reload.by}`, command, { ...options, finishMs: FINISH_MS[reload.by] });
+  const timeoutMs = extended(drainTimeoutMs, timeouts);
+  await run(ports, 'drain_command', drain, { environment: environmentOf(tokenFile), timeoutMs, signal });
+}
+
+function environmentOf({ name, path }: Pick<TokenFileConfig, 'name' | 'path'>): RunOptions['environment'] {
+  return { PATH: SYSTEM_PATH, ROLLCALL_TOKEN_FILE_NAME: name, ROLLCALL_TOKEN_FILE_PATH: path };
+}
+
+/** A timeout that is too short would otherwise kill every attempt at the same point. */
+function extended(timeoutMs: number, timeouts: number): number {
+  return timeoutMs * 2 ** Math.min(timeouts, MAX_DOUBLINGS);
 }
 
 const MAX_DOUBLINGS = 3;
@@ -108,7 +114,7 @@ export function parsePid(bytes: Uint8Array): number | undefined {
 
 /** The maximum on 64-bit Linux; see proc(5). */
 const HIGHEST_PID = 4_194_304;
-const SYSTEMCTL = ['/usr/bin/systemctl', '--no-ask-password', '--no-pager'] as const;
+export const SYSTEMCTL = ['/usr/bin/systemctl', '--no-ask-password', '--no-pager'] as const;
 export const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 async function signalProgram(

@@ -174,7 +174,11 @@ it('a program that cannot reload waits for its turn, is drained, and then restar
   expect(processes.ran).toEqual([]);
   running.tokenFiles.mayRestart(['web']);
   await running.until('web', { state: 'reloaded' });
-  expect(processes.ran).toEqual(['/bin/drain', '/usr/bin/systemctl --no-ask-password --no-pager restart -- web']);
+  expect(processes.ran).toEqual([
+    '/bin/drain',
+    '/usr/bin/systemctl --no-ask-password --no-pager restart -- web',
+    expect.stringMatching(/systemctl .* show .* -- web$/),
+  ]);
   await running.stop();
 });
 

@@ -123,7 +123,7 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
   const cause = tokenFile.isRun && tokenFile.cause && { cause: forHub(tokenFile.cause) };
   const programs = tokenFile.programs && {
-    programs: tokenFile.programs,
+    programs: tokenFile.programs.map((one) => (one.cause === undefined ? one : { ...one, cause: forHub(one.cause) })),
     ...(tokenFile.skipsTurns && { skipsTurns: true as const }),
   };
   const program = { checksTokens, ...cause, restartsAtSwitch: tokenFile.restartsAtSwitch === true, ...programs };

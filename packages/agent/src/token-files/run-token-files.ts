@@ -6,7 +6,6 @@ import { backoffMs } from '@rollcall/core/liveness';
 import type { Assignment } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type FindIdentity, identityFor, stampOf } from '../identities/svid.ts';
-import type { AgentState } from '../loop/agent-state.ts';
 import type { ReportsPort } from '../loop/loop.ts';
 import { problemLine } from '../reports/problem-line.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
@@ -14,14 +13,14 @@ import { causeOf } from '../state/files-on-disk.ts';
 import type { Destination, TokenFileState } from './destination.ts';
 import { createDirectoryDestination, type DirectoryPorts } from './directory-destination.ts';
 import type { Processes } from './ports.ts';
-import { createReloads } from './schedule-reloads.ts';
+import { createReloads, type Reloads } from './schedule-reloads.ts';
 import {
   cacheAccounts,
   changedMemory,
   freshMemory,
   isSettled,
+  type Loop,
   type Memory,
-  needsTurn,
   nextWakeMs,
   PERMANENT,
   WAITING,
@@ -39,8 +38,7 @@ export interface TokenFiles {
   readonly confirm: () => void;
   /** Like `hold`, for certificates. */
   readonly holdIdentities: (find: FindIdentity) => void;
-  /** Token files whose programs this host may restart now. Others wait for their turn. `urgent`: even if the drain fails. */
-  readonly mayRestart: (names: readonly string[], urgent?: readonly string[], programs?: AgentState['turns']) => void;
+  readonly mayRestart: Reloads['grant'];
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
   /** The state of every token file, in configuration order. The hub waits only for the files listed here. */
   readonly states: () => readonly TokenFileState[];
@@ -61,26 +59,26 @@ interface LoopOptions {
   readonly inTurn?: (attempt: () => Promise<void>) => Promise<void>;
   /** Several loops can share one. */
   readonly changed?: ReturnType<typeof createWakeup>;
+  /** The loops of a host share one, because a program can read token files of several loops. */
+  readonly reloads?: Reloads;
 }
 
 export function createTokenFiles(
   ports: TokenFilePorts,
   configured: readonly TokenFileConfig[],
   initial: HeldAssignments,
-  { destination: given, changed = createWakeup(), inTurn }: LoopOptions = {},
+  { destination: given, changed = createWakeup(), reloads = createReloads(ports), inTurn }: LoopOptions = {},
 ): TokenFiles {
   const { clock, log } = ports;
   let held = initial;
   let findIdentity: FindIdentity = () => undefined;
-  let memories: readonly Memory[] = configured.map(freshMemory);
+  let memories: readonly Memory[] = [];
   let wake: () => void = () => undefined;
   let isDue = true;
   let isConfirmed = false;
   /** Someone has changed the destination, and a repair must not wait for a backoff. */
   let isChanged = false;
   let wasWriteLost = false;
-  let turns: readonly string[] = [];
-  let urgent: readonly string[] = [];
   const accounts = cacheAccounts(ports.accounts);
 
   let checkAllAtMs = Number.NEGATIVE_INFINITY;
@@ -100,15 +98,9 @@ export function createTokenFiles(
     isChanged = true;
     due();
   });
-  const isEmptied = (config: TokenFileConfig) => destination.isEmptied(config);
-  const ownerOf = (config: TokenFileConfig) => destination.ownerOf(config);
-  // The hub grants no turn for an emptied file, and the program still has the revoked token.
-  const isWaiting = (config: TokenFileConfig) =>
-    needsTurn(config) && !turns.includes(config.name) && !isEmptied(config);
-
-  const isUrgent = (config: TokenFileConfig) => urgent.includes(config.name) || isEmptied(config);
-  const reloads = createReloads({ ...ports, ownerOf }, destination, { isUrgent, onEnd: due });
-  const isHeldBack = (config: TokenFileConfig) => reloads.isFinishing() || isWaiting(config);
+  const loop: Loop = { destination, wake: due };
+  memories = configured.map((config) => freshMemory(config, loop));
+  reloads.track(loop, memories);
 
   async function pass(signal: AbortSignal): Promise<void> {
     const checksAll = clock.monotonic() >= checkAllAtMs;
@@ -119,11 +111,17 @@ export function createTokenFiles(
       if (signal.aborted) return;
       if (!checksAll && isSettled(memory)) continue;
       memory.hasNews = false;
-      await reloads.settle(memory);
-      await (inTurn?.(async () => (signal.aborted ? undefined : attempt(memory))) ?? attempt(memory));
-      const isReloadDue = memory.status?.state === 'unreloaded' || isEmptied(memory.config);
-      // News that arrived during the attempt must reach the files first, or the program would restart twice.
-      if (isReloadDue && !memory.hasNews && !isHeldBack(memory.config)) reloads.start(memory);
+      memory.isUpdating = true;
+      try {
+        await reloads.settle(memory);
+        await (inTurn?.(async () => (signal.aborted ? undefined : attempt(memory))) ?? attempt(memory));
+      } finally {
+        memory.isUpdating = false;
+      }
+      reloads.start(memory);
+      const programState = reloads.report(memory)?.state;
+      if (programState !== memory.programState) changed.notify();
+      memory.programState = programState;
     }
     if (memories.length === 0) destination.rest?.();
     await destination.revokeFormer?.(assignments);
@@ -154,10 +152,10 @@ export function createTokenFiles(
     note(memory, shown.problem === undefined ? { ...shown, ...stored.warning } : shown);
   }
 
-  function withReloadProblem(status: TokenFileState, { config, reload }: Memory): TokenFileState {
-    const problem = isWaiting(config) ? WAITING : reload.problem;
+  function withReloadProblem(status: TokenFileState, memory: Memory): TokenFileState {
+    const problem = reloads.hasTurn(memory) ? memory.reload.problem : WAITING;
     if (status.state === 'unreloaded') return { ...status, ...problem };
-    return isEmptied(config) ? { ...problem, ...status } : status;
+    return destination.isEmptied(memory.config) ? { ...problem, ...status } : status;
   }
 
   /** Logs a problem when it appears, changes or ends. */
@@ -200,15 +198,7 @@ export function createTokenFiles(
         hurry();
       }
     },
-    mayRestart: (next, nextUrgent = []) => {
-      if (next.join() === turns.join() && nextUrgent.join() === urgent.join()) return;
-      // The backoff of a failing drain must not delay a restart that has become urgent.
-      for (const { config, reload } of memories) {
-        if (nextUrgent.includes(config.name) && !urgent.includes(config.name)) reload.retryAtMs = 0;
-      }
-      [turns, urgent] = [next, nextUrgent];
-      due();
-    },
+    mayRestart: reloads.grant,
     configure: (next) => {
       const paths = new Set(next.map(({ path }) => path));
       for (const { config } of memories) {
@@ -222,15 +212,20 @@ export function createTokenFiles(
       }
       accounts.clear();
       const unchanged = new Map(memories.map((memory) => [JSON.stringify(memory.config), memory]));
-      memories = next.map((config) => unchanged.get(JSON.stringify(config)) ?? changedMemory(config, memories));
+      memories = next.map((config) => unchanged.get(JSON.stringify(config)) ?? changedMemory(config, loop, memories));
+      reloads.track(loop, memories);
       due();
     },
     states: () =>
-      memories.map(({ config, status }) => ({
-        ...(status ?? uncheckedState(config)),
-        checksTokens: destination.checksTokens(config),
-        ...(config.reload?.restart !== undefined && !needsTurn(config) && { restartsAtSwitch: true }),
-      })),
+      memories.map((memory) => {
+        const { config, status } = memory;
+        const program = reloads.report(memory);
+        return {
+          ...(status ?? uncheckedState(config)),
+          checksTokens: destination.checksTokens(config),
+          ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
+        };
+      }),
     reports: wakingReport(changed),
     retryReloads: () => {
       for (const { config, reload } of memories) if (config.reload?.restart === undefined) reload.retryAtMs = 0;
@@ -247,7 +242,7 @@ export function createTokenFiles(
           log.error('the agent failed unexpectedly to update token files; report this bug', { cause: causeOf(error) });
         });
         const nowMs = clock.monotonic();
-        checkAllAtMs = Math.min(checkAllAtMs, nowMs + nextWakeMs(memories, nowMs, isHeldBack));
+        checkAllAtMs = Math.min(checkAllAtMs, nowMs + nextWakeMs(memories, nowMs, reloads.isHeldBack));
         if (!isDue && !signal.aborted) await sleep(Math.max(0, checkAllAtMs - nowMs));
         // A timer can end slightly early.
         if (!isDue) due();

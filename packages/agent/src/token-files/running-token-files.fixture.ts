@@ -3,6 +3,7 @@ import { channel } from 'node:diagnostics_channel';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { utf8 } from '@rollcall/core/bytes';
 import type { LogFields } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import { FakeClock } from '@rollcall/core/testing';
@@ -12,7 +13,7 @@ import { systemAccounts } from '../adapters/system/system-accounts.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
 import { hubRoot, seededRandom } from '../fleet.fixture.ts';
 import type { TokenFileState } from './destination.ts';
-import type { Processes, RunOutcome, TokenFileStorage } from './ports.ts';
+import type { Processes, RunOptions, RunOutcome, TokenFileStorage } from './ports.ts';
 import { createTokenFiles, type HeldAssignments, type TokenFiles } from './run-token-files.ts';
 
 export interface Place {
@@ -104,7 +105,10 @@ export function holding(...held: readonly Assignment[]): HeldAssignments {
 export class FakeProcesses implements Processes {
   readonly self = { pid: process.pid, uid: process.getuid?.() ?? 0 };
   readonly ran: string[] = [];
+  /** The token file that each command in `ran` was told of. */
+  readonly ranFor: (string | undefined)[] = [];
   outcome: (count: number) => RunOutcome | Promise<RunOutcome> = () => ({ kind: 'exited', status: 0 });
+  output: (command: string) => string = () => '';
 
   async inspect(): Promise<undefined> {
     return undefined;
@@ -118,8 +122,10 @@ export class FakeProcesses implements Processes {
     throw new Error('unexpected socket request');
   }
 
-  async run(command: readonly string[]): Promise<RunOutcome> {
+  async run(command: readonly string[], options: RunOptions): Promise<RunOutcome> {
     this.ran.push(command.join(' '));
+    this.ranFor.push(options.environment['ROLLCALL_TOKEN_FILE_NAME']);
+    options.onOutput?.(utf8(this.output(command.join(' '))));
     return this.outcome(this.ran.length);
   }
 }

@@ -1,61 +1,92 @@
-/** Runs reloads in the background, so that they do not delay other token files, and records their outcomes. */
+/** Starts reloads and restarts in the background, so that they do not delay other token files, and records their outcomes. */
 import { backoffMs } from '@rollcall/core/liveness';
-import type { Clock, Log, Random } from '@rollcall/core/ports';
-import { isIdentity, type TokenFileConfig, type TokenFileReload } from '@rollcall/protocol';
-import type { Destination } from './destination.ts';
-import { type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
-import type { Memory } from './token-file-memory.ts';
-
-/** A reload signal returns before the program has read its files. Peers must not rely on the new files until then. */
-export const IDENTITY_RELOAD_SETTLE_MS = 2_000;
-
-interface RunReloadPorts extends ReloadPorts {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly random: Random;
-  readonly ownerOf: (config: TokenFileConfig) => Promise<number | undefined>;
-}
-
-/** How long a drain may go on while its program has a revoked token. */
-const URGENT_DRAIN_MS = 10_000;
-const URGENCY_CHECK_MS = 1_000;
+import type { Random } from '@rollcall/core/ports';
+import type { ProgramReport } from '@rollcall/protocol';
+import { findPrograms, hasTurn, type Program, reportProgram, servedWith, type Turns } from './restarted-programs.ts';
+import { type RunReloadPorts, runReload } from './run-reload.ts';
+import { isChanging, isReloadDue, type Loop, type Memory } from './token-file-memory.ts';
 
 export interface Reloads {
-  /** Does nothing while a reload of this token file runs or waits for its retry. */
+  /** Sets the token files of a loop. */
+  readonly track: (loop: Loop, memories: readonly Memory[]) => void;
+  /** Sets what this host may restart now. Other programs wait for their turn. */
+  readonly grant: (names: Turns['names'], urgent?: Turns['urgent'], programs?: Turns['programs']) => void;
+  /** A reload needs no turn, so it always has one. */
+  readonly hasTurn: (memory: Memory) => boolean;
+  /** Whether its reload waits for something other than a backoff. */
+  readonly isHeldBack: (memory: Memory) => boolean;
+  /** Reloads or restarts the program of this token file, if that is due and allowed. */
   readonly start: (memory: Memory) => void;
   /** Handles the outcome of a reload that has ended. */
   readonly settle: (memory: Memory) => Promise<void>;
+  /** `undefined` unless the agent restarts the program of this token file. */
+  readonly report: (memory: Memory) => ProgramReport | undefined;
   /** Interrupts reloads, and waits for drains and restarts. */
   readonly finish: () => Promise<void>;
-  readonly isFinishing: () => boolean;
 }
 
-export function createReloads(
-  ports: RunReloadPorts,
-  destination: Destination,
-  { isUrgent, onEnd }: { readonly isUrgent: (config: TokenFileConfig) => boolean; readonly onEnd: () => void },
-): Reloads {
+export function createReloads(ports: RunReloadPorts & { readonly random: Random }): Reloads {
   const { clock, log } = ports;
-  const running = new Map<Promise<void>, TokenFileConfig>();
+  const loops = new Map<Loop, readonly Memory[]>();
+  const running = new Map<Promise<void>, { readonly tokenFile: string; readonly key: string | undefined }>();
   const finishing = new AbortController();
+  let turns: Turns = { names: [], urgent: [], programs: undefined };
+  let programs: ReadonlyMap<Memory, Program> | undefined;
 
-  function start({ config, reload }: Memory): void {
-    if (config.reload === undefined) return;
-    // A reload may have ended during this pass. The next pass handles its outcome.
-    if (reload.runningFor !== undefined || reload.outcome !== undefined || clock.monotonic() < reload.retryAtMs) return;
-    const version = destination.storedVersion(config);
-    reload.runningFor = version;
-    const when = { signal: finishing.signal, isUrgent: () => isUrgent(config), timeouts: reload.timeouts };
-    const reloading = runReload(ports, { ...config, reload: config.reload }, when).then((failure) => {
-      delete reload.runningFor;
-      running.delete(reloading);
-      reload.outcome = { version, failure };
-      onEnd();
-    });
-    running.set(reloading, config);
+  const allFiles = () => [...loops.values()].flat();
+  function programOf(memory: Memory): Program | undefined {
+    programs ??= findPrograms(allFiles());
+    return programs.get(memory);
+  }
+  function mayStart(memory: Memory): boolean {
+    const program = programOf(memory);
+    // A pass may still be at an entry that the configuration has replaced. That entry has no program, and must restart none.
+    return program === undefined ? memory.config.reload?.restart === undefined : hasTurn(memory, program, turns);
+  }
+  const isUrgent = ({ config, loop }: Memory) =>
+    turns.urgent.includes(config.name) || loop.destination.isEmptied(config);
+  /** The token files that now have the program with this key. The configuration can change during a restart. */
+  const filesOf = (key: string | undefined) =>
+    key === undefined ? [] : allFiles().filter((file) => programOf(file)?.key === key);
+
+  function isBlocked(memory: Memory): boolean {
+    const program = programOf(memory);
+    const isRestarting = program !== undefined && [...running.values()].some(({ key }) => key === program.key);
+    if (isRestarting || finishing.signal.aborted) return true;
+    const served = servedWith(memory, program);
+    // News must reach every file first, or the program would restart twice. But a slow store must not delay a revocation.
+    const awaited = served.some(isUrgent) ? served.filter(({ loop }) => loop === memory.loop) : served;
+    return awaited.some(isChanging);
   }
 
-  async function settle({ config, reload }: Memory): Promise<void> {
+  function start(memory: Memory): void {
+    const program = programOf(memory);
+    const served = servedWith(memory, program);
+    const due = served.filter((file) => isReloadDue(file) && !isChanging(file));
+    if (!due.some((file) => mayStart(file) && clock.monotonic() >= file.reload.retryAtMs) || isBlocked(memory)) return;
+    const versions = due.map(({ config, loop, reload }) => {
+      reload.runningFor = loop.destination.storedVersion(config);
+      return { reload, version: reload.runningFor };
+    });
+    const affected = () => [...due, ...filesOf(program?.key)];
+    const when = { signal: finishing.signal, isUrgent: () => affected().some(isUrgent) };
+    const reloading = runReload(ports, due, when).then(({ failure, tookMs }) => {
+      running.delete(reloading);
+      for (const { reload, version } of versions) {
+        delete reload.runningFor;
+        reload.outcome = { version, failure };
+      }
+      for (const { reload } of failure === undefined ? served : []) {
+        delete reload.problem;
+        reload.failures = 0;
+        if (tookMs !== undefined) reload.restartMs = tookMs;
+      }
+      for (const { loop } of affected()) loop.wake();
+    });
+    running.set(reloading, { tokenFile: memory.config.name, key: program?.key });
+  }
+
+  async function settle({ config, loop: { destination }, reload }: Memory): Promise<void> {
     if (reload.outcome === undefined) return;
     const { version, failure } = reload.outcome;
     delete reload.outcome;
@@ -71,55 +102,39 @@ export function createReloads(
     // A reload counts only for the content that was current when it started.
     if (destination.storedVersion(config) !== version) return;
     await destination.markLoaded(config);
-    delete reload.problem;
-    reload.failures = 0;
     log.info('reloaded the program of a token file', { tokenFile: config.name, by: config.reload?.by });
   }
 
-  async function finish(): Promise<void> {
-    finishing.abort();
-    for (const { name, reload } of running.values()) {
-      if (reload?.restart !== undefined) log.info('the agent waits for a restart before it stops', { tokenFile: name });
-    }
-    await Promise.all(running.keys());
-  }
-
-  return { start, settle, finish, isFinishing: () => finishing.signal.aborted };
-}
-
-/** Never throws. `isUrgent` is a function, because a deadline can pass while the drain runs. */
-async function runReload(
-  ports: RunReloadPorts,
-  config: TokenFileConfig & { readonly reload: TokenFileReload },
-  { signal, isUrgent, timeouts }: Readonly<{ signal: AbortSignal; isUrgent: () => boolean; timeouts: number }>,
-): Promise<Failure | undefined> {
-  const skipsDrain = ({ problem, cause }: Failure) => {
-    const isRevoked = isUrgent() || draining.signal.aborted;
-    // A failed drain may have taken the program out of service, and an agent that stops cannot retry.
-    if (!isRevoked && !signal.aborted) return false;
-    const reason = isRevoked ? 'it has a revoked token' : 'the agent is stopping';
-    const fields = { tokenFile: config.name, code: problem, cause };
-    ports.log.warn(`the agent restarts an undrained program because ${reason}; fix drain_command`, fields);
-    return true;
+  return {
+    track(loop, memories) {
+      loops.set(loop, memories);
+      programs = undefined;
+    },
+    grant(names, urgent = [], granted) {
+      const next = { names, urgent, programs: granted };
+      if (JSON.stringify(next) === JSON.stringify(turns)) return;
+      for (const file of allFiles().filter(programOf)) {
+        const { name } = file.config;
+        // The backoff of a failing drain must not delay a restart that has become urgent.
+        if (urgent.includes(name) && !turns.urgent.includes(name)) file.reload.retryAtMs = 0;
+        file.loop.wake();
+      }
+      turns = next;
+    },
+    hasTurn: mayStart,
+    isHeldBack: (memory) => !mayStart(memory) || isBlocked(memory),
+    start,
+    settle,
+    report(memory) {
+      const program = programOf(memory);
+      return program && reportProgram(memory, program, turns);
+    },
+    async finish() {
+      for (const { tokenFile, key } of finishing.signal.aborted ? [] : running.values()) {
+        if (key !== undefined) log.info('the agent waits for a restart before it stops', { tokenFile });
+      }
+      finishing.abort();
+      await Promise.all(running.keys());
+    },
   };
-  const draining = new AbortController();
-  if (config.reload.restart?.drain !== undefined) void abortWhenUrgent(ports.clock, isUrgent, draining);
-  try {
-    // An unknown owner must not keep the program from losing a revoked token.
-    const ownerId = await ports.ownerOf(config).catch(() => undefined);
-    await reloadProgram(ports, config, { ownerId, signal, skipsDrain, timeouts, drainSignal: draining.signal });
-    if (isIdentity(config.secret)) await ports.clock.sleep(IDENTITY_RELOAD_SETTLE_MS, signal);
-    return undefined;
-  } catch (error) {
-    return failureOf(error);
-  } finally {
-    draining.abort();
-  }
-}
-
-async function abortWhenUrgent(clock: Clock, isUrgent: () => boolean, draining: AbortController): Promise<void> {
-  const { signal } = draining;
-  while (!signal.aborted && !isUrgent()) await clock.sleep(URGENCY_CHECK_MS, signal);
-  if (!signal.aborted) await clock.sleep(URGENT_DRAIN_MS, signal);
-  draining.abort();
 }

@@ -39,6 +39,7 @@ function configured(settings: object = {}): readonly TokenFileConfig[] {
 
 function start(settings: object = {}, processes: Processes = systemProcesses): Running {
   agent = runTokenFiles(place, configured(settings), [tokenAssignment()], { processes });
+  agent.tokenFiles.mayRestart(['web']);
   return agent;
 }
 

@@ -2,20 +2,32 @@
 import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { TokenFileState } from './destination.ts';
+import type { Destination, TokenFileState } from './destination.ts';
 import type { Accounts } from './ports.ts';
 import type { Failure } from './reload-program.ts';
 
 /** The same while a token file waits for an operator, whose fix may leave programs without a file. */
 const TOKEN_FILE_BLOCKED_CHECK_MS = 2_000;
 
+/** What keeps a token file current. The directories share one loop, and each store has its own. */
+export interface Loop {
+  readonly destination: Destination;
+  /** Makes the loop check its token files now. */
+  readonly wake: () => void;
+}
+
 export interface Memory {
   readonly config: TokenFileConfig;
+  readonly loop: Loop;
   status?: TokenFileState;
   /** For an identity: the stamp of the latest SVID, which may not be written yet. */
   stamp?: string | undefined;
   /** Whether its assignment or identity has changed since the last attempt. */
   hasNews?: boolean;
+  /** Its loop is working on it, so `status` may be outdated. */
+  isUpdating?: boolean;
+  /** The state of its program that the hub was last told of. */
+  programState?: string | undefined;
   checkInMs?: number | undefined;
   failures: number;
   retryAtMs: number;
@@ -26,7 +38,10 @@ interface ReloadMemory {
   /** The stored version for which a reload is in progress. */
   runningFor?: string;
   outcome?: { readonly version: string; readonly failure: Failure | undefined };
+  /** Stays until a reload succeeds. */
   problem?: Failure;
+  /** How long the last successful drain and restart took. */
+  restartMs?: number;
   /** How often a command has timed out with this configuration. */
   timeouts: number;
   failures: number;
@@ -46,15 +61,16 @@ export const PERMANENT: ReadonlySet<ErrorCode> = new Set([
 
 export const WAITING: Failure = { problem: 'token_file_restart_waiting', cause: 'another host' };
 
-export function freshMemory(config: TokenFileConfig): Memory {
-  return { config, failures: 0, retryAtMs: 0, reload: { timeouts: 0, failures: 0, retryAtMs: 0 } };
+export function freshMemory(config: TokenFileConfig, loop: Loop): Memory {
+  return { config, loop, failures: 0, retryAtMs: 0, reload: { timeouts: 0, failures: 0, retryAtMs: 0 } };
 }
 
-/** Keeps track of a reload that runs for the path, so that a second restart cannot overlap it. */
-export function changedMemory(config: TokenFileConfig, memories: readonly Memory[]): Memory {
-  const fresh = freshMemory(config);
+/** A changed entry ends the backoff. A running reload and a failed restart carry over, because the program is the same. */
+export function changedMemory(config: TokenFileConfig, loop: Loop, memories: readonly Memory[]): Memory {
+  const fresh = freshMemory(config, loop);
   const reload = memories.find((memory) => memory.config.path === config.path)?.reload;
-  return reload?.runningFor === undefined ? fresh : { ...fresh, reload: Object.assign(reload, fresh.reload) };
+  const carriesOver = reload?.runningFor !== undefined || config.reload?.restart !== undefined;
+  return reload !== undefined && carriesOver ? { ...fresh, reload: Object.assign(reload, fresh.reload) } : fresh;
 }
 
 /** Remembers the ids of users and groups that exist. */
@@ -68,9 +84,19 @@ export function cacheAccounts({ userId, groupId }: Accounts): Accounts & { reado
   return { userId: cached('user', userId), groupId: cached('group', groupId), clear: () => ids.clear() };
 }
 
-/** A verifier restarts on one host at a time. A sender restarts as soon as the hub has switched its host. */
-export function needsTurn({ reload, sendOnly }: TokenFileConfig): boolean {
-  return reload?.restart !== undefined && sendOnly !== true;
+/** Whether its program has yet to load what the token file has now. */
+export function isReloadDue({ config, loop, status }: Memory): boolean {
+  return config.reload !== undefined && (status?.state === 'unreloaded' || loop.destination.isEmptied(config));
+}
+
+/** Whether a reload runs, or has ended and its outcome is not handled yet. */
+export function isReloading({ reload }: Memory): boolean {
+  return reload.runningFor !== undefined || reload.outcome !== undefined;
+}
+
+/** Whether its content or status is about to change. A reload that starts now might have to be repeated. */
+export function isChanging(memory: Memory): boolean {
+  return memory.status === undefined || memory.hasNews === true || memory.isUpdating === true || isReloading(memory);
 }
 
 /** Whether a token file can wait for its regular check while others are written. */
@@ -88,17 +114,11 @@ export function* withNewsFirst(memories: readonly Memory[]): Generator<Memory> {
   }
 }
 
-/** The time until the next check or retry. `isWaiting`: the program must wait for its turn to restart. */
-export function nextWakeMs(
-  memories: readonly Memory[],
-  now: number,
-  isWaiting: (config: TokenFileConfig) => boolean,
-): number {
-  const retries = memories.flatMap(({ config, status, failures, retryAtMs, reload }) => [
-    ...(failures > 0 ? [retryAtMs] : []),
-    ...(status?.state === 'unreloaded' && reload.runningFor === undefined && !isWaiting(config)
-      ? [reload.retryAtMs]
-      : []),
+/** The time until the next check or retry. `isHeldBack`: the reload waits for something other than its backoff. */
+export function nextWakeMs(memories: readonly Memory[], now: number, isHeldBack: (memory: Memory) => boolean): number {
+  const retries = memories.flatMap((memory) => [
+    ...(memory.failures > 0 ? [memory.retryAtMs] : []),
+    ...(memory.status?.state === 'unreloaded' && !isHeldBack(memory) ? [memory.reload.retryAtMs] : []),
   ]);
   const checks = memories.map(({ status, checkInMs }) => {
     const isBlocked = status?.state === 'drifted' || status?.problem === 'token_file_in_the_way';

@@ -1,5 +1,6 @@
 /** Token file settings that reload or restart a program after the token changes. */
 
+import { BUDGET_PATTERN } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { command } from '@rollcall/platforms/internal/settings';
 import { absolutePath, type ConfigKind, duration, type FlagKind, oneOf, socketPath } from './config-kinds.ts';
@@ -17,6 +18,8 @@ export interface Restart {
   readonly drain?: readonly string[];
   /** By default, the timeout of the restart. */
   readonly drainTimeoutMs?: number;
+  /** How many instances of the service may be unavailable: a number, or a share such as `25%`. */
+  readonly budget?: string;
 }
 
 const reloadSignals = ['HUP', 'USR1', 'USR2'] as const;
@@ -26,6 +29,14 @@ const unit: ConfigKind<string> = {
   parse: (value) =>
     typeof value === 'string' && /^[A-Za-z0-9][A-Za-z0-9:_.@\\-]{0,254}$/.test(value) ? value : undefined,
   accepts: 'must be the name of a systemd unit, for example nginx.service',
+};
+
+const budget: ConfigKind<string> = {
+  parse: (value) =>
+    (typeof value === 'string' || typeof value === 'number') && BUDGET_PATTERN.test(String(value))
+      ? String(value)
+      : undefined,
+  accepts: 'must be a number of instances from 1 to 99999, or a share from 1% to 100%',
 };
 
 export { command };
@@ -84,16 +95,22 @@ export const reloadTable = {
   restartUnit: {
     key: 'restart_unit',
     kind: unit,
-    about:
-      'For a program that cannot reload: unit for `systemctl restart`. Needs a probe (one host restarts at a time) or send_only.',
+    about: 'For a program that cannot reload: unit for `systemctl restart`. Needs a probe or send_only.',
     example: 'web.service',
     isAlternative: true,
   },
   restartCommand: {
     key: 'restart_command',
     kind: command,
-    about: 'Command that restarts the program. Needs a probe (one host restarts at a time) or send_only.',
+    about: 'Command that restarts the program. Needs a probe or send_only.',
     example: '[/usr/local/bin/restart-web]',
+    isAlternative: true,
+  },
+  maxUnavailable: {
+    key: 'max_unavailable',
+    kind: budget,
+    about: 'How many hosts may restart the program at the same time: a number or a share; 1 by default.',
+    example: '25%',
     isAlternative: true,
   },
   drainCommand: {
@@ -172,7 +189,7 @@ export function problemsOfReload(
         problem:
           'requires probe_url or probe_command if the program checks the token, or send_only: true if it only sends the token',
       })),
-    ...(['drainCommand', 'restartTimeout'] as const)
+    ...(['maxUnavailable', 'drainCommand', 'restartTimeout'] as const)
       .filter((name) => item[name] !== undefined && item.restartUnit === undefined && item.restartCommand === undefined)
       .map((name) => ({ name, problem: 'requires restart_unit or restart_command' })),
     ...(item.drainTimeout !== undefined && item.drainCommand === undefined
@@ -189,18 +206,19 @@ export function reloadOf(given: {
   readonly reloadHaproxySocket?: string;
   readonly restartUnit?: string;
   readonly restartCommand?: readonly string[];
+  readonly maxUnavailable?: string;
   readonly drainCommand?: readonly string[];
   readonly reloadTimeout?: number;
   readonly restartTimeout?: number;
   readonly drainTimeout?: number;
 }): TokenFileReload | undefined {
   const { reloadPidFile: pidFile, reloadSignal, reloadUnit: unit, reloadCommand: command, reloadTimeout } = given;
-  const { reloadHaproxySocket: socket, restartUnit, restartCommand, drainCommand: drain } = given;
+  const { reloadHaproxySocket: socket, restartUnit, restartCommand, drainCommand: drain, maxUnavailable } = given;
   const timeoutMs = reloadTimeout ?? limits.tokenFileReloadTimeoutMs;
   const drainTimeoutMs = given.drainTimeout ?? reloadTimeout ?? DRAIN_TIMEOUT_MS;
   const restarting = {
     timeoutMs: given.restartTimeout ?? reloadTimeout ?? RESTART_TIMEOUT_MS,
-    restart: drain === undefined ? {} : { drain, drainTimeoutMs },
+    restart: { ...(drain && { drain, drainTimeoutMs }), ...(maxUnavailable && { budget: maxUnavailable }) },
   };
   if (restartUnit !== undefined) return { by: 'unit', unit: restartUnit, ...restarting };
   if (restartCommand !== undefined) return { by: 'command', command: restartCommand, ...restarting };

@@ -102,6 +102,17 @@ describe('token files of an agent', () => {
     expect(faults(() => read(sender.replace('true', 'false')))).toEqual([
       expect.stringContaining('requires probe_url'),
     ]);
+    for (const budget of ['2', '25%']) {
+      expect(read(`${sender}    max_unavailable: ${budget}\n`)?.[0]?.reload?.restart).toEqual({ budget });
+    }
+    for (const budget of ['0', '1.5', '101%', '[2]']) {
+      expect(faults(() => read(`${sender}    max_unavailable: ${budget}\n`))).toEqual([
+        expect.stringContaining('max_unavailable: must be a number of instances'),
+      ]);
+    }
+    expect(faults(() => read(`${web}    reload_unit: web.service\n    max_unavailable: 2\n`))).toEqual([
+      expect.stringContaining('max_unavailable: requires restart_unit or restart_command'),
+    ]);
     for (const verifier of [probed, `${web}    reload_haproxy_socket: /run/haproxy/admin.sock\n`]) {
       expect(faults(() => read(`${verifier}    send_only: true\n`))).toEqual([
         expect.stringContaining('cannot be combined with send_only'),

@@ -1,0 +1,100 @@
+/** One reload or restart from start to end: the drains, the command, and the proof that a unit has stayed up. */
+import type { Clock, Log } from '@rollcall/core/ports';
+import { isIdentity } from '@rollcall/protocol';
+import { drainProgram, type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
+import type { Memory } from './token-file-memory.ts';
+import { explainFailedStart, watchUnit } from './watch-unit.ts';
+
+/** A reload signal returns before the program has read its files. Peers must not rely on the new files until then. */
+export const IDENTITY_RELOAD_SETTLE_MS = 2_000;
+
+/** How long a drain may go on while its program has a revoked token. */
+const URGENT_DRAIN_MS = 10_000;
+const URGENCY_CHECK_MS = 1_000;
+
+export interface RunReloadPorts extends ReloadPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+interface Circumstances {
+  /** The agent is stopping. */
+  readonly signal: AbortSignal;
+  /** A function, because a deadline can pass while the drain runs. */
+  readonly isUrgent: () => boolean;
+}
+
+export interface Reloaded {
+  readonly failure: Failure | undefined;
+  /** Without the time for which the agent has watched the unit. */
+  readonly tookMs?: number;
+}
+
+/** Reloads or restarts the one program of `files`. Never throws. */
+export async function runReload(
+  ports: RunReloadPorts,
+  files: readonly Memory[],
+  when: Circumstances,
+): Promise<Reloaded> {
+  const { clock } = ports;
+  const { signal } = when;
+  const startedMs = clock.monotonic();
+  const file = files.reduce((longest, one) => (timeoutOf(one) > timeoutOf(longest) ? one : longest));
+  const { config, loop } = file;
+  const { reload } = config;
+  if (reload === undefined) return { failure: undefined };
+  const undrained = await drain(ports, files, when);
+  if (undrained !== undefined) return { failure: undrained };
+  const unit = reload.by === 'unit' && reload.restart !== undefined ? reload.unit : undefined;
+  try {
+    // An unknown owner must not keep the program from losing a revoked token.
+    const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
+    await reloadProgram(ports, { ...config, reload }, { ownerId, signal, timeouts: file.reload.timeouts });
+  } catch (error) {
+    const failure = failureOf(error);
+    const asksSystemd = unit !== undefined && failure.problem === 'token_file_reload_failed' && !signal.aborted;
+    return { failure: (asksSystemd ? await explainFailedStart(ports, unit) : undefined) ?? failure };
+  }
+  const tookMs = Math.ceil(clock.monotonic() - startedMs);
+  if (isIdentity(config.secret)) await clock.sleep(IDENTITY_RELOAD_SETTLE_MS, signal);
+  return { failure: unit === undefined ? undefined : await watchUnit(ports, unit), tookMs };
+}
+
+function timeoutOf({ config: { reload } }: Memory): number {
+  return reload === undefined || reload.by === 'signal' ? 0 : reload.timeoutMs;
+}
+
+/** Runs the drain of each token file. Returns the failure that prevents the restart. */
+async function drain(
+  ports: RunReloadPorts,
+  files: readonly Memory[],
+  { signal, isUrgent }: Circumstances,
+): Promise<Failure | undefined> {
+  const drained = files.filter(({ config }) => config.reload?.restart?.drain !== undefined);
+  if (drained.length === 0) return undefined;
+  const draining = new AbortController();
+  void abortWhenUrgent(ports.clock, isUrgent, draining);
+  try {
+    for (const { config, reload } of drained) {
+      const options = { signal: draining.signal, timeouts: reload.timeouts };
+      const failure = await drainProgram(ports, config, options).then(() => undefined, failureOf);
+      if (failure === undefined) continue;
+      const isRevoked = isUrgent() || draining.signal.aborted;
+      // A failed drain may have taken the program out of service, and an agent that stops cannot retry.
+      if (!isRevoked && !signal.aborted) return failure;
+      const reason = isRevoked ? 'it has a revoked token' : 'the agent is stopping';
+      const fields = { tokenFile: config.name, code: failure.problem, cause: failure.cause };
+      ports.log.warn(`the agent restarts an undrained program because ${reason}; fix drain_command`, fields);
+    }
+    return undefined;
+  } finally {
+    draining.abort();
+  }
+}
+
+async function abortWhenUrgent(clock: Clock, isUrgent: () => boolean, draining: AbortController): Promise<void> {
+  const { signal } = draining;
+  while (!signal.aborted && !isUrgent()) await clock.sleep(URGENCY_CHECK_MS, signal);
+  if (!signal.aborted) await clock.sleep(URGENT_DRAIN_MS, signal);
+  draining.abort();
+}

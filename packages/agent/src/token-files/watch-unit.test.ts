@@ -1,0 +1,59 @@
+import { FakeClock } from '@rollcall/core/testing';
+import { expect, it } from 'vitest';
+import { FakeProcesses } from './running-token-files.fixture.ts';
+import { explainFailedStart, UNIT_STAYS_UP_MS, watchUnit } from './watch-unit.ts';
+
+const up = { Type: 'simple', ActiveState: 'active', InvocationID: 'a1', ConditionResult: 'yes', Result: 'success' };
+const exited = { ...up, ActiveState: 'failed', Result: 'exit-code', ExecMainCode: 1, ExecMainStatus: 3 };
+const again = { ...up, InvocationID: 'b2', ExecMainCode: 0, ExecMainStatus: 0 };
+
+/** A systemd that shows `first` until the clock has moved, and then `later`. */
+function systemd(first: object, later = first, journal: object = {}) {
+  const [clock, processes] = [new FakeClock(), new FakeProcesses()];
+  const startMs = clock.monotonic();
+  processes.output = (command) => {
+    const shown = clock.monotonic() - startMs < UNIT_STAYS_UP_MS ? first : later;
+    const fields = command.includes('journalctl') ? command.includes('INVOCATION_ID=a1') && journal : shown;
+    return Object.entries(fields)
+      .map(([name, value]) => `${name}=${value}\n`)
+      .join('');
+  };
+  return { clock, processes };
+}
+
+it.each([
+  ['stays up', up, {}, undefined],
+  ['reloads', { ...up, ActiveState: 'reloading' }, {}, undefined],
+  ['exits', exited, {}, 'exited with status 3'],
+  ['exits with 0', { ...exited, ActiveState: 'inactive', ExecMainStatus: 0 }, {}, 'exited with status 0'],
+  ['is killed', { ...exited, ExecMainCode: 2, ExecMainStatus: 9 }, {}, 'was killed by signal 9'],
+  ['is restarted by systemd', again, { EXIT_CODE: 'exited', EXIT_STATUS: 4 }, 'exited with status 4'],
+  ['is restarted without a journal', again, {}, 'did not stay up'],
+])('watches a service that %s', async (_what, later, journal, cause) => {
+  const ports = systemd(up, later, journal);
+  const watched = watchUnit(ports, 'web');
+  await expect.poll(() => ports.clock.pending, { interval: 1 }).toBe(1);
+  await ports.clock.advance(UNIT_STAYS_UP_MS);
+  expect((await watched)?.cause).toBe(cause && `restart_unit: web ${cause}`);
+});
+
+it.each([
+  ['a oneshot service', { ...up, Type: 'oneshot', ActiveState: 'inactive' }, undefined],
+  ['a target', { ActiveState: 'active' }, undefined],
+  ['a service whose condition is unmet', { ...up, ActiveState: 'inactive', ConditionResult: 'no' }, undefined],
+  ['a service that has already exited', exited, 'restart_unit: web exited with status 3'],
+])('does not wait for %s', async (_what, shown, cause) => {
+  expect((await watchUnit(systemd(shown), 'web'))?.cause).toBe(cause);
+});
+
+it('takes no answer from systemd for no proof', async () => {
+  const ports = systemd(up);
+  ports.processes.outcome = () => ({ kind: 'exited', status: 1 });
+  expect((await watchUnit(ports, 'web'))?.cause).toContain('cannot show the state');
+});
+
+it('explains a failed start only if the unit has failed', async () => {
+  const cause = 'restart_unit: web did not start (exit-code), and exited with status 3';
+  expect(await explainFailedStart(systemd(exited), 'web')).toMatchObject({ cause });
+  expect(await explainFailedStart(systemd(up), 'web')).toBeUndefined();
+});
