@@ -178,6 +178,10 @@ export const hosts: Ledger = {
   token_file_haproxy_failed: tokenFiles('updates the map once HAProxy runs with it', false),
   token_file_restart_waiting: { nothingToDo: 'Wait for the turn.' },
   restart_waiting: turn,
+  instance_down: inFile(
+    'packages/hub/src/fleet/restarts/restart-turns.test.ts',
+    false,
+  )('names a crashed instance, also after a restart of the hub, until its host is excluded'),
 
   // Stores and Kubernetes
   store_misconfigured: unreadFile,

@@ -9,6 +9,8 @@ import { createWakeup, joinReports, plainReport, wakingReport } from '../reports
 import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../token-files/destination.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
+import { WAITING } from '../token-files/token-file-memory.ts';
+import { WrappedPrograms } from './wrapped-programs.ts';
 
 export interface RunPorts {
   readonly clock: Clock;
@@ -17,6 +19,8 @@ export interface RunPorts {
   /** Keeps further programs from starting with a token file that is no longer updated, and ends its grant. */
   readonly revoke: (config: TokenFileConfig) => Promise<void>;
   readonly readClaims: (path: string) => readonly Claim[];
+  /** Replaces the agent's own claims. Does nothing before `prepare`. */
+  readonly setClaims: (path: string, claims: readonly Claim[]) => void;
   /** The processes with one of these marks in their environment. The map gives the version of each mark. */
   readonly findMarked: (marks: ReadonlyMap<string, number>) => Promise<readonly Claim[]>;
 }
@@ -27,10 +31,13 @@ export interface TokenFilesWithRuns extends TokenFiles {
 
 interface Watched {
   readonly config: TokenFileConfig;
+  readonly programs: WrappedPrograms;
   prepared?: string | undefined;
   /** The revision for which no process was behind, according to both claims and marks. */
   clearAt?: number | null | undefined;
   marked?: { readonly found: readonly Claim[]; readonly revision: number | null; readonly untilMs: number };
+  /** The report of the programs that the last look has announced. */
+  announced?: string;
   seen?: Pick<TokenFileState, 'revision'> & Partial<TokenFileState>;
 }
 
@@ -61,10 +68,18 @@ export function withRuns(
     for (const { config } of watched) removed.set(config.path, config);
     watched = configs
       .filter(({ run }) => run !== undefined)
-      .map((config) => watched.find((one) => JSON.stringify(one.config) === JSON.stringify(config)) ?? { config });
+      .map(
+        (config) =>
+          watched.find((one) => JSON.stringify(one.config) === JSON.stringify(config)) ?? {
+            config,
+            programs: new WrappedPrograms(),
+          },
+      );
     for (const { config } of watched) removed.delete(config.path);
     reconfigured.notify();
   }
+
+  const acceptedOf = (secret: string): number[] => held.get(secret)?.accept.map(({ version }) => version) ?? [];
 
   /** Finds programs that have closed their inherited files, and names the children that a job has left behind. */
   async function findMarked(
@@ -92,7 +107,9 @@ export function withRuns(
     if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
     one.prepared = JSON.stringify({ variable });
     const claims = ports.readClaims(file.path);
-    const accept = held.get(file.secret)?.accept.map(({ version }) => version) ?? [];
+    one.programs.read(claims);
+    ports.setClaims(file.path, one.programs.answer());
+    const accept = acceptedOf(file.secret);
     let verdict = judgeProcesses(claims, file.version, accept);
     if (verdict.isBehind ? verdict.problem !== undefined : one.clearAt !== file.revision) {
       const marked = await findMarked(one, file, verdict.isBehind);
@@ -127,11 +144,11 @@ export function withRuns(
         one.prepared = undefined;
         return { state: 'unreloaded', problem: 'run_processes_unknown', cause: causeOf(error) };
       });
-      const before = one.seen;
-      const seen = { ...found, revision: file.revision };
-      one.seen = seen;
-      if ((['state', 'revision', 'problem', 'restartsAtSwitch'] as const).some((key) => before?.[key] !== seen[key]))
-        changed.notify();
+      one.seen = { ...found, revision: file.revision };
+      const { state, revision, problem, restartsAtSwitch, programs } = withProcesses(file);
+      const news = JSON.stringify([state, revision, problem, restartsAtSwitch, programs]);
+      if (news !== one.announced) changed.notify();
+      one.announced = news;
     }
   }
 
@@ -149,9 +166,15 @@ export function withRuns(
     if (one === undefined) return file;
     const known = { ...file, isRun: true as const, restartsAtSwitch: one.seen?.restartsAtSwitch ?? true };
     if (!isWritten(file)) return known;
-    return one.seen?.revision === file.revision
-      ? { ...known, ...one.seen, ...(file.problem && { problem: file.problem }) }
-      : { ...known, state: 'unreloaded' };
+    if (one.seen?.revision !== file.revision) return { ...known, state: 'unreloaded' };
+    const { isWaiting, ...programs } = one.programs.report(file.version);
+    return {
+      ...known,
+      ...(isWaiting && { problem: WAITING.problem }),
+      ...one.seen,
+      ...programs,
+      ...(file.problem && { problem: file.problem }),
+    };
   }
 
   const askForVariables = (): { wantsVariables?: string[] } => {
@@ -172,11 +195,27 @@ export function withRuns(
       for (const secret of variables.keys()) if (!next.get(secret)?.accept.length) variables.delete(secret);
       files.hold(next);
     },
+    mayRestart(names, urgent = [], turns) {
+      // At once, so that no wrapper uses an ended turn for a version that came with the same response.
+      for (const { config, programs } of watched) {
+        programs.grants = {
+          turns: turns ?? [],
+          onlyAccepts: urgent.includes(config.name) ? acceptedOf(config.secret) : undefined,
+        };
+        ports.setClaims(config.path, programs.answer());
+      }
+      files.mayRestart(names, urgent, turns);
+    },
     holdVariables(next) {
       for (const [secret, variable] of next ?? []) variables.set(secret, variable);
     },
     states: () => files.states().map(withProcesses),
-    reports: joinReports(files.reports, wakingReport(changed), plainReport(askForVariables)),
+    reports: joinReports(files.reports, wakingReport(changed), {
+      ...plainReport(askForVariables),
+      taken: () => {
+        for (const { programs } of watched) programs.reported();
+      },
+    }),
     async run(signal) {
       await Promise.all([files.run(signal), watch(signal)]);
     },

@@ -54,6 +54,6 @@ export const agentRows = {
   token_file_reload_failed: [500, 1, 'The agent could not reload the program that reads a token file.', 'Reload or restart the program by hand to see the error. The agent retries automatically.', 'retry'],
   token_file_haproxy_failed: [500, 1, 'The agent could not update the map in HAProxy.', 'Check that HAProxy is running, that reload_haproxy_socket has `level admin`, and that HAProxy\'s configuration uses the map by the path of the token file. The agent retries automatically.', 'retry'],
   token_file_missing: [409, 3, 'The agent did not write a token file in time.', 'Run `rollcall agent status`. Check that the agent reaches the hub, and that the secret or identity is assigned to this host.'],
-  token_file_restart_waiting: [409, 3, 'The program that reads a token file is waiting to restart, because hosts restart it one at a time.', 'Each host waits until the service on the previous host passes its probe. `rollcall host show HOST` names the host that has the turn.', 'retry'],
+  token_file_restart_waiting: [409, 3, 'The program that reads a token file is waiting to restart, because the instances of a service take turns.', 'The next turn begins when the last instance is back and has stayed up. `rollcall host show HOST` names the host that it waits for.', 'retry'],
   token_file_reload_timeout: [500, 1, 'The reload, drain or restart command of a token file timed out and was killed.', 'Find out why it hangs, or raise reload_timeout, drain_timeout or restart_timeout. The agent retries with more time.', 'retry'],
 } as const;

@@ -133,7 +133,7 @@ export { secretKind } from './model/secret-kind.ts';
 export { judgePhase, needsFix, type Verdict } from './model/verdict.ts';
 export { type Batch, type BatchPolicy, planBatch } from './pacing/batch.ts';
 export { describeBatch, findRestarting, GROWING_BATCH, grownBatch, planGrowth } from './pacing/batch-growth.ts';
-export { skipsRestartQueue, takesOverTurn } from './pacing/restarts.ts';
+export { skipsRestartQueue } from './pacing/restarts.ts';
 export {
   AUTHORITY,
   type AuthorityHost,

@@ -37,3 +37,41 @@ export function sizeOfBudget(budget: string, instances: number): number {
   const number = Number.parseInt(budget, 10);
   return budget.endsWith('%') ? Math.max(1, Math.floor((instances * number) / 100)) : number;
 }
+
+/** A program as the hub knows it. `programReport` in protocol describes the fields. */
+export interface Program {
+  readonly id: string;
+  readonly service: string;
+  readonly state: ProgramState;
+  readonly isBehind: boolean;
+  readonly handover: Handover;
+  readonly budget: string;
+  readonly restartMs?: number | undefined;
+  readonly cause?: string | undefined;
+  /** Since when its host no longer has it. */
+  readonly endedAtMs?: number;
+}
+
+/**
+ * Returns the running programs of a token file, and those that are missed because they have ended without being stopped.
+ * A missed program stays until a new one of its service has stayed up on the host.
+ */
+export function followPrograms<P extends Program>(before: readonly P[], reported: readonly P[], nowMs: number): P[] {
+  const reports = new Map(reported.map((report) => [report.id, report]));
+  const running = reported.filter(({ state }) => !hasEnded(state));
+  const expected = before.filter(({ id, state }) => state !== 'starting' && reports.get(id)?.state !== 'stopped');
+  const ended = new Map<string, P>();
+  for (const last of [...expected, ...reported]) {
+    const now = reports.get(last.id) ?? { ...last, state: last.state === 'up' ? 'crashed' : 'lost' };
+    if (ended.has(last.id) || (now.state !== 'crashed' && now.state !== 'lost')) continue;
+    ended.set(last.id, last.endedAtMs === undefined ? { ...now, isBehind: false, endedAtMs: nowMs } : last);
+  }
+  const oldestFirst = [...ended.values()].sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
+  const missed = [...Map.groupBy(oldestFirst, ({ service }) => service)].flatMap(([service, all]) => {
+    const count = (programs: readonly P[]): number =>
+      programs.filter((one) => one.service === service && one.state !== 'starting').length;
+    // A program that fails each of its starts has a new id each time, and is missed once.
+    return all.slice(0, Math.max(0, Math.max(1, count(expected)) - count(running)));
+  });
+  return [...running, ...missed];
+}

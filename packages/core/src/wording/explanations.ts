@@ -62,8 +62,12 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     askAgent,
   ],
   restart_waiting: [
-    'The program of the token file {tokenFile} waits for its turn to restart. The host {waitsFor} has the turn.',
+    'The program of the token file {tokenFile} waits for its turn to restart, until its service is up on {waitsFor}.',
     'If this persists, run `rollcall agent status` on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
+  ],
+  instance_down: [
+    'The program of the token file {tokenFile} is not restarted, because its service is down on {waitsFor}.',
+    'Start the program on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
   ],
 
   listener_closed: ['The host’s listener is closed.', askAgent],

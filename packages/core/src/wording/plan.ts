@@ -20,6 +20,7 @@ export interface Plan {
   readonly senders: readonly string[];
   readonly assumedSenders: readonly string[];
   readonly callers: readonly { readonly userAgent: string; readonly address: string }[];
+  readonly restarts?: readonly PlannedRestart[];
   readonly blockers: readonly { readonly code: string }[];
   readonly unverified: readonly { readonly code: string }[];
   readonly duration: {
@@ -28,6 +29,15 @@ export interface Plan {
     readonly switchMs: number;
     readonly observeMs: number;
   };
+}
+
+interface PlannedRestart {
+  readonly service: string;
+  readonly instances: number;
+  readonly atOnce: number;
+  readonly times: number;
+  readonly handover: string;
+  readonly restartMs?: number;
 }
 
 export function describeOutcome(plan: Plan): string {
@@ -54,6 +64,7 @@ export function describePlan(
     ['sent by', list(senders) || 'no host or caller'],
     ['', assumedSenders.length === 0 ? '' : `assumed to only send: ${list(assumedSenders)}`],
     ['callers seen', formatNames(callers.map(({ userAgent, address }) => `${userAgent || 'a program'} at ${address}`))],
+    ...(plan.restarts ?? []).map((one, at) => [at === 0 ? 'restarts' : '', describeRestart(one)] as const),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
     ['duration', `${plan.originalLogin?.legs === 2 ? 'for each leg, ' : ''}${describeDuration(plan)}`],
@@ -64,6 +75,19 @@ export function describePlan(
     ['to start', describeStart(plan)],
   ] as const;
   return fields.filter(([, text]) => text !== '');
+}
+
+function describeRestart({ service, instances, atOnce, times, handover, restartMs }: PlannedRestart): string {
+  const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
+  const often = times === 1 ? '' : `, ${times} times each`;
+  const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
+  const effect =
+    handover === 'overlaps'
+      ? 'The new process starts first, so no request is lost'
+      : handover === 'holds'
+        ? 'Requests wait meanwhile'
+        : 'Any requests to an instance are lost meanwhile';
+  return `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`;
 }
 
 const SECOND_LEG =

@@ -342,7 +342,7 @@ export interface RolloutTables {
     data: Uint8Array;
   };
   restart_turns: {
-    /** The names of the secret and of the token file, separated by a space. */
+    /** `SECRET SERVICE HOST PROGRAM`. Before 0.5, `SECRET TOKEN_FILE`. */
     token_file: string;
     host: string;
   };

@@ -24,6 +24,7 @@ import type { HostEntry } from '../fleet/registry/registry.ts';
 import { createRegistry } from '../fleet/registry/registry.ts';
 import { createSharedReads } from '../fleet/registry/shared-reads.ts';
 import { createReleases } from '../fleet/releases/rollout.ts';
+import { ServiceIndex } from '../fleet/restarts/instances.ts';
 import { createRestartTurns } from '../fleet/restarts/restart-turns.ts';
 import { Wakeups } from '../fleet/wakeups/wakeups.ts';
 import { watchNews } from '../fleet/wakeups/watch-news.ts';
@@ -146,10 +147,15 @@ export async function assembleHub(
   registry.onDeparted((host) => samples.noteChange(host));
   const updates = await createUpdates({ db, clock, replicas, registry });
   const shared = { db, vault, clock, registry, replicas, updates };
+  const services = new ServiceIndex();
+  registry.onDeparted((host) => services.note(host, undefined));
   const reports = await createHostReports({
     ...shared,
     namesPods: await readPodNaming({ db, vault, settings }),
-    onChange: (host, before, after) => noteReport(samples, host, before, after),
+    onChange: (host, before, after) => {
+      noteReport(samples, host, before, after);
+      services.note(host, after);
+    },
   });
   const hub: Hub = {
     verifyCsr,
@@ -196,7 +202,7 @@ export async function assembleHub(
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports,
     refused: await createRefusedCallers({ ...shared, reports }),
-    restartTurns: await createRestartTurns({ db, clock, registry, secrets }),
+    restartTurns: await createRestartTurns({ db, clock, registry, secrets, reports, settings, services }),
     releases: await createReleases({ db, vault, log }),
     probes: createProbes(random),
     samples,

@@ -220,7 +220,7 @@ export const heartbeatAnswer = Type.Object({
   restart: Type.Optional(Type.Array(name())),
   /** The part of `restart` whose programs may accept a revoked token, so they restart even if their drain fails. */
   urgentRestart: Type.Optional(Type.Array(name())),
-  /** The ids of the programs that may restart now. A hub that grants such turns answers each report of `programs`. */
+  /** The ids of the programs that may restart now. Absent before 0.5. */
   turns: Type.Optional(Type.Array(name())),
   /** Answers `wantsVariables`. A secret that was not imported from a variable has none. */
   variables: Type.Optional(Type.Array(Type.Object({ secret: name(), variable: Type.Optional(word()) }))),

@@ -3,7 +3,7 @@ import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
-import { digits, rotated, sentence, word } from '../schema/text-kinds.ts';
+import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
 import { acceptance, blocker, unverifiedRow } from './rotations.ts';
 
 const names = () => Type.Array(sentence(200));
@@ -36,6 +36,23 @@ export const planAnswer = Type.Object({
   listeningProcesses: Type.Optional(
     Type.Array(
       Type.Object({ host: sentence(200), name: sentence(limits.placeCharacters), ports: Type.Array(count(1)) }),
+    ),
+  ),
+  /** The services that Rollcall would restart. Absent if there are none. */
+  restarts: Type.Optional(
+    Type.Array(
+      Type.Object({
+        service: name(),
+        instances: count(1),
+        /** How many instances restart together. */
+        atOnce: count(1),
+        /** How often each instance restarts, in each leg. */
+        times: count(1),
+        /** `closes`: requests are lost. `holds`: they wait. `overlaps`: the new process starts first. */
+        handover: word(),
+        /** The longest of the instances' last restarts or starts. */
+        restartMs: Type.Optional(count()),
+      }),
     ),
   ),
   /** What would keep a phase from ending. */

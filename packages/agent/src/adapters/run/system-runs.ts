@@ -1,10 +1,10 @@
 /** The agent's side of run files, and its search for marked processes. */
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rm } from 'node:fs/promises';
-import type { Claim } from '@rollcall/core/internal/run';
+import { type Claim, GRANTS_TURNS } from '@rollcall/core/internal/run';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { marksIn, RUN_FILE_SUFFIX, type RunFile } from '@rollcall/run/internal/credentials';
-import { Claims, readClaims } from '@rollcall/run/internal/run-files';
+import { attempt, Claims, readClaims } from '@rollcall/run/internal/run-files';
 import type { RunPorts } from '../../run/watch-runs.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
 import { idOf } from '../../token-files/desired-token-file.ts';
@@ -19,7 +19,9 @@ const tracking = new Map<string, Claims>();
 
 /** `scope` gives the current value of `scan_processes`. */
 export function createSystemRuns(scope: () => SearchedPlaces['processes']): Omit<RunPorts, 'clock'> {
-  return { prepare, revoke, readClaims, findMarked: (marks) => findMarked(marks, scope()) };
+  // Each look sets the claims again.
+  const setClaims: RunPorts['setClaims'] = (path, claims) => attempt(() => tracking.get(path)?.set(claims));
+  return { prepare, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
 }
 
 /** The run file stays, so that its claims count again if the token file returns. */
@@ -63,7 +65,7 @@ async function prepare(
     await file.chown(uid, gid);
     await file.chmod(mode | 0o200);
     const claims = new Claims(path);
-    claims.set([{ kind: 'tracks', version: 0, id: 0 }]);
+    claims.set([{ kind: 'tracks', version: GRANTS_TURNS, id: 0 }]);
     tracking.get(path)?.close();
     tracking.set(path, claims);
 

@@ -54,6 +54,7 @@ export type BlockerCode =
   | 'token_file_outdated'
   | 'token_file_not_reloaded'
   | 'restart_waiting'
+  | 'instance_down'
   // Verifiers: what their listeners accept, and who uses the old version there.
   | 'listener_closed'
   | 'listener_not_probed'

@@ -79,12 +79,16 @@ export interface TokenFileState {
   readonly problem: string | null;
   /** Whether the configuration shows that a program checks tokens with it. Absent if the agent is too old to say. */
   readonly checksTokens?: boolean | undefined;
-  /** Whether its program restarts when the host switches, without a turn. Absent if the agent is too old to say. */
+  /** Whether a program restarts when the host switches, and in no other phase. Absent if the agent is too old to say. */
   readonly restartsAtSwitch?: boolean | undefined;
+  /** Each of its programs waits for a turn to restart. */
+  readonly takesTurns?: boolean | undefined;
   /** Readers that may not see what the agent writes. */
   readonly gaps?: readonly CoverageGap[] | undefined;
-  /** The other host whose turn to restart the program waits for. */
+  /** The host of the instance that keeps its program from restarting. */
   readonly waitsFor?: string | undefined;
+  /** That instance is down, and no restart of it is under way. */
+  readonly waitsForRepair?: boolean | undefined;
   /** For a store: its error, or the consumers that are behind. */
   readonly cause?: string | undefined;
   /** For a store: whether it has the list of accepted tokens, and earlier versions that the agent disables. */

@@ -56,10 +56,13 @@ export function planGrowth(
   return { batch, isSettling, restarting: findRestarting(participants) };
 }
 
-/** Hosts whose switch restarts a program. With an older agent, that can be any program that checks no tokens. */
+/**
+ * Hosts whose switch restarts a program that takes no turns: a Kubernetes workload, or a program under an older agent or
+ * wrapper. With the oldest agents, that can be any program that checks no tokens.
+ */
 export function findRestarting(participants: readonly Participant[]): ReadonlySet<string> {
   const restarts = ({ tokenFiles }: Participant) =>
-    tokenFiles?.some(({ restartsAtSwitch, checksTokens }) => restartsAtSwitch ?? checksTokens !== true);
+    tokenFiles?.some((file) => file.takesTurns !== true && (file.restartsAtSwitch ?? file.checksTokens !== true));
   return new Set(participants.filter(restarts).map(({ id }) => id));
 }
 
@@ -82,10 +85,11 @@ function judgeHost(
 ): Outcome[] {
   if (host.tokenFiles === null) return ['pending'];
   if (judgeProbe(rotation, host) === 'failed') return ['failed'];
-  return host.tokenFiles.map(({ name, problem, isReloaded }) => {
+  return host.tokenFiles.map(({ name, problem, isReloaded, restartsAtSwitch }) => {
     const id = serviceId(host.id, name);
-    // These restarts have their own queue, which admits one host at a time and stops at a failure.
-    if (excluded.has(id) || problem === 'token_file_restart_waiting') return 'passed';
+    if (excluded.has(id)) return 'passed';
+    // A verifier has already restarted with the new version, in the accept phase.
+    if (problem === 'token_file_restart_waiting') return restartsAtSwitch === true ? 'pending' : 'passed';
     // A job may run for hours. It keeps the old version valid, and is no reason for other hosts to wait.
     if (problem === 'run_process_running' || problem === 'jobs_running') return 'passed';
     if (isStartFailure(problem)) return 'broken';

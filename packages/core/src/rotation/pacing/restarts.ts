@@ -1,9 +1,104 @@
-/** When the queue for rolling restarts does not apply. One host must not keep a revoked token valid on the others. */
-
-import { isExcluded, serviceId } from '../model/participant.ts';
+/**
+ * When a program may restart (docs/concepts/restarts.md). The instances of a service share a budget of unavailable ones.
+ * An instance restarts in its turn, which ends when it is back and has stayed up. Only a deadline overrides the budget.
+ */
+import { type Program, sizeOfBudget } from '../../run/programs.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
 import { oldTokenVerifies } from '../steps/token-start.ts';
 import type { TokenVersion } from '../versions/disabled-versions.ts';
+
+export interface Instance extends Program {
+  readonly host: string;
+  readonly hasTurn: boolean;
+  /** `unknown`: the hub has just started, and a restore or failover may have lost a turn of this host. */
+  readonly presence: 'online' | 'offline' | 'unknown';
+  /** An operator has told a running rotation to continue without it. */
+  readonly isExcluded: boolean;
+}
+
+export interface Peers {
+  /** The other instances of the service. Those with a turn come first, so that a large service needs no full pass. */
+  readonly others: Iterable<Instance>;
+  /** The service has at most this many instances. */
+  readonly size: number;
+  /** The `--batch` of the rotation that causes the restart, which raises the budget; otherwise 1. */
+  readonly batch: number;
+}
+
+/** The other instance that keeps `own` from restarting now, if any. */
+export function findRestartObstacle(own: Instance, { others, size, batch }: Peers): Instance | undefined {
+  // A retry needs no room in the budget, and neither does the restart of a program that is down.
+  const isCounted = own.state === 'crashed' || own.state === 'failed' || (own.hasTurn && !own.isExcluded);
+  const budgets = new Set([own.budget]);
+  const down: Instance[] = [];
+  const isFull = (instances: number): boolean =>
+    !isCounted && down.length >= Math.max(batch, Math.min(...[...budgets].map((one) => sizeOfBudget(one, instances))));
+  let [count, healthy] = [1, 0];
+  let offline: Instance | undefined;
+  for (const other of others) {
+    // An excluded instance still waits for the others, or two of them would restart together.
+    if (other.isExcluded && !own.isExcluded) continue;
+    count += 1;
+    budgets.add(other.budget);
+    // Some fleets always have an offline host, so that uses no budget. It proves no health either.
+    if (other.presence === 'offline' && !other.hasTurn) offline = other;
+    else if (hasFailed(other) && own.state !== 'failed') return other;
+    else if (other.hasTurn || other.state !== 'up' || other.presence === 'unknown') down.push(other);
+    else healthy += 1;
+    if (isFull(size)) return down[0];
+  }
+  if (isFull(count)) return down[0];
+  const isLastHealthy = healthy === 0 && own.state !== 'crashed';
+  return isLastHealthy && own.handover === 'closes' ? (down[0] ?? offline) : undefined;
+}
+
+/** It did not come back from a restart, and the next instance would probably not come back either. */
+export function hasFailed({ state }: Pick<Program, 'state'>): boolean {
+  return state === 'failed' || state === 'lost';
+}
+
+/** One secret of a program, on its host. */
+export interface ProgramSecret {
+  /** The newest rotation, running or ended. */
+  readonly rotation: Rotation | undefined;
+  /** The host's assignment. */
+  readonly send: number | null;
+  readonly assignedAtMs: number;
+  /** The program needs a restart for this secret, because its host has switched or returned. */
+  readonly isDue: boolean;
+}
+
+/** At most this long, and three heartbeats, a restart waits for another secret. */
+const GATHER_MS = 30_000;
+
+/** Whether another rotation is about to switch the host, so that one restart can serve both. */
+export function awaitsOtherSecret(secrets: readonly ProgramSecret[], nowMs: number, heartbeatMs: number): boolean {
+  const sinceMs = Math.max(...secrets.filter(({ isDue }) => isDue).map(({ assignedAtMs }) => assignedAtMs));
+  if (Math.abs(nowMs - sinceMs) >= GATHER_MS + 3 * heartbeatMs) return false;
+  return secrets.some(({ rotation, send, isDue }) => {
+    if (rotation === undefined || isDue || send === rotation.to || rotation.pausedBecause !== null) return false;
+    const { phase, terms } = rotation;
+    return phase === 'switch' || (terms.auto !== 'off' && (phase === 'planned' || phase === 'accept'));
+  });
+}
+
+/** For a program that has not been measured. */
+export const USUAL_RESTART_MS = 30_000;
+
+/** Whether a program must begin now to have the new version before a deadline ends the old one. */
+export function isLastMoment(
+  { restartMs = USUAL_RESTART_MS }: Pick<Program, 'restartMs'>,
+  secrets: readonly ProgramSecret[],
+  nowMs: number,
+  heartbeatMs: number,
+): boolean {
+  // The next heartbeat may be lost, and programs that restart together take longer.
+  const doneAtMs = nowMs + 2 * heartbeatMs + Math.max(2 * restartMs, 5_000);
+  return secrets.some(
+    ({ rotation, send, isDue }) =>
+      isDue && rotation?.to === send && isRunning(rotation) && !oldTokenVerifies(rotation, doneAtMs),
+  );
+}
 
 export interface RestartFacts {
   /** The versions that the host's assignment accepts. Empty if the token was unassigned. */
@@ -16,8 +111,8 @@ export interface RestartFacts {
 }
 
 /**
- * Whether a host restarts its programs without a turn, even if all hosts then restart together. Until a deadline, or
- * without one, the queue applies, so that a failing restart stops only one host.
+ * Whether a host restarts its programs without a turn, even after a failure elsewhere, because their version has passed
+ * its deadline or was unassigned. One host must not keep a revoked token valid on the others.
  */
 export function skipsRestartQueue({ accept, mayAccept, versions, rotation }: RestartFacts, nowMs: number): boolean {
   if (accept.length === 0) return true;
@@ -29,14 +124,4 @@ export function skipsRestartQueue({ accept, mayAccept, versions, rotation }: Res
     return version < rotation.to && !oldTokenVerifies(rotation, nowMs);
   };
   return mayAccept.some((version) => !accept.includes(version) && isOverdue(version));
-}
-
-/**
- * Whether `host` takes over the turn that `holder` has for the token file `name`. An excluded host can still use a free
- * turn. It takes over none, or two excluded hosts would restart together.
- */
-export function takesOverTurn(host: string, holder: string, name: string, rotation: Rotation | undefined): boolean {
-  if (rotation === undefined || !isRunning(rotation)) return false;
-  const excluded = new Set(rotation.excluded);
-  return isExcluded(serviceId(holder, name), excluded) && !isExcluded(serviceId(host, name), excluded);
 }

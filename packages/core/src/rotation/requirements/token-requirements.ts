@@ -119,8 +119,19 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
     const { name, problem, cause } = store;
     return { code, tokenFile: name, ...(problem && { problem }), ...(cause && { place: cause }) };
   }
-  const restarting = tokenFiles?.find((file) => file.restartsAtSwitch && file.problem === 'unreloaded');
-  return restarting && { code, tokenFile: restarting.name };
+  const restarting = tokenFiles?.find(
+    ({ restartsAtSwitch, problem }) => restartsAtSwitch && (problem === 'unreloaded' || problem === WAITING),
+  );
+  return restarting && (findTurnWait(restarting) ?? { code, tokenFile: restarting.name });
+}
+
+const WAITING = 'token_file_restart_waiting';
+
+/** A program that waits for no other host gets its turn with a later heartbeat. */
+function findTurnWait({ name: tokenFile, problem, waitsFor, waitsForRepair }: TokenFileState): Reason | undefined {
+  if (problem !== WAITING) return undefined;
+  if (waitsFor === undefined) return { code: 'token_file_not_reloaded', tokenFile };
+  return { code: waitsForRepair === true ? 'instance_down' : 'restart_waiting', tokenFile, waitsFor };
 }
 
 function isReachingPods({ store, restartsAtSwitch, isReloaded, problem }: TokenFileState): boolean {
@@ -251,8 +262,9 @@ function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => 
       const behind = participant.tokenFiles.filter((tokenFile) => !isDone(tokenFile));
       const first = behind.find(({ problem }) => problem !== null) ?? behind[0];
       if (first === undefined) return null;
-      const { name: tokenFile, problem, waitsFor, cause } = first;
-      if (waitsFor !== undefined) return reasonOf(participant, { code: 'restart_waiting', tokenFile, waitsFor });
+      const wait = findTurnWait(first);
+      if (wait !== undefined) return reasonOf(participant, wait);
+      const { name: tokenFile, problem, cause } = first;
       return reasonOf(participant, {
         ...missing,
         tokenFile,

@@ -17,10 +17,10 @@ export function hasTokenFileProblem({ reports }: Using<'evidence'>, { id, incarn
 }
 
 /** Also lists a file that waits for a restart on another host. Waiting is normal, so this host gets no flag. */
-export function listTokenFileProblems(hub: Using<'evidence'>, { id, incarnation }: HostEntry): TokenFileProblem[] {
-  return hub.reports.of(id, incarnation).tokenFiles.flatMap((file) => {
-    const holder = hub.restartTurns.waitsFor(id, file);
-    if (holder !== undefined) return describeWait(file, holder);
+export function listTokenFileProblems(hub: Using<'evidence'>, entry: HostEntry): TokenFileProblem[] {
+  return hub.reports.of(entry.id, entry.incarnation).tokenFiles.flatMap((file) => {
+    const obstacle = hub.restartTurns.findObstacle(entry, file);
+    if (obstacle !== undefined) return describeWait(file, obstacle.host);
     if (!needsOperator(file)) return [];
     const { name, secret, problem: code } = file;
     const { text, hint } = Object.hasOwn(errorTable, code) ? errorTable[code as ErrorCode] : unknownProblem;
@@ -40,8 +40,8 @@ function describeWait({ name, secret }: TokenFileReport, holder: string): TokenF
     name,
     secret,
     code: 'token_file_restart_waiting',
-    message: `The program waits for its turn to restart. The host ${holder} has the turn.`,
-    hint: 'If this persists, run `rollcall agent status` on that host. To end its turn, suspend it or exclude it from the rotation.',
+    message: `The program waits for its turn to restart, until its service is up on ${holder}.`,
+    hint: 'If this persists, run `rollcall agent status` on that host. To continue without it, suspend it or exclude it from the rotation.',
   };
 }
 

@@ -7,22 +7,32 @@ import { versionsOnHost } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { queueWrite } from '../../transactions/queue-write.ts';
 import { field, type Part, postpone, type RecordedHeartbeat } from '../hosts/received-heartbeat.ts';
 import type { HostEntry } from '../registry/host-entry.ts';
+import type { HostInstance } from './instances.ts';
+
+/** Present even if it is empty, because an agent takes a missing field for a hub that grants no turns. */
+export const NO_TURNS = ',"turns":[]';
 
 export function grantRestarts(
   hub: Using<'evidence'>,
   { sender: { entry }, body, isFollowed }: RecordedHeartbeat,
 ): Part {
-  if (!isFollowed || !hub.restartTurns.concerns(entry, body))
-    return body.tokenFiles === undefined ? '' : withUrgent(hub, entry, body, []);
-  return queueWrite(hub, () => hub.restartTurns.take(entry, body))
+  const answer = (granted: readonly HostInstance[]): string => {
+    const urgent = listUrgentRestarts(hub, entry, body);
+    const names = new Set([...granted.flatMap(({ tokenFiles }) => tokenFiles), ...urgent]);
+    return (
+      field('restart', [...names]) +
+      field('urgentRestart', urgent) +
+      (field(
+        'turns',
+        granted.map(({ id }) => id),
+      ) || NO_TURNS)
+    );
+  };
+  const granted = isFollowed ? hub.restartTurns.take(entry, (write) => queueWrite(hub, write)) : [];
+  if (Array.isArray(granted)) return body.tokenFiles === undefined ? NO_TURNS : answer(granted);
+  return granted
     .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart', entry.id, error))
-    .then((turns) => withUrgent(hub, entry, body, turns));
-}
-
-function withUrgent(hub: Using<'evidence'>, entry: HostEntry, body: HeartbeatBody, turns: readonly string[]): string {
-  const urgent = listUrgentRestarts(hub, entry, body);
-  if (urgent.length === 0) return field('restart', turns);
-  return field('restart', [...new Set([...turns, ...urgent])]) + field('urgentRestart', urgent);
+    .then(answer);
 }
 
 /** Returns names of token files. Reads only this host's state and the cache, so no other host can delay the restart. */

@@ -1,118 +1,256 @@
-/** Rolling restarts of programs that read their token only at startup. */
-import { limits } from '@rollcall/core/limits';
-import { NOTHING } from '@rollcall/core/seal';
-import type { HeartbeatBody } from '@rollcall/protocol';
-import { describe, expect, it } from 'vitest';
-import { createTestDatabase } from '../../database/test-database.fixture.ts';
-import type { HostTrust } from '../registry/host-entry.ts';
-import type { Registry } from '../registry/registry.ts';
-import { createRestartTurns } from './restart-turns.ts';
+/** Three hosts run a service with two secrets. Their heartbeats say what its wrappers do. */
 
-const wanted = { secret: 'fleet', revision: 5, accept: [2], send: 2, refuse: [1] };
-const hostOf = (id: string) => ({ id, assignments: [{ secret: 'fleet', wanted }] }) as unknown as HostTrust;
-const [one, two] = [hostOf('web-1'), hostOf('web-2')];
+import { describePlan } from '@rollcall/core/internal/plan-wording';
+import { parseReceivers } from '@rollcall/core/internal/webhook';
+import type { ProgramReport } from '@rollcall/protocol';
+import { beforeEach, expect, it } from 'vitest';
+import { joinNew, type TestHost } from '../../host.fixture.ts';
+import { createTestHub, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { createWebhook } from '../../monitoring/webhook/webhook.ts';
+import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
+import { syncReplica } from '../../operations/replicate/sync-replica.ts';
+import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
+import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
+import { planRotation } from '../../operations/rotate/plan.ts';
+import { probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
+import { stepRotations } from '../../operations/rotate/rotation.ts';
+import { showRotation } from '../../operations/rotate/show-rotation.ts';
+import { startRehearsal } from '../../operations/schedule/rehearse.ts';
 
-const report = (state: string, problem?: string) => [{ name: 'api', secret: 'fleet', revision: 5, state, problem }];
-const waiting = { tokenFiles: report('unreloaded', 'token_file_restart_waiting') } as unknown as HeartbeatBody;
-const failed = { tokenFiles: report('unreloaded', 'token_file_reload_failed') } as unknown as HeartbeatBody;
-const restarted = (probe: object | null) =>
-  ({ tokenFiles: report('reloaded'), services: [{ name: 'api', probe }] }) as unknown as HeartbeatBody;
-const passed = { revision: 5, accepts: [2], refuses: [1], randomRefused: true };
+const SECRETS = ['db', 'queue'];
 
-/** Each host sends its heartbeats to its own replica. */
-async function start() {
-  const { db } = await createTestDatabase();
-  let nowMs = 0;
-  const statuses = new Map([one, two].map(({ id }) => [id, 'active']));
-  const registry = { get: (id: string) => ({ status: statuses.get(id) }) } as unknown as Pick<Registry, 'get'>;
-  const secrets = { rotation: () => undefined };
-  const create = () => createRestartTurns({ db, clock: { monotonic: () => nowMs }, registry, secrets });
-  const [a, b] = [await create(), await create()];
-  const take = async (entry: HostTrust, body: HeartbeatBody) => {
-    const turns = entry === one ? a : b;
-    await turns.reload();
-    return turns.concerns(entry, body) ? turns.take(entry, body) : [];
-  };
-  const wait = () => {
-    nowMs += limits.tokenFileReloadTimeoutMaxMs;
-  };
-  return { take, wait, statuses, a, b };
+interface Machine {
+  readonly host: TestHost;
+  /** `undefined`: no wrapper is running. */
+  program: Partial<ProgramReport> | undefined;
+  versions: (number | undefined)[];
+  hasTurn: boolean;
+  restarts: number;
 }
 
-describe('a program that has to restart', () => {
-  it('gets no second turn from a replica with an outdated cache', async () => {
-    const { a, b, wait } = await start();
-    wait();
-    expect([await a.take(one, waiting), await b.take(two, waiting)]).toEqual([['api'], []]);
-    await b.take(one, restarted(passed));
-    expect([await b.take(two, waiting), await a.take(one, waiting)]).toEqual([['api'], []]);
-  });
+let hub: TestHub;
+let machines: [Machine, Machine, Machine];
 
-  it.each([
-    ['waits', waiting],
-    ['fails to restart', failed],
-    ['has not been probed', restarted(null)],
-    ['was probed before this revision', restarted({ ...passed, revision: 4 })],
-    ['still accepts the old token', restarted({ ...passed, accepts: [1, 2], refuses: [] })],
-    ['accepts any token', restarted({ ...passed, randomRefused: false })],
-  ])('keeps its turn while it %s', async (_what, body) => {
-    const { take, wait } = await start();
-    wait();
-    expect([await take(one, waiting), await take(two, waiting)]).toEqual([['api'], []]);
-    expect([await take(one, body), await take(two, waiting)]).toEqual([['api'], []]);
-    // Control: after the probe has passed, the next host has its turn.
-    expect([await take(one, restarted(passed)), await take(two, waiting), await take(one, waiting)]).toEqual([
-      [],
-      ['api'],
-      [],
-    ]);
-  });
+const sendsOf = ({ host }: Machine) => SECRETS.map((secret) => host.tokens.get(secret)?.send);
+const holders = () => machines.filter(({ hasTurn }) => hasTurn).map(({ host }) => host.id);
+const blockers = async (secret = 'db') => (await showRotation(hub, secret)).blockers;
 
-  it.each(['evicted', 'suspended'])('releases its turn when its host is %s', async (status) => {
-    const { take, wait, statuses } = await start();
-    wait();
-    await take(one, waiting);
-    statuses.set('web-1', status);
-    expect(await take(two, waiting)).toEqual(['api']);
+async function beat(machine: Machine): Promise<void> {
+  const { host, program, versions, hasTurn } = machine;
+  const tokenFiles = [...host.tokens.values()].map(({ secret, send, revision }) => {
+    const isBehind = program !== undefined && versions[SECRETS.indexOf(secret)] !== send;
+    const state = hasTurn && isBehind ? 'restarting' : 'up';
+    const own = {
+      id: 'run-1',
+      service: 'web',
+      state,
+      isBehind,
+      handover: 'closes',
+      budget: '1',
+      restartMs: 2_000,
+      ...program,
+    };
+    return {
+      ...{
+        name: `run-${secret}`,
+        secret,
+        version: send,
+        revision,
+        digest: null,
+        restartsAtSwitch: true,
+        checksTokens: false,
+      },
+      state: isBehind ? ('unreloaded' as const) : ('reloaded' as const),
+      ...(isBehind && own.state === 'up' && { problem: 'token_file_restart_waiting' }),
+      programs: program === undefined ? [] : [own],
+    };
   });
+  machine.hasTurn = (await host.heartbeat(hub, { body: { tokenFiles } })).turns?.length === 1;
+}
 
-  it('releases its turn when its host no longer has the token file', async () => {
-    const { take, wait } = await start();
-    wait();
-    await take(one, waiting);
-    expect(await take(two, waiting)).toEqual([]);
-    await take(one, {} as HeartbeatBody);
-    expect(await take(two, waiting)).toEqual(['api']);
-  });
+/** Lets the hub and the hosts do all that they can without a restart. */
+async function settle(ms = 0): Promise<void> {
+  await hub.wall.advance(ms);
+  for (let round = 0; round < 12; round += 1) {
+    await hub.wall.advance(500);
+    for (const machine of machines) await beat(machine);
+    await observeRotations(hub, new AbortController().signal);
+    while (await stepRotations(hub));
+  }
+}
 
-  it('releases its turn when the token is unassigned from its host, and gets no other', async () => {
-    const { take, wait } = await start();
-    wait();
-    expect([await take(one, waiting), await take(two, waiting)]).toEqual([['api'], []]);
-    const assignments = [{ secret: 'fleet', wanted: { revision: 5, accept: [], send: NOTHING } }];
-    const released = { id: one.id, assignments } as unknown as HostTrust;
-    expect([await take(released, waiting), await take(released, waiting)]).toEqual([[], []]);
-    expect(await take(two, waiting)).toEqual(['api']);
-  });
+/** Returns the hosts that had a turn together, for each round of restarts. */
+async function restartAll(): Promise<string[]> {
+  const rounds: string[] = [];
+  for (await settle(); holders().length > 0 && rounds.length < 10; await settle()) {
+    rounds.push(holders().join('+'));
+    for (const machine of machines.filter(({ hasTurn }) => hasTurn))
+      Object.assign(machine, { versions: sendsOf(machine), restarts: machine.restarts + 1 });
+  }
+  return rounds;
+}
 
-  it('gets no turn for an outdated assignment, because its host could keep the turn forever', async () => {
-    const { take, wait } = await start();
-    wait();
-    const behind = { tokenFiles: [{ ...waiting.tokenFiles?.[0], revision: 4 }] } as unknown as HeartbeatBody;
-    expect([await take(one, behind), await take(one, waiting)]).toEqual([[], ['api']]);
-  });
+async function rotate(secret: string, changes: object = {}): Promise<void> {
+  await rotateSecret(hub, { secret, auto: 'to_disable', ...changes });
+}
 
-  it('gets no turn for a token that its host does not have', async () => {
-    const { take, wait } = await start();
-    wait();
-    const stranger = { id: 'db-1', assignments: [] } as unknown as HostTrust;
-    expect([await take(stranger, waiting), await take(two, waiting)]).toEqual([[], ['api']]);
-  });
+beforeEach(async () => {
+  hub = await createTestHub({ ask: { replica: (token) => probeHub(hub, token) } });
+  const start = async (id: string): Promise<Machine> => {
+    return { host: await joinNew(hub, id), program: {}, versions: [1, 1], hasTurn: false, restarts: 0 };
+  };
+  machines = [await start('a'), await start('b'), await start('c')];
+  for (const name of SECRETS) {
+    await createSecret(hub, { name, usedBy: ['all'] }, operator);
+    await acceptUnverified(
+      hub,
+      name,
+      { code: 'no_service', who: ['all'], inAdvance: true, reason: 'only sent' },
+      operator,
+    );
+  }
+  await settle();
+  return () => hub.close();
+});
 
-  it('waits after a hub restart, because another host may still be restarting', async () => {
-    const { take, wait } = await start();
-    expect(await take(one, waiting)).toEqual([]);
-    wait();
-    expect(await take(one, waiting)).toEqual(['api']);
-  });
+it('restarts one instance at a time, once for two secrets that are due together', async () => {
+  await rotate('db');
+  await rotate('queue');
+  expect(await restartAll()).toEqual(['a', 'b', 'c']);
+  expect(machines.map(({ versions }) => versions.join())).toEqual(['2,2', '2,2', '2,2']);
+});
+
+it('keeps the budget for a secret that becomes due during a restart', async () => {
+  await rotate('db');
+  await settle();
+  machines[0].versions = [2, 1];
+  await settle();
+  await rotate('queue');
+  await settle();
+  expect(holders()).toEqual(['b']);
+  expect(await blockers('queue')).toContainEqual(
+    expect.objectContaining({ who: 'a', code: 'restart_waiting', waitsFor: 'b' }),
+  );
+});
+
+it('keeps the budget in a rehearsal, and in its rollback', async () => {
+  await startRehearsal(hub, { secret: 'db', observeMs: 1_000 }, operator);
+  expect(await restartAll()).toEqual(['a', 'b', 'c']);
+  await settle(HOUR_MS);
+  expect([await restartAll(), machines.map(({ versions }) => versions[0])]).toEqual([
+    ['a', 'b', 'c'],
+    [1, 1, 1],
+  ]);
+});
+
+it.each([
+  ['a larger budget', { budget: '67%' }, { batch: 2 }, ['a', 'b+c']],
+  ['--batch 2', {}, { batch: 2 }, ['a', 'b+c']],
+  ['a distant deadline', {}, { deadline: HOUR_MS }, ['a', 'b', 'c']],
+  ['a distant deadline and a larger budget', { budget: '2' }, { deadline: HOUR_MS }, ['a+b', 'c']],
+])('paces restarts with %s', async (_what, program, terms: { batch?: number; deadline?: number }, expected) => {
+  for (const machine of machines) machine.program = program;
+  await rotate('db', terms.deadline === undefined ? terms : { deadlineMs: hub.clock.now() + terms.deadline });
+  expect(await restartAll()).toEqual(expected);
+});
+
+it.each([
+  ['restarting', ['a', 'b', 'c']],
+  ['failed', ['a']],
+])('gives up the budget just before a deadline, if the first instance is still %s', async (state, expected) => {
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  machines[0].program = { state };
+  await settle(HOUR_MS - MINUTE_MS);
+  expect(holders()).toEqual(['a']);
+  await settle(35_000);
+  expect(holders()).toEqual(expected);
+});
+
+it('stops at a program that does not come back, tells a person once, and goes on when it runs again', async () => {
+  const sent: { text: string }[] = [];
+  const post = async ({ body }: { body: string }) => ({ status: 200, detail: `${sent.push(JSON.parse(body))}` });
+  const read = () => parseReceivers('standard https://people.invalid/', true);
+  const webhook = createWebhook(hub, { read, post }, new AbortController().signal);
+  const notify = async (ms = 0) => {
+    await settle(ms);
+    await syncReplica(hub);
+    await webhook.round();
+    await webhook.settled();
+  };
+  for (const secret of SECRETS) await rotate(secret, { deadlineMs: hub.clock.now() + 9 * HOUR_MS });
+  await notify();
+  machines[0].program = { state: 'lost', cause: 'exited with status 3' };
+  await notify();
+  expect(sent).toMatchObject([
+    { text: expect.stringMatching(/`a\/web` did not come back.*status 3\. It is not running/) },
+  ]);
+
+  machines[0].program = undefined;
+  for (const ms of [MINUTE_MS, 20 * MINUTE_MS, HOUR_MS]) await notify(ms);
+  expect([sent.length, holders()]).toEqual([1, []]);
+  expect(JSON.stringify(await blockers())).toContain('web exited with status 3, and is not running');
+
+  Object.assign(machines[0], { program: { id: 'run-2', state: 'starting' }, versions: [2, 2] });
+  await settle();
+  expect(holders()).toEqual([]);
+  machines[0].program = { id: 'run-2' };
+  expect(await restartAll()).toEqual(['b', 'c']);
+});
+
+it('names a crashed instance, also after a restart of the hub, until its host is excluded', async () => {
+  machines[2].program = undefined;
+  await settle();
+  hub = await hub.restart();
+  await rotate('db');
+  expect(await restartAll()).toEqual([]);
+  expect(await blockers()).toContainEqual(expect.objectContaining({ who: 'a', code: 'instance_down', waitsFor: 'c' }));
+  await excludeRotation(hub, 'db', { exclude: ['c'], reason: 'retired' }, operator);
+  expect(await restartAll()).toEqual(['a', 'b']);
+});
+
+it('does not miss an instance that was stopped', async () => {
+  machines[2].program = { state: 'stopped' };
+  await settle();
+  machines[2].program = undefined;
+  await rotate('db');
+  expect(await restartAll()).toEqual(['a', 'b']);
+});
+
+it('counts a restart whose turn the database has lost', async () => {
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  await hub.db.deleteFrom('restart_turns').execute();
+  hub = await hub.restart();
+  for (const machine of machines.toReversed()) await beat(machine);
+  expect([holders(), await restartAll()]).toEqual([['a'], ['a', 'b', 'c']]);
+});
+
+it('grants no second turn from an outdated cache', async () => {
+  const [a, b] = machines;
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  a.versions = [2, 1];
+  await beat(a);
+  // As another replica would.
+  await hub.db.insertInto('restart_turns').values({ token_file: 'db web c run-9', host: 'c' }).execute();
+  await beat(b);
+  expect(holders()).toEqual([]);
+  // Control: the next heartbeat of c ends that turn.
+  expect((await restartAll()).sort()).toEqual(['b', 'c']);
+});
+
+it('lists the restarts in the plan, with their losses and their time', async () => {
+  machines[1].program = { restartMs: 7_000 };
+  machines[2].program = { id: 'run-2', service: 'api', handover: 'overlaps' };
+  await settle();
+  const plan = await planRotation(hub, 'db');
+  expect(describePlan(plan, String).map(([, text]) => text)).toEqual(
+    expect.arrayContaining([
+      'api: 1 instance, last took 2 s. The new process starts first, so no request is lost',
+      'web: 2 instances, 1 at a time, last took 7 s. Any requests to an instance are lost meanwhile',
+    ]),
+  );
+  expect(plan.duration.switchMs).toBeGreaterThan(2 * 37_000);
 });

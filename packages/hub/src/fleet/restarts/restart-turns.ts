@@ -1,140 +1,208 @@
 /**
- * Coordinates rolling restarts of programs that read their token only at startup. To keep the service available, one
- * host restarts at a time. The next host proceeds once the restarted service has passed its probe. Restarts that must
- * not wait for another host bypass this queue: see `fleet/restarts/grant-restarts.ts`.
+ * Grants and ends the turns of programs to restart, by the rules in `core/rotation/pacing/restarts.ts`. A turn is a row
+ * for each service key of its program. Only a transaction grants one, so an outdated cache can delay a restart, but not
+ * allow one too many.
  */
+
+import type { Instance } from '@rollcall/core/internal/restarts';
+import { awaitsOtherSecret, findRestartObstacle, hasFailed, isLastMoment } from '@rollcall/core/internal/restarts';
+import { sizeOfBudget } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
-import { takesOverTurn } from '@rollcall/core/rotation';
-import type { HeartbeatBody } from '@rollcall/protocol';
+import { isRunning } from '@rollcall/core/rotation';
 import { upsertRows } from '../../database/batches.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
-import { assignmentOf, hasToken } from '../../secrets/assignments/assignment-entries.ts';
-import type { LiveSecrets } from '../../secrets/versions/live-secrets.ts';
-import type { HostTrust } from '../registry/host-entry.ts';
+import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
+import type { HostEntry } from '../registry/host-entry.ts';
 import type { Registry } from '../registry/registry.ts';
+import { type HostInstance, type InstanceSources, listInstances, type ServiceIndex } from './instances.ts';
 
-export interface RestartTurns {
-  /** Whether the host has a turn or could get one, according to the cache. */
-  concerns(entry: HostTrust, body: Pick<HeartbeatBody, 'tokenFiles'>): boolean;
-  /**
-   * Returns the names of the token files whose programs this host may restart now. `body` must come from the host's
-   * current agent instance.
-   */
-  take(entry: HostTrust, body: HeartbeatBody): Promise<readonly string[]>;
-  /** The host whose turn this token file of `host` waits for, according to the cache. */
-  waitsFor(host: string, tokenFile: NamedFile & { readonly problem: string | null }): string | undefined;
-  /** Increases when a turn has ended. */
-  readonly countEnded: () => number;
-  reload(): Promise<void>;
-}
-
-interface NamedFile {
-  readonly secret: string;
-  readonly name: string;
-}
-
-type TokenFile = NonNullable<HeartbeatBody['tokenFiles']>[number];
-
-/**
- * Only a transaction grants a turn, so an outdated cache can delay a restart but not allow two. The database may have
- * lost a turn in a restore or failover. So a new process first waits as long as a restart may take by default.
- */
-export async function createRestartTurns({
-  db,
-  clock,
-  registry,
-  secrets,
-}: {
+interface Deps extends Pick<InstanceSources, 'reports' | 'secrets'> {
   readonly db: Db;
-  readonly clock: { monotonic(): number };
+  readonly clock: { monotonic(): number; now(): number };
   readonly registry: Pick<Registry, 'get'>;
-  readonly secrets: Pick<LiveSecrets, 'rotation'>;
-}): Promise<RestartTurns> {
-  const startedMs = clock.monotonic();
-  /** The host that has the turn, by secret and token file. */
-  let restarting: ReadonlyMap<string, string> = new Map();
-  let ended = 0;
-  let holders: ReadonlySet<string>;
-  const reload = async (from: Db = db) => {
+  readonly settings: { readonly heartbeatMs: number };
+  readonly services: ServiceIndex;
+}
+
+interface Turn {
+  readonly row: string;
+  readonly key: string;
+  readonly host: string;
+  readonly program: string;
+}
+
+export async function createRestartTurns(deps: Deps): Promise<RestartTurns> {
+  const turns = new RestartTurns(deps);
+  await turns.reload();
+  return turns;
+}
+
+export class RestartTurns {
+  readonly #deps: Deps;
+  readonly #sources: InstanceSources;
+  #byHost: ReadonlyMap<string, readonly Turn[]> = new Map();
+  #byKey: ReadonlyMap<string, readonly Turn[]> = new Map();
+  #ended = 0;
+
+  constructor(deps: Deps) {
+    const startedMs = deps.clock.monotonic();
+    const isHubNew = (): boolean => deps.clock.monotonic() - startedMs < limits.tokenFileReloadTimeoutMaxMs;
+    this.#deps = deps;
+    this.#sources = { ...deps, isHubNew, hasTurn: (host, program) => this.hasTurn(host, program) };
+  }
+
+  /**
+   * The programs that a host may restart now, after its report was recorded. Returns a promise only if a turn begins or
+   * ends.
+   */
+  take(entry: HostEntry, queue: <T>(write: () => Promise<T>) => Promise<T>): HostInstance[] | Promise<HostInstance[]> {
+    if (!this.#deps.services.has(entry.id) && !this.hasTurn(entry.id)) return [];
+    const { granted, added, ended } = this.#decide(entry);
+    if (added.length + ended.length === 0) return granted;
+    // A commit may have happened even if it reports an error.
+    return queue(() => transact(this.#deps.db, (tx) => this.#write(tx, entry)).finally(() => this.reload()));
+  }
+
+  /** According to the cache, like all methods below. */
+  hasTurn(host: string, program?: string): boolean {
+    return this.#byHost.get(host)?.some((turn) => program === undefined || turn.program === program) === true;
+  }
+
+  /** The instance on another host that keeps a program of this token file from restarting. */
+  findObstacle(entry: HostEntry, { name, problem }: TokenFileReport): Instance | undefined {
+    if (problem !== 'token_file_restart_waiting') return undefined;
+    return listInstances(this.#sources, entry)
+      .filter((own) => own.isBehind && own.tokenFiles.includes(name))
+      .map((own) => this.#findObstacle(own))
+      .find((other) => other !== undefined && (other.host !== entry.id || other.state === 'crashed'));
+  }
+
+  /** The programs that have not come back in their turn. */
+  listFailed(): HostInstance[] {
+    return [...this.#byHost.keys()].flatMap((host) => this.#instancesOn(host).filter(hasFailed));
+  }
+
+  /** Whether such a program reads this token file of a host. `who` is the host, or `HOST/TOKEN_FILE`. */
+  hasFailedAt(secret: string, { who, tokenFile = '' }: { readonly who: string; readonly tokenFile?: string }): boolean {
+    const [host = '', name = tokenFile] = who.split('/');
+    const reads = ({ tokenFiles, keys }: HostInstance): boolean =>
+      tokenFiles.includes(name) && keys.some((key) => key.startsWith(`${secret} `));
+    return this.hasTurn(host) && this.#instancesOn(host).filter(hasFailed).some(reads);
+  }
+
+  /** Increases when a turn has ended. */
+  readonly countEnded = (): number => this.#ended;
+
+  /** The hosts that are worth waking then: for each service, as many waiting ones as its budget could admit. */
+  readonly selectNext = (hosts: readonly HostEntry[]): HostEntry[] => {
+    const woken = new Map<string, number>();
+    const isNext = ({ isBehind, hasTurn, budget, batch, keys: [key = ''] }: HostInstance): boolean => {
+      const count = woken.get(key) ?? 0;
+      if (!isBehind || hasTurn || count >= Math.max(batch, sizeOfBudget(budget, this.#deps.services.sizeOf(key))))
+        return false;
+      woken.set(key, count + 1);
+      return true;
+    };
+    return hosts.filter(({ id }) => this.#deps.services.has(id) && this.#instancesOn(id).filter(isNext).length > 0);
+  };
+
+  async reload(from: Db = this.#deps.db): Promise<void> {
     const rows = await from.selectFrom('restart_turns').selectAll().execute();
-    const before = restarting;
-    restarting = new Map(rows.map(({ token_file, host }) => [token_file, host]));
-    for (const key of before.keys()) if (!restarting.has(key)) ended += 1;
-    holders = new Set(restarting.values());
-  };
+    const turns = rows.map(({ token_file: row, host }): Turn => {
+      // Before 0.5, a row had only the secret and the token file, which also names its service and its program.
+      const [secret, service = '', , program = service] = row.split(' ');
+      return { row, key: `${secret} ${service}`, host, program };
+    });
+    const kept = new Set(turns.map(({ row }) => row));
+    if ([...this.#byHost.values()].flat().some(({ row }) => !kept.has(row))) this.#ended += 1;
+    this.#byHost = Map.groupBy(turns, ({ host }) => host);
+    this.#byKey = Map.groupBy(turns, ({ key }) => key);
+  }
 
-  /** The host whose turn keeps `host` from beginning one. */
-  const findHolder = (host: string, tokenFile: NamedFile): string | undefined => {
-    const holder = restarting.get(keyOf(tokenFile));
-    if (holder === undefined || registry.get(holder)?.status !== 'active') return undefined;
-    return takesOverTurn(host, holder, tokenFile.name, secrets.rotation(tokenFile.secret)) ? undefined : holder;
-  };
-
-  const mayBegin = (entry: HostTrust, tokenFile: TokenFile): boolean => {
-    if (tokenFile.problem !== 'token_file_restart_waiting' || !hasToken(entry, tokenFile.secret)) return false;
-    // A turn ends with the current revision. A host that cannot store that revision would block all other restarts.
-    if (tokenFile.revision !== assignmentOf(entry, tokenFile.secret)?.wanted?.revision) return false;
-    const isFree = findHolder(entry.id, tokenFile) === undefined;
-    return isFree && clock.monotonic() - startedMs >= limits.tokenFileReloadTimeoutMaxMs;
-  };
-
-  const take = async (tx: Tx, entry: HostTrust, body: HeartbeatBody): Promise<string[]> => {
-    await reload(tx);
-    const granted = (body.tokenFiles ?? []).filter((tokenFile) =>
-      restarting.get(keyOf(tokenFile)) === entry.id
-        ? hasToken(entry, tokenFile.secret) && !isInForce(entry, body, tokenFile)
-        : mayBegin(entry, tokenFile),
+  async #write(tx: Tx, entry: HostEntry): Promise<HostInstance[]> {
+    await this.reload(tx);
+    const { granted, added, ended } = this.#decide(entry);
+    for (const { row } of ended) await tx.deleteFrom('restart_turns').where('token_file', '=', row).execute();
+    const rows = added.flatMap(({ keys, host, id }) =>
+      keys.map((key) => ({ token_file: `${key} ${host} ${id}`, host })),
     );
-    const keys = new Set(granted.map(keyOf));
-    // This includes lost tokens and token files, for which the host will never report that the restart has ended.
-    for (const [key, host] of restarting) {
-      if (host === entry.id && !keys.has(key))
-        await tx.deleteFrom('restart_turns').where('token_file', '=', key).execute();
-    }
-    const rows = [...keys]
-      .filter((key) => restarting.get(key) !== entry.id)
-      .map((key) => ({ token_file: key, host: entry.id }));
     await upsertRows(tx, 'restart_turns', ['token_file'], rows);
-    return granted.map(({ name }) => name);
-  };
+    return granted;
+  }
 
-  await reload();
-  return {
-    concerns: (entry, { tokenFiles }) =>
-      holders.has(entry.id) || tokenFiles?.some((tokenFile) => mayBegin(entry, tokenFile)) === true,
-    async take(entry, body) {
-      try {
-        return await transact(db, (tx) => take(tx, entry, body));
-      } finally {
-        // A commit may have happened even if it reports an error.
-        await reload();
+  #decide(entry: HostEntry): { granted: HostInstance[]; added: HostInstance[]; ended: Turn[] } {
+    const local = listInstances(this.#sources, entry).map((own) => (own.isBack ? { ...own, hasTurn: false } : own));
+    const granted: HostInstance[] = [];
+    for (const [at, own] of local.entries()) {
+      if (!this.#mayRestart(own, local)) continue;
+      granted.push(own);
+      local[at] = { ...own, hasTurn: true };
+    }
+    // This also ends the turns of programs that were stopped or removed, which will never report that they are back.
+    const lasts = ({ program }: Turn): boolean => local.some(({ id, hasTurn }) => id === program && hasTurn);
+    const ended = (this.#byHost.get(entry.id) ?? []).filter((turn) => !lasts(turn));
+    return { granted, added: granted.filter(({ hasTurn }) => !hasTurn), ended };
+  }
+
+  #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
+    // A restart that has begun must go on, and must count even if the hub has lost its turn.
+    if (own.state === 'restarting' || (own.state === 'lost' && !own.hasTurn)) return true;
+    // A turn ends with the current assignment, so a host that cannot store it would keep the turn.
+    if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
+    // The hub may have lost the turn of a program that such an agent does not report.
+    if (own.isInferred && !own.hasTurn && this.#sources.isHubNew()) return false;
+    const [nowMs, { heartbeatMs }] = [this.#deps.clock.now(), this.#deps.settings];
+    if (isLastMoment(own, own.secrets, nowMs, heartbeatMs)) return !this.#hasFailedPeer(own);
+    if (!own.hasTurn && awaitsOtherSecret(own.secrets, nowMs, heartbeatMs)) return false;
+    return this.#findObstacle(own, local) === undefined;
+  }
+
+  #hasFailedPeer(own: HostInstance): boolean {
+    const isPeer = ({ keys, isExcluded }: HostInstance): boolean =>
+      !isExcluded && keys.some((key) => own.keys.includes(key));
+    return own.state !== 'failed' && this.listFailed().some(isPeer);
+  }
+
+  #findObstacle(own: HostInstance, local: readonly HostInstance[] = this.#instancesOn(own.host)): Instance | undefined {
+    const size = own.keys.reduce((sum, key) => sum + this.#deps.services.sizeOf(key), 0);
+    return findRestartObstacle(own, { others: this.#listOthers(own, local), size, batch: own.batch });
+  }
+
+  *#listOthers(own: HostInstance, local: readonly HostInstance[]): Generator<Instance> {
+    const isPeer = ({ keys }: HostInstance): boolean => keys.some((key) => own.keys.includes(key));
+    const turns = own.keys.flatMap((key) => this.#byKey.get(key) ?? []);
+    const seen = new Set([own.host]);
+    yield* local.filter((other) => other.id !== own.id && isPeer(other));
+    for (const hosts of [turns.map(({ host }) => host), ...own.keys.map((key) => this.#deps.services.hostsOf(key))]) {
+      for (const host of hosts) {
+        if (seen.has(host) || this.#deps.registry.get(host)?.status !== 'active') continue;
+        seen.add(host);
+        const peers = this.#instancesOn(host).filter(isPeer);
+        // This replica may not have read the report for which another one has granted the turn.
+        const unread = turns.find((turn) => turn.host === host && !peers.some(({ id }) => id === turn.program));
+        if (unread !== undefined)
+          yield {
+            ...own,
+            host,
+            id: unread.program,
+            state: 'restarting',
+            hasTurn: true,
+            isExcluded: this.#isExcluded(own, host),
+          };
+        yield* peers;
       }
-    },
-    waitsFor(host, tokenFile) {
-      const holder = tokenFile.problem === 'token_file_restart_waiting' ? findHolder(host, tokenFile) : undefined;
-      return holder === host ? undefined : holder;
-    },
-    countEnded: () => ended,
-    reload,
-  };
-}
+    }
+  }
 
-function keyOf({ secret, name }: NamedFile): string {
-  return `${secret} ${name}`;
-}
+  #isExcluded({ secrets }: HostInstance, host: string): boolean {
+    return secrets.some(
+      ({ rotation }) => rotation !== undefined && isRunning(rotation) && rotation.excluded.includes(host),
+    );
+  }
 
-/** Whether the program was restarted for the current revision, and its service has passed the probe since. */
-function isInForce(entry: HostTrust, { services = [] }: HeartbeatBody, tokenFile: TokenFile): boolean {
-  const { name, state, revision } = tokenFile;
-  const wanted = assignmentOf(entry, tokenFile.secret)?.wanted;
-  const probe = services.find((service) => service.name === name)?.probe;
-  if (state !== 'reloaded' || wanted === undefined || revision !== wanted.revision || probe?.revision !== revision)
-    return false;
-  const { accept, refuse } = wanted;
-  return (
-    probe.randomRefused &&
-    accept.every((version) => probe.accepts.includes(version)) &&
-    refuse.every((version) => probe.refuses.includes(version))
-  );
+  #instancesOn(host: string): HostInstance[] {
+    const entry = this.#deps.registry.get(host);
+    return entry === undefined ? [] : listInstances(this.#sources, entry);
+  }
 }

@@ -2,7 +2,6 @@
 import type { Using } from '../../hub.ts';
 import { findReplicasBehind } from '../../keys/hub-keys/rotate-hub-keys.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
-import type { HostEntry } from '../registry/host-entry.ts';
 
 /** Call once at startup. */
 export function watchNews(hub: Using<'wakeups' | 'keys' | 'evidence' | 'releases' | 'replicas'>): void {
@@ -22,18 +21,5 @@ export function watchNews(hub: Using<'wakeups' | 'keys' | 'evidence' | 'releases
     () => releases.rollout,
     (hosts) => hosts.filter(({ id }) => releases.rollout?.includes(id)),
   );
-  wakeups.watch(hub.restartTurns.countEnded, (hosts) => findNextToRestart(hub, hosts));
-}
-
-/** One host for each free turn, because only one can get it. */
-function findNextToRestart({ reports, restartTurns }: Using<'evidence'>, hosts: readonly HostEntry[]): HostEntry[] {
-  const next = new Map<string, HostEntry>();
-  for (const host of hosts) {
-    for (const file of reports.of(host.id, host.incarnation).tokenFiles) {
-      const isFree =
-        file.problem === 'token_file_restart_waiting' && restartTurns.waitsFor(host.id, file) === undefined;
-      if (isFree && host.status === 'active') next.set(`${file.secret} ${file.name}`, host);
-    }
-  }
-  return [...next.values()];
+  wakeups.watch(hub.restartTurns.countEnded, hub.restartTurns.selectNext);
 }

@@ -8,7 +8,7 @@ import { LISTED_ITEMS, type Notice, toNames } from './notices.ts';
 export const FAULT_KEY = 'fault:';
 
 /** Hosts choose the names of their services, and must not be able to fill the outbox. */
-const NOTICES_PER_ROUND = 20;
+export const NOTICES_PER_ROUND = 20;
 
 /** Issuers have their own notices. A scale-in can leave a vanished service, so only a rotation announces that. */
 const situations: Readonly<Partial<Record<Fault, string>>> = {

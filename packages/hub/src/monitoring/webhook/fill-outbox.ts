@@ -1,4 +1,5 @@
 /** Turns new notices into stored events. */
+import { dependentId } from '@rollcall/core/internal/dependents';
 import {
   copyUndelivered,
   dropOldEvents,
@@ -12,6 +13,7 @@ import { policyOf } from '../../secrets/policy/policy.ts';
 import { watchFaults } from '../health/watch-faults.ts';
 import { createAnnounce } from './announce.ts';
 import { createEvent } from './events.ts';
+import { describeFailedRestarts } from './failed-restarts.ts';
 import { describeFaults } from './fault-notices.ts';
 import { listNotices } from './notices.ts';
 import { changeOutbox, findOutbox, type Outbox } from './outbox.ts';
@@ -39,7 +41,10 @@ export function createFillOutbox(
     const announced = new Map(Object.entries(stored?.announced ?? {}).filter(([, ms]) => atMs - ms < REMINDER_MS));
     // An end leaves this window well before it is forgotten, so it is announced only once.
     const others = await listNotices(hub, Math.max(sinceMs, atMs - REMINDER_MS * 0.9));
-    const notices = [...others, ...describeFaults(await readFaults(), others, isUnattended)];
+    const faults = (await readFaults()).filter(
+      (row) => !hub.restartTurns.hasFailedAt(row.secret, { who: dependentId(row) }),
+    );
+    const notices = [...describeFailedRestarts(hub), ...others, ...describeFaults(faults, others, isUnattended)];
     const news = announce(notices, announced, atMs).map((notice) => {
       const { secret } = notice.data;
       const owner = typeof secret === 'string' ? policyOf(hub, secret).owner : undefined;

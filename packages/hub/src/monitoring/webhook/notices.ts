@@ -113,7 +113,7 @@ async function describeRotation(hub: Deps, id: string, hasWayBack: boolean): Pro
   const needs = await readRecent(hub, rotation, {
     name: 'needs',
     kind: kindOf(secret),
-    summarize: (view) => listNeeds(hub, view, issuerHost),
+    summarize: (view) => listNeeds(hub, view, issuerHost).filter((need) => !isOnlyFailedRestart(hub, secret, need)),
   });
   for (const { reason, items, situation = situations[reason], ...identity } of needs) {
     const names = items.length === 0 ? '' : `: ${toNames(nameSymptoms(items))}`;
@@ -137,6 +137,11 @@ interface Need extends Pick<Notice, 'key' | 'causes' | 'mayClear' | 'waitsFor'> 
   readonly reason: Attention['reason'];
   readonly items: readonly Symptom[];
   readonly situation?: string;
+}
+
+/** A failed restart has its own notice, however many rotations it blocks. */
+function isOnlyFailedRestart(hub: Deps, secret: string, { reason, items }: Need): boolean {
+  return reason === 'blocked' && items.every((item) => hub.restartTurns.hasFailedAt(secret, item));
 }
 
 function listNeeds(hub: Deps, view: ObservedRotation, issuerHost: string | undefined): Need[] {

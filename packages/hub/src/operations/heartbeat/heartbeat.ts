@@ -26,7 +26,7 @@ import { recordInventory, requestInventory } from '../../fleet/inventory/invento
 import { grantLease } from '../../fleet/leases/leases.ts';
 import { renewTicket } from '../../fleet/pools/tickets.ts';
 import { offerUpgrade } from '../../fleet/releases/manage-releases.ts';
-import { grantRestarts } from '../../fleet/restarts/grant-restarts.ts';
+import { grantRestarts, NO_TURNS } from '../../fleet/restarts/grant-restarts.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Hub, Using } from '../../hub.ts';
 import { sendIdentities } from '../../keys/certificates/assign-identity.ts';
@@ -92,7 +92,7 @@ const subjects: readonly Subject[] = [
   // Before the deliveries, so that they include the correction.
   perSecret(correctAssignments, () => ''),
   // Also before them, so that they include the assignment for which a program restarts.
-  perSecret(grantRestarts, () => ''),
+  perSecret(grantRestarts, () => NO_TURNS),
   perSecret(sendDeliveries, () => NO_DELIVERIES),
   perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
   requestLoginTests,

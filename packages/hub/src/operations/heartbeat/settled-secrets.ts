@@ -59,7 +59,7 @@ export function findSettled(
   last: SettledSecrets | undefined,
   inputs: Inputs,
 ): SettledSecrets | undefined {
-  if (last === undefined || !isSame(last.inputs, inputs) || hub.restartTurns.concerns(entry, {})) return undefined;
+  if (last === undefined || !isSame(last.inputs, inputs) || hub.restartTurns.hasTurn(entry.id)) return undefined;
   // Other instances and replicas set these two in place, and only the full steps clear them.
   for (const { sentOther, delivery } of entry.assignments) {
     if (sentOther?.isLast) return undefined;

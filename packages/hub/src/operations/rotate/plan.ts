@@ -23,6 +23,7 @@ import {
 } from '@rollcall/core/rotation';
 import { type PlanAnswer, type StartRotationAnswer, version } from '@rollcall/protocol';
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
+import { estimateRestartsMs, planRestarts } from '../../fleet/restarts/plan-restarts.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
@@ -115,7 +116,10 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const { issuer } = evidence;
   const originalLogin = planLegs(issuer, hub.secrets.stateOf(secret).staying);
   const restarting = batch === GROWING_BATCH ? findRestarting(hosts).size : 0;
-  const duration = estimate(hub, hosts, batch, quietWindowOf(hub, secret), restarting);
+  const restarts = planRestarts(hub, secret, batch);
+  const pace = estimate(hub, hosts, batch, quietWindowOf(hub, secret), restarting);
+  const restartsMs = estimateRestartsMs(restarts);
+  const duration = { ...pace, switchMs: pace.switchMs + restartsMs, totalMs: pace.totalMs + restartsMs };
   const hasObstacle =
     issuer?.evidence?.obstacle !== undefined && blockers.some(({ code }) => code === 'issuer_problem');
   return {
@@ -126,6 +130,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...roles,
     callers: newest.map(({ address, userAgent, atMs }) => ({ address, userAgent, at: toTime(atMs) })),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
+    ...(restarts.length > 0 && { restarts }),
     blockers: sortBlockers(blockers).map(toJudgedRow),
     unverified: predictUnverified(secret, evidence, nowMs).map(toUnverifiedRow),
     acceptances: evidence.acceptances.map(toAcceptanceRow),

@@ -5,6 +5,7 @@ import type { RehearsalTerms, Rotation } from '@rollcall/core/rotation';
 import type { StartRehearsalBody } from '@rollcall/protocol';
 import type { Actor } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
+import { estimateRestartsMs, planRestarts } from '../../fleet/restarts/plan-restarts.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { assertSupported } from '../../secrets/issuers/credential-kind.ts';
 import { quietWindowOf } from '../../secrets/policy/policy.ts';
@@ -26,7 +27,9 @@ export async function storeRehearsal(hub: Deps, tx: Tx, request: StartRehearsalB
   const terms = await readTerms(hub, tx, request);
   const input = { secret: request.secret, reason: 'rehearsal', exclude: [], deadlineMs: null } as const;
   const rotation = await storeStart(hub, tx, input, actor);
-  await writeRehearsal(tx, hub.vault, rotation, newRehearsal(terms));
+  // Restarts that take turns are no sign that a phase is blocked.
+  const phaseTimeoutMs = terms.phaseTimeoutMs + estimateRestartsMs(planRestarts(hub, request.secret));
+  await writeRehearsal(tx, hub.vault, rotation, newRehearsal({ ...terms, phaseTimeoutMs }));
   return rotation;
 }
 

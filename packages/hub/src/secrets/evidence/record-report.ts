@@ -25,6 +25,7 @@ import {
   type TokenFileReport,
 } from './host-reports.ts';
 import { recordPods } from './record-pods.ts';
+import { recordPrograms, withPrograms } from './record-programs.ts';
 import { timingOf } from './timing.ts';
 
 /** Each report is a full snapshot that replaces the previous one. */
@@ -50,6 +51,7 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   const isClosed = body.listener?.open === false;
   recordUsage(hub, heartbeat, listUsage(id, body, services));
   const problems = new Map(body.services?.map(({ name, problem }) => [name, problem]));
+  const programs = recordPrograms(hub, heartbeat, last.tokenFiles);
   const epochs = findReusableRevisions(entry, body);
   const lastProbes = new Map(Object.entries(last.probes));
   const report: HostReport = {
@@ -64,7 +66,7 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
       ]),
     ),
     tokenFiles: (body.tokenFiles ?? []).map((file) =>
-      toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))),
+      withPrograms(toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))), programs.get(file)),
     ),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
   };
@@ -320,11 +322,8 @@ function withSocketProblem(file: ReportedFile, problem: string | undefined): Rep
   return problem === 'check_port_not_held' || problem === 'socket_directory_unsafe' ? { ...file, problem } : file;
 }
 
-function toFileReport(
-  hub: Caches,
-  sender: AuthenticatedHost,
-  { secret, name, state, problem, revision, digest, checksTokens, restartsAtSwitch, gaps, store, cause }: ReportedFile,
-): TokenFileReport {
+function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile): TokenFileReport {
+  const { secret, name, state, problem, revision, digest, checksTokens, restartsAtSwitch, gaps, store, cause } = file;
   // A file with the right version does not count before its programs have reloaded it.
   const isInForce = state === 'reloaded' && problem === undefined;
   return {
@@ -335,6 +334,7 @@ function toFileReport(
     holds: isInForce ? versionIn(hub, sender, secret, digest, hub.secrets.accepts(secret)) : null,
     ...(checksTokens !== undefined && { checksTokens }),
     ...(restartsAtSwitch !== undefined && { restartsAtSwitch }),
+    ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),
     ...(store && { store: copyStoreReport(store) }),
     ...(gaps && { gaps: gaps.map(copyGap) }),

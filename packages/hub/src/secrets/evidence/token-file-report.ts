@@ -1,4 +1,5 @@
 /** A token file in the stored report of a host. */
+import type { Program } from '@rollcall/core/internal/run';
 import type { CoverageGap } from '@rollcall/core/rotation';
 import type { StoreReport } from '@rollcall/protocol';
 
@@ -13,9 +14,20 @@ export interface TokenFileReport {
   /** Absent if the agent is too old to say. */
   readonly checksTokens?: boolean;
   readonly restartsAtSwitch?: boolean;
+  /** The programs that take turns to restart, with those that are missed. */
+  readonly programs?: readonly ProgramRecord[];
+  /** A wrapper from before 0.5 restarts its program without a turn. */
+  readonly skipsTurns?: true;
   /** The hub has added it at an adoption, and the agent has not reported since. */
   readonly isExpected?: boolean;
   readonly cause?: string;
   readonly store?: StoreReport;
   readonly gaps?: readonly CoverageGap[];
+}
+
+export interface ProgramRecord extends Program {
+  /** Of the assignment that `isBehind` refers to. */
+  readonly revision: number | null;
+  /** An agent from before 0.5 reports no programs, so the hub has inferred this one from its token file. */
+  readonly isInferred?: true;
 }

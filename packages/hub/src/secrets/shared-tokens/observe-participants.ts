@@ -2,6 +2,7 @@
  * Collects the state of a shared token's participants: registered hosts, their services, declared callers and the hub
  * itself. Nothing is filtered by status or age here (the whole registry guarantee).
  */
+import type { Instance } from '@rollcall/core/internal/restarts';
 import { verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { staleAfterMs } from '@rollcall/core/liveness';
@@ -146,7 +147,9 @@ function toParticipant(
     tokenFiles: isKnown
       ? report.tokenFiles
           .filter((tokenFile) => tokenFile.secret === secret)
-          .map((tokenFile) => toTokenFile(tokenFile, revision, running, hub.restartTurns.waitsFor(host.id, tokenFile)))
+          .map((tokenFile) =>
+            toTokenFile(tokenFile, revision, running, hub.restartTurns.findObstacle(entry, tokenFile)),
+          )
       : null,
     loginTest: report.logins?.find((test) => test.secret === secret && test.version === running?.to),
     scan: scan === undefined ? null : withoutDismissed(scan, host.id, secret, dismissed),
@@ -213,17 +216,20 @@ function toReleased(participant: Participant): Participant {
 }
 
 function toTokenFile(
-  { name, problem, holds, reloadedRevision, checksTokens, restartsAtSwitch, gaps, store, cause }: TokenFileReport,
+  file: TokenFileReport,
   revision: number | undefined,
   running: Rotation | null,
-  waitsFor: string | undefined,
+  obstacle: Instance | undefined,
 ): TokenFileState {
+  const { name, problem, holds, reloadedRevision, checksTokens, restartsAtSwitch, gaps, store, cause } = file;
   return {
     name,
     problem,
     cause: cause ?? store?.cause,
     store: store && changesOfStore(store),
-    waitsFor,
+    waitsFor: obstacle?.host,
+    waitsForRepair: obstacle?.state === 'crashed' && (!obstacle.hasTurn || obstacle.endedAtMs !== undefined),
+    takesTurns: file.programs !== undefined && file.skipsTurns !== true,
     checksTokens,
     restartsAtSwitch,
     gaps,

@@ -1,0 +1,10 @@
+/** When a program may restart. */
+export {
+  awaitsOtherSecret,
+  findRestartObstacle,
+  hasFailed,
+  type Instance,
+  isLastMoment,
+  type ProgramSecret,
+  USUAL_RESTART_MS,
+} from '../rotation/pacing/restarts.ts';

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { followPrograms, type Program } from './programs.ts';
+
+/** Each report is a list of `ID:STATE`. Returns what the hub knows after the last one. */
+function follow(...reports: string[]): string {
+  let known: Program[] = [];
+  for (const [nowMs, report] of reports.entries()) {
+    const programs = (report.match(/\S+/g) ?? []).map((text) => {
+      const [id, state] = text.split(':');
+      return { id, service: id === 'x' ? 'other' : 'web', state, isBehind: false } as Program;
+    });
+    known = followPrograms(known, programs, nowMs);
+  }
+  return known.map(({ id, state }) => `${id}:${state}`).join(' ');
+}
+
+// biome-ignore format: one case per line
+it.each([
+  ['forgets a program that was stopped', ['a:up', 'a:stopped'], ''],
+  ['forgets one that was stopped after a failure', ['a:failed', 'a:stopped', ''], ''],
+  ['misses one that has crashed', ['a:up', 'a:crashed', 'a:crashed', ''], 'a:crashed'],
+  ['misses one that has vanished', ['a:up', '', ''], 'a:crashed'],
+  ['takes a disappearance in a restart for its failure', ['a:restarting', ''], 'a:lost'],
+  ['misses one whose first start has failed', ['a:crashed', ''], 'a:crashed'],
+  ['forgets one that vanished before it stayed up', ['a:starting', ''], ''],
+  ['counts a loop of failing starts once', ['a:restarting', 'a:lost', 'b:starting', 'b:crashed c:crashed', ''], 'a:lost'],
+  ['waits for the replacement to stay up', ['a:up', '', 'b:starting'], 'b:starting a:crashed'],
+  ['accepts a replacement that has stayed up', ['a:up', '', 'b:starting', 'b:up', 'b:up'], 'b:up'],
+  ['ignores a repeated end after the replacement', ['a:up', 'a:crashed b:up', 'a:crashed b:up'], 'b:up'],
+  ['takes no other service for a replacement', ['a:up', 'x:up'], 'x:up a:crashed'],
+  ['takes no sibling for a replacement', ['a:up b:up', 'b:up', 'b:up'], 'b:up a:crashed'],
+  ['finds a program again', ['a:up', '', 'a:up'], 'a:up'],
+])('%s', (_what, reports, expected) => {
+  expect(follow(...reports)).toBe(expected);
+});

@@ -1,0 +1,161 @@
+/** The programs in the hosts' reports, as instances of their services. */
+import type { Instance, ProgramSecret } from '@rollcall/core/internal/restarts';
+import { isHostFresh } from '@rollcall/core/liveness';
+import { GROWING_BATCH, isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
+import { assignmentOf, hasToken } from '../../secrets/assignments/assignment-entries.ts';
+import type { HostReport, HostReports, ReportedService } from '../../secrets/evidence/host-reports.ts';
+import type { ProgramRecord, TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
+import type { LiveSecrets } from '../../secrets/versions/live-secrets.ts';
+import type { HostEntry } from '../registry/host-entry.ts';
+
+export interface HostInstance extends Instance {
+  /** `SECRET SERVICE` for each of its secrets. Instances that share one of these share a budget. */
+  readonly keys: readonly string[];
+  readonly tokenFiles: readonly string[];
+  readonly secrets: readonly ProgramSecret[];
+  readonly batch: number;
+  /** Its report is about the assignments that its host should have now. */
+  readonly isReportCurrent: boolean;
+  /** It is up with those assignments, and has passed its probe if it has one. */
+  readonly isBack: boolean;
+  readonly isInferred: boolean;
+}
+
+export interface InstanceSources {
+  readonly clock: { monotonic(): number };
+  readonly reports: Pick<HostReports, 'of'>;
+  readonly secrets: Pick<LiveSecrets, 'rotation'>;
+  readonly hasTurn: (host: string, program: string) => boolean;
+  /** The hub started so recently that a restart from before may still be running. */
+  readonly isHubNew: () => boolean;
+}
+
+type Part = { readonly file: TokenFileReport; readonly program: ProgramRecord };
+
+/** A host that is not active has none, and neither has a token file whose secret is not assigned to the host. */
+export function listInstances(sources: InstanceSources, entry: HostEntry): HostInstance[] {
+  if (entry.status !== 'active') return [];
+  const { tokenFiles, services } = sources.reports.of(entry.id, entry.incarnation);
+  const parts = tokenFiles.flatMap((file) =>
+    file.programs && hasToken(entry, file.secret) ? file.programs.map((program): Part => ({ file, program })) : [],
+  );
+  return [...Map.groupBy(parts, ({ program }) => program.id).values()].map((own) =>
+    toInstance(sources, entry, own as [Part, ...Part[]], services),
+  );
+}
+
+function toInstance(
+  { clock, secrets, hasTurn, isHubNew }: InstanceSources,
+  entry: HostEntry,
+  own: readonly [Part, ...Part[]],
+  services: readonly ReportedService[],
+): HostInstance {
+  const parts = own.map(({ file, program }) => {
+    const rotation = secrets.rotation(file.secret);
+    const service = services.find(({ name, isGone }) => name === file.name && !isGone);
+    const wanted = assignmentOf(entry, file.secret)?.wanted;
+    const isDue = program.isBehind && file.restartsAtSwitch === true;
+    return {
+      file,
+      program,
+      rotation,
+      running: rotation && isRunning(rotation) ? rotation : undefined,
+      service,
+      wanted,
+      isDue,
+    };
+  });
+  // The agent looks at one token file after another, so they can disagree for a moment.
+  const { program } = own.find((part) => part.program.state !== 'up') ?? own[0];
+  const isSilent = parts.some(({ service }) => SILENT.has(service?.problem));
+  const isBehind = parts.some((part) => part.program.isBehind);
+  const isReportCurrent = parts.every((part) => part.program.revision === part.wanted?.revision);
+  const batches = parts.map(({ running, isDue }) => (isDue && running?.phase === 'switch' ? running.terms.batch : 1));
+  return {
+    ...program,
+    state: program.state === 'up' && isSilent ? 'crashed' : program.state,
+    isBehind,
+    host: entry.id,
+    hasTurn: hasTurn(entry.id, program.id),
+    presence: isHostFresh(entry, clock.monotonic()) ? 'online' : isHubNew() ? 'unknown' : 'offline',
+    isExcluded: parts.some(({ file, running }) =>
+      isExcluded(serviceId(entry.id, file.name), new Set(running?.excluded)),
+    ),
+    keys: [...new Set(own.map((part) => keyOf(part.file, part.program)))],
+    tokenFiles: own.map(({ file }) => file.name),
+    secrets: parts.map(({ rotation, wanted, isDue }) => ({
+      rotation,
+      send: wanted?.send ?? null,
+      assignedAtMs: wanted?.issuedAt ?? 0,
+      isDue,
+    })),
+    batch: Math.max(1, ...batches.filter((batch) => batch !== GROWING_BATCH)),
+    isReportCurrent,
+    isBack:
+      program.state === 'up' &&
+      !isBehind &&
+      isReportCurrent &&
+      parts.every(
+        ({ service, wanted }) => service === undefined || (wanted !== undefined && hasPassed(service, wanted)),
+      ),
+    isInferred: program.isInferred === true,
+  };
+}
+
+/** Problems of a probe that show a program to be down. */
+const SILENT: ReadonlySet<string | null | undefined> = new Set(['service_unreachable', 'service_timeout']);
+
+function hasPassed(
+  { probe }: ReportedService,
+  wanted: { readonly revision: number; readonly accept: readonly number[]; readonly refuse: readonly number[] },
+): boolean {
+  return (
+    probe?.revision === wanted.revision &&
+    probe.randomRefused &&
+    wanted.accept.every((version) => probe.accepts.includes(version)) &&
+    wanted.refuse.every((version) => probe.refuses.includes(version))
+  );
+}
+
+function keyOf({ secret }: TokenFileReport, { service }: ProgramRecord): string {
+  return `${secret} ${service}`;
+}
+
+/** Which hosts have instances of each service, so that a heartbeat need not visit the whole fleet. */
+export class ServiceIndex {
+  readonly #services = new Map<string, { readonly hosts: Set<string>; instances: number }>();
+  readonly #keys = new Map<string, readonly string[]>();
+
+  /** Call with each new report of a host. */
+  note(host: string, report: HostReport | undefined): void {
+    for (const key of this.#keys.get(host) ?? []) {
+      const service = this.#services.get(key);
+      if (service === undefined) continue;
+      service.hosts.delete(host);
+      service.instances -= 1;
+      if (service.instances === 0) this.#services.delete(key);
+    }
+    const keys = report?.tokenFiles.flatMap((file) => file.programs?.map((one) => keyOf(file, one)) ?? []) ?? [];
+    for (const key of keys) {
+      const service = this.#services.get(key) ?? { hosts: new Set<string>(), instances: 0 };
+      service.hosts.add(host);
+      service.instances += 1;
+      this.#services.set(key, service);
+    }
+    if (keys.length === 0) this.#keys.delete(host);
+    else this.#keys.set(host, keys);
+  }
+
+  has(host: string): boolean {
+    return this.#keys.has(host);
+  }
+
+  hostsOf(key: string): Iterable<string> {
+    return this.#services.get(key)?.hosts ?? [];
+  }
+
+  /** Includes instances on hosts that are not active. */
+  sizeOf(key: string): number {
+    return this.#services.get(key)?.instances ?? 0;
+  }
+}

@@ -1,0 +1,59 @@
+/** Which services a rotation would restart, and how long that would take. */
+import { USUAL_RESTART_MS } from '@rollcall/core/internal/restarts';
+import { DEFAULT_BUDGET, handovers, type Program, sizeOfBudget } from '@rollcall/core/internal/run';
+import type { PlanAnswer } from '@rollcall/protocol';
+import { filterBySecret } from '../../database/by-secret.ts';
+import type { Using } from '../../hub.ts';
+import { hasToken } from '../../secrets/assignments/assignment-entries.ts';
+import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
+
+type PlannedRestart = NonNullable<PlanAnswer['restarts']>[number];
+type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs'> & { readonly times: number };
+
+/** A verifier restarts to accept the new version, to send it, and to refuse the old one. */
+const VERIFIER_RESTARTS = 3;
+
+export function planRestarts({ registry, reports }: Using<'evidence'>, secret: string, batch = 1): PlannedRestart[] {
+  const all: Restarted[] = [];
+  for (const entry of registry.entries()) {
+    if (entry.status !== 'active' || !hasToken(entry, secret)) continue;
+    all.push(...filterBySecret(reports.of(entry.id, entry.incarnation).tokenFiles, secret).flatMap(listRestarted));
+  }
+  const services = [...Map.groupBy(all, ({ service }) => service)].map(([service, instances]): PlannedRestart => {
+    const times = instances.some((one) => one.times > 1) ? VERIFIER_RESTARTS : 1;
+    const budgets = [...new Set(instances.map(({ budget }) => sizeOfBudget(budget, instances.length)))];
+    const restartMs = instances.reduce((longest, one) => Math.max(longest, one.restartMs ?? 0), 0);
+    return {
+      service,
+      instances: instances.length,
+      atOnce: Math.max(Math.min(...budgets), times === 1 ? batch : 1),
+      times,
+      handover: handovers.find((worst) => instances.some(({ handover }) => handover === worst)) ?? 'closes',
+      ...(restartMs > 0 && { restartMs }),
+    };
+  });
+  return services.sort((a, b) => a.service.localeCompare(b.service));
+}
+
+function listRestarted(file: TokenFileReport): Restarted[] {
+  const { name, programs = [], restartsAtSwitch = false, checksTokens, store } = file;
+  const times = restartsAtSwitch ? 1 : VERIFIER_RESTARTS;
+  const running = programs.filter(({ endedAtMs }) => endedAtMs === undefined).map((one) => ({ ...one, times }));
+  // Earlier agents and wrappers say only that something restarts.
+  const isUnnamed =
+    file.skipsTurns === true || (restartsAtSwitch && file.programs === undefined && store === undefined);
+  const handover = checksTokens === true ? 'holds' : 'closes';
+  return isUnnamed ? [...running, { service: name, handover, budget: DEFAULT_BUDGET, times }] : running;
+}
+
+/** By default, how long an instance must stay up before the next turn: without a port, and with one. */
+const STAY_UP_MS = { closes: 30_000, other: 5_000 } as const;
+
+/** Services restart side by side, so the slowest one counts. */
+export function estimateRestartsMs(restarts: readonly PlannedRestart[]): number {
+  const durations = restarts.map(({ instances, atOnce, times, handover, restartMs = USUAL_RESTART_MS }) => {
+    const turnMs = restartMs + STAY_UP_MS[handover === 'closes' ? 'closes' : 'other'];
+    return times * Math.ceil(instances / atOnce) * turnMs;
+  });
+  return Math.max(0, ...durations);
+}

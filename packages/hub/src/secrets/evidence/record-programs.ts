@@ -1,0 +1,64 @@
+/** Records the programs that a host restarts. The hub remembers one that is missed, because its agent may restart too. */
+import { followPrograms, handovers, programStates } from '@rollcall/core/internal/run';
+import { limits } from '@rollcall/core/limits';
+import { isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
+import type { ProgramReport, TokenFileReport as ReportedFile } from '@rollcall/protocol';
+import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
+import type { Using } from '../../hub.ts';
+import { inferPrograms } from '../../legacy/restart-turns.ts';
+import type { ProgramRecord, TokenFileReport } from './token-file-report.ts';
+
+/** `before` is from the host's previous report. */
+export function recordPrograms(
+  hub: Using<'evidence'>,
+  { sender: { entry }, body, time }: ReceivedHeartbeat,
+  before: readonly TokenFileReport[],
+): ReadonlyMap<ReportedFile, readonly ProgramRecord[]> {
+  const known = new Map(before.filter(({ programs }) => programs).map((file) => [`${file.secret} ${file.name}`, file]));
+  const forgotten = new Set([...known.values()].flatMap((file) => listForgotten(hub, entry.id, file)));
+  const recorded = new Map<ReportedFile, readonly ProgramRecord[]>();
+  for (const file of body.tokenFiles ?? []) {
+    const last = known.get(`${file.secret} ${file.name}`)?.programs?.filter(({ id }) => !forgotten.has(id));
+    const isWritten = file.state === 'reloaded' || file.state === 'unreloaded';
+    const reported = file.programs?.map((program) => toRecord(program, isWritten ? file.revision : null));
+    const programs =
+      reported === undefined
+        ? // An agent names no programs until it has looked at them after a write.
+          (inferPrograms(file, last, hub.restartTurns.hasTurn(entry.id, file.name)) ??
+          (file.state === 'reloaded' ? undefined : last))
+        : followPrograms(last?.filter(({ isInferred }) => !isInferred) ?? [], reported, time.nowMs);
+    if (programs !== undefined) recorded.set(file, programs.slice(0, 2 * limits.programsPerTokenFile));
+  }
+  return recorded;
+}
+
+/** The ids of missed programs that an operator has excluded, or without which a rotation has finished. */
+function listForgotten({ secrets }: Using<'evidence'>, host: string, file: TokenFileReport): string[] {
+  const rotation = secrets.rotation(file.secret);
+  return (file.programs ?? []).flatMap(({ id, endedAtMs }) => {
+    if (rotation === undefined || endedAtMs === undefined) return [];
+    if (isRunning(rotation)) return isExcluded(serviceId(host, file.name), new Set(rotation.excluded)) ? id : [];
+    return rotation.phase === 'done' && rotation.phaseStartedAtMs > endedAtMs ? id : [];
+  });
+}
+
+/** Words of a later release get the meaning that restarts least. */
+function toRecord(program: ProgramReport, revision: number | null): ProgramRecord {
+  const { id, service, isBehind, budget, restartMs, cause } = program;
+  const state = programStates.find((known) => known === program.state) ?? 'restarting';
+  const handover = handovers.find((known) => known === program.handover) ?? 'closes';
+  return { id, service, state, isBehind, handover, budget, restartMs, cause, revision };
+}
+
+/** A token file is not in force while one of its programs has not come back from a restart. */
+export function withPrograms(file: TokenFileReport, programs: readonly ProgramRecord[] | undefined): TokenFileReport {
+  if (programs === undefined) return file;
+  const notInForce = { ...file, programs, reloadedRevision: null, holds: null };
+  const lost = programs.find(({ state }) => state === 'lost');
+  if (lost !== undefined) {
+    const cause = `${lost.service} ${lost.cause ?? 'has ended'}, and is not running`;
+    return { ...notInForce, problem: 'run_restart_failed', cause: cause.slice(0, limits.placeCharacters) };
+  }
+  const isRestarting = file.problem === null && programs.some(({ state }) => state === 'restarting');
+  return isRestarting ? { ...notInForce, problem: 'unreloaded' } : { ...file, programs };
+}
