@@ -6,7 +6,12 @@ export interface RunPlan {
   /** The proxy checks the first one. */
   readonly secrets: readonly RunSecret[];
   readonly restarts: boolean;
+  /** Programs with the same service name take turns, and `budget` of them may be unavailable. */
+  readonly service: string;
+  readonly budget: string;
+  /** From --listen or --hold. At most one is set. */
   readonly proxy?: ProxyPlan | undefined;
+  readonly hold?: PortPlan | undefined;
   readonly drainTimeoutMs: number;
   readonly startTimeoutMs: number;
   /** Without --start-timeout, a restart may also take twice as long as the first start. */
@@ -25,17 +30,30 @@ export interface RunSecret {
   readonly acceptPath?: string | undefined;
 }
 
-export interface ProxyPlan extends TokenPlacement {
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+  readonly text: string;
+}
+
+export interface PortPlan {
   /** Without a host, all addresses. */
   readonly listen: { readonly host?: string; readonly port: number };
-  readonly to: { readonly host: string; readonly port: number; readonly text: string };
-  readonly exemptPaths: readonly string[];
-  readonly readyPath: string;
-  readonly trustedProxies: readonly string[];
-  readonly tls?: { readonly cert: string; readonly key: string } | undefined;
+  /** Without it, each process gets a port of its own in place of `{port}`, and starts before the old one stops. */
+  readonly to: Address | undefined;
+  readonly readyPath: string | undefined;
   readonly holdLimit: number;
   readonly holdTimeoutMs: number;
 }
+
+export interface ProxyPlan extends PortPlan, TokenPlacement {
+  readonly readyPath: string;
+  readonly exemptPaths: readonly string[];
+  readonly trustedProxies: readonly string[];
+  readonly tls?: { readonly cert: string; readonly key: string } | undefined;
+}
+
+export const PORT_PLACEHOLDER = '{port}';
 
 /** The content of the file beside a token file on which processes place their claims. */
 export interface RunFile {
@@ -48,12 +66,17 @@ export interface RunFile {
 
 export const RUN_FILE_SUFFIX = '.run';
 
+export interface Token {
+  readonly version: number;
+  readonly token: string;
+}
+
 /** The content of `tokens.json`. */
 export interface Tokens {
   readonly secret?: string;
   /** Absent after a withdrawal. */
   readonly send?: number;
-  readonly accept: readonly { readonly version: number; readonly token: string }[];
+  readonly accept: readonly Token[];
   readonly disabled: readonly { readonly version: number; readonly sha256: string }[];
   readonly socket?: string;
 }

@@ -1,33 +1,25 @@
 /** Checks the flags of `rollcall run`, before anything is registered or started. */
-import { resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
+import { BUDGET_PATTERN, DEFAULT_BUDGET } from '@rollcall/core/internal/run';
 import { parseListenAddress, tokenFileList } from '@rollcall/protocol';
-import type { ProxyPlan } from '@rollcall/run/internal/launch';
+import type { Address, PortPlan, ProxyPlan, RunPlan } from '@rollcall/run/internal/launch';
 import type { AgentChoice } from '../services/local-agent.ts';
 import { durationOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
 
-const proxyTexts = [
-  'to',
-  'name',
-  'acceptFile',
-  'header',
-  'basicUser',
-  'queryParameter',
-  'readyPath',
-  'tlsCert',
-  'tlsKey',
-  'tlsIdentity',
-  'holdLimit',
-  'holdTimeout',
-] as const;
+/** The flags that need --listen, those that need any port, and those that need any restart. */
+const proxyTexts = ['acceptFile', 'header', 'basicUser', 'queryParameter', 'tlsCert', 'tlsKey', 'tlsIdentity'] as const;
+const portTexts = ['to', 'readyPath', 'holdLimit', 'holdTimeout'] as const;
+const daemonTexts = ['name', 'maxUnavailable', 'startTimeout'] as const;
+type TextFlag = (typeof proxyTexts | typeof portTexts | typeof daemonTexts)[number];
 
-export interface RunOptions extends AgentChoice, Partial<Readonly<Record<(typeof proxyTexts)[number], string>>> {
+export interface RunOptions extends AgentChoice, Partial<Readonly<Record<TextFlag, string>>> {
   readonly secret?: readonly string[];
   readonly install?: string;
   readonly restart?: boolean;
   readonly listen?: string;
+  readonly hold?: string;
   readonly grant?: string;
-  readonly startTimeout?: string;
   readonly drainTimeout?: string;
   readonly exemptPath?: readonly string[];
   readonly trustedProxy?: readonly string[];
@@ -49,16 +41,14 @@ export interface Grant {
 
 export const DEFAULTS = { timeout: '30s', holdTimeout: '90s', holdLimit: '1000' } as const;
 const MAX_TIMEOUT_MS = 86_400_000;
+const TO_HINT = 'Let the program listen on loopback, and name that address: --to 127.0.0.1:8081.';
+const NAME_CHARACTERS = 64;
 
 export function readSecrets(options: RunOptions): WantedSecret[] {
   const { listen, tlsIdentity: identity } = options;
   if (options.secret === undefined)
     throw usageError('--secret is missing', 'Name one: `rollcall run --secret NAME -- PROGRAM`.');
-  const stray = ([...proxyTexts, 'exemptPath', 'trustedProxy'] as const).find((key) => options[key] !== undefined);
-  if (listen === undefined && stray !== undefined)
-    throw usageError(`--${stray.replaceAll(/[A-Z]/g, '-$&').toLowerCase()} requires --listen`);
-  if (listen === undefined && options.restart !== true && options.startTimeout !== undefined)
-    throw usageError('--start-timeout requires --restart or --listen');
+  checkCombination(options);
   check('identity', '--tls-identity', identity);
   check('name', '--name', options.name);
   return options.secret.map((text, at) => {
@@ -71,19 +61,63 @@ export function readSecrets(options: RunOptions): WantedSecret[] {
     if (secret === 'master')
       throw usageError('programs cannot get the master key', 'Name a shared token or an issued secret.');
     if (at > 0 || listen === undefined) return { secret, variable };
-    return { secret, variable, service: { name: options.name ?? `port-${readListen(listen).port}`, identity } };
+    return { secret, variable, service: { name: serviceNameOf(options), identity } };
   });
 }
 
-function readAcceptFile({ acceptFile, secret, grant, name, tlsIdentity }: RunOptions, path: string): string {
+function checkCombination(options: RunOptions): void {
+  const { listen, hold } = options;
+  if (listen !== undefined && hold !== undefined)
+    throw usageError(
+      'specify either --listen or --hold',
+      '--listen checks the token of each request, and --hold does not.',
+    );
+  const needs = [
+    [[...proxyTexts, 'exemptPath', 'trustedProxy'], listen !== undefined, '--listen'],
+    [portTexts, (listen ?? hold) !== undefined, '--listen or --hold'],
+    [daemonTexts, isDaemon(options), '--restart, --listen or --hold'],
+  ] as const;
+  for (const [keys, isMet, needed] of needs) {
+    const stray = isMet ? undefined : keys.find((key) => options[key] !== undefined);
+    if (stray !== undefined)
+      throw usageError(`--${stray.replaceAll(/[A-Z]/g, '-$&').toLowerCase()} requires ${needed}`);
+  }
+}
+
+function isDaemon({ restart, listen, hold }: RunOptions): boolean {
+  return restart === true || (listen ?? hold) !== undefined;
+}
+
+export function readService(options: RunOptions, program: string): Pick<RunPlan, 'restarts' | 'service' | 'budget'> {
+  const { maxUnavailable: budget = DEFAULT_BUDGET } = options;
+  if (!BUDGET_PATTERN.test(budget))
+    throw usageError(
+      '--max-unavailable must be a number from 1 to 99999, or a share from 1% to 100%',
+      'Write --max-unavailable 2 or --max-unavailable 25%.',
+    );
+  return { restarts: isDaemon(options), service: serviceNameOf(options, program), budget };
+}
+
+function serviceNameOf({ name, listen, hold }: RunOptions, program = ''): string {
+  if (name !== undefined) return name;
+  if (listen !== undefined) return `port-${readListen('--listen', listen).port}`;
+  if (hold !== undefined) return `port-${readListen('--hold', hold).port}`;
+  const words = basename(program)
+    .toLowerCase()
+    .match(/[a-z0-9]+/g) ?? ['program'];
+  return words.join('-').slice(0, NAME_CHARACTERS).replace(/-$/, '');
+}
+
+function readAcceptFile(options: RunOptions, path: string): string {
+  const { acceptFile, secret, grant, name, maxUnavailable, tlsIdentity } = options;
   if (!acceptFile || !path.startsWith('/') || secret?.length !== 1)
     throw usageError(
       'a mounted Secret needs --listen, --accept-file and exactly one --secret with a full path',
       'Write --secret API_TOKEN=/secret/API_TOKEN --accept-file /secret/accept.',
     );
-  if ((grant ?? name ?? tlsIdentity) !== undefined)
+  if ((grant ?? name ?? maxUnavailable ?? tlsIdentity) !== undefined)
     throw usageError(
-      '--grant, --name and --tls-identity need an agent on this host',
+      '--grant, --name, --max-unavailable and --tls-identity need an agent on this host',
       'Leave them out for a mounted Secret.',
     );
   return resolve(acceptFile);
@@ -100,44 +134,25 @@ export function isAccount(name: string): boolean {
   return tokenFileList.items['owner']?.kind.parse(name) !== undefined;
 }
 
-export function readProxy(options: RunOptions): ProxyPlan | undefined {
-  const {
-    header,
-    basicUser,
-    queryParameter,
-    tlsCert,
-    tlsKey,
-    readyPath = '/',
-    holdLimit = DEFAULTS.holdLimit,
-  } = options;
+export function readProxy(options: RunOptions, args: readonly string[] = []): ProxyPlan | undefined {
+  const { header, basicUser, queryParameter, tlsCert, tlsKey, readyPath = '/' } = options;
   const { exemptPath: exemptPaths = [], trustedProxy: trustedProxies = [] } = options;
   if (options.listen === undefined) return undefined;
-  const [listen, to] = [readListen(options.listen), readTo(options.to)];
-  if (listen.port === to.port && [undefined, '0.0.0.0', '::', 'localhost', to.host].includes(listen.host))
-    throw usageError(
-      '--listen and --to are the same address',
-      'Move the program to another port, and name that in --to.',
-    );
+  const port = readPort('--listen', options.listen, options, args);
   if ([header, basicUser, queryParameter].filter((one) => one !== undefined).length > 1)
     throw usageError('specify only one of --header, --basic-user and --query-parameter');
   check('header', '--header', header);
   check('basic_user', '--basic-user', basicUser);
   check('query_parameter', '--query-parameter', queryParameter);
   check('trusted_proxies', '--trusted-proxy', trustedProxies);
-  if (![...exemptPaths, readyPath].every((path) => /^\/[!-~]*$/.test(path) && !/[?#*]/.test(path)))
-    throw usageError(
-      'a path must start with /, and have no query, space or wildcard',
-      'Write it as callers send it: /healthz.',
-    );
+  for (const path of exemptPaths) checkPath(path);
   if (
     (tlsCert === undefined) !== (tlsKey === undefined) ||
     (tlsCert !== undefined && options.tlsIdentity !== undefined)
   )
     throw usageError('specify either --tls-cert with --tls-key, or --tls-identity');
-  if (!/^\d{1,6}$/.test(holdLimit)) throw usageError('--hold-limit must be a whole number below a million');
   return {
-    listen,
-    to,
+    ...port,
     basicUser,
     queryParameter,
     exemptPaths,
@@ -145,9 +160,39 @@ export function readProxy(options: RunOptions): ProxyPlan | undefined {
     trustedProxies,
     header: header ?? (basicUser === undefined ? 'X-Node-Token' : 'Authorization'),
     tls: tlsCert === undefined ? undefined : { cert: resolve(tlsCert), key: resolve(tlsKey ?? '') },
-    holdLimit: Number(holdLimit),
-    holdTimeoutMs: readTimeout('--hold-timeout', options.holdTimeout ?? DEFAULTS.holdTimeout),
   };
+}
+
+export function readHold(options: RunOptions, args: readonly string[] = []): PortPlan | undefined {
+  return options.hold === undefined ? undefined : readPort('--hold', options.hold, options, args);
+}
+
+function readPort(flag: string, address: string, options: RunOptions, args: readonly string[]): PortPlan {
+  const { readyPath, holdLimit = DEFAULTS.holdLimit } = options;
+  const listen = readListen(flag, address);
+  if (options.to === undefined && !args.some((text) => text.includes('{port}')))
+    throw usageError(
+      `${flag} requires --to, or {port} in the arguments of the program`,
+      `${TO_HINT} If it can run twice, let it listen at 127.0.0.1:{port} instead.`,
+    );
+  const to = options.to === undefined ? undefined : readTo(options.to);
+  if (listen.port === to?.port && [undefined, '0.0.0.0', '::', 'localhost', to.host].includes(listen.host))
+    throw usageError(
+      `${flag} and --to are the same address`,
+      'Move the program to another port, and name that in --to.',
+    );
+  if (readyPath !== undefined) checkPath(readyPath);
+  if (!/^\d{1,6}$/.test(holdLimit)) throw usageError('--hold-limit must be a whole number below a million');
+  const holdTimeoutMs = readTimeout('--hold-timeout', options.holdTimeout ?? DEFAULTS.holdTimeout);
+  return { listen, to, readyPath, holdLimit: Number(holdLimit), holdTimeoutMs };
+}
+
+function checkPath(path: string): void {
+  if (!/^\/[!-~]*$/.test(path) || /[?#*]/.test(path))
+    throw usageError(
+      'a path must start with /, and have no query, space or wildcard',
+      'Write it as callers send it: /healthz.',
+    );
 }
 
 export function readTimeout(flag: string, text: string = DEFAULTS.timeout): number {
@@ -156,20 +201,18 @@ export function readTimeout(flag: string, text: string = DEFAULTS.timeout): numb
   return ms;
 }
 
-function readListen(text: string): ProxyPlan['listen'] {
-  const { host, port } = readAddress('--listen', text);
+function readListen(flag: string, text: string): PortPlan['listen'] {
+  const { host, port } = readAddress(flag, text);
   return /^:?\d+$/.test(text) ? { port } : { host, port };
 }
 
-function readTo(text: string | undefined): ProxyPlan['to'] {
-  const hint = 'Let the program listen on loopback, and name that address: --to 127.0.0.1:8081.';
-  if (text === undefined) throw usageError('--listen requires --to', hint);
+function readTo(text: string): Address {
   const to = readAddress('--to', text.replace(/^http:\/\/(.*?)\/?$/, '$1').replace(/^localhost:/, ':'));
-  if (!/^(?:127\.[\d.]+|::1)$/.test(to.host)) throw usageError('--to must be a loopback address', hint);
+  if (!/^(?:127\.[\d.]+|::1)$/.test(to.host)) throw usageError('--to must be a loopback address', TO_HINT);
   return to;
 }
 
-function readAddress(flag: string, text: string): ProxyPlan['to'] {
+function readAddress(flag: string, text: string): Address {
   try {
     const address = parseListenAddress(text.replace(/^:?(?=\d+$)/, '127.0.0.1:'));
     if (address.port > 0) return address;

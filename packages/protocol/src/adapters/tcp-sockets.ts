@@ -11,6 +11,8 @@ interface Endpoint {
 export interface TcpSocket extends Endpoint {
   readonly remote: Endpoint;
   readonly isListening: boolean;
+  /** For a listener, the connections that wait to be accepted. */
+  readonly queued: number;
   readonly uid: number;
   /** `0` if no process holds the socket. */
   readonly inode: string;
@@ -52,9 +54,17 @@ function parseTable(text: string, port: number, remotePorts?: ReadonlySet<number
   const sockets: TcpSocket[] = [];
   for (const [, local = '', remote = '', rest = ''] of text.matchAll(/^ *\d+: (\S+) (\S+) (.*)/gm)) {
     if (portOf(local) !== port && remotePorts?.has(portOf(remote)) !== true) continue;
-    const [state, , , , uid, , inode = ''] = rest.split(/ +/);
+    const [state, queues = '', , , uid, , inode = ''] = rest.split(/ +/);
     const isListening = state === LISTEN;
-    sockets.push({ ...parseEndpoint(local), remote: parseEndpoint(remote), isListening, uid: Number(uid), inode });
+    const queued = Number.parseInt(queues.slice(queues.indexOf(':') + 1), 16);
+    sockets.push({
+      ...parseEndpoint(local),
+      remote: parseEndpoint(remote),
+      isListening,
+      queued,
+      uid: Number(uid),
+      inode,
+    });
   }
   return sockets;
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { judgeProcesses } from '@rollcall/core/internal/run';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { type ProxyPlan, RUN_FILE_SUFFIX, type RunPlan } from '../plan.ts';
-import { readClaims } from './files/claim-locks.ts';
+import { Claims, readClaims } from './files/claim-locks.ts';
 import { PLAN_VARIABLE } from './launch.ts';
 
 const WAIT = { timeout: 40_000 };
@@ -20,7 +20,13 @@ beforeEach(() => {
   mkdirSync(path);
   writeFileSync(path + RUN_FILE_SUFFIX, '{}');
   assign(1, [1]);
-  return () => rmSync(directory, { recursive: true });
+  // With an agent that grants no turns, a wrapper restarts at once.
+  const agent = new Claims(path);
+  agent.set([{ kind: 'tracks', version: 0, id: 1 }]);
+  return () => {
+    agent.close();
+    rmSync(directory, { recursive: true });
+  };
 });
 
 const tokenOf = (version: number): string => `the-token-of-the-fleet-in-version-${version}`;
@@ -36,6 +42,8 @@ async function start(script: string, changes: Partial<RunPlan> = {}, procOptions
     command: ['/bin/sh', '-c', script],
     secrets: [{ secret: 'fleet', path, agentPath: path, variable: 'KEY' }],
     restarts: true,
+    service: 'api',
+    budget: '1',
     drainTimeoutMs: 1_000,
     startTimeoutMs: WAIT.timeout,
     adaptsStartTimeout: false,

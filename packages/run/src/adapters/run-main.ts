@@ -1,12 +1,15 @@
 /** The entry point of the wrapper, which `launch.ts` starts for a daemon. */
 import { constants } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
-import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { errorTable } from '@rollcall/core/errors';
 import type { RunPlan } from '../plan.ts';
+import type { WrapperError } from '../supervisor/state.ts';
+import type { Front } from './front/front.ts';
 import { PLAN_VARIABLE, passOnFiles } from './launch.ts';
 import { adoptOrphans, exitAs, hasTerminal } from './process/process-tree.ts';
-import { Supervisor, warn } from './supervisor.ts';
 import { unblockSignals } from './system/libc.ts';
+import { describeError, warn, warnAbout } from './system/log.ts';
+import { Wrapper } from './wrapper.ts';
 
 /** Signals that cannot be caught, that are about the wrapper itself, or that it must not survive. */
 const OWN = /^SIG(?:KILL|STOP|CHLD|PIPE|XFSZ|SEGV|BUS|FPE|ILL|TRAP|SYS)$/;
@@ -29,20 +32,26 @@ async function main(): Promise<void> {
   setFlagsFromString('--liftoff-only');
   adoptOrphans();
   passOnFiles();
-  const isMounted = plan.secrets[0]?.acceptPath !== undefined;
-  const proxy = plan.proxy && new (await import('./front/proxy.ts')).TokenProxy(plan.proxy, isMounted);
-  const supervisor = new Supervisor(plan, proxy);
-  for (const signal of listForwarded()) process.on(signal, () => supervisor.forward(signal));
+  const wrapper = new Wrapper(plan, await createFront(plan));
+  for (const signal of listForwarded()) process.on(signal, () => wrapper.forward(signal));
+  // An error in one request must not end the program, or close its port.
+  process.on('uncaughtException', warnAbout);
   unblockSignals();
-  exitAs(await supervisor.run());
+  const exit = await wrapper.run();
+  if ('code' in exit) fail(exit);
+  exitAs(exit);
+}
+
+/** Each is loaded only if it is needed, to save memory. */
+async function createFront({ proxy, hold, secrets }: RunPlan): Promise<Front | undefined> {
+  if (proxy === undefined) return hold && new (await import('./front/tcp-front.ts')).TcpFront(hold);
+  return new (await import('./front/token-front.ts')).TokenFront(proxy, secrets[0]?.acceptPath !== undefined);
+}
+
+function fail({ code, cause }: WrapperError): never {
+  warn(code, cause);
+  process.exit(errorTable[code].exit);
 }
 
 // No top-level await, because the single executable is bundled as CommonJS.
-main().catch((thrown: unknown) => {
-  // The message of another error could contain a token.
-  const { code, details } = isRollcallError(thrown)
-    ? thrown
-    : new RollcallError('internal', { cause: (thrown as NodeJS.ErrnoException).code ?? (thrown as Error).name });
-  warn(code, Object.values(details).join(', '));
-  process.exit(errorTable[code].exit);
-});
+main().catch((thrown: unknown) => fail(describeError(thrown)));

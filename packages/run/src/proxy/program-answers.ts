@@ -17,8 +17,6 @@ export type AnswerVerdict = 'fine' | 'doubtful' | 'worse';
 const MAX_ROUTES = 256;
 const ROUTE_CHARACTERS = 128;
 const REFUSALS = 3;
-/** Refusals in a row count only if they were less likely than this in the previous run. */
-const CHANCE = 0.001;
 
 /** Requests that differ only in ids or in the query have the same route. */
 export function routeOf(method: string, url: string): string {
@@ -48,8 +46,8 @@ function isWorse(now: ProgramAnswers, before: ProgramAnswers): boolean {
   for (const [route, { passed, unauthorized, forbidden }] of now.routes) {
     const earlier = before.routes.get(route);
     const refusals = unauthorized + (now.hasPassed ? 0 : forbidden);
-    const usual = earlier ? 1 - earlier.passed / (earlier.passed + earlier.unauthorized + earlier.forbidden) : 0;
-    if (passed > 0 || usual ** refusals >= CHANCE) continue;
+    // A route that refused some requests before the switch may do so for reasons of its own.
+    if (passed > 0 || (earlier !== undefined && earlier.unauthorized + earlier.forbidden > 0)) continue;
     if (earlier !== undefined && refusals >= REFUSALS) return true;
     unexpected += refusals;
   }

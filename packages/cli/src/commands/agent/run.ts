@@ -6,7 +6,16 @@ import type { RunSecret } from '@rollcall/run/internal/launch';
 import { stateOption } from '../../agent-state.ts';
 import { describeFailure, formatFailure } from '../../failure.ts';
 import { findSecret } from '../../run/find-secret.ts';
-import { DEFAULTS, type RunOptions, readGrant, readProxy, readSecrets, readTimeout } from '../../run/read-options.ts';
+import {
+  DEFAULTS,
+  type RunOptions,
+  readGrant,
+  readHold,
+  readProxy,
+  readSecrets,
+  readService,
+  readTimeout,
+} from '../../run/read-options.ts';
 import { register, TLS_SUFFIX, tokenFileNameOf } from '../../run/register.ts';
 import { choiceFlags, readSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
@@ -16,12 +25,14 @@ export const runVerb: Verb = defineVerb<RunOptions>({
   usage: 'run [program...]',
   summary: 'Start a program with current credentials',
   details:
-    'A job holds a rotation until it ends. With --listen, Rollcall checks tokens in front of the program, and holds requests while it restarts the program. Exits as the program does.',
+    'A job holds a rotation until it ends. A daemon restarts in its turn. With --listen or --hold, its callers wait meanwhile. With {port} in its arguments instead of --to, the new process starts before the old one stops. Exits as the program does.',
   examples: [
     'rollcall run --secret fleet-token -- ./nightly-report',
     'rollcall run --secret API_KEY=billing --secret app-db --restart -- ./worker',
     'rollcall run --secret fleet-token --listen :8080 --to 127.0.0.1:8081 \\',
     '    -- ./node-daemon',
+    'rollcall run --secret app-db --name web --hold :8000 \\',
+    '    -- gunicorn -b 127.0.0.1:{port} site.wsgi',
     'rollcall run --secret fleet-token --grant www-data',
   ],
   options: [
@@ -31,9 +42,14 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     },
     { flags: '--restart', description: 'restart the program when its host switches' },
     { flags: '--listen <address>', description: 'also accept callers here, and check the first secret' },
+    { flags: '--hold <address>', description: 'or accept any TCP connection here, and check no token' },
     { flags: '--to <address>', description: 'loopback address of the program' },
     { flags: '--accept-file <file>', description: 'accepted tokens in a mounted Secret, with --secret VARIABLE=/FILE' },
-    { flags: '--name <name>', description: 'name of the service (default: port-PORT)' },
+    { flags: '--name <name>', description: 'name of the service (default: port-PORT, or the name of the program)' },
+    {
+      flags: '--max-unavailable <count>',
+      description: 'instances of the service that may restart at once: N or P% (default: 1)',
+    },
     {
       flags: '--header <name>',
       description: 'header with the token; in Authorization, after Bearer or another word (default: X-Node-Token)',
@@ -41,7 +57,10 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     { flags: '--basic-user <user>', description: 'the token is the Basic password of this user' },
     { flags: '--query-parameter <name>', description: 'the token is in this query parameter' },
     { flags: '--exempt-path <path...>', description: 'exact path that needs no token' },
-    { flags: '--ready-path <path>', description: 'harmless path that shows that the program has started (default: /)' },
+    {
+      flags: '--ready-path <path>',
+      description: 'harmless path that shows that the program has started (default: / with --listen)',
+    },
     { flags: '--trusted-proxy <network...>', description: 'proxy whose X-Forwarded-For names the caller' },
     { flags: '--tls-cert <file>', description: 'serve TLS with this certificate' },
     { flags: '--tls-key <file>', description: 'its private key' },
@@ -52,15 +71,15 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     },
     {
       flags: '--start-timeout <duration>',
-      description: `time for the program to answer, or without --listen to stay up (default: ${DEFAULTS.timeout}, or twice its first start)`,
+      description: `time for the program to answer, or without a port to stay up (default: ${DEFAULTS.timeout}, or twice its first start)`,
     },
     {
       flags: '--hold-timeout <duration>',
-      description: `answer 503 after holding a request this long (default: ${DEFAULTS.holdTimeout})`,
+      description: `turn a caller away after holding it this long (default: ${DEFAULTS.holdTimeout})`,
     },
     {
       flags: '--hold-limit <count>',
-      description: `answer 503 beyond this many held requests (default: ${DEFAULTS.holdLimit})`,
+      description: `turn callers away beyond this many held ones (default: ${DEFAULTS.holdLimit})`,
     },
     { flags: '--grant <user>', description: 'start nothing, and let this USER or :GROUP run the command' },
     { flags: '--install <directory>', description: 'start nothing, and copy Rollcall there for another image' },
@@ -79,7 +98,8 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     if (options.grant !== undefined) return grant(context, options, options.grant);
     if (program === undefined)
       throw usageError('the program is missing', 'Put it after two dashes: `rollcall run --secret NAME -- PROGRAM`.');
-    const [wanted, proxy] = [readSecrets(options), readProxy(options)];
+    const [wanted, proxy, hold] = [readSecrets(options), readProxy(options, args), readHold(options, args)];
+    const service = readService(options, program);
     const drainTimeoutMs = readTimeout('--drain-timeout', options.drainTimeout);
     const startTimeoutMs = readTimeout('--start-timeout', options.startTimeout);
     const runner = await import('@rollcall/run/internal/launch');
@@ -95,7 +115,8 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       drainTimeoutMs,
       startTimeoutMs,
       adaptsStartTimeout: options.startTimeout === undefined,
-      restarts: options.restart === true || proxy !== undefined,
+      ...service,
+      hold,
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,
     });

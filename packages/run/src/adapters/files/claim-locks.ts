@@ -12,7 +12,7 @@ const MAX_CLAIMS = 2_000;
 
 export class Claims {
   readonly #fd: number;
-  #offsets: ReadonlySet<bigint> = new Set();
+  readonly #offsets = new Set<bigint>();
 
   /** `path` is the token file. */
   constructor(path: string) {
@@ -28,12 +28,18 @@ export class Claims {
     libc().fcntl(this.#fd, F_SETFD, isInherited ? 0n : 1n);
   }
 
-  /** Adds before it removes. */
+  /** Adds before it removes. After a failure, the next call does the rest. */
   set(claims: readonly Claim[]): void {
     const next = new Set(claims.map(encodeClaim));
-    for (const offset of next) if (!this.#offsets.has(offset)) lock(this.#fd, F_OFD_SETLK, READ_LOCK, offset, 1n);
-    for (const offset of this.#offsets) if (!next.has(offset)) lock(this.#fd, F_OFD_SETLK, NO_LOCK, offset, 1n);
-    this.#offsets = next;
+    for (const offset of next) {
+      if (!this.#offsets.has(offset)) lock(this.#fd, F_OFD_SETLK, READ_LOCK, offset, 1n);
+      this.#offsets.add(offset);
+    }
+    for (const offset of this.#offsets) {
+      if (next.has(offset)) continue;
+      lock(this.#fd, F_OFD_SETLK, NO_LOCK, offset, 1n);
+      this.#offsets.delete(offset);
+    }
   }
 
   close(): void {
@@ -43,10 +49,12 @@ export class Claims {
 
 export type HeldClaims = Pick<Claims, keyof Claims>;
 
+const ignore = (): void => undefined;
+export const NO_CLAIMS: HeldClaims = { set: ignore, setInherited: ignore, close: ignore };
+
 /** No agent sees the locks on a mounted Secret. It asks the proxy instead. */
 export function openClaims({ path, acceptPath }: RunSecret): HeldClaims {
-  const ignore = (): void => undefined;
-  return acceptPath === undefined ? new Claims(path) : { set: ignore, setInherited: ignore, close: ignore };
+  return acceptPath === undefined ? new Claims(path) : NO_CLAIMS;
 }
 
 /** Throws rather than return a part. */

@@ -1,7 +1,7 @@
 /** Takes a version out of a token file, so that the agent cannot miss the process that gets it. */
 import { RollcallError } from '@rollcall/core/errors';
 import type { Credential } from '../../credentials/environment.ts';
-import type { RunSecret } from '../../plan.ts';
+import type { RunSecret, Token, Tokens } from '../../plan.ts';
 import { type HeldClaims, openClaims } from './claim-locks.ts';
 import { readTokens } from './usable-files.ts';
 
@@ -9,16 +9,20 @@ export interface HeldCredential extends Credential {
   readonly claims: HeldClaims;
 }
 
-/** Takes the version `preferred` while it is accepted, and otherwise the one to send. */
+/** The version `preferred` while it is accepted, and otherwise the one to send. */
+export function chooseToken(tokens: Tokens | undefined, preferred: number | undefined): Token | undefined {
+  return [preferred, tokens?.send].flatMap(
+    (wanted) => tokens?.accept.find(({ version }) => version === wanted) ?? [],
+  )[0];
+}
+
 export function takeCredential(of: RunSecret, preferred?: number): HeldCredential {
   const claims = openClaims(of);
   let claimed: number | undefined;
   // The agent lists the claims after it has written the file. So a claim is safe once the file is unchanged after it.
   for (;;) {
     const tokens = readTokens(of);
-    const [chosen] = [preferred, tokens?.send].flatMap(
-      (wanted) => tokens?.accept.find(({ version }) => version === wanted) ?? [],
-    );
+    const chosen = chooseToken(tokens, preferred);
     if (chosen === undefined) {
       claims.close();
       if (of.acceptPath !== undefined)

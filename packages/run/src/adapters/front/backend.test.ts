@@ -15,7 +15,7 @@ async function ask(timeoutMs = 600_000) {
   onTestFinished(() => program.close().closeAllConnections());
   const { port } = program.address() as AddressInfo;
   const to = { host: '127.0.0.1', port, text: `127.0.0.1:${port}` };
-  const status = askBackend({ to, header: 'X-Node-Token', readyPath: '/' } as ProxyPlan, 'token', timeoutMs);
+  const status = askBackend({ header: 'X-Node-Token', readyPath: '/' } as ProxyPlan, to, 'token', timeoutMs);
   const responseAt = async (at: number): Promise<ServerResponse> => {
     await expect.poll(() => asked.length, WAIT).toBeGreaterThan(at);
     return asked[at] as ServerResponse;

@@ -1,27 +1,24 @@
-/** Finds out who listens at the address of `--to`, and whether the program answers there. */
+/** Finds out who listens at the program's address, and whether the program answers there. */
 import { statSync } from 'node:fs';
 import { request } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import { type PlacedToken, placeToken } from '@rollcall/protocol/internal/network';
-import { readTcpListeners } from '@rollcall/protocol/internal/tcp-sockets';
-import type { ProxyPlan } from '../../plan.ts';
+import { readTcpListeners, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
+import type { Address, ProxyPlan } from '../../plan.ts';
 import { judgeListeners, type ListenerVerdict } from '../../proxy/judge-listeners.ts';
 import { isRefusal } from '../../proxy/program-answers.ts';
 import { attempt } from '../files/usable-files.ts';
 import { listDescendants } from '../process/process-tree.ts';
 
 const ASK_AGAIN_MS = 1_000;
+const ACCEPT_LOOK_MS = 20;
 
 /** `front` is where the wrapper listens, which may be the same port at another address. */
-export async function inspectBackend(
-  to: ProxyPlan['to'],
-  front: AddressInfo | undefined,
-): Promise<ListenerVerdict | 'none'> {
+export async function inspectBackend(to: Address, front: AddressInfo | undefined): Promise<ListenerVerdict | 'none'> {
   if (!(await isListening(to))) return 'none';
-  const listeners = (
-    await Promise.all([false, true].map((isIPv6) => readTcpListeners(to.port, isIPv6).catch(() => [])))
-  ).flat();
+  const listeners = await readListeners(to);
   const isOwn = (uid: number): boolean =>
     uid === 0 ||
     uid === process.geteuid?.() ||
@@ -33,7 +30,39 @@ export async function inspectBackend(
   );
 }
 
-export function isListening({ host, port }: ProxyPlan['to']): Promise<boolean> {
+/** Empty if the kernel's list is hidden. */
+async function readListeners({ port }: Address): Promise<TcpSocket[]> {
+  return (await Promise.all([false, true].map((isIPv6) => readTcpListeners(port, isIPv6).catch(() => [])))).flat();
+}
+
+/** How many connections the program has not accepted yet. `undefined` if it does not listen, or the list is hidden. */
+export async function readBacklog(to: Address): Promise<number | undefined> {
+  const own = (await readListeners(to)).filter(({ address }) => ['::', '0.0.0.0', to.host].includes(address));
+  return own.length === 0 ? undefined : own.reduce((sum, { queued }) => sum + queued, 0);
+}
+
+/**
+ * Resolves to whether the program itself takes a connection. The kernel completes one as soon as the port is bound, and
+ * gunicorn binds it before it loads the application, which may fail.
+ */
+export async function acceptsConnection(to: Address, timeoutMs: number): Promise<boolean> {
+  // The end of the input makes most servers close the connection, and wakes those that wait for data before they accept.
+  const socket = connect(to).on('error', () => undefined);
+  socket.end().resume();
+  try {
+    for (const untilMs = performance.now() + timeoutMs; !socket.destroyed && socket.bytesRead === 0; ) {
+      await sleep(ACCEPT_LOOK_MS);
+      if (!socket.connecting && (await readBacklog(to)) === 0) break;
+      if (performance.now() >= untilMs) return false;
+    }
+    // A process that exits also ends the connection.
+    return await isListening(to);
+  } finally {
+    socket.destroy();
+  }
+}
+
+export function isListening({ host, port }: Address): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port }, () => {
       resolve(true);
@@ -43,11 +72,25 @@ export function isListening({ host, port }: ProxyPlan['to']): Promise<boolean> {
   });
 }
 
+/** Resolves to the status, or `undefined` without an answer. */
+export function askBackend(
+  plan: ProxyPlan,
+  to: Address,
+  token: string,
+  timeoutMs: number,
+): Promise<number | undefined> {
+  return askRepeatedly(() => askWithToken(plan, to, token, timeoutMs));
+}
+
+export function askWithoutToken(to: Address, path: string, timeoutMs: number): Promise<number | undefined> {
+  return askRepeatedly(() => ask({ url: new URL(`http://${to.text}${path}`), headers: {} }, timeoutMs));
+}
+
 /**
- * Resolves to the status, or `undefined` without an answer. A request that hangs looks like one that is slow, so it stays
- * open while further ones follow. None is cut off early, because SIGPIPE could end a simple program.
+ * A request that hangs looks like one that is slow, so it stays open while further ones follow. None is cut off early,
+ * because SIGPIPE could end a simple program.
  */
-export function askBackend(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
+function askRepeatedly(askOnce: () => Promise<number | undefined>): Promise<number | undefined> {
   let timer: NodeJS.Timeout | undefined;
   return new Promise<number | undefined>((resolve, reject) => {
     let unanswered = 0;
@@ -55,19 +98,24 @@ export function askBackend(plan: ProxyPlan, token: string, timeoutMs: number): P
       unanswered += 1;
       // The pauses grow, because a slow program with one thread has to work through every request.
       timer = setTimeout(askAgain, ASK_AGAIN_MS * 2 ** unanswered);
-      askOnce(plan, token, timeoutMs).then((status) => {
+      askOnce().then((status) => {
         unanswered -= 1;
         // The program may turn this request away because it is busy with the first.
         if (status !== undefined && status !== 503) resolve(status);
       }, reject);
     };
     timer = setTimeout(askAgain, ASK_AGAIN_MS);
-    askOnce(plan, token, timeoutMs).then(resolve, reject);
+    askOnce().then(resolve, reject);
   }).finally(() => clearTimeout(timer));
 }
 
-async function askOnce(plan: ProxyPlan, token: string, timeoutMs: number): Promise<number | undefined> {
-  const { url, headers } = placeToken(plan, `http://${plan.to.text}${plan.readyPath}`, token);
+async function askWithToken(
+  plan: ProxyPlan,
+  to: Address,
+  token: string,
+  timeoutMs: number,
+): Promise<number | undefined> {
+  const { url, headers } = placeToken(plan, `http://${to.text}${plan.readyPath}`, token);
   const status = await ask({ url, headers }, timeoutMs);
   if (status === undefined || !isRefusal(status) || headers[plan.header] !== `Bearer ${token}`) return status;
   for (const value of [`Token ${token}`, token]) {

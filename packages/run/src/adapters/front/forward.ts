@@ -6,7 +6,7 @@ import { type IncomingMessage, type OutgoingMessage, type ServerResponse, reques
 import type { Socket } from 'node:net';
 import { PassThrough, Transform } from 'node:stream';
 import type { Client, Dispatcher } from 'undici';
-import type { ProxyPlan } from '../../plan.ts';
+import type { Address } from '../../plan.ts';
 import { isForged, type ReadRequest } from '../../proxy/request-token.ts';
 import { isPlainText, type TokenEcho } from '../../proxy/token-echo.ts';
 
@@ -106,7 +106,7 @@ export class PlainForward implements Dispatcher.DispatchHandler {
   }
 }
 
-export function forwardExactly(exchange: Exchange, { to: { host, port }, header }: ProxyPlan): void {
+export function forwardExactly(exchange: Exchange, { host, port }: Address, header: string): void {
   const { request, response, read, head, onConnect } = exchange;
   const sent = send({
     host,

@@ -1,5 +1,4 @@
 /** The listening side of the proxy, with or without TLS. */
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerOptions, ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -7,6 +6,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { ProxyPlan } from '../../plan.ts';
 import { attempt } from '../files/usable-files.ts';
 import { HEADER_BYTES } from './forward.ts';
+import { openPort } from './port.ts';
 
 type Handler = (request: IncomingMessage, response: ServerResponse, head?: Buffer) => void;
 
@@ -49,10 +49,8 @@ export async function serveProxy({ listen, tls }: ProxyPlan, handle: Handler): P
       head,
     );
   });
-  await once(server.listen({ ...listen, backlog: 4_096 }), 'listening').catch((error: unknown) => {
-    throw new RollcallError('run_listen_failed', { cause: (error as NodeJS.ErrnoException).code ?? 'unknown' });
-  });
-  return server.on('error', () => undefined);
+  await openPort(server, listen);
+  return server;
 }
 
 function createRenewingServer(paths: NonNullable<ProxyPlan['tls']>): Server {

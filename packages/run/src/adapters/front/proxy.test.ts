@@ -3,9 +3,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import type { ProxyPlan } from '../../plan.ts';
+import type { ProxyPlan, Token } from '../../plan.ts';
 import { isListening } from './backend.ts';
-import { TokenProxy } from './proxy.ts';
+import { type Target, TokenProxy } from './proxy.ts';
 
 const both = {
   accept: [
@@ -67,8 +67,16 @@ async function start(settings: Partial<ProxyPlan> = {}) {
   await proxy.listen();
   await once(program.listen(to), 'listening');
   proxy.update(both);
-  proxy.connect('old', 200);
-  proxy.open();
+  const serve = (token: string, readyStatus = 200, previous?: Token, at = to): Target => {
+    const target = { to: at, token, previous, answers: { readyStatus, routes: new Map(), hasPassed: false } };
+    proxy.serve(target);
+    return target;
+  };
+  const first = serve('old');
+  const stop = async (drainMs: number): Promise<void> => {
+    await proxy.drain(() => drainMs);
+    proxy.disconnect(first);
+  };
   onTestFinished(async () => {
     program.close().closeAllConnections();
     reserved.close();
@@ -85,7 +93,7 @@ async function start(settings: Partial<ProxyPlan> = {}) {
     onTestFinished(() => void socket.destroy());
     return { socket, gets: (expected: string | RegExp) => expect.poll(() => received, WAIT).toMatch(expected) };
   };
-  return { proxy, seen, waiting, send, to, listen, program };
+  return { proxy, serve, stop, first, seen, waiting, send, to, listen, program };
 }
 
 it.each([
@@ -182,14 +190,12 @@ it.each(['Content-Length: 2', 'Transfer-Encoding: chunked'])(
 );
 
 it('gives a held request the token of the restarted program, and answers 503 beyond the limit', async () => {
-  const { send, proxy, seen } = await start({ holdLimit: 1 });
-  await proxy.drain(() => 1_000);
-  proxy.disconnect();
+  const { send, serve, stop, seen } = await start({ holdLimit: 1 });
+  await stop(1_000);
   const calls = [1, 2].map(() => send(head('GET /', 'X-Node-Token: old')));
   const first = await Promise.race(calls.map(({ socket }, at) => once(socket, 'data').then(() => at)));
   await calls[first]?.gets(' 503 ');
-  proxy.connect('new', 200);
-  proxy.open();
+  serve('new');
   await calls[1 - first]?.gets('done');
   expect(seen).toMatchObject([{ headers: ['host: api.example', 'x-node-token: new'] }]);
 });
@@ -198,15 +204,13 @@ it.each([valid('GET /wait'), `${valid('POST /wait', 'Transfer-Encoding: chunked'
   'releases more POSTs than the program takes connections, behind long polls like %j',
   async (poll) => {
     const post = `${valid('POST /', 'Content-Length: 2')}ab`;
-    const { send, proxy, program, seen, waiting } = await start({ holdLimit: 120 });
+    const { send, serve, stop, program, seen, waiting } = await start({ holdLimit: 120 });
     program.maxConnections = 50;
-    await proxy.drain(() => 1_000);
-    proxy.disconnect();
+    await stop(1_000);
     // The callers keep their connections. The one beyond the limit shows that all others are held.
     const calls = Array.from({ length: 121 }, (_, at) => send(at < 20 ? poll : post));
     await Promise.race(calls.map(({ socket }) => once(socket, 'data')));
-    proxy.connect('new', 200);
-    proxy.open();
+    serve('new');
     await expect.poll(() => seen.length, WAIT).toBe(120);
     for (const response of waiting) response.end('done');
     await Promise.all(calls.map(({ gets }) => gets(/done| 503 /)));
@@ -214,20 +218,20 @@ it.each([valid('GET /wait'), `${valid('POST /wait', 'Transfer-Encoding: chunked'
 );
 
 it('serves the callers of a program that has kept its previous token, and tells that from a login', async () => {
-  const { send, proxy, seen } = await start();
-  proxy.connect('new', 404, { version: 1, token: 'old' });
+  const { send, serve, seen } = await start();
+  const { answers } = serve('new', 404, { version: 1, token: 'old' });
   for (const count of [2, 3]) {
     await send(valid('GET /login')).gets('refused');
-    expect([seen.length, proxy.answers?.hasKeptToken]).toEqual([count, undefined]);
+    expect([seen.length, answers.hasKeptToken]).toEqual([count, undefined]);
   }
   await Promise.all([1, 2, 3].map(() => send(valid('GET /checked')).gets(/^HTTP\S+ 200 /)));
-  expect(proxy.answers?.hasKeptToken).toBe(true);
+  expect(answers.hasKeptToken).toBe(true);
   await send(valid('POST /checked')).gets('done');
 });
 
 it.each(['', 'Content-Length: 0\r\n'])('returns only the caller’s token in links, with %j', async (header) => {
-  const { send, proxy, waiting, seen } = await start({ queryParameter: 'key' });
-  proxy.connect('next+1', 200);
+  const { send, serve, waiting, seen } = await start({ queryParameter: 'key' });
+  serve('next+1');
   const { gets } = send(`GET /wait?key=old HTTP/1.0\r\nHost: a\r\nAccept-Encoding: gzip\r\n${header}\r\n`);
   await expect.poll(() => waiting.length, WAIT).toBe(1);
   expect(seen[0]?.headers).toContain('accept-encoding: identity');
@@ -241,17 +245,33 @@ it.each([
   ['GET', 'news'],
   ['POST', ' 502 '],
 ])('answers a long %s that a switch has cut with %j', async (method, answer) => {
-  const { send, proxy, waiting } = await start();
+  const { send, serve, stop, waiting } = await start();
   const { gets } = send(valid(`${method} /wait`));
   await expect.poll(() => waiting.length, WAIT).toBe(1);
-  await proxy.drain(() => 10);
-  proxy.disconnect();
+  await stop(10);
   waiting[0]?.destroy();
-  proxy.connect('new', 200);
-  proxy.open();
+  serve('new');
   await expect.poll(() => waiting.length, WAIT).toBe(method === 'GET' ? 2 : 1);
   waiting[1]?.end('news');
   await gets(answer);
+});
+
+it('moves an open connection to the next process, while the previous one finishes its request', async () => {
+  const { send, proxy, serve, first, waiting, to } = await start();
+  const next = createServer(({ headers }, response) => response.end(`next has ${String(headers['x-node-token'])}`));
+  const at = { host: '127.0.9.3', port: to.port, text: `127.0.9.3:${to.port}` };
+  await once(next.listen(at), 'listening');
+  onTestFinished(() => next.close().closeAllConnections());
+  const [open, slow] = [send(valid('GET /')), send(valid('POST /wait'))];
+  await open.gets('done');
+  await expect.poll(() => waiting.length, WAIT).toBe(1);
+  serve('new', 200, undefined, at);
+  const ended = proxy.awaitEnd(first, () => 60_000).then(() => waiting[0]?.writableEnded);
+  open.socket.write(valid('GET /'));
+  await open.gets('next has new');
+  waiting[0]?.end('late');
+  await slow.gets('late');
+  expect(await ended).toBe(true);
 });
 
 it('listens as long as a stopping program does, and lets running requests finish', async () => {

@@ -2,12 +2,11 @@
 import { hash, randomInt } from 'node:crypto';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { RollcallError } from '@rollcall/core/errors';
 import { CLAIM_IDS } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { type CallerAddress, createCallerAddress, plainAddress } from '@rollcall/protocol/internal/network';
 import { Client } from 'undici';
-import type { ProxyPlan, Tokens } from '../../plan.ts';
+import type { Address, ProxyPlan, Token, Tokens } from '../../plan.ts';
 import { Gate, type Passage } from '../../proxy/gate.ts';
 import { parseQuestion, USES_HEADER } from '../../proxy/pod-messages.ts';
 import { isRefusal, noteAnswer, type ProgramAnswers, routeOf } from '../../proxy/program-answers.ts';
@@ -15,13 +14,24 @@ import { findMisplaced, readRequest, replaceToken } from '../../proxy/request-to
 import { TokenEcho } from '../../proxy/token-echo.ts';
 import { UseLog } from '../../proxy/use-log.ts';
 import { attempt } from '../files/usable-files.ts';
-import { isListening } from './backend.ts';
 import { type Exchange, fail, forwardExactly, HEADER_BYTES, PlainForward } from './forward.ts';
+import { closeAfter } from './port.ts';
 import { serveProxy } from './proxy-server.ts';
 import { UseReports } from './report-uses.ts';
 
+/** A process of the program that has answered. */
+export interface Target {
+  readonly to: Address;
+  readonly token: string;
+  readonly answers: ProgramAnswers;
+  /** What the program had before this switch, if that differs. */
+  readonly previous: Token | undefined;
+}
+
 interface Call extends Exchange, Passage {
   isStream: boolean;
+  /** Where it was last sent. */
+  target: Target | undefined;
   /** `undefined` at an exempt path without an accepted token. */
   readonly version: number | undefined;
   readonly source: string;
@@ -35,13 +45,13 @@ interface Call extends Exchange, Passage {
   refusedBy: ProgramAnswers | undefined;
 }
 
-type Token = Tokens['accept'][number];
-
 /** Each caller has its own connection to the program, as without a proxy. A pool would starve a program with one thread. */
 interface Connection {
   readonly address: string;
   readonly calls: Set<Call>;
   client?: Client | undefined;
+  /** Of `client`. */
+  target?: Target;
   /** Held requests would otherwise leave more idle connections than the program allows. */
   closesWhenIdle: boolean;
 }
@@ -50,7 +60,6 @@ const REPORT_MS = 1_000;
 const MISPLACED_MS = 60_000;
 /** Limits the work that callers without a token can cause. */
 const SEARCHES_PER_UPDATE = 10;
-const STOP_LOOK_MS = 10;
 const BROKEN: ReadonlySet<string | undefined> = new Set(['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']);
 const LAST_RESPONSES_MS = 5_000;
 
@@ -67,8 +76,6 @@ const clientOptions: Client.Options = {
 
 export class TokenProxy {
   readonly id: number = randomInt(CLAIM_IDS);
-  /** Of the current run of the program, once it has answered. */
-  answers: ProgramAnswers | undefined;
   /** Where a request that was refused in the last minute had an accepted token. */
   misplaced: { readonly place: string; readonly untilMs: number } | undefined;
   address: AddressInfo | undefined;
@@ -87,8 +94,8 @@ export class TokenProxy {
   /** By digest, so that the time of a lookup reveals nothing about a token. Includes disabled versions. */
   #versions: ReadonlyMap<string, number> = new Map();
   #accepts: readonly number[] = [];
-  #programToken: string | undefined;
-  #previous: Token | undefined;
+  /** Has the traffic. */
+  #target: Target | undefined;
   #searches = 0;
   #isStopping = false;
   #keepsAlive = true;
@@ -104,9 +111,8 @@ export class TokenProxy {
     this.#callerAddress = createCallerAddress(plan.trustedProxies);
   }
 
-  /** Requests are held until `open`. */
+  /** Requests are held until `serve`. */
   async listen(): Promise<void> {
-    if (await isListening(this.#plan.to)) throw new RollcallError('run_backend_taken');
     this.#server = await serveProxy(this.#plan, (request, response, head) => this.#handle(request, response, head));
     this.address = this.#server.address() as AddressInfo;
   }
@@ -141,49 +147,47 @@ export class TokenProxy {
     });
   }
 
-  /** `previous` is what the program had before this switch. */
-  connect(programToken: string, readyStatus: number, previous?: Token): void {
-    this.#previous = previous?.token === programToken ? undefined : previous;
-    this.#programToken = programToken;
+  serve(target: Target): void {
+    this.#target = target;
     this.#hasStarted = true;
     this.#reportAtMs = 0;
-    this.answers = { readyStatus, routes: new Map(), hasPassed: false };
-  }
-
-  open(): void {
-    if (this.#programToken !== undefined) this.#gate.open();
+    this.#gate.open();
   }
 
   async drain(timeoutMs: () => number): Promise<void> {
-    if (this.#programToken !== undefined) await this.#gate.drain(timeoutMs);
+    if (this.#target !== undefined) await this.#gate.drain(timeoutMs);
   }
 
-  /** Ends the streams and idle connections, which would keep the program from stopping. */
-  disconnect(): void {
-    this.answers = undefined;
-    this.#programToken = undefined;
+  awaitEnd(target: Target, timeoutMs: () => number): Promise<void> {
+    return this.#gate.awaitEnd((call) => call.target === target, timeoutMs);
+  }
+
+  /** Ends the streams and idle connections, which would keep the process from stopping. */
+  disconnect(target: Target): void {
+    if (target === this.#target) {
+      this.#gate.close();
+      this.#target = undefined;
+    }
     for (const call of this.#gate.running) {
+      if (call.target !== target) continue;
       call.hasFailed = false;
       if (call.isStream) call.request.socket.destroy();
     }
-    for (const connection of this.#connections.values()) closeClient(connection);
+    for (const connection of this.#connections.values()) if (connection.target === target) closeClient(connection);
   }
 
   /** Serves on while callers move to other pods. */
   async linger(): Promise<void> {
     this.#keepsAlive = false;
-    await this.log?.linger(() => this.#gate.running.size > 0 || (this.#hasStarted && this.answers === undefined));
+    await this.log?.linger(() => this.#gate.running.size > 0 || (this.#hasStarted && this.#target === undefined));
   }
 
-  /** Closes the port when the program closes its own, so that load balancers fail over. Some programs serve on at first. */
   async followStop(): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
     this.#keepsAlive = false;
     for (const { response } of this.#gate.running) response.shouldKeepAlive = false;
-    for (let ms = STOP_LOOK_MS; this.#server?.listening && (await isListening(this.#plan.to)); ms += 1)
-      await this.#clock.sleep(ms);
-    this.#server?.close();
+    await closeAfter(this.#server, this.#target?.to);
   }
 
   async close(isOrderly: boolean): Promise<void> {
@@ -233,6 +237,7 @@ export class TokenProxy {
       version,
       source,
       isStream: false,
+      target: undefined,
       isLasting: false,
       presented,
       hasFailed: false,
@@ -243,9 +248,10 @@ export class TokenProxy {
       pass: (onConnect) => this.#pass(call, connection, onConnect),
       turnAway: () => fail(response, 503, { 'Retry-After': '1' }),
       onStatus: (status) => {
-        if (isExempt || this.answers === undefined) return;
-        if (call.refusedBy === this.answers && status < 400) this.answers.hasKeptToken = true;
-        else noteAnswer(this.answers, routeOf(method, url), status);
+        const answers = call.target?.answers;
+        if (isExempt || answers === undefined || call.target !== this.#target) return;
+        if (call.refusedBy === answers && status < 400) answers.hasKeptToken = true;
+        else noteAnswer(answers, routeOf(method, url), status);
       },
       repeatsAfter: (status) => isRefusal(status) && !isExempt && this.#tryPrevious(call),
       onFailure: (code) => this.#recover(call, code),
@@ -260,7 +266,7 @@ export class TokenProxy {
     const question = headers['x-forwarded-for']
       ? undefined
       : attempt(() => parseQuestion(String(headers[USES_HEADER])));
-    const answer = question && log.answer(question, this.#accepted, this.#programToken);
+    const answer = question && log.answer(question, this.#accepted, this.#target?.token);
     response.shouldKeepAlive = false;
     response.setHeader(USES_HEADER, '1').setHeader('Cache-Control', 'no-store');
     if (answer === undefined) fail(response, 401);
@@ -282,18 +288,26 @@ export class TokenProxy {
       this.#refuse(response, read.hasBody);
       return;
     }
+    const target = this.#target;
+    call.target = target;
+    if (target === undefined) {
+      call.turnAway();
+      return;
+    }
     if (version !== undefined && presented !== undefined) {
-      const needsPrevious = call.refusedBy === this.answers || this.answers?.hasKeptToken === true;
-      const token = (needsPrevious ? this.#previous?.token : undefined) ?? this.#programToken ?? '';
+      const needsPrevious = call.refusedBy === target.answers || target.answers.hasKeptToken === true;
+      const token = (needsPrevious ? target.previous?.token : undefined) ?? target.token;
       replaceToken(this.#plan, read, token);
       if (this.#plan.queryParameter !== undefined)
         call.echo = token === presented ? undefined : new TokenEcho(token, presented);
     }
     try {
       if (read.isPlain) {
-        connection.client ??= new Client(`http://${this.#plan.to.text}`, clientOptions);
+        if (connection.client !== undefined && connection.target !== target) closeClient(connection);
+        connection.target = target;
+        connection.client ??= new Client(`http://${target.to.text}`, clientOptions);
         new PlainForward(call, connection.client).start();
-      } else forwardExactly(call, this.#plan);
+      } else forwardExactly(call, target.to, this.#plan.header);
     } catch {
       fail(response, 400);
     }
@@ -301,9 +315,10 @@ export class TokenProxy {
 
   /** At a route's first answer, finds out whether the program ignores its new token or the route has its own login. */
   #tryPrevious(call: Call): boolean {
-    const { answers } = this;
-    if (answers === undefined || call.refusedBy === answers || !isRepeatable(call)) return false;
-    if (this.#previous === undefined || !this.#accepts.includes(this.#previous.version)) return false;
+    if (call.target === undefined || call.target !== this.#target) return false;
+    const { answers, previous } = call.target;
+    if (call.refusedBy === answers || !isRepeatable(call)) return false;
+    if (previous === undefined || !this.#accepts.includes(previous.version)) return false;
     if (answers.hasKeptToken !== true && answers.routes.has(routeOf(call.method, call.url))) return false;
     call.refusedBy = answers;
     this.#repeat(call);

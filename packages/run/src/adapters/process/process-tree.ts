@@ -1,6 +1,7 @@
 /** The wrapper's descendants and terminal. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
+import type { Ending } from '../../supervisor/state.ts';
 import { attempt } from '../files/usable-files.ts';
 import { libc, SIG_DFL } from '../system/libc.ts';
 
@@ -8,30 +9,27 @@ const [PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER] = [4, 36];
 const [P_ALL, P_PID] = [0, 1];
 const [WNOHANG, WEXITED, WNOWAIT] = [1, 4, 0x1000000];
 
-export interface Ending {
-  /** As a shell reports it. */
-  readonly status: number;
-  readonly signal?: NodeJS.Signals;
-}
-
 /** Keeps the program's workers among the descendants when their parent ends. */
 export function adoptOrphans(): void {
   libc().prctl(PR_SET_CHILD_SUBREAPER, 1n);
 }
 
-/** Leaves `child` to Node, which needs its exit status. */
-export function reapOrphans(child: number | undefined): void {
+/** Leaves `children` to Node, which needs their exit status. */
+export function reapOrphans(children: readonly (number | undefined)[]): void {
   for (;;) {
     const info = Buffer.alloc(128);
     libc().waitid(P_ALL, 0, info, WEXITED | WNOHANG | WNOWAIT);
     const pid = info.readInt32LE(16);
-    if (pid === 0 || pid === child) return;
+    if (pid === 0 || children.includes(pid)) return;
     libc().waitid(P_PID, pid, info, WEXITED | WNOHANG);
   }
 }
 
-/** Leaves out processes that began their own session, because they are meant to outlive the program. */
-export function listDescendants(): number[] {
+/**
+ * Leaves out processes that began their own session, because they are meant to outlive the program. With `isRoot`, lists
+ * only the descendants that it chooses, and theirs.
+ */
+export function listDescendants(isRoot: (pid: number) => boolean = () => true): number[] {
   const own = readStat('self');
   // This /proc belongs to another namespace, where the same numbers mean other processes.
   if (own?.pid !== process.pid) return [];
@@ -39,8 +37,12 @@ export function listDescendants(): number[] {
     (name) => (/^\d+$/.test(name) && readStat(Number(name))) || [],
   );
   const children = Map.groupBy(all, ({ parent }) => parent);
-  const found = new Set(children.get(process.pid));
-  for (const { pid } of found) for (const child of children.get(pid) ?? []) found.add(child);
+  const withDescendants = (roots: readonly Stat[]): Set<Stat> => {
+    const tree = new Set(roots);
+    for (const { pid } of tree) for (const child of children.get(pid) ?? []) tree.add(child);
+    return tree;
+  };
+  const found = withDescendants([...withDescendants(children.get(process.pid) ?? [])].filter(({ pid }) => isRoot(pid)));
   return [...found].filter(({ session, isZombie }) => session === own.session && !isZombie).map(({ pid }) => pid);
 }
 

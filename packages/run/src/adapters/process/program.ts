@@ -1,13 +1,15 @@
-/** One run of the wrapped program. It stays in the wrapper's process group, so that the terminal and job control work. */
+/** The processes of the wrapped program. They stay in the wrapper's process group, so that the terminal and job control work. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentOf } from '../../credentials/environment.ts';
-import { MARK_VARIABLE } from '../../credentials/marks.ts';
+import { MARK_VARIABLE, marksIn } from '../../credentials/marks.ts';
 import type { RunPlan } from '../../plan.ts';
+import type { Ending } from '../../supervisor/state.ts';
 import type { HeldCredential } from '../files/take-credential.ts';
 import { attempt } from '../files/usable-files.ts';
-import { type Ending, listDescendants } from './process-tree.ts';
+import { listDescendants, reapOrphans } from './process-tree.ts';
 
 export interface Invocation {
   readonly command: RunPlan['command'];
@@ -15,51 +17,69 @@ export interface Invocation {
   readonly variables: Readonly<Record<string, string>>;
 }
 
+interface Started {
+  readonly child: ChildProcess;
+  readonly credentials: readonly HeldCredential[];
+  readonly marks: string | undefined;
+  /** Its descendants, as last seen. Once their parent has ended, the process tree no longer says whose they are. */
+  family: ReadonlySet<number>;
+  /** `undefined` once it has ended. */
+  pid: number | undefined;
+}
+
 const LOOK_MS = 20;
 
 export class Program {
-  readonly credentials: readonly HeldCredential[];
-  ending: Ending | undefined;
-  readonly #child: ChildProcess;
+  /** By the supervisor's number. There are two while a new process starts beside the old one. */
+  readonly #runs = new Map<number, Started>();
   /** Such as the logger of a start script that has replaced itself with `rollcall run`. */
   readonly #strangers = new Set(listDescendants());
 
-  constructor(
+  start(
+    run: number,
     { command: [file, ...args], variables }: Invocation,
     credentials: readonly HeldCredential[],
-    onEnd: () => void,
-  ) {
-    this.credentials = credentials;
+    onEnd: (ending: Ending) => void,
+  ): void {
+    for (const other of this.#runs.values()) this.#findFamily(other);
     const env = { ...process.env, ...variables, ...environmentOf(credentials, process.env[MARK_VARIABLE]) };
     for (const { claims } of credentials) claims.setInherited(true);
-    this.#child = spawn(file, args, { env, stdio: 'inherit' });
+    const child = spawn(file, args, { env, stdio: 'inherit' });
     for (const { claims } of credentials) claims.setInherited(false);
-    this.#child.on('error', ({ code }: NodeJS.ErrnoException) => {
-      if (this.#child.pid === undefined) this.ending = { status: code === 'ENOENT' ? 127 : 126 };
-      onEnd();
+    const started: Started = { child, credentials, marks: env[MARK_VARIABLE], family: new Set(), pid: child.pid };
+    this.#runs.set(run, started);
+    child.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (child.pid === undefined) onEnd({ status: code === 'ENOENT' ? 127 : 126 });
     });
-    this.#child.once('exit', (status, signal) => {
-      this.ending = signal ? { status: 128 + constants.signals[signal], signal } : { status: status ?? 1 };
-      onEnd();
+    child.once('exit', (status, signal) => {
+      started.pid = undefined;
+      onEnd(signal ? { status: 128 + constants.signals[signal], signal } : { status: status ?? 1 });
     });
   }
 
   /** `undefined` once it has ended. */
-  get pid(): number | undefined {
-    return this.ending === undefined ? this.#child.pid : undefined;
+  pidOf(run: number): number | undefined {
+    return this.#runs.get(run)?.pid;
   }
 
-  signal(signal: NodeJS.Signals): void {
-    if (this.pid !== undefined) this.#child.kill(signal);
+  signal(run: number, signal: NodeJS.Signals): void {
+    if (this.pidOf(run) !== undefined) this.#runs.get(run)?.child.kill(signal);
   }
 
-  /** Asks the program to end, and then what it has left, such as the daemon below a shell. Kills both after the timeout. */
-  async stop(timeoutMs: () => number): Promise<void> {
+  reapOrphans(): void {
+    reapOrphans([...this.#runs.values()].map(({ pid }) => pid));
+  }
+
+  /** Asks the process to end, and then what it has left, such as the daemon below a shell. Kills both after the timeout. */
+  async stop(run: number, timeoutMs: () => number): Promise<void> {
+    const started = this.#runs.get(run);
+    if (started === undefined) return;
     const startMs = performance.now();
     const asked = new Set<number>();
+    if (this.#runs.size > 1) this.#findFamily(started);
     for (;;) {
-      const left = this.pid === undefined ? listDescendants().filter((pid) => !this.#strangers.has(pid)) : [this.pid];
-      if (left.length === 0) return;
+      const left = started.pid === undefined ? this.#findFamily(started) : [started.pid];
+      if (left.length === 0) break;
       const isOver = performance.now() - startMs >= timeoutMs();
       for (const pid of left.filter((one) => isOver || !asked.has(one))) {
         asked.add(pid);
@@ -68,5 +88,24 @@ export class Program {
       }
       await sleep(LOOK_MS);
     }
+    if (this.#runs.delete(run)) for (const { claims } of started.credentials) claims.close();
   }
+
+  /** Beside another run, a process must be known as a descendant, or have the marks of this run's tokens. */
+  #findFamily(started: Started): number[] {
+    const others = [...this.#runs.values()].filter((other) => other !== started);
+    const hasOwnMarks = others.every(({ marks }) => marks !== started.marks);
+    const isOwn = (pid: number): boolean =>
+      others.length === 0 ||
+      pid === started.pid ||
+      started.family.has(pid) ||
+      (hasOwnMarks && readMarks(pid) === started.marks);
+    const family = listDescendants(isOwn).filter((pid) => !this.#strangers.has(pid));
+    started.family = new Set(family);
+    return family;
+  }
+}
+
+function readMarks(pid: number): string {
+  return marksIn(attempt(() => readFileSync(`/proc/${pid}/environ`, 'latin1')) ?? '').join(',');
 }

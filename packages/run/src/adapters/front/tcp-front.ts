@@ -1,0 +1,127 @@
+/** The front of `--hold`: plain TCP, for any protocol. It checks no token. */
+import { type AddressInfo, createServer, type Server } from 'node:net';
+import type { Claim } from '@rollcall/core/internal/run';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import type { PortPlan } from '../../plan.ts';
+import { ConnectionGate, type Wait } from '../../proxy/connection-gate.ts';
+import { acceptsConnection, askWithoutToken, inspectBackend, readBacklog } from './backend.ts';
+import type { Backend, Front, Readiness } from './front.ts';
+import { closeAfter, openPort } from './port.ts';
+import { type LinkOwner, TcpLink } from './tcp-link.ts';
+
+const CONNECT_AGAIN_MS = 100;
+const BACKLOG_LOOK_MS = 50;
+/** For a program that waits for its connections before it stops, but does not notice the end of their input. */
+const CUT_AFTER_MS = 2_000;
+const LAST_BYTES_MS = 5_000;
+
+export class TcpFront implements Front {
+  readonly #plan: PortPlan;
+  readonly #clock = createSystemClock();
+  readonly #gate: ConnectionGate<TcpLink>;
+  readonly #server: Server;
+  /** Has the traffic. */
+  #backend: Backend | undefined;
+  #address: AddressInfo | undefined;
+  #isStopping = false;
+
+  constructor(plan: PortPlan) {
+    this.#plan = plan;
+    this.#gate = new ConnectionGate(this.#clock, plan);
+    const owner: LinkOwner = {
+      now: () => this.#clock.monotonic(),
+      backend: () => this.#backend,
+      onRefused: (link) => this.#passAgain(link),
+      onClose: (link) => this.#gate.leave(link),
+    };
+    this.#server = createServer(
+      { allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
+      (socket) => this.#gate.enter(new TcpLink(socket, owner)),
+    );
+  }
+
+  async listen(): Promise<void> {
+    await openPort(this.#server, this.#plan.listen);
+    this.#address = this.#server.address() as AddressInfo;
+  }
+
+  look(): void {
+    this.#gate.expire(this.#clock.monotonic());
+  }
+
+  claims(): Claim[] {
+    return [];
+  }
+
+  isWorse(): boolean {
+    return false;
+  }
+
+  async probe({ to }: Backend, timeoutMs: number): Promise<Readiness> {
+    const { readyPath } = this.#plan;
+    const listener = await inspectBackend(to, this.#address);
+    if (listener === 'foreign') return 'taken';
+    if (listener === 'none') return 'waiting';
+    if (readyPath === undefined) return (await acceptsConnection(to, timeoutMs)) ? 'ready' : 'waiting';
+    return ((await askWithoutToken(to, readyPath, timeoutMs)) ?? 500) < 500 ? 'ready' : 'waiting';
+  }
+
+  serve(backend: Backend): void {
+    this.#backend = backend;
+    this.#gate.open();
+  }
+
+  async drain(timeoutMs: () => number): Promise<void> {
+    if (this.#backend !== undefined)
+      await this.#watchBacklog(this.#backend, timeoutMs, (wait) => this.#gate.drain(wait));
+  }
+
+  awaitEnd(backend: Backend, timeoutMs: () => number): Promise<void> {
+    return this.#watchBacklog(backend, timeoutMs, (wait) =>
+      this.#gate.awaitEnd((link) => link.backend === backend, wait),
+    );
+  }
+
+  disconnect(backend: Backend): void {
+    if (backend === this.#backend) {
+      this.#gate.close();
+      this.#backend = undefined;
+    }
+    const links = (): TcpLink[] => [...this.#gate.running].filter((link) => link.backend === backend);
+    for (const link of links()) link.finish();
+    this.#clock.after(CUT_AFTER_MS, () => {
+      for (const link of links()) link.cut();
+    });
+  }
+
+  async followStop(): Promise<void> {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    await closeAfter(this.#server, this.#backend?.to);
+  }
+
+  async close(): Promise<void> {
+    this.#isStopping = true;
+    this.#server.close();
+    this.#gate.close();
+    this.#gate.expire(Number.POSITIVE_INFINITY);
+    const untilMs = this.#clock.monotonic() + LAST_BYTES_MS;
+    do await this.#clock.sleep(10);
+    while ([...this.#gate.running].some((link) => !link.hasDelivered()) && this.#clock.monotonic() < untilMs);
+  }
+
+  /** The program has closed its port. If it has failed in a restart, the way back can still serve the connection. */
+  #passAgain(link: TcpLink): void {
+    if (this.#isStopping || this.#clock.monotonic() - link.arrivedAtMs >= this.#plan.holdTimeoutMs) link.turnAway();
+    else this.#clock.after(CONNECT_AGAIN_MS, () => this.#gate.repeat(link));
+  }
+
+  async #watchBacklog({ to }: Backend, timeoutMs: () => number, act: (wait: Wait) => Promise<void>): Promise<void> {
+    const read = async (): Promise<boolean> => ((await readBacklog(to)) ?? 0) > 0;
+    let hasBacklog = await read();
+    const done = new AbortController();
+    const acting = act({ timeoutMs, hasBacklog: () => hasBacklog }).finally(() => done.abort());
+    for (; !done.signal.aborted; await this.#clock.sleep(BACKLOG_LOOK_MS, done.signal)) hasBacklog = await read();
+    await acting;
+  }
+}

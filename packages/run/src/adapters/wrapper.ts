@@ -1,0 +1,274 @@
+/** Performs the supervisor's actions, and tells it what happens. An error here is a warning: the program goes on. */
+import { randomInt } from 'node:crypto';
+import { constants } from 'node:os';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { CLAIM_IDS, describeStartFailure, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import { type Address, PORT_PLACEHOLDER, type PortPlan, type RunPlan } from '../plan.ts';
+import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
+import { waitLimitMs } from '../supervisor/restart.ts';
+import type {
+  Answer,
+  Exit,
+  Settings,
+  SupervisorAction,
+  SupervisorEvent,
+  SupervisorState,
+  Transition,
+} from '../supervisor/state.ts';
+import { STOP_SIGNALS, startSupervisor, supervise } from '../supervisor/supervise.ts';
+import { type HeldClaims, NO_CLAIMS, openClaims, readClaims } from './files/claim-locks.ts';
+import { chooseToken, type HeldCredential, takeCredential } from './files/take-credential.ts';
+import { readTokens } from './files/usable-files.ts';
+import { isListening } from './front/backend.ts';
+import type { Backend, Front } from './front/front.ts';
+import { pickAddress } from './front/port.ts';
+import { isInForeground } from './process/process-tree.ts';
+import { Program } from './process/program.ts';
+import { SystemdUnit } from './process/systemd-unit.ts';
+import { describeError, say, survive, warn, warnAbout } from './system/log.ts';
+
+const LOOK_MS = 200;
+const ASK_MS = 25;
+const NO_AGENT: Answer = { agent: 'none', hasTurn: false, isNoted: false };
+/** A terminal sends these to the program too. */
+const FROM_TERMINAL: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT', 'SIGWINCH'];
+
+export class Wrapper {
+  readonly #plan: RunPlan;
+  readonly #port: PortPlan | undefined;
+  readonly #front: Front | undefined;
+  readonly #clock = createSystemClock();
+  readonly #unit = new SystemdUnit();
+  readonly #program = new Program();
+  /** For each secret. The program does not inherit these. */
+  readonly #claims: readonly HeldClaims[];
+  readonly #backends = new Map<number, Backend>();
+  /** A second SIGTERM would end the graceful stop of some programs. */
+  readonly #stops = new Map<number, Promise<void>>();
+  readonly #exit = Promise.withResolvers<Exit>();
+  readonly #first: Transition;
+  #state: SupervisorState;
+  #hasBegun = false;
+  #isLingering = false;
+
+  constructor(plan: RunPlan, front: Front | undefined) {
+    this.#plan = plan;
+    this.#port = plan.proxy ?? plan.hold;
+    this.#front = front;
+    this.#claims = plan.secrets.map(openClaims);
+    this.#first = startSupervisor(settingsOf(plan), plan.secrets.map(readTokens), this.#clock.monotonic());
+    this.#state = this.#first.state;
+  }
+
+  /** Resolves when the program has ended for good. Rejects only before its first start. */
+  async run(): Promise<Exit> {
+    if (this.#port?.to !== undefined && (await isListening(this.#port.to)))
+      throw new RollcallError('run_backend_taken');
+    await this.#front?.listen();
+    this.#hasBegun = true;
+    this.#front?.look(this.#state.files[0]);
+    this.#apply(this.#first);
+    const looking = setInterval(() => this.#look(), LOOK_MS);
+    const exit = await this.#exit.promise;
+    clearInterval(looking);
+    this.#unit.close();
+    return exit;
+  }
+
+  forward(signal: NodeJS.Signals): void {
+    if (!this.#hasBegun) {
+      if (STOP_SIGNALS.includes(signal)) process.exit(128 + constants.signals[signal]);
+    } else if (signal === 'SIGTERM' && this.#front?.log !== undefined && !this.#isLingering) {
+      this.#isLingering = true;
+      void this.#front
+        .linger?.()
+        .catch(warnAbout)
+        .then(() => this.forward(signal));
+    } else {
+      this.#tell({ type: 'signaled', signal });
+      if (signal === 'SIGTERM') this.#front?.followStop().catch(warnAbout);
+    }
+  }
+
+  #look(): void {
+    const files = this.#plan.secrets.map(readTokens);
+    // An unreadable file leaves the last tokens valid.
+    survive(() => this.#front?.look(files[0] ?? this.#state.files[0]));
+    this.#relay();
+    if (needsWatchdog(this.#state, this.#clock.monotonic())) survive(() => this.#unit.feedWatchdog());
+    survive(() => this.#program.reapOrphans());
+    this.#tell({ type: 'looked', files, isWorse: this.#front?.isWorse() === true });
+  }
+
+  #relay(): void {
+    survive(() => this.#unit.relay(isReplacing(this.#state)));
+  }
+
+  #tell(event: SupervisorEvent): void {
+    survive(() => this.#apply(supervise(this.#state, this.#clock.monotonic(), event)));
+  }
+
+  #apply({ state, actions }: Transition): void {
+    this.#state = state;
+    for (const [at, claims] of this.#claims.entries()) survive(() => this.#claim(claims, at));
+    for (const action of actions) this.#perform(action).catch(warnAbout);
+  }
+
+  #claim(claims: HeldClaims, at: number): void {
+    const [state, front] = [this.#state, at === 0 ? this.#front : undefined];
+    const all = [...(front?.claims() ?? []), ...versionClaimsOf(state, at, process.pid)];
+    if (front?.log !== undefined) front.log.claims = all;
+    claims.set(takesTurns(state) ? [...all, ...toProgramClaims(programOf(state, at))] : all);
+  }
+
+  async #perform(action: SupervisorAction): Promise<void> {
+    const backend = 'run' in action ? this.#backends.get(action.run) : undefined;
+    switch (action.type) {
+      case 'ask_agent':
+        return this.#tell({ type: 'answered', answer: survive(() => this.#askAgent()) ?? NO_AGENT });
+      case 'start':
+        return this.#start(action.run, action.wayBack);
+      case 'serve':
+        return backend && this.#front?.serve(backend);
+      case 'drain':
+        await this.#front?.drain(this.#limitOf(action.run)).catch(warnAbout);
+        return this.#tell({ type: 'drained' });
+      case 'retire':
+      case 'stop':
+        if (action.type === 'retire' && backend !== undefined)
+          await this.#front?.awaitEnd(backend, this.#limitOf(action.run)).catch(warnAbout);
+        if (backend !== undefined) survive(() => this.#front?.disconnect(backend));
+        await this.#stop(action.run);
+        return this.#tell({ type: 'stopped', run: action.run });
+      case 'signal':
+        return this.#signal(action.run, action.signal);
+      case 'log_restart':
+        return this.#plan.isQuiet ? undefined : say(`restarted the program with ${this.#describeVersions()}`);
+      case 'log_silence':
+        return say(describeSilence(this.#backends.get(this.#state.run.id)?.to, this.#port));
+      case 'log_failure':
+        return warn(
+          action.cause.kind === 'refused' ? 'run_token_refused' : 'run_restart_failed',
+          describeStartFailure({ ...action.cause, version: action.version }, this.#front?.log && 'the new token'),
+        );
+      case 'close':
+        await this.#close(action.isOrderly).catch(warnAbout);
+        return this.#tell({ type: 'closed' });
+      case 'exit':
+        return this.#exit.resolve(action.exit);
+    }
+  }
+
+  #askAgent(): Answer {
+    const log = this.#front?.log;
+    // A pod that is being deleted needs no new version.
+    if (log !== undefined)
+      return this.#isLingering ? NO_AGENT : { ...NO_AGENT, agent: 'cluster', hasTurn: log.mayRestart };
+    const claims = this.#plan.secrets.flatMap(({ path }) => readClaims(path));
+    return readAgentAnswer(claims, this.#state.settings.id);
+  }
+
+  async #start(run: number, wayBack: readonly number[] | undefined): Promise<void> {
+    const credentials: HeldCredential[] = [];
+    try {
+      for (const at of this.#plan.secrets.keys()) credentials.push(this.#take(at, wayBack?.[at]));
+    } catch (thrown) {
+      for (const { claims } of credentials) claims.close();
+      return this.#tell({ type: 'aborted', error: describeError(thrown) });
+    }
+    const tokens = credentials.map(({ version, token }) => ({ version, token }));
+    this.#tell({ type: 'started', tokens });
+    try {
+      const to = this.#port && (this.#port.to ?? (await pickAddress()));
+      const invocation = this.#unit.handOver(commandOf(this.#plan, this.#port?.to === undefined ? to : undefined));
+      this.#program.start(run, invocation, credentials, (ending) => this.#tell({ type: 'exited', run, ending }));
+      if (to !== undefined && tokens[0] !== undefined)
+        this.#backends.set(run, { to, token: tokens[0], isWayBack: wayBack !== undefined });
+    } catch (thrown) {
+      warnAbout(thrown);
+      for (const { claims } of credentials) claims.close();
+      return this.#tell({ type: 'exited', run, ending: { status: 126 } });
+    }
+    await this.#awaitReady(run);
+  }
+
+  /** The old process may be gone already, so a restart falls back to the tokens that were last read. */
+  #take(at: number, preferred: number | undefined): HeldCredential {
+    const secret = this.#plan.secrets[at] as RunPlan['secrets'][number];
+    try {
+      return takeCredential(secret, preferred);
+    } catch (thrown) {
+      const last = chooseToken(this.#state.files[at], preferred);
+      if (last === undefined || this.#state.purpose === 'first' || isRollcallError(thrown, 'run_secret_withdrawn'))
+        throw thrown;
+      warnAbout(thrown);
+      return { ...secret, ...last, claims: NO_CLAIMS };
+    }
+  }
+
+  async #awaitReady(run: number): Promise<void> {
+    const [front, backend] = [this.#front, this.#backends.get(run)];
+    if (front === undefined || backend === undefined) return;
+    while (this.#state.run.id === run && this.#state.step.name === 'starting') {
+      const { startedAtMs, startTimeoutMs } = this.#state;
+      const elapsedMs = this.#clock.monotonic() - startedAtMs;
+      const found = await front.probe(backend, startTimeoutMs, elapsedMs >= startTimeoutMs).catch(warnAbout);
+      if (found === 'taken') this.#tell({ type: 'port_taken', run });
+      else if (found === 'ready' || found === 'worse') this.#tell({ type: 'ready', run, isWorse: found === 'worse' });
+      else await this.#clock.sleep(Math.min(1_000, ASK_MS + elapsedMs / 20));
+    }
+  }
+
+  async #stop(run: number): Promise<void> {
+    const stopping = this.#stops.get(run) ?? this.#program.stop(run, this.#limitOf(run)).catch(warnAbout);
+    this.#stops.set(run, stopping);
+    await stopping;
+    this.#stops.delete(run);
+    this.#backends.delete(run);
+    // Its last messages must be judged while the supervisor still knows about this process.
+    this.#relay();
+  }
+
+  async #close(isOrderly: boolean): Promise<void> {
+    const { run, standby, leaving } = this.#state;
+    if (this.#plan.restarts) {
+      await Promise.all([standby, leaving].flatMap((other) => (other ? this.#stop(other.id) : [])));
+      // Alone, the last run also stops the processes whose parent was unknown.
+      await this.#stop(run.id);
+    }
+    this.#relay();
+    await this.#front?.close(isOrderly);
+  }
+
+  #signal(run: number, signal: NodeJS.Signals): void {
+    const pid = this.#program.pidOf(run);
+    if (pid !== undefined && !(FROM_TERMINAL.includes(signal) && isInForeground(pid)))
+      this.#program.signal(run, signal);
+  }
+
+  #limitOf(run: number): () => number {
+    return () => waitLimitMs(this.#state, run);
+  }
+
+  #describeVersions(): string {
+    const { tokens } = this.#state.run;
+    const describe = ({ secret, acceptPath }: RunPlan['secrets'][number], at: number): string =>
+      `${acceptPath === undefined ? `version ${tokens[at]?.version}` : 'the new token'} of ${secret}`;
+    return this.#plan.secrets.map(describe).join(' and ');
+  }
+}
+
+function settingsOf(plan: RunPlan): Settings {
+  const port = plan.proxy ?? plan.hold;
+  const handover = port === undefined ? 'closes' : port.to === undefined ? 'overlaps' : 'holds';
+  return { ...plan, secrets: plan.secrets.map(({ secret }) => secret), id: randomInt(CLAIM_IDS), handover };
+}
+
+function commandOf({ command: [file, ...args] }: RunPlan, picked: Address | undefined): RunPlan['command'] {
+  return [file, ...args.map((text) => (picked ? text.replaceAll(PORT_PLACEHOLDER, `${picked.port}`) : text))];
+}
+
+function describeSilence(to: Address | undefined, port: PortPlan | undefined): string {
+  return `the program does not answer at ${to?.text}; check ${port?.to ? '--to' : PORT_PLACEHOLDER} and --ready-path`;
+}

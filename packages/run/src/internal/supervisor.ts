@@ -1,0 +1,5 @@
+/** The supervisor without its adapter, for the simulator. */
+export { programOf, versionClaimsOf } from '../supervisor/describe.ts';
+export { waitLimitMs } from '../supervisor/restart.ts';
+export type * from '../supervisor/state.ts';
+export { startSupervisor, supervise } from '../supervisor/supervise.ts';

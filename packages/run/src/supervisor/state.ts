@@ -1,0 +1,164 @@
+/** What the supervisor knows, what it hears, and what it asks for. */
+import type { ErrorCode } from '@rollcall/core/errors';
+import type { AgentAnswer, Claim, Handover, ProgramState } from '@rollcall/core/internal/run';
+import type { RunPlan, Token, Tokens } from '../plan.ts';
+
+export interface Settings
+  extends Pick<
+    RunPlan,
+    'restarts' | 'service' | 'budget' | 'drainTimeoutMs' | 'startTimeoutMs' | 'adaptsStartTimeout'
+  > {
+  /** Names the program in its claims. */
+  readonly id: number;
+  readonly secrets: readonly string[];
+  /** With `closes`, the wrapper has no port. */
+  readonly handover: Handover;
+}
+
+export interface Ending {
+  /** As a shell reports it. */
+  readonly status: number;
+  readonly signal?: NodeJS.Signals;
+}
+
+/** One process of the program, with its descendants. */
+export interface Run {
+  readonly id: number;
+  /** One for each secret. */
+  readonly tokens: readonly Token[];
+  readonly ending?: Ending;
+}
+
+export type Cause = Pick<Claim, 'detail'> & { readonly kind: 'failed' | 'refused' };
+
+export interface Failure extends Cause {
+  /** Those with which the program failed. */
+  readonly versions: readonly number[];
+  readonly count: number;
+  readonly retryAtMs: number;
+  /** Whether the previous versions were still accepted then. */
+  readonly hadWayBack: boolean;
+}
+
+export interface WrapperError {
+  readonly code: ErrorCode;
+  readonly cause?: string;
+}
+
+/** The wrapper exits as the program did, or with an error of its own. */
+export type Exit = Ending | WrapperError;
+export type Outcome = Extract<ProgramState, 'stopped' | 'crashed' | 'lost'>;
+
+/** A restart takes the first five steps in order. If the new process starts beside the old one, it begins at `starting`. */
+export type Step =
+  | { readonly name: 'draining' }
+  | { readonly name: 'stopping' }
+  /** `isSilent`: the program has not become ready in time, and there is no other version to try. */
+  | { readonly name: 'starting'; readonly isSilent: boolean }
+  /** The program is ready, and must stay up. */
+  | { readonly name: 'proving'; readonly untilMs: number }
+  | { readonly name: 'running' }
+  | { readonly name: 'closing'; readonly outcome: Outcome; readonly exit: Exit }
+  /** The agent has until then to note the outcome. */
+  | { readonly name: 'closed'; readonly outcome: Outcome; readonly exit: Exit; readonly untilMs: number };
+
+export interface SupervisorState {
+  readonly settings: Settings;
+  /** For each secret, the last that could be read. */
+  readonly files: readonly (Tokens | undefined)[];
+  readonly step: Step;
+  /** Why the last start or restart began, and when. `back` is the way back to the previous versions. */
+  readonly purpose: 'first' | 'switch' | 'back';
+  readonly beganAtMs: number;
+  /** The process that `step` is about. */
+  readonly run: Run;
+  /** The old process, which keeps the traffic while `run` starts beside it. */
+  readonly standby: Run | undefined;
+  /** A process that gets no more traffic, and has not been stopped yet. */
+  readonly leaving: Run | undefined;
+  /** How many processes were started, and when the last one was. */
+  readonly runCount: number;
+  readonly startedAtMs: number;
+  /** What the program had before the last switch. */
+  readonly previous: readonly Token[] | undefined;
+  /** The versions that the agent is told. They change only once a new process has stayed up. */
+  readonly reported: readonly number[];
+  readonly failure: Failure | undefined;
+  /** The program refuses requests that it accepted before the last switch. */
+  readonly isWorse: boolean;
+  readonly restartMs: number | undefined;
+  readonly startTimeoutMs: number;
+  /** Someone has asked the program to stop. */
+  readonly stop: { readonly signal: NodeJS.Signals; readonly atMs: number } | undefined;
+  /** What `standby` got, and `run` gets when it takes over. */
+  readonly missedSignals: readonly NodeJS.Signals[];
+}
+
+/** `cluster`: the program runs in a pod, and the agent of the cluster asks it over the network. */
+export type Answer = Omit<AgentAnswer, 'agent'> & { readonly agent: AgentAnswer['agent'] | 'cluster' };
+
+export type SupervisorEvent =
+  /** Several times a second. It also keeps the time limits. An unreadable file is `undefined`. */
+  | { readonly type: 'looked'; readonly files: readonly (Tokens | undefined)[]; readonly isWorse: boolean }
+  | { readonly type: 'answered'; readonly answer: Answer }
+  | { readonly type: 'started'; readonly tokens: readonly Token[] }
+  | { readonly type: 'ready'; readonly run: number; readonly isWorse: boolean }
+  /** Another user listens on the port of this run. */
+  | { readonly type: 'port_taken'; readonly run: number }
+  | { readonly type: 'exited'; readonly run: number; readonly ending: Ending }
+  | { readonly type: 'drained' }
+  | { readonly type: 'stopped'; readonly run: number }
+  | { readonly type: 'signaled'; readonly signal: NodeJS.Signals }
+  /** In place of `started`: there is nothing to start the program with. */
+  | { readonly type: 'aborted'; readonly error: WrapperError }
+  | { readonly type: 'closed' };
+
+export type SupervisorAction =
+  /** Ends with `answered`. */
+  | { readonly type: 'ask_agent' }
+  /**
+   * Takes the current versions, or those of `wayBack` while they are accepted. `started` follows before any other event.
+   * With a port, `ready` follows when the process answers. `exited` follows whenever it ends, also after `stop`.
+   */
+  | { readonly type: 'start'; readonly run: number; readonly wayBack: readonly number[] | undefined }
+  /** Gives new and held connections to this run. */
+  | { readonly type: 'serve'; readonly run: number }
+  /** Holds new connections, and lets the running requests finish. Ends with `drained`. */
+  | { readonly type: 'drain'; readonly run: number }
+  /** If the run has the traffic, new connections are held from now on. Ends with `stopped`. */
+  | { readonly type: 'stop'; readonly run: number }
+  /** Lets the run finish its requests and streams, and then stops it. Ends with `stopped`. */
+  | { readonly type: 'retire'; readonly run: number }
+  | { readonly type: 'signal'; readonly run: number; readonly signal: NodeJS.Signals }
+  | { readonly type: 'log_restart' }
+  | { readonly type: 'log_silence' }
+  | { readonly type: 'log_failure'; readonly cause: Cause; readonly version: number }
+  /** Stops all that is left of a daemon, and closes the port. Ends with `closed`. */
+  | { readonly type: 'close'; readonly isOrderly: boolean }
+  | { readonly type: 'exit'; readonly exit: Exit };
+
+export interface Transition {
+  readonly state: SupervisorState;
+  readonly actions: readonly SupervisorAction[];
+}
+
+export function to(state: SupervisorState, ...actions: readonly SupervisorAction[]): Transition {
+  return { state, actions };
+}
+
+export function versionsOf(tokens: readonly Token[]): number[] {
+  return tokens.map(({ version }) => version);
+}
+
+/** Whether these are the versions that the host sends. */
+export function areWanted({ files }: SupervisorState, versions: readonly number[]): boolean {
+  return versions.every((version, at) => version === files[at]?.send);
+}
+
+export function areAccepted({ files }: SupervisorState, tokens: readonly Token[]): boolean {
+  return tokens.every(({ token }, at) => files[at]?.accept.some((one) => one.token === token));
+}
+
+export function canGoBack(state: SupervisorState): boolean {
+  return state.purpose === 'switch' && state.previous !== undefined && areAccepted(state, state.previous);
+}

@@ -1,0 +1,344 @@
+import { type Handover, NO_ANSWER } from '@rollcall/core/internal/run';
+import { describe, expect, it } from 'vitest';
+import type { Token, Tokens } from '../plan.ts';
+import { isReplacing, needsWatchdog, programOf, versionClaimsOf } from './describe.ts';
+import { waitLimitMs } from './restart.ts';
+import type { Answer, SupervisorAction, SupervisorEvent, SupervisorState, Transition } from './state.ts';
+import { startSupervisor, supervise } from './supervise.ts';
+
+const TURN: Answer = { agent: 'current', hasTurn: true, isNoted: false };
+const NO_TURN: Answer = { ...TURN, hasTurn: false };
+const tokenOf = (version: number): Token => ({ version, token: `token-${version}` });
+const fileOf = (send: number, ...others: number[]): Tokens => ({
+  send,
+  accept: [send, ...others].map(tokenOf),
+  disabled: [],
+});
+
+/** A wrapper with two secrets. It answers `ask_agent` and `start` by itself, and returns all other actions as text. */
+class Bench {
+  files: (Tokens | undefined)[] = [fileOf(1), fileOf(7)];
+  answer = TURN;
+  isWorse = false;
+  nowMs = 0;
+  state: SupervisorState;
+
+  constructor(handover: Handover) {
+    const limits = { drainTimeoutMs: 30_000, startTimeoutMs: 30_000, adaptsStartTimeout: true };
+    const settings = { id: 9, service: 'web', budget: '1', secrets: ['a', 'b'], restarts: true, handover, ...limits };
+    const first = startSupervisor(settings, this.files, 0);
+    this.state = first.state;
+    this.#apply(first);
+  }
+
+  /** Such as `up 1 7`. */
+  get told(): string {
+    const [a, b] = [programOf(this.state, 0), programOf(this.state, 1)];
+    return `${a.state} ${a.version} ${b.version}${a.status === undefined ? '' : ` status ${a.status}`}`;
+  }
+
+  get claims(): string[] {
+    return versionClaimsOf(this.state, 0, 5).map(({ kind, version }) => `${kind} ${version}`);
+  }
+
+  tell(event: SupervisorEvent): string {
+    return this.#apply(supervise(this.state, this.nowMs, event)).join(', ');
+  }
+
+  look(afterMs = 0): string {
+    this.nowMs += afterMs;
+    return this.tell({ type: 'looked', files: this.files, isWorse: this.isWorse });
+  }
+
+  send(send: number, ...others: number[]): string {
+    this.files = [fileOf(send, ...others), this.files[1]];
+    return this.look();
+  }
+
+  ready(afterMs = 0): string {
+    this.nowMs += afterMs;
+    return this.tell({ type: 'ready', run: this.state.run.id, isWorse: false });
+  }
+
+  exit(status: number, run = this.state.run.id): string {
+    return this.tell({ type: 'exited', run, ending: { status } });
+  }
+
+  /** Completes the drain, if any, and the stop of a process. */
+  stop(run = this.state.run.id): string {
+    this.tell({ type: 'drained' });
+    this.exit(0, run);
+    return this.tell({ type: 'stopped', run });
+  }
+
+  stayUp(): string {
+    this.ready();
+    return this.look(this.state.settings.handover === 'closes' ? 30_000 : 5_000);
+  }
+
+  #apply({ state, actions }: Transition): string[] {
+    this.state = state;
+    return actions.flatMap((action) => this.#perform(action)).filter((text) => text !== '');
+  }
+
+  #perform(action: SupervisorAction): string {
+    if (action.type === 'ask_agent') return this.tell({ type: 'answered', answer: this.answer });
+    if (action.type === 'signal') return `${action.signal} ${action.run}`;
+    if (action.type !== 'start') return 'run' in action ? `${action.type} ${action.run}` : action.type;
+    const versions = action.wayBack ?? this.files.map((file) => file?.send ?? 0);
+    this.tell({ type: 'started', tokens: versions.map(tokenOf) });
+    return `start ${action.run} with ${versions.join(' ')}`;
+  }
+}
+
+function running(handover: Handover): Bench {
+  const bench = new Bench(handover);
+  bench.stayUp();
+  return bench;
+}
+
+/** Version 2 has failed, and the program runs with version 1 again. */
+function failed(): Bench {
+  const bench = running('holds');
+  bench.send(2, 1);
+  bench.stop();
+  bench.exit(7);
+  bench.stop();
+  bench.stayUp();
+  return bench;
+}
+
+describe('a restart', () => {
+  it.each<[Answer['agent'], boolean, number[], boolean]>([
+    ['current', true, [1], true],
+    ['current', false, [1], false],
+    ['current', false, [], false],
+    ['none', true, [1], true],
+    ['none', false, [], false],
+    ['earlier', false, [1], true],
+    ['cluster', true, [1], true],
+    ['cluster', false, [1], false],
+    ['cluster', false, [], true],
+  ])('with the agent %s, the turn %s and the old versions %j begins: %s', (agent, hasTurn, old, begins) => {
+    const bench = running('holds');
+    bench.answer = { agent, hasTurn, isNoted: false };
+    expect(bench.send(2, ...old)).toBe(begins ? 'drain 1' : '');
+  });
+
+  it('asks the agent only while it is due, and every file is readable', () => {
+    const bench = running('holds');
+    const look = (...files: (Tokens | undefined)[]) =>
+      supervise(bench.state, bench.nowMs, { type: 'looked', files, isWorse: false }).actions;
+    expect(look(fileOf(1, 2), fileOf(7))).toEqual([]);
+    expect(look(fileOf(2, 1), undefined)).toEqual([]);
+    expect(look(fileOf(2, 1), fileOf(7))).toEqual([{ type: 'ask_agent' }]);
+  });
+
+  it('takes all current versions, and reports them once the process has stayed up', () => {
+    const bench = running('holds');
+    expect([bench.told, bench.send(2, 1), bench.told]).toEqual(['up 1 7', 'drain 1', 'restarting 1 7']);
+    bench.files[1] = fileOf(8, 7);
+    bench.look(700);
+    expect([bench.stop(), bench.ready(300)]).toEqual(['start 2 with 2 8', 'serve 2']);
+    expect([bench.look(4_999), bench.told]).toEqual(['', 'restarting 1 7']);
+    expect(bench.claims).toEqual(['holds 2', 'restarts 2', 'holds 1', 'restarts 1']);
+    expect([bench.look(1), bench.told, bench.claims]).toEqual(['log_restart', 'up 2 8', ['holds 2', 'restarts 2']]);
+    expect(programOf(bench.state, 0).restartMs).toBe(1_000);
+  });
+
+  it('without a port needs the whole start timeout, whatever arrives meanwhile', () => {
+    const bench = running('closes');
+    expect([bench.send(2, 1), bench.stop()]).toEqual(['stop 1', 'start 2 with 2 7']);
+    expect([bench.send(3), bench.look(29_999), bench.told]).toEqual(['', '', 'restarting 1 7']);
+    expect([bench.look(1), bench.told, bench.look()]).toEqual(['log_restart', 'up 2 7', 'stop 2']);
+  });
+
+  it('may interrupt the proof of the first start', () => {
+    const bench = new Bench('closes');
+    expect([bench.told, bench.send(2, 1), bench.told]).toEqual(['starting 1 7', 'stop 1', 'restarting 1 7']);
+  });
+
+  it('waits less for a process whose version has ended', () => {
+    const bench = running('holds');
+    bench.send(2, 1);
+    expect(waitLimitMs(bench.state, 1)).toBe(30_000);
+    bench.send(2);
+    expect(waitLimitMs(bench.state, 1)).toBe(2_000);
+  });
+
+  it('is hidden from systemd, whose watchdog is fed until the start timeout', () => {
+    const bench = running('holds');
+    const unit = () => [isReplacing(bench.state), needsWatchdog(bench.state, bench.nowMs)];
+    expect(unit()).toEqual([false, false]);
+    bench.send(2, 1);
+    expect(unit()).toEqual([true, true]);
+    bench.stop();
+    bench.stayUp();
+    expect(unit()).toEqual([false, true]);
+    bench.look(25_000);
+    expect(unit()).toEqual([false, false]);
+  });
+});
+
+describe('a failed restart', () => {
+  it('goes back without a turn, also after the process was ready', () => {
+    const bench = running('holds');
+    bench.send(2, 1);
+    bench.answer = NO_TURN;
+    bench.stop();
+    bench.ready();
+    expect([bench.exit(7), bench.told]).toEqual(['log_failure, stop 2', 'failed 1 7 status 7']);
+    expect([bench.stop(), bench.stayUp(), bench.told]).toEqual(['start 3 with 1 7', '', 'failed 1 7 status 7']);
+    expect(bench.claims).toEqual(['holds 1', 'restarts 1', 'failed 2']);
+  });
+
+  it('is retried in a turn, less and less often, and lasts until a retry has stayed up', () => {
+    const bench = failed();
+    expect(bench.look(54_999)).toBe('');
+    bench.answer = NO_TURN;
+    expect(bench.look(1)).toBe('');
+    bench.answer = TURN;
+    expect([bench.look(), bench.stop(), bench.exit(8)]).toEqual(['drain 3', 'start 4 with 2 7', 'log_failure, stop 4']);
+    bench.stop();
+    bench.stayUp();
+    expect([bench.look(234_999), bench.look(1)]).toEqual(['', 'drain 5']);
+    bench.stop();
+    expect([bench.ready(), bench.told]).toEqual(['serve 6', 'failed 1 7 status 8']);
+    expect([bench.look(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
+  });
+
+  it.each([
+    [[1, 2], '', 'up 1 7'],
+    [[3, 1], 'drain 3', 'failed 1 7 status 7'],
+    [[2], 'drain 3', 'failed 1 7 status 7'],
+  ])('is followed by the versions %j with %j', ([send = 0, ...others], actions, told) => {
+    const bench = failed();
+    expect([bench.send(send, ...others), bench.told]).toEqual([actions, told]);
+  });
+
+  it.each([[[1]], [[]]])('loses the program if no version starts, with the old versions %j', (old) => {
+    const bench = running('holds');
+    bench.send(2, ...old);
+    bench.stop();
+    if (old.length > 0) expect([bench.exit(7), bench.stop()]).toEqual(['log_failure, stop 2', 'start 3 with 1 7']);
+    expect([bench.exit(3), bench.told]).toEqual(['close', 'lost 1 7 status 3']);
+  });
+
+  it('has twice the time of a slow first start, and then goes back', () => {
+    const bench = new Bench('holds');
+    expect([bench.look(30_000), bench.claims.at(-1), bench.ready(10_000)]).toEqual([
+      'log_silence',
+      'failed 1',
+      'serve 1',
+    ]);
+    bench.send(2, 1);
+    bench.stop();
+    expect([bench.look(79_999), bench.look(1)]).toEqual(['', 'log_failure, stop 2']);
+    expect(bench.told).toBe(`failed 1 7 status ${NO_ANSWER}`);
+  });
+
+  it('keeps waiting for a slow process if there is no way back', () => {
+    const bench = running('holds');
+    bench.send(2);
+    bench.stop();
+    expect([bench.look(30_000), bench.told]).toEqual(['log_silence', `failed 1 7 status ${NO_ANSWER}`]);
+    expect([bench.look(600_000), bench.stayUp(), bench.told]).toEqual(['', 'log_restart', 'up 2 7']);
+  });
+
+  it('can show late as refusals, and is then not retried', () => {
+    const bench = running('holds');
+    bench.send(2, 1);
+    bench.stop();
+    bench.stayUp();
+    bench.isWorse = true;
+    expect([bench.look(), bench.told, bench.stop()]).toEqual([
+      'log_failure, drain 2',
+      'failed 1 7',
+      'start 3 with 1 7',
+    ]);
+    bench.stayUp();
+    expect([bench.look(86_400_000), bench.claims.at(-1)]).toEqual(['', 'refused 2']);
+  });
+});
+
+describe('a start before the stop', () => {
+  it('moves the traffic and the missed signals once the new process has stayed up', () => {
+    const bench = running('overlaps');
+    expect([bench.send(2, 1), bench.ready(), bench.look(4_999)]).toEqual(['start 2 with 2 7', '', '']);
+    expect(bench.tell({ type: 'signaled', signal: 'SIGHUP' })).toBe('SIGHUP 1');
+    expect([bench.look(1), bench.told]).toEqual(['serve 2, retire 1, SIGHUP 2, log_restart', 'up 2 7']);
+    expect([bench.claims.includes('holds 1'), isReplacing(bench.state), bench.send(3, 2, 1)]).toEqual([true, true, '']);
+    bench.stop(1);
+    expect([bench.claims.includes('holds 1'), bench.look()]).toEqual([false, 'start 3 with 3 7']);
+  });
+
+  it.each([[[1]], [[]]])('never touches the old process for a broken release, with the old versions %j', (old) => {
+    const bench = running('overlaps');
+    bench.send(2, ...old);
+    bench.ready();
+    expect([bench.exit(3), bench.told]).toEqual(['log_failure, stop 2', 'failed 1 7 status 3']);
+    expect([bench.stop(2), bench.look(59_999), bench.look(1)]).toEqual(['', '', 'start 3 with 2 7']);
+    expect(bench.look(30_000)).toBe('log_failure, stop 3');
+  });
+
+  it('gives the traffic to the new process at once if the old one crashes', () => {
+    const bench = running('overlaps');
+    bench.send(2, 1);
+    bench.ready();
+    expect([bench.exit(9, 1), bench.told]).toEqual(['stop 1, serve 2', 'restarting 1 7']);
+    expect([bench.look(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
+  });
+});
+
+describe('the end', () => {
+  const moments: Record<string, () => Bench> = {
+    starting: () => new Bench('holds'),
+    up: () => running('holds'),
+    failed,
+    ...Object.fromEntries(
+      (['closes', 'holds', 'overlaps'] as const).map((handover) => [
+        `restarting, if it ${handover}`,
+        () => {
+          const bench = running(handover);
+          bench.send(2, 1);
+          return bench;
+        },
+      ]),
+    ),
+  };
+
+  it.each(Object.entries(moments))('after SIGTERM is a stop while the program is %s', (_, create) => {
+    const bench = create();
+    expect(bench.tell({ type: 'signaled', signal: 'SIGTERM' })).toMatch(/^SIGTERM/);
+    expect([bench.look(600_000), bench.exit(1), bench.told]).toEqual(['', 'close', 'stopped 1 7 status 1']);
+  });
+
+  it.each([
+    [0, 'stopped'],
+    [1, 'crashed'],
+  ])('with status %i outside a restart is %s', (status, state) => {
+    const bench = running('holds');
+    expect([bench.exit(status), bench.told]).toEqual(['close', `${state} 1 7 status ${status}`]);
+  });
+
+  it('follows a withdrawal, also without a turn', () => {
+    const bench = running('holds');
+    bench.answer = NO_TURN;
+    bench.files[1] = { accept: [], disabled: [] };
+    expect(bench.look()).toBe('close');
+    expect(bench.state.step).toMatchObject({ exit: { code: 'run_secret_withdrawn', cause: 'b' } });
+  });
+
+  it.each<[Partial<Answer>, string[]]>([
+    [{ isNoted: true }, ['exit']],
+    [{ agent: 'earlier' }, ['exit']],
+    [{ agent: 'none' }, ['exit']],
+    [{}, ['', '', 'exit']],
+  ])('waits for an agent that answers %j, at most two seconds', (answer, expected) => {
+    const bench = running('holds');
+    bench.answer = { ...NO_TURN, ...answer };
+    bench.exit(1);
+    const actions = [bench.tell({ type: 'closed' }), bench.look(1_999), bench.look(1)];
+    expect(actions.slice(0, expected.length)).toEqual(expected);
+  });
+});
