@@ -14,6 +14,16 @@ const BANNED_MODULES = /^(?:node:)?(?:fs|fs\/promises|timers|timers\/promises|pe
 
 /** These modules allow only named imports, because the check cannot follow other kinds. */
 const BY_NAME_ONLY = /^(?:node:)?(?:crypto|process)$/;
+/** Of these, only names that open no connection are allowed. */
+const NETWORK_MODULES = /^(?:node:)?(?:http|https|http2|net|tls|dgram|dns|dns\/promises)$/;
+const OFFLINE_NAMES: ReadonlySet<string> = new Set([
+  'BlockList',
+  'createSecureContext',
+  'isIP',
+  'isIPv4',
+  'isIPv6',
+  'STATUS_CODES',
+]);
 const BANNED_NAMES: ReadonlySet<string> = new Set([
   'default',
   'env',
@@ -78,9 +88,11 @@ function bannedImports(node: Node): readonly string[] {
   if (!isNode(source) || [node['importKind'], node['exportKind']].includes('type')) return [];
   const specifier = String(source['value']);
   if (BANNED_MODULES.test(specifier)) return [specifier];
-  if (!BY_NAME_ONLY.test(specifier)) return [];
   const specifiers = node['specifiers'];
-  const names = Array.isArray(specifiers) ? specifiers.filter(isNode).map(importedName) : ['*'];
+  const isValue = (one: Node): boolean => ![one['importKind'], one['exportKind']].includes('type');
+  const names = Array.isArray(specifiers) ? specifiers.filter(isNode).filter(isValue).map(importedName) : ['*'];
+  if (NETWORK_MODULES.test(specifier)) return names.filter((name) => !OFFLINE_NAMES.has(name));
+  if (!BY_NAME_ONLY.test(specifier)) return [];
   return names.filter((name) => name === '*' || BANNED_NAMES.has(name));
 }
 

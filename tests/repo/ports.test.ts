@@ -13,7 +13,10 @@ describe('time, randomness, environment, files and network come through a port',
     const found = shipped.flatMap(({ path, text }) =>
       findBanned(path, text).map(({ line, what }) => `${path}:${line}: ${what}`),
     );
-    expect(found).toEqual([]);
+    // The hub's listeners are entry points. Fastify opens the others.
+    expect(found).toEqual([
+      expect.stringMatching(/^packages\/hub\/src\/server\/fleet-listener\.ts:\d+: createServer$/),
+    ]);
   });
 
   it('makes no exception in core', () => {
@@ -61,6 +64,9 @@ describe('time, randomness, environment, files and network come through a port',
     ["import { env } from 'node:process';", 'env'],
     ["const r = await fetch('http://x');", 'fetch'],
     ['const call = { fetch };', 'fetch'],
+    ["import { request } from 'node:http';", 'request'],
+    ["import { connect as dial, isIP } from 'node:net';", 'connect'],
+    ["const tls = await import('node:tls');", '*'],
     ["globalThis['fet' + 'ch']();", 'globalThis.<computed>'],
     ["import { readFileSync } from 'node:fs';", 'node:fs'],
     ["import fs from 'fs';", 'fs'],
@@ -85,6 +91,7 @@ describe('time, randomness, environment, files and network come through a port',
     'const a = Math.max(1, 2); const p = process.pid; const v = process.versions.modules;',
     '// Date.now() and fetch("x")\nconst text = "Math.random()" + `process.env`;',
     "import { createHash, sign } from 'node:crypto'; createHash('sha256');",
+    "import { isIP, type Socket } from 'node:net';",
     "import type { Stats } from 'node:fs';",
     'const s = AbortSignal.any([a, b]);',
     'const { publicKey } = port.generateKeyPair();',

@@ -50,7 +50,8 @@ const tcpFailures: Readonly<Record<string, ConnectFailure>> = {
 /** The error to throw; `changes` says whether the request could have changed anything. */
 export function describeConnectFailure(error: unknown, to: HubAddress, changes: boolean): RollcallError {
   if (error instanceof RollcallError) return error;
-  const code = (error as NodeJS.ErrnoException | undefined)?.code ?? '';
+  // The reason of an aborted signal has a number as its code.
+  const code = String((error as NodeJS.ErrnoException | undefined)?.code ?? '');
   const where = addressDetails(to);
   const failure = failureOf(error, to, code);
   if (failure !== undefined) {
@@ -85,6 +86,6 @@ function addressDetails(to: HubAddress): { readonly socket: string } | { readonl
 }
 
 function reasonOf(error: unknown, code: string): string {
-  if (error instanceof Error && error.name === 'AbortError') return 'timed out';
+  if (error instanceof Error && ['AbortError', 'TimeoutError'].includes(error.name)) return 'timed out';
   return code === '' ? 'connection lost' : `connection lost (${code})`;
 }

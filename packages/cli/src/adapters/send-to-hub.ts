@@ -1,45 +1,34 @@
 /** Sends one HTTP request to the hub on a new connection, over a Unix socket or over TLS with a pinned key. */
 import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto';
-import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpRequest } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { readAtMost } from '@rollcall/core/text';
+import { exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
 import { describeHopFailure } from '@rollcall/protocol';
-import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import { HandshakeAborted } from '../connect-failure.ts';
 import type { HubAddress, SendRequest, SocketAnswer, SocketRequest } from '../ports.ts';
 
 export const sendToHub: SendRequest = async (request) => {
   const { to } = request;
-  if (to.kind === 'socket') return exchange(request, { socketPath: to.path, agent: false });
+  if (to.kind === 'socket') return send(request, { socketPath: to.path, agent: false });
   const socket = await connectToHub(to, request.signal);
-  return exchange(request, { createConnection: () => socket }).finally(() => socket.destroy());
+  return send(request, { createConnection: () => socket }).finally(() => socket.destroy());
 };
 
-function exchange(
+async function send(
   { method, path, headers, body, maxBytes, signal }: SocketRequest,
   // Node ignores `createConnection` whenever `agent` is set, even to `false`.
   transport: { readonly socketPath: string; readonly agent: false } | { readonly createConnection: () => TLSSocket },
 ): Promise<SocketAnswer> {
-  return new Promise((resolve, reject) => {
-    const request: ClientRequest = httpRequest(
-      {
-        ...transport,
-        method,
-        path,
-        headers: { ...headers, host: 'rollcall', connection: 'close' },
-        maxHeaderSize: limits.headerBytes,
-        signal,
-      },
-      (response) => {
-        collect(response, maxBytes).then(resolve, reject);
-      },
-    );
-    refuseUpgrade(request);
-    request.on('error', reject);
-    request.end(body);
+  const own = { ...headers, host: 'rollcall', connection: 'close' };
+  const request = httpRequest({ ...transport, method, path, headers: own, maxHeaderSize: limits.headerBytes });
+  const answer = await exchange(request, {
+    signal,
+    send: () => request.end(body),
+    read: (response) => readAnswer(response, maxBytes),
   });
+  return { status: answer.status, contentType: answer.headers['content-type'] ?? '', body: answer.body };
 }
 
 /**
@@ -77,11 +66,4 @@ function assertHub(socket: TLSSocket, known: readonly Uint8Array[]): void {
       hint: 'The request was not sent. Compare your hub-root file with the output of `rollcall hub status` on the hub’s machine.',
     });
   }
-}
-
-async function collect(response: IncomingMessage, maxBytes: number): Promise<SocketAnswer> {
-  const body = await readAtMost(response, maxBytes);
-  // On some versions of Node, the stream ends without an error if the peer dies mid-response.
-  if (!response.complete) throw Object.assign(new Error('truncated response'), { code: 'ECONNRESET' });
-  return { status: response.statusCode ?? 0, contentType: response.headers['content-type'] ?? '', body };
 }

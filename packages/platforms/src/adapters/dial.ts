@@ -134,6 +134,13 @@ export function startTls({ host, port }: Endpoint, tls: ConnectionOptions): TLSS
   return connectTls({ ...(isIP(host) === 0 ? { servername: host } : {}), ...withSystemRoots(tls), host, port });
 }
 
+/** For a database, which no proxy carries. A host that starts with `/` is a Unix socket. */
+export function connectDirectly({ host, port }: Endpoint, tls: ConnectionOptions | undefined): Socket {
+  if (host.startsWith('/')) return connect(host);
+  if (tls === undefined) return connect({ host, port });
+  return connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }), ...tls });
+}
+
 /** Waits for the handshake, and destroys the socket if it fails. */
 export async function secured(socket: TLSSocket, signal: AbortSignal): Promise<TLSSocket> {
   const closed = () =>

@@ -1,11 +1,11 @@
 /** HTTP requests to other systems. `https:` URLs honor `HTTPS_PROXY` and `NO_PROXY`; `http:` URLs never use a proxy. */
+import { addAbortListener } from 'node:events';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, type RequestOptions, request as tlsRequest } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import { readAtMost } from '@rollcall/core/text';
 import { dialTls } from './dial.ts';
-import { refuseUpgrade } from './refuse-upgrade.ts';
+import { exchange, readAnswer } from './exchange.ts';
 
 export { dialTls, HopError } from './dial.ts';
 
@@ -60,24 +60,22 @@ export async function outboundFetch(input: string | URL | Request, init: Outboun
   const sent = asked.url.startsWith('https:')
     ? tlsRequest(asked.url, { ...options, ...tls, agent: sharedAgent })
     : plainRequest(asked.url, { ...options, agent: false });
-  const { promise, resolve, reject } = Promise.withResolvers<Response>();
-  // A destroyed request reports nothing while it waits for a connection, so this rejects as well.
-  const fail = (error: unknown) => {
-    reject(error);
-    sent.destroy();
-  };
-  const abort = () => fail(signal.reason);
-  const timer = setTimeout(() => fail(Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' })), timeoutMs);
-  signal.addEventListener('abort', abort);
-  refuseUpgrade(sent);
-  sent.on('error', fail).once('response', (message) => {
-    const onLine = message.statusCode === 200 ? init.onLine : undefined;
-    (onLine ? readLines(message, maxBytes, onLine) : toResponse(message, maxBytes)).then(resolve, fail);
-  });
-  sent.end(body);
-  return promise.finally(() => {
+  const deadline = new AbortController();
+  const timer = setTimeout(
+    () => deadline.abort(Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' })),
+    timeoutMs,
+  );
+  const aborting = addAbortListener(signal, () => deadline.abort(signal.reason));
+  return exchange(sent, {
+    signal: deadline.signal,
+    send: () => sent.end(body),
+    read: (message) =>
+      init.onLine && message.statusCode === 200
+        ? readLines(message, maxBytes, init.onLine)
+        : toResponse(message, maxBytes),
+  }).finally(() => {
     clearTimeout(timer);
-    signal.removeEventListener('abort', abort);
+    aborting[Symbol.dispose]();
   });
 }
 
@@ -97,11 +95,10 @@ async function readLines(
 }
 
 async function toResponse(message: IncomingMessage, maxBytes: number): Promise<Response> {
-  const body = await readAtMost(message, maxBytes);
-  if (!message.complete) throw Object.assign(new Error('truncated response'), { code: 'ECONNRESET' });
+  const { status, body } = await readAnswer(message, maxBytes);
   const headers = new Headers();
   for (const [name, values = []] of Object.entries(message.headersDistinct)) {
     for (const value of values) headers.append(name, value);
   }
-  return new Response(body.length === 0 ? null : new Uint8Array(body), { status: message.statusCode ?? 0, headers });
+  return new Response(body.length === 0 ? null : new Uint8Array(body), { status, headers });
 }

@@ -1,1 +1,1 @@
-export * from '@rollcall/platforms/internal/refuse-upgrade';
+export { refuseUpgrade } from '@rollcall/platforms/internal/exchange';

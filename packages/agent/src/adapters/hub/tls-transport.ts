@@ -4,11 +4,9 @@
  * an impostor never receives any part of a request.
  */
 import { hash } from 'node:crypto';
-import type { ClientRequest, IncomingMessage } from 'node:http';
 import { Agent, type AgentOptions, request as httpsRequest } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { concatBytes } from '@rollcall/core/bytes';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type {
@@ -20,9 +18,9 @@ import type {
   TransportAnswer,
   TransportRequest,
 } from '@rollcall/core/ports';
+import { exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
 import { describeHopFailure } from '@rollcall/protocol';
 import { dialHub, HopError, type HubDialOptions } from '@rollcall/protocol/adapters/dial-hub';
-import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import { judgeHubCertificate, judgeHubSpki, presentedChain } from '@rollcall/x509';
 import { toPemPair } from './certificate-key.ts';
 import { sendBody } from './send-body.ts';
@@ -79,7 +77,7 @@ export function createTlsTransport(
   return {
     request: async (request, signal) => {
       const send = async () => {
-        const answer = await exchange(request, agentFor(request), clock, timeouts, signal);
+        const answer = await sendOnce(request, agentFor(request), clock, timeouts, signal);
         hasFailed ||= answer.status >= 500;
         return answer;
       };
@@ -91,7 +89,7 @@ export function createTlsTransport(
   };
 }
 
-function exchange(
+async function sendOnce(
   request: TransportRequest,
   agent: Agent,
   clock: Clock,
@@ -99,56 +97,35 @@ function exchange(
   signal: AbortSignal | undefined,
 ): Promise<TransportAnswer> {
   const { url, method, path, headers, tokens = [], body } = request;
-  return new Promise((resolve, reject) => {
-    const sent: ClientRequest = httpsRequest(`${url.replace(/\/+$/, '')}${path}`, {
-      agent,
-      method,
-      headers: {
-        ...headers,
-        ...(tokens.length === 0 ? {} : { 'x-node-token': [...tokens] }),
-        ...(body === undefined ? {} : { 'content-length': body.length }),
-      },
-      maxHeaderSize: limits.headerBytes,
-      ...(signal === undefined ? {} : { signal }),
-    });
-    // One deadline covers the whole exchange, so a response that trickles in also times out.
-    const deadlineMs = (sent.reusedSocket ? 0 : connectTimeoutMs) + answerTimeoutMs;
-    const cancel = clock.after(deadlineMs, () => sent.destroy(new RollcallError('hub_timeout')));
-    const fail = (error: unknown) => {
-      cancel();
-      reject(translate(error));
-    };
-    refuseUpgrade(sent);
-    sent.on('error', fail);
-    sent.once('response', (response) => {
-      readAnswer(response).then(
-        (answer) => {
-          cancel();
-          resolve(answer);
-        },
-        (error: unknown) => {
-          sent.destroy();
-          fail(error);
-        },
-      );
-    });
-    sendBody(sent, request);
+  const sent = httpsRequest(`${url.replace(/\/+$/, '')}${path}`, {
+    agent,
+    method,
+    headers: {
+      ...headers,
+      ...(tokens.length === 0 ? {} : { 'x-node-token': [...tokens] }),
+      ...(body === undefined ? {} : { 'content-length': body.length }),
+    },
+    maxHeaderSize: limits.headerBytes,
+    ...(signal === undefined ? {} : { signal }),
   });
-}
-
-async function readAnswer(response: IncomingMessage): Promise<TransportAnswer> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of response as AsyncIterable<Uint8Array>) {
-    length += chunk.length;
-    if (length > limits.responseMaxBytes) throw new RollcallError('hub_answer_unusable', { reason: 'too large' });
-    chunks.push(chunk);
+  const deadline = new AbortController();
+  const deadlineMs = (sent.reusedSocket ? 0 : connectTimeoutMs) + answerTimeoutMs;
+  const cancel = clock.after(deadlineMs, () => deadline.abort(new RollcallError('hub_timeout')));
+  try {
+    const answer = await exchange(sent, {
+      signal: deadline.signal,
+      send: () => sendBody(sent, request),
+      read: (response) => readAnswer(response, limits.responseMaxBytes),
+    });
+    const single = Object.entries(answer.headers).filter(
+      (entry): entry is [string, string] => typeof entry[1] === 'string',
+    );
+    return { ...answer, headers: Object.fromEntries(single) };
+  } catch (error) {
+    throw translate(error);
+  } finally {
+    cancel();
   }
-  const headers: Record<string, string> = {};
-  for (const [name, value] of Object.entries(response.headers)) {
-    if (typeof value === 'string') headers[name] = value;
-  }
-  return { status: response.statusCode ?? 0, headers, body: concatBytes(...chunks) };
 }
 
 /** An https.Agent that verifies each connection. It never resumes sessions, because those have no certificate. */
@@ -235,6 +212,7 @@ function translate(error: unknown): RollcallError {
   if (error instanceof HopError) return describeHopFailure(error);
   const code = (error as { readonly code?: unknown }).code;
   const cause = typeof code === 'string' ? code : 'unknown';
+  if (cause === 'EFBIG') return new RollcallError('hub_answer_unusable', { reason: 'too large' });
   // llhttp reports these codes for invalid HTTP and oversized headers.
   if (cause.startsWith('HPE_')) return new RollcallError('hub_answer_unusable', { reason: cause }, { cause: error });
   return new RollcallError('hub_unreachable', { cause }, { cause: error });

@@ -1,13 +1,12 @@
 /** Lists the pods of a Service, and asks the wrapper or relay in each for its callers. */
-import { once } from 'node:events';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import { exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
 import type { Pod } from '@rollcall/platforms/internal/kubernetes-objects';
 import type { NamespaceView } from '@rollcall/platforms/internal/kubernetes-view';
 import type { ServiceConfig } from '@rollcall/protocol';
-import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import { type PodQuestion, parseAnswer, USES_HEADER } from '@rollcall/run/internal/pods';
 import { type Endpoint, endpointsOf, isOwnPod } from '../../kubernetes/endpoints.ts';
 import type { ServicePods } from '../../services/wrapped-pods.ts';
@@ -69,18 +68,12 @@ async function askPod(
     port,
     method: probeMethod === 'HEAD' ? 'GET' : probeMethod,
     agent: false,
-    signal: AbortSignal.timeout(ASK_MS),
     headers: { Host: url.host, 'user-agent': 'rollcall-probe/uses', [USES_HEADER]: JSON.stringify(question) },
   });
-  refuseUpgrade(sent);
-  try {
-    const [answer] = (await once(sent.on('error', () => undefined).end(), 'response')) as [IncomingMessage];
-    answer.on('error', () => undefined);
-    if ((answer.statusCode ?? 0) < 502 && answer.headers[USES_HEADER] === undefined) return 'unwrapped';
-    const isUsable = answer.statusCode === 200 && Number(answer.headers['content-length']) <= ANSWER_BYTES;
-    if (!isUsable) throw new RollcallError('verifier_answer_unusable');
-    return parseAnswer(Buffer.concat(await answer.toArray()));
-  } finally {
-    sent.destroy();
-  }
+  const read = async (response: IncomingMessage): ReturnType<ServicePods['ask']> => {
+    if ((response.statusCode ?? 0) < 502 && response.headers[USES_HEADER] === undefined) return 'unwrapped';
+    if (response.statusCode !== 200) throw new RollcallError('verifier_answer_unusable');
+    return parseAnswer((await readAnswer(response, ANSWER_BYTES)).body);
+  };
+  return exchange(sent, { signal: AbortSignal.timeout(ASK_MS), read }).finally(() => sent.destroy());
 }

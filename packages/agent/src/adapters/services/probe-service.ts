@@ -5,8 +5,8 @@ import { decodeUtf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { judgeProbeStatus } from '@rollcall/core/rotation';
+import { exchange, readStatus } from '@rollcall/platforms/internal/exchange';
 import type { ServiceConfig } from '@rollcall/protocol';
-import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
 import { describePlacement, placeToken } from '@rollcall/protocol/internal/network';
 import type { Endpoint } from '../../kubernetes/endpoints.ts';
 import { type ProbeOutcome, type ProbeResult, probeResultOf } from '../../listener/probe-plan.ts';
@@ -104,21 +104,13 @@ async function requestStatus(
     : await connectToService({ ...service, probeUrl: url.origin }, signal).catch((error: unknown) => {
         throw isRollcallError(error) ? error : failure(error);
       });
-  return new Promise((resolve, reject) => {
-    const sent = request(url, {
-      ...(socket === undefined ? { ...trust, agent: false } : { createConnection: () => socket, defaultPort: 80 }),
-      signal,
-      method,
-      headers: { Host: host, ...headers, 'user-agent': userAgent },
-    });
-    sent.once('response', (answer) => {
-      resolve(answer.statusCode ?? 0);
-      answer.on('error', () => undefined);
-      sent.destroy();
-    });
-    refuseUpgrade(sent);
-    sent.on('error', (error) => reject(failure(error)));
-    sent.end();
+  const sent = request(url, {
+    ...(socket === undefined ? { ...trust, agent: false } : { createConnection: () => socket, defaultPort: 80 }),
+    method,
+    headers: { Host: host, ...headers, 'user-agent': userAgent },
+  });
+  return exchange(sent, { signal, read: readStatus }).catch((error: unknown) => {
+    throw failure(error);
   });
 }
 

@@ -8,6 +8,7 @@ import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rol
 import { type JsonValue, parseJson, readMember, readObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Log } from '@rollcall/core/ports';
+import { type Answer, exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
 import {
   type AgentProbeAnswer,
   type AgentReloadAnswer,
@@ -208,7 +209,7 @@ function listen(server: NetServer, path: string): Promise<void> {
 async function ask(directory: string, route: Route): Promise<{ readonly status: number; readonly json: JsonValue }> {
   const socketPath = `${directory}/${SOCKET_NAME}`;
   assertSocketPath(socketPath);
-  const { status, body } = await exchange(socketPath, route);
+  const { status, body } = await send(socketPath, route);
   return { status, json: parseJson(body) };
 }
 
@@ -219,28 +220,20 @@ function timeoutMs(route: Route): number {
     : limits.headersTimeoutMs;
 }
 
-function exchange(socketPath: string, route: Route): Promise<{ readonly status: number; readonly body: Uint8Array }> {
-  return new Promise((resolve, reject) => {
-    const fail = (error: unknown) => {
-      const cause = systemCode(error) ?? 'unknown';
-      const isForeign = cause === 'EACCES' || cause === 'EPERM';
-      const hint = isForeign
-        ? 'Run the command as the agent’s user: `sudo -u USER rollcall …`.'
-        : errorTable.agent_not_running.hint.replace('DIR', () => shellWord(dirname(socketPath)));
-      const code = isForeign ? 'file_unreadable' : 'agent_not_running';
-      reject(new RollcallError(code, { file: socketPath, cause, hint }, { cause: error }));
-    };
-    const asked = request(
-      { socketPath, path: route.path, method: route.method, timeout: timeoutMs(route) },
-      (answer) => {
-        const chunks: Buffer[] = [];
-        answer.on('data', (chunk: Buffer) => chunks.push(chunk));
-        answer.once('error', fail);
-        answer.once('end', () => resolve({ status: answer.statusCode ?? 0, body: Buffer.concat(chunks) }));
-      },
-    );
-    asked.once('timeout', () => asked.destroy(new Error('no answer')));
-    asked.once('error', fail);
-    asked.end();
-  });
+const ANSWER_MAX_BYTES = 67_108_864; // 64 MiB
+
+async function send(socketPath: string, route: Route): Promise<Answer> {
+  const signal = AbortSignal.timeout(timeoutMs(route));
+  try {
+    const sent = request({ socketPath, path: route.path, method: route.method });
+    return await exchange(sent, { signal, read: (response) => readAnswer(response, ANSWER_MAX_BYTES) });
+  } catch (error) {
+    const cause = signal.aborted ? 'ETIMEDOUT' : (systemCode(error) ?? 'unknown');
+    const isForeign = cause === 'EACCES' || cause === 'EPERM';
+    const hint = isForeign
+      ? 'Run the command as the agent’s user: `sudo -u USER rollcall …`.'
+      : errorTable.agent_not_running.hint.replace('DIR', () => shellWord(dirname(socketPath)));
+    const code = isForeign ? 'file_unreadable' : 'agent_not_running';
+    throw new RollcallError(code, { file: socketPath, cause, hint }, { cause: error });
+  }
 }

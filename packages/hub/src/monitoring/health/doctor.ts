@@ -3,13 +3,13 @@
  * a reader, so a stopped hub's database is read from a temporary copy.
  */
 
-import { request } from 'node:http';
 import { parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type HubRootFileJson, type HubStatusAnswer, routes } from '@rollcall/protocol';
 import { codeOf, freeBytes, readFileInfo, whyUnwritable } from '@rollcall/protocol/adapters/file-info';
 import type { HubDiagnosis, PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
 import { Kysely } from 'kysely';
+import { askSocket } from '../../adapters/ask-socket.ts';
 import { certificateRootPath, type HubPaths, recoveryKeyPath } from '../../adapters/hub-paths.ts';
 import { exists, readWhole, withCopy } from '../../adapters/inspect-files.ts';
 import { locateOfflineKey } from '../../adapters/key-location.ts';
@@ -30,9 +30,13 @@ export async function observeHub(
   options: DatabaseOptions,
   nowMs: number,
 ): Promise<ObservedHub> {
-  const running = await ask<HubStatusAnswer>(paths.operatorSocket, routes.hubStatus.path, limits.headersTimeoutMs);
+  const running = await askSocket<HubStatusAnswer>(
+    paths.operatorSocket,
+    routes.hubStatus.path,
+    limits.headersTimeoutMs,
+  );
   const diagnosis = running?.checks.some(({ name }) => name === 'kms')
-    ? await ask<HubDiagnosis>(paths.operatorSocket, routes.diagnoseHub.path, limits.operatorCallMs)
+    ? await askSocket<HubDiagnosis>(paths.operatorSocket, routes.diagnoseHub.path, limits.operatorCallMs)
     : null;
   const { holder, kekProblem, isKekUnchecked, checks = [] } = await examineKek(paths.kek, diagnosis?.wrappedKek);
   const url = options.database;
@@ -138,28 +142,4 @@ async function readStored(db: Db, holder: KekHolder | undefined): Promise<Stored
   const canRead = version === schemaVersion && holder !== undefined && holder.fingerprint === kekFingerprint;
   const contents = canRead ? await holder.readContents(db) : null;
   return { state: 'read', schema: version, knownSchema: schemaVersion, kekFingerprint, contents };
-}
-
-/** Asks the running hub over its socket; `null` if no hub answers. */
-function ask<Answer>(socketPath: string, path: string, timeout: number): Promise<Answer | null> {
-  if (!exists(socketPath) || Buffer.byteLength(socketPath) > limits.unixSocketPathBytes) return Promise.resolve(null);
-  return new Promise((resolve) => {
-    const asked = request({ socketPath, path, timeout }, (answer) => {
-      const parts: Buffer[] = [];
-      answer.on('data', (part: Buffer) => parts.push(part));
-      answer.on('error', () => resolve(null));
-      answer.on('end', () => resolve(answer.statusCode === 200 ? parse<Answer>(Buffer.concat(parts)) : null));
-    });
-    asked.on('timeout', () => asked.destroy());
-    asked.on('error', () => resolve(null));
-    asked.end();
-  });
-}
-
-function parse<Answer>(bytes: Uint8Array): Answer | null {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString()) as Answer;
-  } catch {
-    return null;
-  }
 }

@@ -1,13 +1,10 @@
 /** Sends shared tokens to the real listeners of verifiers, like a caller would, to see whether they accept them. */
-import { request } from 'node:https';
-import type { TLSSocket } from 'node:tls';
 import { RollcallError } from '@rollcall/core/errors';
 import { deriveHostKeys, encodeToken } from '@rollcall/core/keys';
-import { limits } from '@rollcall/core/limits';
 import { commandVersions } from '@rollcall/core/rotation';
-import { agentRoutes, ownAddress, parseListenAddress, routes } from '@rollcall/protocol';
-import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
-import { judgeHubSpki, presentedChain } from '@rollcall/x509';
+import { agentRoutes, routes } from '@rollcall/protocol';
+import { judgeHubSpki } from '@rollcall/x509';
+import { askOwnListener } from '../../adapters/ask-listener.ts';
 import { askUrl } from '../../adapters/ask-url.ts';
 import { masterOf } from '../../fleet/registry/registry.ts';
 import type { Caches, Hub, Using } from '../../hub.ts';
@@ -62,51 +59,20 @@ function verdictOf(status: number): 'accepted' | 'refused' {
 }
 
 /** Rejects with `hub_unreachable`, `hub_timeout` or `hub_answer_unusable`. */
-function askReplica(
+async function askReplica(
   hub: Pick<Hub, 'identity' | 'probes'>,
   address: string,
   { token, as, of }: { readonly token: string; readonly as: 'probe' | 'caller'; readonly of: string | undefined },
 ): Promise<'accepted' | 'refused'> {
-  const { host, port } = ownAddress(parseListenAddress(address));
-  return new Promise((resolve, reject) => {
-    const asked = request({
-      host,
-      port,
-      method: routes.whoAmI.method,
-      path: routes.whoAmI.path,
-      headers: {
-        ...(of === undefined ? { 'x-node-token': token } : { authorization: `Bearer ${token}`, 'x-rollcall-host': of }),
-        'user-agent': 'rollcall-probe',
-        ...(as === 'probe' ? { 'x-rollcall-probe': hub.probes.mark } : {}),
-      },
-      minVersion: 'TLSv1.3',
-      // The key is checked below. Dates are not, so that an expired authority does not block rotations.
-      rejectUnauthorized: false,
-      agent: false,
-      timeout: limits.requestTimeoutMs,
-    });
-    asked.once('response', (response) => {
-      response.resume();
-      if (response.statusCode === 200) resolve('accepted');
-      else if (response.statusCode === 401) resolve('refused');
-      else reject(new RollcallError('hub_answer_unusable', { status: response.statusCode ?? 0 }));
-    });
-    asked.once('timeout', () => asked.destroy(new RollcallError('hub_timeout')));
-    refuseUpgrade(asked);
-    asked.on('error', (cause) => {
-      reject(cause instanceof RollcallError ? cause : new RollcallError('hub_unreachable', {}, { cause }));
-    });
-    // Another program may be listening on this port by now. It must not get the token.
-    asked.once('socket', (socket) =>
-      socket.once('secureConnect', () => {
-        try {
-          const [leaf = new Uint8Array()] = presentedChain(socket as TLSSocket);
-          judgeHubSpki({ leaf, spki: hub.identity.hubTrust.spki });
-          asked.end();
-        } catch (error) {
-          asked.destroy(error as Error);
-        }
-      }),
-    );
-  });
+  const headers = {
+    ...(of === undefined ? { 'x-node-token': token } : { authorization: `Bearer ${token}`, 'x-rollcall-host': of }),
+    'user-agent': 'rollcall-probe',
+    ...(as === 'probe' ? { 'x-rollcall-probe': hub.probes.mark } : {}),
+  };
+  const { method, path } = routes.whoAmI;
+  // Another program may be listening on this port by now. Dates are not checked, so that an expired authority blocks no rotation.
+  const verify = (leaf: Uint8Array): void => void judgeHubSpki({ leaf, spki: hub.identity.hubTrust.spki });
+  const status = await askOwnListener({ address, method, path, headers }, verify);
+  if (status === 200 || status === 401) return verdictOf(status);
+  throw new RollcallError('hub_answer_unusable', { status });
 }

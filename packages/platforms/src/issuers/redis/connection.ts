@@ -1,10 +1,10 @@
 /** One short connection to Redis or Valkey. */
 import { addAbortListener } from 'node:events';
-import { connect as connectPlain, isIP } from 'node:net';
-import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import type { ConnectionOptions } from 'node:tls';
 // The whole client has 1.5 MB of commands, and chooses by itself how to log in.
 import { Decoder } from '@redis/client/dist/lib/RESP/decoder.js';
 import type { Clock } from '@rollcall/core/ports';
+import { connectDirectly } from '../../adapters/dial.ts';
 import type { ServerAddress } from '../../database-settings.ts';
 
 /** `ACL LOG` groups refusals by the command as it was spelled. So Rollcall's tests never hide a caller, or pass for one. */
@@ -39,11 +39,7 @@ export async function logIn(
   { host, port, tls, user, password }: Target,
   { timeoutMs, signal, clock }: Bounds,
 ): Promise<Connection> {
-  const socket = host.startsWith('/')
-    ? connectPlain(host)
-    : tls === undefined
-      ? connectPlain({ host, port })
-      : connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }), ...tls });
+  const socket = connectDirectly({ host, port }, tls);
   const waiting: { resolve(reply: never): void; reject(error: Error): void }[] = [];
   let failure: Error | undefined;
   const fail = (error: Error): void => {
