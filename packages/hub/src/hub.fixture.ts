@@ -23,7 +23,7 @@ import type { Hub, Settings } from './hub.ts';
 import { createFirstAuthority, storeFirstAuthority } from './keys/authority/authorities.ts';
 import { createServerKey, putHubKeys } from './keys/hub-keys/hub-keys.ts';
 import { createKmsSigners } from './keys/kms/kms-signers.ts';
-import { strictDependents } from './legacy/strict-dependents.ts';
+import { newHubRecord } from './legacy/old-hub.ts';
 import { createSecret } from './operations/manage-secrets/create-secret.ts';
 import type { AskVerifier } from './secrets/probes/probes.ts';
 import { assembleHub } from './server/assemble-hub.ts';
@@ -88,7 +88,7 @@ export async function createTestHub({
     await writeMeta(tx, vault, 'clock', encodeHubTime(NO_FLOOR));
     await writeMeta(tx, vault, 'listen', '127.0.0.1:7443');
     await writeMeta(tx, vault, 'epoch', '1');
-    await strictDependents.write(tx, vault, true);
+    await newHubRecord.write(tx, vault, true);
   });
   await transact(db, (tx) => storeFirstAuthority(tx, vault, authority, START_MS));
   const hub = await assemble({

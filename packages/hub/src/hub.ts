@@ -92,7 +92,7 @@ export interface Basics {
    */
   epoch: number;
   readonly settings: Settings;
-  /** Whether `hostKeyOverlapMs` has a default: see `legacy/former-keys.ts`. */
+  /** Whether `hostKeyOverlapMs` has a default: see `legacy/old-hub.ts`. */
   readonly erasesKeysByDefault?: boolean;
   readonly random: Random;
   readonly generateKeyPair: KeyPairPort;

@@ -148,7 +148,9 @@ export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secr
 }
 
 /** For the status of a hub. */
-export function formatWarnOnly({ unverifiedWarns }: HubStatusAnswer, { style }: View): Cell[] {
+export function formatWarnOnly({ lenient, unverifiedWarns }: HubStatusAnswer, { style }: View): Cell[] {
+  if (lenient !== undefined) return lenient.map((text) => ({ text, paint: style.warn }));
+  // A hub from before 0.5 names only these.
   if (unverifiedWarns === undefined) return [];
   const { secrets } = unverifiedWarns;
   const scope = secrets === undefined ? 'all secrets' : `the secrets from before 0.3.0: ${formatNames(secrets)}`;

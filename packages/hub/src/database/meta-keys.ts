@@ -84,7 +84,7 @@ export type KeyOfHub =
   | 'chart'
   /** See `legacy/upgraded-secrets.ts`. */
   | 'upgraded_secrets'
-  /** See `legacy/strict-dependents.ts`. */
+  /** See `legacy/old-hub.ts`. */
   | 'strict_dependents'
   /** See `keys/revocations/live-revocations.ts`. */
   | 'revocations'

@@ -40,8 +40,7 @@ import type { KmsSigners } from '../keys/kms/kms-signers.ts';
 import { namesOfHub } from '../keys/names/hub-names.ts';
 import { LiveNames } from '../keys/names/live-names.ts';
 import { LiveRevocations } from '../keys/revocations/live-revocations.ts';
-import { erasesKeysByDefault } from '../legacy/former-keys.ts';
-import { readPodNaming } from '../legacy/pod-callers.ts';
+import { readHubDefaults } from '../legacy/old-hub.ts';
 import { History } from '../monitoring/metrics/history.ts';
 import { Pacing } from '../operations/heartbeat/pacing.ts';
 import { followReplicas } from '../operations/replicate/sync-replica.ts';
@@ -147,11 +146,12 @@ export async function assembleHub(
   registry.onDeparted((host) => samples.noteChange(host));
   const updates = await createUpdates({ db, clock, replicas, registry });
   const shared = { db, vault, clock, registry, replicas, updates };
+  const defaults = await readHubDefaults(db, vault);
   const services = new ServiceIndex();
   registry.onDeparted((host) => services.note(host, undefined));
   const reports = await createHostReports({
     ...shared,
-    namesPods: await readPodNaming({ db, vault, settings }),
+    namesPods: () => (settings.podCallers === undefined ? defaults.namesPods : settings.podCallers === 'workload'),
     onChange: (host, before, after) => {
       noteReport(samples, host, before, after);
       services.note(host, after);
@@ -169,7 +169,7 @@ export async function assembleHub(
     trust,
     registry,
     updates,
-    erasesKeysByDefault: await erasesKeysByDefault({ db, vault }),
+    erasesKeysByDefault: defaults.erasesKeys,
     liveness: await SharedLiveness.create({ ...shared, onMerged: (host) => samples.noteChange(host) }),
     leases: await createLeases({ ...shared, log, trust, settings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),

@@ -14,7 +14,7 @@ import type { Vault } from '../database/vault.ts';
 import { createFirstAuthority, type FirstAuthority, storeFirstAuthority } from '../keys/authority/authorities.ts';
 import { noteUnfetchedKeys } from '../keys/authority/issued-jwts.ts';
 import { createServerKey, hashSpki, putHubKeys } from '../keys/hub-keys/hub-keys.ts';
-import { strictDependents } from '../legacy/strict-dependents.ts';
+import { newHubRecord } from '../legacy/old-hub.ts';
 
 export interface InitialData {
   readonly root: HubRoot;
@@ -57,7 +57,7 @@ export async function storeInitialData(db: Db, vault: Vault, data: InitialData):
     await writeMeta(tx, vault, 'kek_fingerprint', vault.fingerprint);
     await writeMeta(tx, vault, 'trust_domain', trust.trustDomain);
     await writeMeta(tx, vault, 'epoch', '1');
-    await strictDependents.write(tx, vault, true);
+    await newHubRecord.write(tx, vault, true);
     await noteUnfetchedKeys(tx, vault);
     await writeMeta(tx, vault, 'hub_root', encodeBase64url(root.public));
     await writeMeta(tx, vault, 'listen', listen);

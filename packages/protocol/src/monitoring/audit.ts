@@ -206,6 +206,8 @@ export const hubStatusAnswer = Type.Object({
   dashboardUrl: Type.Optional(networkAddress()),
   /** Present if unverified items only warn: for all secrets (`setting`), or for the listed ones (`upgrade`). */
   unverifiedWarns: Type.Optional(Type.Object({ because: word(), secrets: Type.Optional(Type.Array(sentence(200))) })),
+  /** Where the hub is more lenient than a new one, and how to end that. Absent if it is not, and before 0.5. */
+  lenient: Type.Optional(Type.Array(sentence())),
   /** What an operator has yet to do after installing or upgrading the Helm chart. */
   reminders: Type.Optional(Type.Array(sentence())),
   /** The replica that responds comes first. Absent in version 0.1.0. */

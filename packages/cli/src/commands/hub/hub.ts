@@ -201,7 +201,7 @@ function formatStatus(answer: HubStatusAnswer, view: View): string[] {
         ['trust', answer.hubRoot.trustDomain],
         ['hub key', `serial ${answer.hubKey.serial}`],
         ['', answer.hubKey.kid],
-        ...formatWarnOnly(answer, view).map((line) => ['rotations', line] as const),
+        ...formatWarnOnly(answer, view).map((line, at) => [at === 0 ? 'rotations' : '', line] as const),
         ...(answer.reminders ?? []).map((line, at) => [at === 0 ? 'to do' : '', line] as const),
         ...formatReplicas(answer, view).map((line, at) => [at === 0 ? 'replicas' : '', line] as const),
       ],

@@ -8,9 +8,9 @@ import type { Using } from '../../hub.ts';
 import { checkOldAgents } from '../../legacy/old-agents.ts';
 import { listReplicas } from '../../operations/replicate/sync-replica.ts';
 import { showReadiness } from '../../operations/rotate/show-rotation.ts';
-import { showWarnOnly } from '../../secrets/shared-tokens/warn-only.ts';
 import { diagnoseHub } from './diagnose-hub.ts';
 import { checkHosts } from './host-checks.ts';
+import { showLenience } from './lenience.ts';
 import { isDatabaseSilent, type SelfChecks } from './self-checks.ts';
 
 /** The version, and the addresses on which the hub listens. */
@@ -49,7 +49,7 @@ export function createHubStatus(
       ...info,
       ...(chart && { reminders: chart.reminders() }),
       // The checks report a database that fails.
-      ...(!isSilent && (await showWarnOnly(hub).catch(() => ({})))),
+      ...(!isSilent && (await showLenience(hub).catch(() => ({})))),
       replicas: await listReplicas(hub, isSilent),
       startedAt,
       time: new Date(hub.clock.now()).toISOString(),

@@ -28,11 +28,12 @@ import {
 import { withValidCredentials } from '../../fleet/pools/pools.ts';
 import type { Using } from '../../hub.ts';
 import { deleteGrantedNames } from '../../keys/names/name-rows.ts';
-import { stopsForOrphans } from '../../legacy/strict-dependents.ts';
+import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { undeclareHolder } from '../../secrets/adoption/permissions.ts';
 import { assertTokenLimit } from '../../secrets/assignments/host-capacity.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
+import { decideStrictness } from '../../secrets/policy/strictness.ts';
 import { findRunning, includeAgain } from '../../secrets/rotation/rotations.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { assertJwtRule } from '../join/jwt/assert-rule.ts';
@@ -60,13 +61,15 @@ export async function insertPool(hub: Deps, tx: Tx, name: string, settings: Pool
   if (!pools.has(name) && pools.size >= MAX_POOLS)
     throw invalid(`A hub has at most ${MAX_POOLS} pools. Remove one first.`);
   await releaseName(hub, tx, POOL_PREFIX + name, actor);
+  const isOldHub = !(await readHubDefaults(tx, hub.vault)).stopsForOrphans;
+  const { storesOnlyWarn } = decideStrictness({ setting: hub.settings.unverified, isOldHub });
   const blank = {
     name,
     id: encodeHex(hub.random(16)),
     ...(!pools.has(name) && { createdAtMs: hub.clock.now() }),
     ...defaultSettings,
     expireAfterMs: null,
-    vanishedHosts: (await stopsForOrphans(hub, tx)) ? ('stop' as const) : undefined,
+    vanishedHosts: storesOnlyWarn ? undefined : ('stop' as const),
     ruleId: '',
     identities: [],
     tokens: [],

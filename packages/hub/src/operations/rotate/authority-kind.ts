@@ -45,6 +45,7 @@ import { hasIssuedJwts, mayHaveKeyReaders } from '../../keys/authority/issued-jw
 import { bundleIdOf, isRevokedRoot } from '../../keys/authority/live-authorities.ts';
 import { listHolders } from '../../keys/certificates/certificates.ts';
 import { listCertifiedHosts } from '../../keys/revocations/find-revocations.ts';
+import { decideStrictness } from '../../secrets/policy/strictness.ts';
 import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
 import type { ObservedRotation, Prediction, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { insertRotation } from '../../secrets/rotation/rotations.ts';
@@ -187,7 +188,7 @@ async function judgeItems(
 ): Promise<readonly Unverified[]> {
   if (items.length === 0) return [];
   return judgeAuthorityItems(rotation, items, {
-    isStrict: hub.settings.unverified === 'stop',
+    isStrict: !decideStrictness({ setting: hub.settings.unverified }).authorityOnlyWarns,
     acceptances: await listAcceptances(db, hub.vault, AUTHORITY),
     poolOf: (host) => hub.registry.get(host)?.pool,
   });

@@ -13,8 +13,8 @@ import { findValueRequest, withoutValueRequest } from '../../legacy/value-reques
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { readLogins } from '../../secrets/issuers/old-passwords.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
+import { decideStrictness, knownFacts } from '../../secrets/policy/strictness.ts';
 import { findRotation, listCompleted } from '../../secrets/rotation/rotations.ts';
-import { isOldIssuer } from '../../secrets/shared-tokens/old-issuer.ts';
 import { refusedOf } from '../../secrets/versions/accepted-versions.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { acceptValue, mayObtain } from './obtain-value.ts';
@@ -40,7 +40,7 @@ export async function readOrderFacts(hub: Deps, db: Db, secret: string, issuer: 
     request: isAsking ? { id: rotation.id, isLeak: rotation.reason === 'leak' } : findValueRequest(hub, issuer),
     check: issuer.check,
     returns: returnsByDefault(issuer, rotation, policyOf(hub, secret).unattended === true),
-    isStrict: !isOldIssuer(hub, secret, issuer),
+    isStrict: !decideStrictness({ ...knownFacts(hub, secret), issuer }).hasOldIssuer,
     testSpreadMs: loginTestSpreadMs(hub.registry.size),
     heartbeatMs: hub.settings.heartbeatMs,
   };

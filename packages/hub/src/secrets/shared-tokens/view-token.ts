@@ -18,10 +18,10 @@ import {
 } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Caches, Using } from '../../hub.ts';
-import { stopsForOrphans } from '../../legacy/strict-dependents.ts';
 import { listStoresAndOrphans, ruleOfPool } from '../dependents/list-dependents.ts';
 import { timingOf } from '../evidence/timing.ts';
 import { findIssuer, type IssuerRecord } from '../issuers/issuer-record.ts';
+import { readStrictness } from '../policy/strictness.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';
@@ -29,8 +29,6 @@ import { callersAtIssuer, issuerBlockers, observeIssuer } from './issuer-evidenc
 import { type JudgedCallers, judgeCallers } from './judge-callers.ts';
 import { withNamedLogins, withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
-import { isOldIssuer } from './old-issuer.ts';
-import { whyWarnOnly } from './warn-only.ts';
 
 export interface TokenView {
   readonly rotation: Rotation;
@@ -94,10 +92,8 @@ export async function readEvidence(
     hasLostCallers: hasLost,
     acceptances,
     dependents,
-    storesOnlyWarn: dependents.some(({ health }) => health === 'orphaned') && !(await stopsForOrphans(hub, db)),
-    hasOldIssuer: issuer !== undefined && isOldIssuer(hub, secret, issuer),
+    ...(await readStrictness(hub, db, secret, issuer)),
     ruleOf: (pool) => ruleOfPool(hub, pool),
-    warnsBecause: await whyWarnOnly(hub, db, secret),
     ...describeTurnover(hub, secret),
   };
 }

@@ -3,6 +3,7 @@ import { transact } from '../../database/transaction.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
 import { markUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
+import { showLenience } from '../../monitoring/health/lenience.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { showStop } from '../../operations/rotate/plan.ts';
 import { importToken, probeHub } from '../../operations/rotate/rotation.fixture.ts';
@@ -13,10 +14,12 @@ import { scheduleRotations } from '../../operations/schedule/schedules.ts';
 import { startDueRuns } from '../../operations/schedule/start-due-runs.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { writeSecret } from '../versions/secrets.ts';
-import { whyWarnOnly } from './warn-only.ts';
+import { readStrictness } from './strictness.ts';
 
 let hub: TestHub;
 let host: TestHost;
+const whyWarnOnly = async (...given: Parameters<typeof readStrictness>) =>
+  (await readStrictness(...given)).warnsBecause;
 const upgrade = () => transact(hub.db, (tx) => markUpgradedSecrets(tx, hub.vault));
 
 beforeEach(async () => {
@@ -70,4 +73,17 @@ it('ends for an upgraded secret that becomes unattended', async () => {
   expect(await whyWarnOnly(hub, hub.db, 'fleet')).toBe('upgrade');
   await commitChange(hub, (tx) => writePolicy(hub, tx, 'fleet', { unattended: true }, operator));
   expect(await whyWarnOnly(hub, hub.db, 'fleet')).toBeUndefined();
+});
+
+it('lists where an upgraded hub is more lenient, until the named settings end that', async () => {
+  expect(await showLenience(hub)).toEqual({});
+  await upgrade();
+  await hub.db.deleteFrom('meta').where('key', '=', 'strict_dependents').execute();
+  expect((await showLenience(hub)).lenient).toEqual([
+    expect.stringMatching(/before 0\.3\.0: fleet.*`unverified: stop`/),
+    expect.stringMatching(/^Stores without an agent.*`unverified: stop`/),
+    expect.stringMatching(/former keys.*`host_key\.overlap: 60d`/),
+  ]);
+  Object.assign(hub.settings, { unverified: 'stop', hostKeyOverlapMs: 60 * 86_400_000 });
+  expect(await showLenience(hub)).toEqual({});
 });

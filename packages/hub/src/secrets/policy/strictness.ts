@@ -1,0 +1,66 @@
+/**
+ * Whether unverified items stop a rotation, or only warn. A new hub stops for all of them, except those of the authority.
+ * What is older than a check only warns, because its scripts expect no question, until an operator opts in.
+ */
+import type { TokenEvidence } from '@rollcall/core/rotation';
+import type { Db } from '../../database/schema.ts';
+import type { Caches } from '../../hub.ts';
+import { readHubDefaults } from '../../legacy/old-hub.ts';
+import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
+import { policyOf } from './policy.ts';
+
+interface StrictnessFacts {
+  /** The hub's setting `unverified`. */
+  readonly setting: 'stop' | 'warn' | undefined;
+  /** The hub was created before 0.4.0. */
+  readonly isOldHub?: boolean;
+  /** The secret was created before 0.3.0. */
+  readonly isOldSecret?: boolean;
+  /** The secret's issuer. One from before 0.4.0 lacks `isStrict`. */
+  readonly issuer?: { readonly isStrict?: boolean | undefined } | undefined;
+  readonly isUnattended?: boolean;
+}
+
+export interface Strictness {
+  /** Why all items of the secret only warn, if they do. */
+  readonly warnsBecause: TokenEvidence['warnsBecause'];
+  /** The checks of issuers that 0.4.0 has added only warn. */
+  readonly hasOldIssuer: boolean;
+  /** Stores without an agent only warn, and a new pool gets no rule for its vanished hosts. A pool's own rule always applies. */
+  readonly storesOnlyWarn: boolean;
+  readonly authorityOnlyWarns: boolean;
+}
+
+export function decideStrictness({
+  setting,
+  isOldHub,
+  isOldSecret,
+  issuer,
+  isUnattended,
+}: StrictnessFacts): Strictness {
+  const mayWarn = setting !== 'stop';
+  // Nobody would read the warnings of an unattended secret.
+  const isSpared = mayWarn && isUnattended !== true;
+  return {
+    warnsBecause: setting === 'warn' ? 'setting' : isSpared && isOldSecret === true ? 'upgrade' : undefined,
+    hasOldIssuer: isSpared && issuer !== undefined && issuer.isStrict !== true,
+    storesOnlyWarn: mayWarn && isOldHub === true,
+    authorityOnlyWarns: mayWarn,
+  };
+}
+
+/** The facts that need no query. */
+export function knownFacts(hub: Caches, secret: string): StrictnessFacts {
+  return { setting: hub.settings.unverified, isUnattended: policyOf(hub, secret).unattended === true };
+}
+
+export async function readStrictness(
+  hub: Caches,
+  db: Db,
+  secret: string,
+  issuer?: StrictnessFacts['issuer'],
+): Promise<Strictness> {
+  const isOldHub = !(await readHubDefaults(db, hub.vault)).stopsForOrphans;
+  const isOldSecret = (await listUpgradedSecrets(db, hub.vault, secret)).length > 0;
+  return decideStrictness({ ...knownFacts(hub, secret), isOldHub, isOldSecret, issuer });
+}
