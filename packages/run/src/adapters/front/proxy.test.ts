@@ -1,6 +1,8 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyPlan, Token } from '../../plan.ts';
@@ -272,6 +274,23 @@ it('moves an open connection to the next process, while the previous one finishe
   waiting[0]?.end('late');
   await slow.gets('late');
   expect(await ended).toBe(true);
+});
+
+it('does not take back its report of a stop', async () => {
+  const { proxy, to } = await start();
+  const socket = join(tmpdir(), `rc-uses-${process.pid}-${to.port}.sock`);
+  const reports: string[] = [];
+  const agent = createServer((request, response) => {
+    void text(request).then((body) => [reports.push(body), response.writeHead(204).end()]);
+  });
+  await once(agent.listen(socket), 'listening');
+  onTestFinished(() => agent.close().closeAllConnections());
+  proxy.update({ ...both, socket });
+  await proxy.close(true);
+  // Other versions make a report due at once.
+  proxy.update({ accept: both.accept.slice(1), disabled: [], socket });
+  await proxy.close(true);
+  expect(reports.map((body) => body.includes('"isStopped":true'))).toEqual([false, true, true]);
 });
 
 it('listens as long as a stopping program does, and lets running requests finish', async () => {

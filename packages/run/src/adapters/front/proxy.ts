@@ -100,6 +100,7 @@ export class TokenProxy {
   #isStopping = false;
   #keepsAlive = true;
   #hasStarted = false;
+  #isClosed = false;
   #reportAtMs = 0;
   #reporting: Promise<void> | undefined;
 
@@ -140,8 +141,8 @@ export class TokenProxy {
       if (call.isLasting && !accepts.includes(call.version)) call.request.socket.destroy();
       call.isLasting = true;
     }
-    // A program that has never answered must not look like a working service.
-    if (!this.#hasStarted) return;
+    // A program that has never answered must not look like a working service, and nor must one that has stopped.
+    if (!this.#hasStarted || this.#isClosed) return;
     this.#reporting ??= this.#report(false).finally(() => {
       this.#reporting = undefined;
     });
@@ -197,6 +198,7 @@ export class TokenProxy {
     do await this.#clock.sleep(10);
     while (this.#gate.running.size > 0 && this.#clock.monotonic() < untilMs);
     for (const socket of this.#connections.keys()) socket.destroy();
+    this.#isClosed = true;
     await this.#reporting;
     await this.#report(isOrderly);
   }
