@@ -73,6 +73,26 @@ function startDaemon(host: Host, variable = 'FLEET_KEY'): Child {
   return daemons[host];
 }
 
+/** Each process prints the id of a helper whose parent has ended. It fails like the daemon of its host. */
+async function startOverlapping(): Promise<{ readonly child: Child; readonly askPid: () => Promise<string> }> {
+  const port = await freePort();
+  const script =
+    '(sleep 200 & echo $!); if [ -e "$0" ] && [ "$(cat "$0")" != "$FLEET_KEY" ]; then exit 7; fi; exec "$@"';
+  const server = ['python3', join(import.meta.dirname, 'daemon.py'), 'FLEET_KEY', '{port}', '0'];
+  const command = ['sh', '-c', script, join(fleet().dir, 'only-a'), ...server];
+  const child = run('a', ['--hold', `127.0.0.1:${port}`, '--', ...command]);
+  const askPid = async (): Promise<string> => (await get(port, '')).text();
+  await expect.poll(askPid, WAIT).toMatch(/^\d+$/);
+  return { child, askPid };
+}
+
+const liveHelpersOf = (child: Child): boolean[] =>
+  child
+    .stdout()
+    .trim()
+    .split('\n')
+    .map((pid) => existsSync(`/proc/${pid}`));
+
 function get(port: number, token: string, path = '/nodes', userAgent = 'test/1'): Promise<Response> {
   return fetch(`http://127.0.0.1:${port}${path}`, { headers: { 'X-Node-Token': token, 'User-Agent': userAgent } });
 }
@@ -220,6 +240,8 @@ describe('a rotation', { timeout: 240_000 }, () => {
   it('restarts daemons that call each other, and waits for each process with the old version', async () => {
     const worker = run('b', [
       '--restart',
+      '--name',
+      'worker',
       '--start-timeout',
       '1s',
       '--',
@@ -241,11 +263,16 @@ describe('a rotation', { timeout: 240_000 }, () => {
     ]);
     await prints(job, 'up');
     await prints(worker, FIRST);
+    const web = await startOverlapping();
+    const firstPid = await web.askPid();
     startAgent('b');
     const stream = (await get(ports.a.front, FIRST, '/stream')).text().catch(() => 'cut');
     await underTraffic(async () => {
       await rollcall('rotation start fleet --auto');
-      for (const daemon of [daemons.a, daemons.b, worker]) await prints(daemon, 'with version 2');
+      for (const daemon of [daemons.a, daemons.b, worker, web.child]) await prints(daemon, 'with version 2');
+      await expect.poll(() => liveHelpersOf(web.child), WAIT).toEqual([false, true]);
+      expect([existsSync(`/proc/${firstPid}`), await web.askPid()]).toEqual([false, expect.stringMatching(/^\d+$/)]);
+      await web.child.kill('SIGTERM');
       await stream;
       expect(worker.stdout()).toBe(`${FIRST}\n${tokenOn('b')}\n`);
       await expect.poll(blockers, WAIT).toContain(`process ${job.pid} has version 1`);
@@ -268,21 +295,36 @@ describe('a rotation', { timeout: 240_000 }, () => {
   it('keeps the previous version for a daemon that does not come back, and rolls back', async () => {
     const before = tokenOn('a');
     const only = fleet().write('only-a', before);
+    const web = await startOverlapping();
+    const firstPid = await web.askPid();
     await underTraffic(async () => {
       await rollcall('rotation start fleet --auto');
       await expect.poll(blockers, WAIT).toContain('with version 3, it exited with status 7');
+      await prints(web.child, 'run_restart_failed');
+      await expect.poll(() => liveHelpersOf(web.child), WAIT).toEqual([true, false]);
       await during(1_500, async () => expect(await call(ports.b.back, before)).toBe(200), 150);
       await rollcall('rotation rollback fleet --yes --reason broken');
       await reaches('rolled_back');
     });
     expect(await call(ports.a.back, before)).toBe(200);
+    expect(await web.askPid()).toBe(firstPid);
+    await web.child.kill('SIGTERM');
     rmSync(only);
   });
 
   it('goes back for a worker that fails late, and spares the next host', async () => {
     const before = tokenOn('a');
     const script = `echo up; [ "$FLEET_KEY" = "$(cat "$0")" ] && exec sleep 200; sleep 4; exit 8`;
-    const worker = run('a', ['--restart', '--', 'sh', '-c', script, fleet().write('worker-token', before)]);
+    const worker = run('a', [
+      '--restart',
+      '--name',
+      'late',
+      '--',
+      'sh',
+      '-c',
+      script,
+      fleet().write('worker-token', before),
+    ]);
     await prints(worker, 'up');
     await rollcall('rotation start fleet --auto');
     await expect.poll(blockers, WAIT).toContain('with version 4, it exited with status 8');
