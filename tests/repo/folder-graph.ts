@@ -1,4 +1,4 @@
-/** Which folders of a package import values from which. */
+/** Which folders of a package import from which. */
 import { posix } from 'node:path';
 import type { SourceFile } from './source-tree.ts';
 import { type Node, parseModule, visit } from './syntax.ts';
@@ -6,8 +6,8 @@ import { type Node, parseModule, visit } from './syntax.ts';
 export type Graph = ReadonlyMap<string, readonly string[]>;
 
 /** What a file in `legacy` imports counts for the folders that use that file. */
-export function readFolderGraph(files: readonly SourceFile[]): Graph {
-  const imports = new Map(files.map((file) => [file.path, valueImportsOf(file)]));
+export function readFolderGraph(files: readonly SourceFile[], { withTypes = false } = {}): Graph {
+  const imports = new Map(files.map((file) => [file.path, importsOf(file, withTypes)]));
   const reach = (path: string): string[] =>
     (imports.get(path) ?? []).flatMap((target) => (isLegacy(target) ? reach(target) : [folderOf(target)]));
   const folders = Map.groupBy(
@@ -25,19 +25,19 @@ function isLegacy(path: string): boolean {
 
 /**
  * An index and a file at the top of a package each stand alone, since they gather other folders.
- * The hub's database, with its migrations, and its adapters are one level each.
+ * The hub's database, with its migrations, and its adapters are one level each. So is an agent's `main.ts`.
  */
 function folderOf(path: string): string {
-  if (/\/(?:src\/[^/]+|index\.ts)$/.test(path)) return path;
+  if (/\/(?:src\/[^/]+|index\.ts)$|^packages\/agent\/.*\/main\.ts$/.test(path)) return path;
   return /^packages\/hub\/src\/(?:database|adapters)/.exec(path)?.[0] ?? posix.dirname(path);
 }
 
-function valueImportsOf({ path, text }: SourceFile): string[] {
+function importsOf({ path, text }: SourceFile, withTypes: boolean): string[] {
   const found: string[] = [];
   visit(parseModule(path, text).program, (node) => {
     const specifier = (node['source'] as Node | null | undefined)?.['value'];
     const isType = (node['importKind'] ?? node['exportKind']) === 'type';
-    if (typeof specifier === 'string' && specifier.startsWith('.') && !isType)
+    if (typeof specifier === 'string' && specifier.startsWith('.') && (withTypes || !isType))
       found.push(posix.join(posix.dirname(path), specifier));
   });
   return found;

@@ -21,7 +21,19 @@ const layers = [
   ['audit', 'transactions'],
 ];
 
+/** The agent, from top to bottom, for values and types alike. */
+const agentLayers = [
+  ['adapters'],
+  ['doctor', 'startup', 'upgrade'],
+  ['loop'],
+  ['adoption', 'issuers', 'kubernetes', 'logins', 'run', 'services', 'stores'],
+  ['hub'],
+  ['clock', 'deliveries', 'host-keys', 'identities', 'listener', 'scan', 'token-files'],
+  ['reports', 'state'],
+];
+
 const hub = 'packages/hub/src/';
+const agent = 'packages/agent/src/';
 
 describe('imports', () => {
   const shipped = repositoryFiles().filter(({ path }) => isCode(path) && !isTest(path));
@@ -87,16 +99,32 @@ describe('folders', () => {
     expect(findCycleIn(graph)).toHaveLength(length);
   });
 
+  it('of the agent import values and types only from their own layer and those below, without a cycle', () => {
+    const graph = readFolderGraph(
+      shipped.filter(({ path }) => path.startsWith(agent)),
+      { withTypes: true },
+    );
+    const isLayered = (folder: string) => !folder.endsWith('.ts') && !folder.startsWith(`${agent}internal`);
+    const layered = new Map([...graph].filter(([folder]) => isLayered(folder)));
+    expect([...layered.keys()].filter((folder) => rankOf(folder, agentLayers, agent) < 0)).toEqual([]);
+    expect(findHigherLayers(layered, agentLayers, agent)).toEqual([]);
+    expect(findCycleIn(layered)).toEqual([]);
+    // Control: a type from a higher layer is reported.
+    const upward = [{ path: `${agent}state/a.ts`, text: "import type { B } from '../loop/b.ts';" }];
+    expect(findHigherLayers(readFolderGraph(upward, { withTypes: true }), agentLayers, agent)).toHaveLength(1);
+  });
+
   it('are reported if a subject calls an operation', () => {
     expect(findHigherLayers(graphOf({ 'fleet/a/a.ts': "import '../../operations/b/b.ts';" }))).toHaveLength(1);
     expect(findHigherLayers(graphOf({ 'operations/b/b.ts': "import '../../fleet/a/a.ts';" }))).toEqual([]);
   });
 });
 
-function findHigherLayers(graph: Graph): readonly string[] {
+function findHigherLayers(graph: Graph, ranks = layers, root = hub): readonly string[] {
+  const rank = (folder: string) => rankOf(folder, ranks, root);
   return [...graph].flatMap(([folder, targets]) =>
     targets
-      .filter((target) => rankOf(target, layers) >= 0 && rankOf(target, layers) < rankOf(folder, layers))
+      .filter((target) => rank(target) >= 0 && rank(target) < rank(folder))
       .map((target) => `${folder} -> ${target}`),
   );
 }
@@ -112,9 +140,9 @@ function findUpward(files: readonly SourceFile[]): readonly string[] {
 }
 
 /** The index of the file's level; -1 for entry points, which may import everything. */
-function rankOf(path: string, ranks = levels): number {
-  return path.startsWith(hub)
-    ? ranks.findIndex((level) => level.includes(path.slice(hub.length).split('/')[0] ?? ''))
+function rankOf(path: string, ranks = levels, root = hub): number {
+  return path.startsWith(root)
+    ? ranks.findIndex((level) => level.includes(path.slice(root.length).split('/')[0] ?? ''))
     : -1;
 }
 

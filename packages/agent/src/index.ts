@@ -9,7 +9,6 @@ export { leaveFleet, prepareJoin, reloadAgent, resetHostKey } from './control/ma
 export { describeLease, leaseHolderOf } from './hub/lease.ts';
 export * from './legacy/exports.ts';
 export { presentedToken } from './listener/acceptance.ts';
-export type { AgentState } from './loop/agent-state.ts';
 export { createHubWakeups, type HubWakeups } from './loop/hub-wakeups.ts';
 export { runLoop } from './loop/loop.ts';
 export type { AgentOptions } from './main.ts';
@@ -17,6 +16,7 @@ export { joinReports } from './reports/reports.ts';
 export { createServices } from './services/services.ts';
 export { sendLeave } from './startup/leave.ts';
 export { decideStart, type Given, tokenDigest } from './startup/start.ts';
+export type { AgentState } from './state/agent-state.ts';
 export { type DurableState, encodeDurableState } from './state/durable-state.ts';
 export { keepCounters, readKeptCounters, SERVICES, takeKeptCounters } from './state/kept-counters.ts';
 export { loadState, prepareDirectory } from './state/load.ts';

@@ -3,7 +3,7 @@ import { OFFERS_PER_HEARTBEAT, splitUri, tokenFileNameOf } from '@rollcall/core/
 import { limits } from '@rollcall/core/limits';
 import type { Secret } from '@rollcall/platforms/internal/kubernetes-objects';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
 import { type AdoptionPorts, AnnotatedSecret, type Question } from './annotated-secret.ts';
 import { type Adoption, annotationsOf } from './annotations.ts';

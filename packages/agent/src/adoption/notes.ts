@@ -2,7 +2,7 @@
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
 import type { Note } from '@rollcall/core/internal/adoption';
 import { needsFix } from '@rollcall/core/wording';
-import type { TokenFileState } from '../token-files/destination.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { Adoption } from './annotations.ts';
 
 const FAULT_MS = 20_000;

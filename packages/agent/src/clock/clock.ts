@@ -1,8 +1,12 @@
 /** When the agent asks the hub for the time, and what it concludes about its own clock. */
 import { errorTable } from '@rollcall/core/errors';
 import { judgeHostClock, wasInterrupted } from '@rollcall/core/liveness';
-import type { StatedTime } from '../hub/hub-answers.ts';
-import type { AgentEvent, AgentState, LogAction, Moment } from '../loop/agent-state.ts';
+import type { AgentEvent, AgentState, LogAction, Moment } from '../state/agent-state.ts';
+
+export interface StatedTime {
+  readonly hubMs: number;
+  readonly isConfirmed: boolean;
+}
 
 /** True at startup, after a suspend or a jump of the clock, and after a certificate from the hub was rejected. */
 export function isTimeCheckDue({ askedAt }: AgentState, now: Moment): boolean {

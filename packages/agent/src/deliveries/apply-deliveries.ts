@@ -4,7 +4,7 @@ import type { JsonValue } from '@rollcall/core/json';
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop, openDelivery } from '@rollcall/core/seal';
-import type { LogAction, Refusal } from '../loop/agent-state.ts';
+import type { LogAction, Refusal } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 
 /** After this many refusals in a row, an agent logs an error. */

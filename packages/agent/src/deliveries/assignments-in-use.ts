@@ -1,7 +1,7 @@
 /** A full disk must not keep a disabled token valid, so deliveries that could not be stored narrow the stored ones. */
 import { isAheadOf } from '@rollcall/core/rotation';
 import { type Assignment, narrowAssignment } from '@rollcall/core/seal';
-import type { AgentState, Write } from '../loop/agent-state.ts';
+import type { AgentState, Write } from '../state/agent-state.ts';
 
 /** For verifiers and token files. Heartbeats acknowledge only `durable.assignments`. */
 export function assignmentsInUse({ durable, narrowed }: AgentState): ReadonlyMap<string, Assignment> {

@@ -7,8 +7,8 @@ import { describeAgent } from '../doctor/agent-status.ts';
 import { delivery, durableState, heartbeatKey, random } from '../fleet.fixture.ts';
 import { heartbeatRequest } from '../hub/hub-requests.ts';
 import { dropOf, holding, tokenRevision, tokenText } from '../listener/listener.fixture.ts';
-import type { AgentState } from '../loop/agent-state.ts';
 import { decideStart } from '../startup/start.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { encodeDurableState, parseDurableState } from '../state/durable-state.ts';
 import { applyDeliveries, PORTABLE_ASSIGNMENTS } from './apply-deliveries.ts';
 

@@ -6,7 +6,7 @@ import type { AgentStatusAnswer, HeldToken, ListenerStatus, PinState } from '@ro
 import { assignmentsInUse } from '../deliveries/assignments-in-use.ts';
 import { alarmCode, describeAudit } from '../hub/witness-audit.ts';
 import { incarnationOf, wantedCertificates } from '../identities/certificates.ts';
-import type { AgentState, Moment } from '../loop/agent-state.ts';
+import type { AgentState, Moment } from '../state/agent-state.ts';
 
 /** What the parts of an agent outside `tick` add to its problems. */
 interface Surroundings extends Pick<Moment, 'tokenFiles'> {

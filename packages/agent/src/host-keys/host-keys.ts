@@ -6,7 +6,7 @@
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
 import { generateHostKey, type HostKeyPair } from '@rollcall/core/seal';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 
 export function findHostKey({ hostKeys }: DurableState, fingerprint: string | undefined): HostKeyPair | undefined {

@@ -5,8 +5,7 @@ import { type JsonObject, type JsonValue, readArray, readInteger, readMember } f
 import { limits } from '@rollcall/core/limits';
 import { readTlsKeys, type VerifiedStatement, verifyStatement } from '@rollcall/core/seal';
 import { applyTrustBundle, sequenceOf, TRUST_BUNDLE } from '../identities/trust-bundle.ts';
-import type { Confirmation } from '../listener/decide-listener.ts';
-import type { LogAction } from '../loop/agent-state.ts';
+import type { Confirmation, LogAction } from '../state/agent-state.ts';
 import type { DurableState, StatementTime } from '../state/durable-state.ts';
 import { withAdvertised } from './hub-addresses.ts';
 

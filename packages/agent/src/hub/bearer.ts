@@ -6,13 +6,7 @@
 import type { SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
-
-export interface BearerMemory {
-  /** Consecutive 401 responses. */
-  readonly refusals: number;
-  /** When the fallback ends. Set after the hub rejected the assigned version and accepted the other one. */
-  readonly otherUntilMs?: number;
-}
+import type { BearerMemory } from '../state/agent-state.ts';
 
 export interface Bearer {
   readonly version: number;

@@ -4,7 +4,7 @@ import { type JsonObject, parseJson, readMember, readObject } from '@rollcall/co
 import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { TransportAnswer } from '@rollcall/core/ports';
-import type { AgentRoute, Moment } from '../loop/agent-state.ts';
+import type { AgentRoute, Moment } from '../state/agent-state.ts';
 
 /** Returns the error code for a response other than 200. */
 export function failureOf(route: AgentRoute, answer: TransportAnswer): ErrorCode {

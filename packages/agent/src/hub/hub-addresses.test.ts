@@ -3,8 +3,8 @@ import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { signStatement } from '@rollcall/core/seal';
 import { expect, it } from 'vitest';
 import { durableState, hubKey, hubs, strangerKey } from '../fleet.fixture.ts';
-import type { AgentEvent } from '../loop/agent-state.ts';
 import { awaitingHeartbeat, DrivenAgent, heartbeatAnswer } from '../loop/driven.fixture.ts';
+import type { AgentEvent } from '../state/agent-state.ts';
 import { encodeDurableState, parseDurableState } from '../state/durable-state.ts';
 
 const advertised = ['https://new.example'];

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type JsonObject, readMember } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { orderHubs } from '@rollcall/core/liveness';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { type DurableState, readHubs } from '../state/durable-state.ts';
 
 /** The stored addresses, in the order in which this host tries them. */

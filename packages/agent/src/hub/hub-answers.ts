@@ -16,13 +16,9 @@ import {
 import { parseHostId, parseSecretName, parseServiceIdentity } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { LeaseGrant, PinState, UpgradeOffer } from '@rollcall/protocol';
+import type { StatedTime } from '../clock/clock.ts';
 import { readBundle } from '../identities/trust-bundle.ts';
 import { type Membership, parseMembership } from '../state/membership.ts';
-
-export interface StatedTime {
-  readonly hubMs: number;
-  readonly isConfirmed: boolean;
-}
 
 export interface ParsedHeartbeatAnswer {
   readonly time: StatedTime | undefined;

@@ -3,8 +3,8 @@ import { SecretBytes } from '@rollcall/core/keys';
 import { expect, it } from 'vitest';
 import { durableState, heartbeatKey, random } from '../fleet.fixture.ts';
 import { holding, tokenRevision, tokenText } from '../listener/listener.fixture.ts';
-import type { AgentState } from '../loop/agent-state.ts';
 import { decideStart } from '../startup/start.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { heartbeatRequest, TOKENS_KNOWN_FOR_MS } from './hub-requests.ts';
 
 const key = new SecretBytes('host-key', heartbeatKey(1));

@@ -3,9 +3,9 @@ import { hash } from 'node:crypto';
 import { canonicalJson } from '@rollcall/core/json';
 import { type Inventory, parseInventory } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
-import type { AgentState } from '../loop/agent-state.ts';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
+import type { AgentState } from '../state/agent-state.ts';
 
 /** A changing inventory causes at most one early heartbeat in this time. */
 export const INVENTORY_EVERY_MS = 2_000;

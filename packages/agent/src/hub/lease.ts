@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { hostLeaseEndMs } from '@rollcall/core/liveness';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { AgentLease, LeaseGrant } from '@rollcall/protocol';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 
 const LEASE_WATCH_MS = 1_000;
 

@@ -7,7 +7,7 @@ import type { Transport, TransportRequest } from '@rollcall/core/ports';
 import { answerChallenge } from '@rollcall/core/seal';
 import { type JwtAnswer, routes } from '@rollcall/protocol';
 import { JWT_MAX_CHARACTERS } from '@rollcall/x509';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { describeAnswer } from './failures.ts';
 import { parseChallengeAnswer } from './hub-answers.ts';
 import { answerRequest, challengeRequest } from './hub-requests.ts';

@@ -11,7 +11,7 @@ import { errorTable } from '@rollcall/core/errors';
 import type { JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { AuditStatus } from '@rollcall/protocol';
-import type { AgentState, AuditMemory, LogAction, Moment } from '../loop/agent-state.ts';
+import type { AgentState, AuditMemory, LogAction, Moment } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 
 /** An agent asks for an audit checkpoint in one of this many heartbeats. */

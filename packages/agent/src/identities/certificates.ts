@@ -11,7 +11,7 @@ import { limits } from '@rollcall/core/limits';
 import { backoffMs, isRenewalPaused } from '@rollcall/core/liveness';
 import { judgeHostCertificate } from '@rollcall/x509';
 import { hubNowMs } from '../clock/clock.ts';
-import type { AgentRoute, AgentState, CertificateMemory, Moment } from '../loop/agent-state.ts';
+import type { AgentRoute, AgentState, CertificateMemory, Moment } from '../state/agent-state.ts';
 import {
   type CertificateKey,
   type CertificateSlot,

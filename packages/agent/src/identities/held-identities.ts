@@ -5,7 +5,7 @@ import { concatBytes, utf8 } from '@rollcall/core/bytes';
 import { type CsrUse, isServiceIdentity } from '@rollcall/core/keys';
 import { isIdentity } from '@rollcall/protocol';
 import { profileOf } from '@rollcall/x509';
-import type { AgentState, Moment } from '../loop/agent-state.ts';
+import type { AgentState, Moment } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 import { peerChecksOf } from './peer-checks.ts';
 import type { HeldIdentity } from './svid.ts';

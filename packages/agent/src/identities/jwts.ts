@@ -4,8 +4,8 @@ import type { CsrUse } from '@rollcall/core/keys';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { JwtAnswer, TokenFileConfig } from '@rollcall/protocol';
-import type { AgentState } from '../loop/agent-state.ts';
 import { problemLine } from '../reports/problem-line.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { findIdentity, useOf } from './held-identities.ts';
 import type { FindIdentity, Svid } from './svid.ts';
 

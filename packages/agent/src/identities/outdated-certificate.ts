@@ -3,7 +3,7 @@ import { type JsonValue, readArray, readMember, readObject, readText } from '@ro
 import type { CsrUse } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { canonicalName, parseCertificate } from '@rollcall/x509';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import type { HeldCertificate } from '../state/certificates.ts';
 import { peerChecksOf } from './peer-checks.ts';
 

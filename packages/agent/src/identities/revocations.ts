@@ -4,7 +4,7 @@ import { verifyList } from '@rollcall/core/internal/signed-lists';
 import type { JsonValue } from '@rollcall/core/json';
 import { mergeRevoked, parseRevocationList, REVOCATIONS } from '@rollcall/core/keys';
 import type { HeartbeatBody } from '@rollcall/protocol';
-import type { AgentState, LogAction, Moment } from '../loop/agent-state.ts';
+import type { AgentState, LogAction, Moment } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 import type { HeldRevocations } from '../state/revocations.ts';
 import { wantedCertificates } from './certificates.ts';

@@ -3,9 +3,9 @@ import { X509Certificate } from 'node:crypto';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
 import { CALLER_IDENTITY, type HeartbeatBody, isIdentity, type TokenFileConfig } from '@rollcall/protocol';
-import type { AgentState } from '../loop/agent-state.ts';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, joinReports, plainReport, wakingReport } from '../reports/reports.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { findIdentity } from './held-identities.ts';
 

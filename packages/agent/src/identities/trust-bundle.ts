@@ -7,7 +7,7 @@ import { type JsonObject, type JsonValue, readArray, readMember, readObject, rea
 import type { CsrUse, ListedIssuer } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { parseCertificate } from '@rollcall/x509';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { type DurableState, parseBundleMark } from '../state/durable-state.ts';
 
 export const TRUST_BUNDLE = 'trust-bundle';

@@ -5,9 +5,9 @@ import { type KeyedOrder, openOrder, orderIdOf, sealReport } from '@rollcall/cor
 import { type JsonObject, readObject } from '@rollcall/core/json';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { IssuerConfig } from '@rollcall/protocol';
-import type { AgentState } from '../loop/agent-state.ts';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { keepCounters, readKeptCounters } from '../state/kept-counters.ts';
 import type { StateDirectory } from '../state/load.ts';

@@ -9,10 +9,10 @@ import { runAgentProcess as runProcess } from '../upgrade/main.ts';
 import { withOldFields } from './answers.ts';
 
 export { resetHostKey as resetWrapKey } from '../control/main.ts';
-export type { Actions, AgentEvent, Effect, Moment } from '../loop/agent-state.ts';
 export type { LoopPorts } from '../loop/loop.ts';
 export { tick } from '../loop/tick.ts';
 export type { ReadInput } from '../startup/read-given.ts';
+export type { Actions, AgentEvent, Effect, Moment } from '../state/agent-state.ts';
 export { parseDurableState } from '../state/durable-state.ts';
 export type { Loaded, StateDirectory } from '../state/load.ts';
 export type { InForce, Persist } from '../state/persist.ts';

@@ -6,18 +6,8 @@
 import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
+import type { Confirmation } from '../state/agent-state.ts';
 import { MASTER } from './acceptance.ts';
-
-/** A signed list of the master key versions that the hub accepts, received since startup. */
-export interface Confirmation {
-  readonly masterVersions: readonly number[];
-  /** How long the confirmation is valid. Defaults to `limits.gracePeriodMs`. */
-  readonly windowMs?: number;
-  /** The time of the statement, by the hub's clock. */
-  readonly hubTimeMs: number;
-  /** Time of receipt, on a monotonic clock that includes time spent suspended. */
-  readonly monotonicMs: number;
-}
 
 export interface ListenerInputs {
   /** The listen address, or `undefined` if no listener is configured. */

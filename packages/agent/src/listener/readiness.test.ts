@@ -1,7 +1,7 @@
 /** Each row changes one input of a ready host. */
 import { limits } from '@rollcall/core/limits';
 import { describe, expect, it } from 'vitest';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { decideReadiness, type ReadinessInputs } from './readiness.ts';
 
 const NOW_MS = 10_000_000;

@@ -3,7 +3,7 @@
  * does not make a host unready. A refusal does, until the hub accepts the host again.
  */
 import { limits } from '@rollcall/core/limits';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 
 export interface ReadinessInputs extends Pick<AgentState, 'lastAnswer' | 'isRefused'> {
   /** True if the host has no credential to require from callers. */

@@ -7,7 +7,7 @@ import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { AcceptedVersion, Assignment } from '@rollcall/core/seal';
 import { describeError } from '@rollcall/platforms/internal/error-text';
 import type { HeartbeatAnswer, HeartbeatBody } from '@rollcall/protocol';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, plainReport } from '../reports/reports.ts';
 
 /** Rejects with the server's reason. */

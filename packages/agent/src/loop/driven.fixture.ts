@@ -5,8 +5,8 @@ import { encodeToken } from '@rollcall/core/keys';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { durableState, heartbeatKey, random, seededRandom } from '../fleet.fixture.ts';
 import { decideStart, type Given } from '../startup/start.ts';
+import type { AgentEvent, AgentState, Effect, LogAction, Moment } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
-import type { AgentEvent, AgentState, Effect, LogAction, Moment } from './agent-state.ts';
 import { tick } from './tick.ts';
 
 export const START_MS: number = Date.parse('2026-03-01T12:00:00Z');

@@ -2,7 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import type { Clock, TransportRequest } from '@rollcall/core/ports';
 import { WAKE_HEADER } from '@rollcall/protocol';
-import type { AgentState } from './agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 
 /** Far below the hub's limit for heartbeats, so that no flood of wake-ups gets the host refused. */
 export const WAKEUP_RATE = { everyMs: 500, burst: 10 } as const;

@@ -2,10 +2,7 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import type { Clock, Log, Random, Transport } from '@rollcall/core/ports';
 import type { ScanReport } from '@rollcall/protocol';
-import { type DurableState, encodeDurableState } from '../state/durable-state.ts';
-import { causeOf } from '../state/files-on-disk.ts';
-import type { Persist } from '../state/persist.ts';
-import type { TokenFileState } from '../token-files/destination.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import type {
   AgentEvent,
   AgentState,
@@ -14,7 +11,11 @@ import type {
   LogAction,
   MakeCertificateRequest,
   Moment,
-} from './agent-state.ts';
+} from '../state/agent-state.ts';
+import { type DurableState, encodeDurableState } from '../state/durable-state.ts';
+import { causeOf } from '../state/files-on-disk.ts';
+import type { Persist } from '../state/persist.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HubWakeups } from './hub-wakeups.ts';
 import { paceAfter, pausedUntilMs, unpaced } from './pace-heartbeats.ts';
 import { tick } from './tick.ts';
@@ -36,15 +37,6 @@ export interface LoopPorts {
   readonly tokenFiles?: () => readonly TokenFileState[];
   /** The latest scan of this host for token copies. */
   readonly scan?: () => ScanReport | undefined;
-}
-
-/** Reports for the next heartbeat from the parts of an agent outside `tick`. */
-export interface ReportsPort {
-  take(): HeartbeatReports;
-  /** Called when the hub has accepted the heartbeat with these reports. */
-  taken(reports: HeartbeatReports): void;
-  /** Returns a signal that aborts when a report should not wait for the next scheduled heartbeat. */
-  news(): AbortSignal;
 }
 
 /** A timer can fire slightly before its time. */

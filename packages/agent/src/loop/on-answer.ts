@@ -28,9 +28,9 @@ import {
 import { withoutUnassigned } from '../identities/held-identities.ts';
 import { isOutdated, noteNames } from '../identities/outdated-certificate.ts';
 import { applyRevocations } from '../identities/revocations.ts';
+import type { Activity, AgentRoute, AgentState, LogAction, Moment, TickResult } from '../state/agent-state.ts';
 import type { CertificateSlot, Certificates } from '../state/certificates.ts';
 import type { DurableState, PendingJoin } from '../state/durable-state.ts';
-import type { Activity, AgentRoute, AgentState, LogAction, Moment, TickResult } from './agent-state.ts';
 import { nextAction } from './next-action.ts';
 import { onCertificate, onCertificateFailure, onChallenge } from './on-certificate.ts';
 import { onKeyChallenge, onKeyProof, onKeyProofFailure, settleKeyProof } from './on-key-proof.ts';

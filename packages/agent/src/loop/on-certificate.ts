@@ -13,8 +13,8 @@ import {
   remember,
   withSlot,
 } from '../identities/certificates.ts';
+import type { AgentState, LogAction, Moment, TickResult } from '../state/agent-state.ts';
 import type { PendingCertificate } from '../state/certificates.ts';
-import type { AgentState, LogAction, Moment, TickResult } from './agent-state.ts';
 import { assertActivity, nothingDelivered, send, wait, write } from './step.ts';
 
 /** Stores the private key before requesting a certificate for it. */

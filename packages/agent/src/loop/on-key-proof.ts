@@ -21,8 +21,8 @@ import { parseChallengeAnswer, parseKeyProofAnswer } from '../hub/hub-answers.ts
 import { challengeRequest, keyProofRequest } from '../hub/hub-requests.ts';
 import { certificateRetryMs, withoutBackoff } from '../identities/certificates.ts';
 import { confirmRecovered } from '../listener/decide-listener.ts';
+import type { AgentState, KeyProofMemory, LogAction, Moment, TickResult } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
-import type { AgentState, KeyProofMemory, LogAction, Moment, TickResult } from './agent-state.ts';
 import { asReturned, describeReturn, joinAgain } from './return-to-pool.ts';
 import { nothingDelivered, send, wait, write } from './step.ts';
 

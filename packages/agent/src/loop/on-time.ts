@@ -2,12 +2,13 @@
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import { type JsonValue, readMember, readObject } from '@rollcall/core/json';
 import { verifyStatement } from '@rollcall/core/seal';
+import type { StatedTime } from '../clock/clock.ts';
 import { measureClock } from '../clock/clock.ts';
 import { applyStatements } from '../hub/apply-statements.ts';
-import { parseTimeAnswer, type StatedTime } from '../hub/hub-answers.ts';
+import { parseTimeAnswer } from '../hub/hub-answers.ts';
 import { withClock } from '../identities/certificates.ts';
 import { TRUST_BUNDLE } from '../identities/trust-bundle.ts';
-import type { AgentState, LogAction, Moment, TickResult } from './agent-state.ts';
+import type { AgentState, LogAction, Moment, TickResult } from '../state/agent-state.ts';
 import { ask } from './next-action.ts';
 import { assertActivity, nothingDelivered, write } from './step.ts';
 

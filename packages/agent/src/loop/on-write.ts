@@ -6,8 +6,8 @@ import { narrowAfterWrite } from '../deliveries/assignments-in-use.ts';
 import { freshBearerMemory } from '../hub/bearer.ts';
 import { hubIndexFor } from '../hub/hub-addresses.ts';
 import { rememberWrite } from '../identities/certificates.ts';
+import type { AgentEvent, AgentState, LogAction, Moment, TickResult, Write } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
-import type { AgentEvent, AgentState, LogAction, Moment, TickResult, Write } from './agent-state.ts';
 import { ask, bearerToSend, nextAction } from './next-action.ts';
 import { assertActivity, wait } from './step.ts';
 

@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { FakeHub } from '../hub/fake-hub.fixture.ts';
 import { makeAuthority } from '../hub/tls-hub.fixture.ts';
 import { plainReport } from '../reports/reports.ts';
-import type { HeartbeatReports } from './agent-state.ts';
+import type { HeartbeatReports } from '../state/agent-state.ts';
 import { awaitingHeartbeat } from './driven.fixture.ts';
 import { runMachine } from './virtual-machine.fixture.ts';
 

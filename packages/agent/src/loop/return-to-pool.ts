@@ -2,8 +2,8 @@
 
 import { isDrop } from '@rollcall/core/seal';
 import type { KeyProofBody } from '@rollcall/protocol';
+import type { AgentState, Moment } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
-import type { AgentState, Moment } from './agent-state.ts';
 
 /** So many fit into a key proof. A restore loses the newest ones. */
 const ASSIGNMENTS_SHOWN = 128;

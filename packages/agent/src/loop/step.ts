@@ -1,5 +1,5 @@
 /** Builds the three possible results of `tick`: wait, write the state, or send a request. */
-import type { Activity, AgentState, Effect, LogAction, TickResult, Write } from './agent-state.ts';
+import type { Activity, AgentState, Effect, LogAction, TickResult, Write } from '../state/agent-state.ts';
 
 export function wait(state: AgentState, monotonicMs: number, logs: readonly LogAction[] = []): TickResult {
   return perform({ ...state, doing: { kind: 'waiting' } }, { type: 'wake_at', monotonicMs }, logs);

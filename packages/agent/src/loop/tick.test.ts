@@ -25,7 +25,7 @@ import {
 } from '../fleet.fixture.ts';
 import { makeAuthority } from '../hub/tls-hub.fixture.ts';
 import type { Given } from '../startup/start.ts';
-import type { AgentEvent } from './agent-state.ts';
+import type { AgentEvent } from '../state/agent-state.ts';
 import { awaitingHeartbeat, bearer, DrivenAgent, heartbeatAnswer } from './driven.fixture.ts';
 
 const revision2 = assignment({ revision: 2, versions: [1, 2] });

@@ -6,7 +6,7 @@
 import { limits } from '@rollcall/core/limits';
 import { firstHeartbeatMs } from '@rollcall/core/liveness';
 import { noteRequest } from '../clock/clock.ts';
-import type { AgentEvent, AgentState, Moment, TickResult } from './agent-state.ts';
+import type { AgentEvent, AgentState, Moment, TickResult } from '../state/agent-state.ts';
 import { nextAction } from './next-action.ts';
 import { onAnswer, onFailure } from './on-answer.ts';
 import { onPersisted, onPersistFailed } from './on-write.ts';

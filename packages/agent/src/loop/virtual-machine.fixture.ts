@@ -5,12 +5,13 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { Clock, Log, Transport } from '@rollcall/core/ports';
 import { seededRandom } from '../fleet.fixture.ts';
 import type { FakeHub } from '../hub/fake-hub.fixture.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { decideStart, type Given } from '../startup/start.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { loadState } from '../state/load.ts';
 import { createPersist } from '../state/persist.ts';
 import { DIRECTORY, PowerLossFiles, UID } from '../state/power-loss-disk.fixture.ts';
-import type { AgentState } from './agent-state.ts';
-import { type ReportsPort, runLoop } from './loop.ts';
+import { runLoop } from './loop.ts';
 
 export interface Run {
   readonly files: PowerLossFiles;

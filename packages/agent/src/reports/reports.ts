@@ -1,5 +1,14 @@
 /** Collects listener and service reports for the next heartbeat. An urgent report triggers that heartbeat early. */
-import type { ReportsPort } from '../loop/loop.ts';
+import type { HeartbeatReports } from '../state/agent-state.ts';
+
+/** Reports for the next heartbeat from the parts of an agent outside `tick`. */
+export interface ReportsPort {
+  take(): HeartbeatReports;
+  /** Called when the hub has accepted the heartbeat with these reports. */
+  taken(reports: HeartbeatReports): void;
+  /** Returns a signal that aborts when a report should not wait for the next scheduled heartbeat. */
+  news(): AbortSignal;
+}
 
 export function joinReports(...ports: readonly ReportsPort[]): ReportsPort {
   return {

@@ -7,7 +7,7 @@ import { markOf } from '@rollcall/run/internal/credentials';
 import { readTokens } from '../listener/acceptance.ts';
 import { createWakeup, joinReports, plainReport, wakingReport } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
-import type { TokenFileState } from '../token-files/destination.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { WAITING } from '../token-files/token-file-memory.ts';
 import { WrappedPrograms } from './wrapped-programs.ts';

@@ -6,7 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import type { ScanReport } from '@rollcall/protocol';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { Search, SearchedPlaces, SearchedToken, TokenCopy } from './search.ts';

@@ -5,7 +5,7 @@ import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { ServiceConfig, TokenFileConfig } from '@rollcall/protocol';
 import type { VerifyJwt } from '../identities/verify-jwt.ts';
 import type { ProbeOutcome, ProbeResult } from '../listener/probe-plan.ts';
-import type { TokenFileState } from '../token-files/destination.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { CheckAnswer } from './check-caller.ts';
 import type { LogFiles } from './follow-log.ts';
 import type { ListConnections } from './open-connections.ts';

@@ -15,7 +15,7 @@ import type {
   TokenFileConfig,
   TokenReport,
 } from '@rollcall/protocol';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import { createProxyService } from './proxy-service.ts';

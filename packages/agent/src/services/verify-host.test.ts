@@ -2,7 +2,7 @@ import { utf8 } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import { FakeClock } from '@rollcall/core/testing';
 import { expect, it } from 'vitest';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { createHostVerifier, PENDING_VERIFICATIONS, VERIFIED_HOSTS } from './verify-host.ts';
 
 const state = {

@@ -5,7 +5,7 @@ import { parseJson, readMember, readObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Transport } from '@rollcall/core/ports';
 import { whoAmIRequest } from '../hub/hub-requests.ts';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 
 export const VERIFIED_HOSTS = 10_000;
 /** Concurrent verification requests to the hub on behalf of services. */

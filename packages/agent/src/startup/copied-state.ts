@@ -5,7 +5,7 @@ import { isPoolPattern, matchesPoolPattern } from '@rollcall/core/keys';
 import type { Transport } from '@rollcall/core/ports';
 import { knownHubs } from '../hub/hub-addresses.ts';
 import { challengeRequest } from '../hub/hub-requests.ts';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 import { systemCode, unreadable, unwritable } from '../state/files-on-disk.ts';
 import type { StateDirectory } from '../state/load.ts';

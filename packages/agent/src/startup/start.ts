@@ -26,7 +26,7 @@ import { IN_FORCE } from '../hub/apply-statements.ts';
 import { freshBearerMemory } from '../hub/bearer.ts';
 import { isJoiningByJwt, pendingJwtJoin, UNNAMED_HOST } from '../hub/join-by-jwt.ts';
 import { withSlot } from '../identities/certificates.ts';
-import type { AgentState, FleetBearer, MakeCertificateRequest } from '../loop/agent-state.ts';
+import type { AgentState, FleetBearer, MakeCertificateRequest } from '../state/agent-state.ts';
 import type { DurableState, PendingJoin } from '../state/durable-state.ts';
 
 /** The parsed startup options. */

@@ -1,7 +1,7 @@
 /** A stop may be a reboot, and the hub admits an instance a second time only with the key that it left with. */
 
 import { pendingJwtJoin } from '../hub/join-by-jwt.ts';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import type { DurableState } from '../state/durable-state.ts';
 import type { Membership } from '../state/membership.ts';
 

@@ -8,9 +8,9 @@ import { type JsonValue, readArray, readBytes, readInteger, readObject, readText
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity } from '@rollcall/protocol';
-import type { AgentState } from '../loop/agent-state.ts';
-import type { ReportsPort } from '../loop/loop.ts';
+import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { isStateConfirmed } from '../token-files/is-current.ts';
 
 export interface HubAnswer {

@@ -19,7 +19,7 @@ import { systemAccounts } from '../adapters/system/system-accounts.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
 import { describeRepair } from '../adoption/notes.ts';
 import { hubRoot, seededRandom } from '../fleet.fixture.ts';
-import type { TokenFileState } from '../token-files/destination.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import { FakeProcesses, holding, makePlace, type Place } from '../token-files/running-token-files.fixture.ts';
 import { tokenAssignment, tokenText } from '../token-files/token-file.fixture.ts';
 import type { HubAnswer } from './ask-hub.ts';

@@ -3,6 +3,7 @@ import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/e
 import type { Random } from '@rollcall/core/ports';
 import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
 import { isDiskFull, systemCode } from '../state/files-on-disk.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import {
   type DesiredPorts,
   type DesiredTokenFile,
@@ -11,7 +12,7 @@ import {
   permissionsFor,
   templateNames,
 } from './desired-token-file.ts';
-import type { Holding, Stored, TokenFileState } from './destination.ts';
+import type { Holding, Stored } from './destination.ts';
 import { hasPermissionsOf, inspectTokenFile, type LiveTokenFile, readLiveToken } from './live-token-file.ts';
 import {
   findEquivalentDirectory,

@@ -1,11 +1,9 @@
 /** Where the agent puts an assignment. Scheduling, backoff, reloads and reports are the same for every kind of store. */
-import type { ErrorCode } from '@rollcall/core/errors';
-import type { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
-import type { TokenFileConfig, TokenFileReport } from '@rollcall/protocol';
+import type { TokenFileConfig } from '@rollcall/protocol';
 import type { HeldIdentity } from '../identities/svid.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { Failure } from './reload-program.ts';
-import type { TokenFileGap } from './watch-readers.ts';
 
 export interface Destination<Config = TokenFileConfig> {
   /** Called before each round of `put`. */
@@ -49,41 +47,4 @@ export interface Stored {
   readonly warning?: Failure | undefined;
   /** When to look again, while the destination waits for someone else. */
   readonly checkInMs?: number;
-}
-
-/** The state of a token file, for heartbeats and for `rollcall agent status`. */
-export interface TokenFileState
-  extends Pick<
-    TokenFileReport,
-    | 'name'
-    | 'secret'
-    | 'version'
-    | 'revision'
-    | 'state'
-    | 'checksTokens'
-    | 'restartsAtSwitch'
-    | 'programs'
-    | 'skipsTurns'
-  > {
-  /** A directory, or the URI of a store. */
-  readonly path: string;
-  /** The store's own name for the version that the agent has read back. */
-  readonly storeVersion?: string;
-  readonly site?: string;
-  /** When the agent last began to restore a value that the store had lost. */
-  readonly repairedAtMs?: number;
-  /** The agent cannot read the store back. */
-  readonly isWriteOnly?: true;
-  /** The store has only the token to send. */
-  readonly sendOnly?: true;
-  /** `rollcall run` starts its programs. */
-  readonly isRun?: true;
-  readonly gaps?: TokenFileGap[];
-  readonly problem?: ErrorCode;
-  /** The underlying error, such as a system error code. */
-  readonly cause?: string;
-  /** For an identity: the stamp of the SVID that this state is about. It says nothing about later SVIDs. */
-  readonly stamp?: string;
-  /** The token that programs currently read from `send`, or `null` if there is none. */
-  readonly live: SecretBytes<'token'> | null;
 }

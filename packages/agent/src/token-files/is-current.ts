@@ -3,8 +3,8 @@ import { isDrop } from '@rollcall/core/seal';
 import { isIdentity } from '@rollcall/protocol';
 import { findIdentity, useOf } from '../identities/held-identities.ts';
 import { stampOf } from '../identities/svid.ts';
-import type { AgentState } from '../loop/agent-state.ts';
-import type { TokenFileState } from './destination.ts';
+import type { AgentState } from '../state/agent-state.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 
 /**
  * Whether the file holds what the hub has last assigned. A pending reload does not matter: it cannot succeed before the

@@ -3,7 +3,7 @@ import { SecretBytes } from '@rollcall/core/keys';
 import type { AgentStatusAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { durableState } from '../fleet.fixture.ts';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import type { HeldCertificate } from '../state/certificates.ts';
 import { reportTokenFiles, withTokenFiles } from './report-token-files.ts';
 import { tokenAssignment, tokenText } from './token-file.fixture.ts';

@@ -15,11 +15,11 @@ import {
 } from '@rollcall/protocol';
 import { useOf } from '../identities/held-identities.ts';
 import { type FindIdentity, stampOf } from '../identities/svid.ts';
-import type { AgentState } from '../loop/agent-state.ts';
-import type { TokenFileState } from './destination.ts';
+import type { AgentState } from '../state/agent-state.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
+import { gapErrors } from '../state/token-file-state.ts';
 import { isCurrent } from './is-current.ts';
 import { valueDigest } from './value-digest.ts';
-import { gapErrors } from './watch-readers.ts';
 
 export interface ReportedState extends TokenFileState {
   /** It has a probe, but that does not reach every program that may check the token. */

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { DEFAULT_BUDGET, type ProgramState } from '@rollcall/core/internal/run';
 import type { ProgramReport, TokenFileConfig } from '@rollcall/protocol';
-import type { AgentState } from '../loop/agent-state.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { isReloadDue, isReloading, type Memory } from './token-file-memory.ts';
 
 export interface Program {

@@ -12,7 +12,7 @@ import { expect } from 'vitest';
 import { systemAccounts } from '../adapters/system/system-accounts.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
 import { hubRoot, seededRandom } from '../fleet.fixture.ts';
-import type { TokenFileState } from './destination.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { Processes, RunOptions, RunOutcome, TokenFileStorage } from './ports.ts';
 import { createTokenFiles, type HeldAssignments, type TokenFiles } from './run-token-files.ts';
 

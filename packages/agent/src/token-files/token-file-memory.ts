@@ -2,7 +2,8 @@
 import type { ErrorCode } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { Destination, TokenFileState } from './destination.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
+import type { Destination } from './destination.ts';
 import type { Accounts } from './ports.ts';
 import type { Failure } from './reload-program.ts';
 

@@ -1,28 +1,15 @@
 /** Finds out whether the programs that read a token file get what the agent has written, and logs each gap once. */
-import type { ErrorCode } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
-import { type CoverageGap, isIdentity, type TokenFileConfig } from '@rollcall/protocol';
+import { isIdentity, type TokenFileConfig } from '@rollcall/protocol';
 import { problemLine } from '../reports/problem-line.ts';
+import { gapErrors, type TokenFileGap } from '../state/token-file-state.ts';
 import { fitsNginx } from './file-formats.ts';
 import type { Mounts } from './ports.ts';
 import { isDirectoryName } from './token-file-names.ts';
 import { type MountedPath, type MountedPorts, updateMounted } from './update-mounted.ts';
-
-/** The error that explains each gap in the agent's log and status. */
-export const gapErrors = {
-  path_mounted: 'token_file_mounted',
-  mounts_hidden: 'token_file_mounts_hidden',
-  path_shared: 'token_file_shared',
-  backend_exposed: 'run_backend_exposed',
-  backend_unknown: 'run_backend_unknown',
-  token_misplaced: 'run_token_misplaced',
-  token_too_long: 'token_file_token_too_long',
-} as const satisfies Record<string, ErrorCode>;
-
-export type TokenFileGap = CoverageGap & { readonly code: keyof typeof gapErrors };
 
 export interface ReaderWatch {
   /** Call this before the agent changes the path, so that a change by another agent can be told from its own. */

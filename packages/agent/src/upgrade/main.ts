@@ -17,9 +17,9 @@ import { resolveDirectory, systemFiles } from '../adapters/system/system-files.t
 import { UpgradeDirectory, type UpgradeState } from '../adapters/upgrade/upgrade-directory.ts';
 import { handOver, runTrial, serveTrial, upgradeStage } from '../adapters/upgrade/upgrade-process.ts';
 import { releaseRequest } from '../hub/hub-requests.ts';
-import type { AgentState } from '../loop/agent-state.ts';
 import { bearerToSend } from '../loop/next-action.ts';
 import { type AgentOptions, runAgent } from '../main.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { assertPrivate, causeOf } from '../state/files-on-disk.ts';
 import { download } from './download.ts';
 import { createOffers, type Offers } from './offers.ts';

@@ -15,12 +15,12 @@ import { annotationsOf, toAnnotations, toTokenFile } from '../../adoption/annota
 import { confineStore } from '../../adoption/confine-store.ts';
 import { describeRepair, describeStore } from '../../adoption/notes.ts';
 import { hasGuessedKeys, hasUnprobedServer } from '../../adoption/unprobed-servers.ts';
-import type { AgentState } from '../../loop/agent-state.ts';
-import type { ReportsPort } from '../../loop/loop.ts';
+import type { ReportsPort } from '../../reports/reports.ts';
 import { createWakeup } from '../../reports/reports.ts';
+import type { AgentState } from '../../state/agent-state.ts';
 import { causeOf, systemCode } from '../../state/files-on-disk.ts';
+import type { TokenFileState } from '../../state/token-file-state.ts';
 import type { StorePorts } from '../../stores/store-ports.ts';
-import type { TokenFileState } from '../../token-files/destination.ts';
 import type { ReportedState } from '../../token-files/report-token-files.ts';
 import type { RecordPorts } from '../../token-files/token-file-record.ts';
 import { publishEvents } from './publish-events.ts';

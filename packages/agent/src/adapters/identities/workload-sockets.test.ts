@@ -20,8 +20,8 @@ import { createLog } from '@rollcall/protocol/adapters/log';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { trustDomain } from '../../fleet.fixture.ts';
 import { IDENTITY, stateWithIdentity, svidOf, withAnotherRoot } from '../../identities/svid.fixture.ts';
-import type { AgentState } from '../../loop/agent-state.ts';
 import { awaitingHeartbeat } from '../../loop/driven.fixture.ts';
+import type { AgentState } from '../../state/agent-state.ts';
 import type { Sockets } from '../sockets/keep-sockets.ts';
 import { createWorkloadSockets } from './workload-sockets.ts';
 

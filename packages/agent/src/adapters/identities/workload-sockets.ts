@@ -9,7 +9,7 @@ import { peerChecksOf } from '../../identities/peer-checks.ts';
 import { rootsForPrograms } from '../../identities/trust-bundle.ts';
 import { verifyJwt } from '../../identities/verify-jwt.ts';
 import type { Served } from '../../identities/workload-api.ts';
-import type { AgentState } from '../../loop/agent-state.ts';
+import type { AgentState } from '../../state/agent-state.ts';
 import { keepSockets, type Sockets } from '../sockets/keep-sockets.ts';
 
 export function createWorkloadSockets(

@@ -7,8 +7,8 @@ import { durableState, seededRandom } from '../../fleet.fixture.ts';
 import { makeAuthority } from '../../hub/tls-hub.fixture.ts';
 import { certified } from '../../identities/certificates.fixture.ts';
 import { holding } from '../../listener/listener.fixture.ts';
-import type { AgentState } from '../../loop/agent-state.ts';
 import { decideStart } from '../../startup/start.ts';
+import type { AgentState } from '../../state/agent-state.ts';
 import { createHostListener, type HostListener, type HostListenerOptions } from './host-listener.ts';
 
 export const authority = makeAuthority();

@@ -12,7 +12,7 @@ import type { Assignment } from '@rollcall/core/seal';
 import { createDigestSearch, digestWords } from '@rollcall/core/search';
 import type { ServiceStatus, TokenFileConfig } from '@rollcall/protocol';
 import { readPieces } from '@rollcall/protocol/adapters/search-files';
-import type { ReportsPort } from '../../loop/loop.ts';
+import type { ReportsPort } from '../../reports/reports.ts';
 import { tokensOf } from '../../scan/run-scans.ts';
 import type { Search } from '../../scan/search.ts';
 import { causeOf } from '../../state/files-on-disk.ts';

@@ -2,9 +2,9 @@
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { PodAddresses } from '../../kubernetes/pod-addresses.ts';
-import type { AgentState } from '../../loop/agent-state.ts';
-import type { ReportsPort } from '../../loop/loop.ts';
+import type { ReportsPort } from '../../reports/reports.ts';
 import { plainReport } from '../../reports/reports.ts';
+import type { AgentState } from '../../state/agent-state.ts';
 
 interface PodSettings {
   readonly tokenFiles: readonly TokenFileConfig[];

@@ -1,6 +1,6 @@
 /** Lets the agent run without its status socket while the disk is unwritable, and creates the socket later. */
 import type { Log } from '@rollcall/core/ports';
-import type { AgentState } from '../../loop/agent-state.ts';
+import type { AgentState } from '../../state/agent-state.ts';
 import { isUnwritable } from '../state/late-lock.ts';
 import type { StatusSocket } from './status-socket.ts';
 

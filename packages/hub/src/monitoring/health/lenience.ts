@@ -6,7 +6,7 @@ import type { Caches } from '../../hub.ts';
 import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { listIssuers } from '../../secrets/issuers/issuer-record.ts';
-import { decideStrictness, knownFacts } from '../../secrets/policy/strictness.ts';
+import { decideStrictness, knownFacts } from '../../secrets/shared-tokens/strictness.ts';
 
 const OPT_IN = 'To make them stop rotations, set `unverified: stop` on the hub.';
 

@@ -45,10 +45,10 @@ import { hasIssuedJwts, mayHaveKeyReaders } from '../../keys/authority/issued-jw
 import { bundleIdOf, isRevokedRoot } from '../../keys/authority/live-authorities.ts';
 import { listHolders } from '../../keys/certificates/certificates.ts';
 import { listCertifiedHosts } from '../../keys/revocations/find-revocations.ts';
-import { decideStrictness } from '../../secrets/policy/strictness.ts';
 import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
 import type { ObservedRotation, Prediction, RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { insertRotation } from '../../secrets/rotation/rotations.ts';
+import { decideStrictness } from '../../secrets/shared-tokens/strictness.ts';
 
 interface AuthorityView extends ObservedRotation, AuthorityObservations {
   readonly versions: readonly AuthorityRecord[];

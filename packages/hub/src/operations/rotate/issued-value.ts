@@ -13,8 +13,8 @@ import { findValueRequest, withoutValueRequest } from '../../legacy/value-reques
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { readLogins } from '../../secrets/issuers/old-passwords.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
-import { decideStrictness, knownFacts } from '../../secrets/policy/strictness.ts';
 import { findRotation, listCompleted } from '../../secrets/rotation/rotations.ts';
+import { decideStrictness, knownFacts } from '../../secrets/shared-tokens/strictness.ts';
 import { refusedOf } from '../../secrets/versions/accepted-versions.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { acceptValue, mayObtain } from './obtain-value.ts';

@@ -21,7 +21,6 @@ import type { Caches, Using } from '../../hub.ts';
 import { listStoresAndOrphans, ruleOfPool } from '../dependents/list-dependents.ts';
 import { timingOf } from '../evidence/timing.ts';
 import { findIssuer, type IssuerRecord } from '../issuers/issuer-record.ts';
-import { readStrictness } from '../policy/strictness.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';
@@ -29,6 +28,7 @@ import { callersAtIssuer, issuerBlockers, observeIssuer } from './issuer-evidenc
 import { type JudgedCallers, judgeCallers } from './judge-callers.ts';
 import { withNamedLogins, withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
+import { readStrictness } from './strictness.ts';
 
 export interface TokenView {
   readonly rotation: Rotation;

@@ -7,7 +7,7 @@ import type { Db } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
 import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
-import { policyOf } from './policy.ts';
+import { policyOf } from '../policy/policy.ts';
 
 interface StrictnessFacts {
   /** The hub's setting `unverified`. */

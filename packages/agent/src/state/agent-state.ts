@@ -8,12 +8,9 @@ import type { HostClock } from '@rollcall/core/liveness';
 import type { LogFields, Random, TransportAnswer, TransportRequest } from '@rollcall/core/ports';
 import type { Assignment, HostKeyPair } from '@rollcall/core/seal';
 import type { HeartbeatBody, PinState, ScanReport, UpgradeOffer } from '@rollcall/protocol';
-import type { BearerMemory } from '../hub/bearer.ts';
-import type { ShownCertificates } from '../hub/show-certificates.ts';
-import type { Confirmation } from '../listener/decide-listener.ts';
-import type { PendingCertificate } from '../state/certificates.ts';
-import type { DurableState, PendingJoin, StatementTime } from '../state/durable-state.ts';
-import type { TokenFileState } from '../token-files/destination.ts';
+import type { PendingCertificate } from './certificates.ts';
+import type { DurableState, PendingJoin, StatementTime } from './durable-state.ts';
+import type { TokenFileState } from './token-file-state.ts';
 
 export interface AgentState {
   /** The active state. Host keys and secrets enter it only after a successful write to disk. */
@@ -298,4 +295,24 @@ export interface CertificateMemory {
   readonly problem?: ErrorCode;
   /** When this process obtained the current certificate, on the monotonic clock, so clock jumps do not affect its age. */
   readonly obtainedAtMs?: number;
+}
+
+export interface BearerMemory {
+  /** Consecutive 401 responses. */
+  readonly refusals: number;
+  /** When the fallback ends. Set after the hub rejected the assigned version and accepted the other one. */
+  readonly otherUntilMs?: number;
+}
+
+export type ShownCertificates = { use: string; certificate: string }[];
+
+/** A signed list of the master key versions that the hub accepts, received since startup. */
+export interface Confirmation {
+  readonly masterVersions: readonly number[];
+  /** How long the confirmation is valid. Defaults to `limits.gracePeriodMs`. */
+  readonly windowMs?: number;
+  /** The time of the statement, by the hub's clock. */
+  readonly hubTimeMs: number;
+  /** Time of receipt, on a monotonic clock that includes time spent suspended. */
+  readonly monotonicMs: number;
 }

@@ -1,0 +1,42 @@
+/** Hands the host's certificates and JWTs to its programs, in token files and through the Workload API. */
+import { watchServedCertificates } from '../../identities/served-certificates.ts';
+import { joinReports, plainReport } from '../../reports/reports.ts';
+import { readServedCertificate } from '../identities/read-served-certificate.ts';
+import { createSystemJwts } from '../identities/system-jwts.ts';
+import { createWorkloadSockets } from '../identities/workload-sockets.ts';
+import type { Context, Part } from './context.ts';
+import type { Dependents } from './token-part.ts';
+
+export interface IdentityPart extends Part {
+  readonly problems: ReturnType<typeof createWorkloadSockets>['problems'];
+}
+
+export function startIdentityPart(
+  { options, clock, log, state, ending }: Context,
+  { configured, tokenFiles }: Dependents,
+): IdentityPart {
+  const { workloadApi: sockets = [] } = options;
+  const holdIdentities = (): void => tokenFiles.holdIdentities(jwts.findIdentity);
+  const jwts = createSystemJwts({ clock, log, state, tokenFiles: configured, onIssued: holdIdentities }, ending);
+  const workloads = createWorkloadSockets(sockets, state, log, jwts.fetch);
+  const checksJwts = (): boolean => sockets.length > 0 || configured().some((file) => file.allowedIdentities);
+  return {
+    problems: () => [...workloads.problems(), ...jwts.problems()],
+    reports: joinReports(
+      plainReport(() => (checksJwts() ? { revocations: 0 } : {})),
+      watchServedCertificates({
+        clock,
+        state,
+        tokenFiles: configured,
+        sockets,
+        read: (probe) => readServedCertificate(probe, ending),
+      }),
+    ),
+    update() {
+      jwts.update();
+      holdIdentities();
+      workloads.update();
+    },
+    close: () => workloads.close(),
+  };
+}

@@ -1,0 +1,165 @@
+/** Runs the loop with its three parts and the agent's local sockets, until the agent is stopped. */
+import { addAbortListener } from 'node:events';
+import { defaultAudience } from '@rollcall/core/jwt';
+import type { ListenAddress } from '@rollcall/protocol';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import { systemRandom } from '@rollcall/protocol/adapters/random';
+import { notifyReady } from '@rollcall/protocol/adapters/systemd';
+import { describeAgent, withAttributedProblems } from '../../doctor/agent-status.ts';
+import { isJoiningByJwt, withJwt } from '../../hub/join-by-jwt.ts';
+import { leaseHolderOf } from '../../hub/lease.ts';
+import { withOldFields } from '../../legacy/answers.ts';
+import { createHubWakeups } from '../../loop/hub-wakeups.ts';
+import type { AgentControl } from '../../loop/loop.ts';
+import { joinReports, plainReport } from '../../reports/reports.ts';
+import { probeAll, withServices } from '../../services/services.ts';
+import { Departure } from '../../startup/leave.ts';
+import { listRunning } from '../../startup/still-running.ts';
+import type { AgentState } from '../../state/agent-state.ts';
+import type { Persist } from '../../state/persist.ts';
+import { withTokenFiles } from '../../token-files/report-token-files.ts';
+import { makeCertificateRequest } from '../hub/certificate-key.ts';
+import { createTlsTransport, type TlsTransport } from '../hub/tls-transport.ts';
+import { keepSockets } from '../sockets/keep-sockets.ts';
+import { watchStateFiles } from '../state/watch-state-files.ts';
+import { serveWhenWritable } from '../status/late-status-socket.ts';
+import { type StatusAgent, serveDaemon, serveStatus } from '../status/status-socket.ts';
+import { readBootId } from '../system/read-proc.ts';
+import { onHangUp, stopOnSignals } from '../system/signals.ts';
+import { findWhatStops } from '../system/what-stops.ts';
+import type { Context } from './context.ts';
+import { type HostPart, startHostPart } from './host-part.ts';
+import { type IdentityPart, startIdentityPart } from './identity-part.ts';
+import { type Dependents, openDependents, startTokenPart, type TokenPart } from './token-part.ts';
+
+interface Start extends Pick<Context, 'options' | 'place' | 'lock' | 'log'> {
+  readonly initial: AgentState;
+  readonly persist: Persist;
+  readonly listen: ListenAddress | undefined;
+}
+
+interface Parts {
+  readonly host: HostPart;
+  readonly tokens: TokenPart;
+  readonly identities: IdentityPart;
+}
+
+export async function serve({ initial, persist, listen, ...given }: Start, control: AgentControl): Promise<void> {
+  const { options, place, lock, log } = given;
+  const { directory } = place;
+  const [clock, ended] = [createSystemClock(), new AbortController()];
+  let state: AgentState = { ...initial, leaseHolder: leaseHolderOf(readBootId() ?? initial.instance, directory) };
+  const context: Context = { ...given, clock, state: () => state, ending: ended.signal };
+  const dependents = await openDependents(context);
+  const { tokenFiles, services, adoptions, reload } = dependents;
+
+  const stop = control.signal === undefined ? stopOnSignals() : { signal: control.signal, release: () => undefined };
+  const releaseHangUp = onHangUp(() => void reload().catch(() => undefined));
+  const wakeups = control.wakeups === false ? undefined : createHubWakeups(clock);
+  const transport = withJwtIfJoining(createTlsTransport({ clock, log, onWakeup: wakeups?.notify }), context);
+  const departure = new Departure(place, context.state, services, log);
+  const leaveIfSet = async (): Promise<void> => {
+    if (options.leaveOnStop !== true || control.isHandingOver?.() === true) return;
+    const running = await listRunning(clock, await findWhatStops(), tokenFiles.states(), services);
+    await departure.leaveAtStop(options.pool !== undefined, running);
+  };
+
+  const host = await startHostPart(context, listen);
+  const identities = startIdentityPart(context, dependents);
+  // Heartbeats and check calls go on while a drain or restart ends, which can take minutes.
+  addAbortListener(
+    stop.signal,
+    () =>
+      void tokenFiles
+        .finishReloads()
+        .then(leaveIfSet)
+        .then(() => ended.abort()),
+  );
+  const tokens = await startTokenPart(context, dependents);
+  const local = answerLocally(context, dependents, { host, tokens, identities }, departure, () => daemons.problems());
+  const daemons = keepSockets(
+    options.daemonApi ?? [],
+    (config) => serveDaemon(config, local, context),
+    'service_socket_failed',
+    log,
+  );
+  try {
+    const socket = await serveWhenWritable(() => lock.take().then(() => serveStatus(directory, local, context)), log);
+    state = { ...state, checksDisk: true, ...(socket.problem === undefined ? {} : { diskProblem: socket.problem }) };
+    log.info('agent started', { host: state.durable.host, startup: state.startup, directory });
+    notifyReady(log);
+    const ports = {
+      clock,
+      random: systemRandom,
+      transport,
+      wakeups,
+      log,
+      persist,
+      reports: joinReports(host.reports, tokens.reports, identities.reports, plainReport(control.report)),
+      tokenFiles: () => adoptions?.withGaps(tokenFiles.states()) ?? tokenFiles.states(),
+      scan: tokens.scan,
+      hasLostState: watchStateFiles(directory),
+      makeCertificateRequest,
+    };
+    const onState = (next: AgentState): void => {
+      state = next;
+      control.onState?.(next);
+      socket.retry();
+      for (const part of [host, tokens, identities, daemons]) part.update(next);
+    };
+    await departure.run(ports, state, { signal: ended.signal, onState }).finally(() => socket.close());
+    await host.keepCounts();
+    log.info('agent stopped', { host: state.durable.host });
+  } finally {
+    ended.abort();
+    host.lease.close();
+    for (const part of [tokens, identities, daemons, host]) await part.close();
+    stop.release();
+    releaseHangUp();
+    transport.close();
+  }
+}
+
+/** For the command line and for daemons on this host. */
+function answerLocally(
+  { clock, state }: Context,
+  { tokenFiles, services, reload }: Dependents,
+  { host: { listener, lease, inventory }, tokens, identities }: Parts,
+  departure: Departure,
+  socketProblems: IdentityPart['problems'],
+): StatusAgent {
+  return {
+    describe: () => {
+      const around = { tokenFiles: tokenFiles.states(), problems: [...identities.problems(), ...socketProblems()] };
+      const now = new Date(clock.now()).toISOString();
+      const status = { ...describeAgent(state(), listener.status(), around), lease: lease.read(), now };
+      const whole = withServices(withTokenFiles(status, around.tokenFiles, state()), tokens.serviceStatus());
+      return withOldFields.agentStatus(withAttributedProblems(whole));
+    },
+    probe: async (service) => {
+      // The operator has probably just repaired a program, and should not wait for the backoff.
+      tokenFiles.retryReloads();
+      if (service !== undefined) return { address: null, probes: [], services: [...(await services.probe(service))] };
+      return probeAll(listener, services).then(withOldFields.probe);
+    },
+    reload,
+    leave: departure.leave,
+    handle: listener.handle,
+    lease,
+    setInventory: inventory.set,
+    diagnose: tokens.diagnose,
+  };
+}
+
+function withJwtIfJoining(transport: TlsTransport, { options, state }: Context): TlsTransport {
+  if (options.pool === undefined) return transport;
+  const joining = withJwt(transport, options.pool, async (signal) => {
+    const { jwtAudience = defaultAudience(state().durable.trustDomain) } = options;
+    const { readJwt } = await import('../hub/read-jwt.ts');
+    return readJwt(options, jwtAudience, signal);
+  });
+  return {
+    ...transport,
+    request: (...args) => (isJoiningByJwt(state().durable) ? joining : transport).request(...args),
+  };
+}

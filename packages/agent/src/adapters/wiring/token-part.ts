@@ -1,0 +1,168 @@
+/** Everything that an agent does with the secrets of its host: token files, stores, services, scans, logins and issuers. */
+import type { TokenFileConfig } from '@rollcall/protocol';
+import { createSystemClock } from '@rollcall/protocol/adapters/clock';
+import { systemRandom } from '@rollcall/protocol/adapters/random';
+import { assignmentsInUse } from '../../deliveries/assignments-in-use.ts';
+import { createLoginTests } from '../../logins/login-tests.ts';
+import { joinReports, plainReport } from '../../reports/reports.ts';
+import { type TokenFilesWithRuns, withRuns } from '../../run/watch-runs.ts';
+import { createScans } from '../../scan/run-scans.ts';
+import { createReload, type LiveOptions, type Reload } from '../../startup/reload.ts';
+import type { AgentState } from '../../state/agent-state.ts';
+import type { TokenFileState } from '../../state/token-file-state.ts';
+import { createStoreQuestions } from '../../stores/ask-hub.ts';
+import { openOnce } from '../../stores/open-once.ts';
+import { createDestinations } from '../../stores/run-destinations.ts';
+import { isStateConfirmed } from '../../token-files/is-current.ts';
+import type { SystemAdoptions } from '../adoption/system-adoptions.ts';
+import { tryLoginInProcess } from '../logins/login-process.ts';
+import { createSystemRuns } from '../run/system-runs.ts';
+import { InnerTokens } from '../scan/inner-tokens.ts';
+import { searchInProcess } from '../scan/search-process.ts';
+import { searchedPlaces } from '../scan/searched-places.ts';
+import { createPodReports } from '../services/pod-reports.ts';
+import { createSystemServices, type SystemServices } from '../services/system-services.ts';
+import type { StatusAgent } from '../status/status-socket.ts';
+import { systemAccounts } from '../system/system-accounts.ts';
+import { systemProcesses } from '../system/system-processes.ts';
+import { openSystemStore } from '../token-files/system-stores.ts';
+import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
+import type { Context, Part } from './context.ts';
+
+/** The token files and services, which follow the configuration through a reload. Nothing runs yet. */
+export interface Dependents {
+  readonly configured: () => readonly TokenFileConfig[];
+  readonly live: () => LiveOptions;
+  readonly reload: Reload;
+  readonly tokenFiles: TokenFilesWithRuns;
+  readonly services: SystemServices;
+  readonly adoptions: SystemAdoptions | undefined;
+  readonly storeQuestions: ReturnType<typeof createStoreQuestions>;
+  readonly openStore: ReturnType<typeof openOnce>;
+}
+
+export async function openDependents({ options, place, lock, log, state }: Context): Promise<Dependents> {
+  const initial = state();
+  const { host, hubRoot, assignments } = initial.durable;
+  const storeQuestions = createStoreQuestions();
+  const storePorts = {
+    clock: createSystemClock(),
+    random: systemRandom,
+    log,
+    files: systemTokenFileStorage,
+    accounts: systemAccounts,
+    processes: systemProcesses,
+    directory: place.directory,
+    host,
+    hubRoot,
+    takeLock: lock.take,
+    openStore: openSystemStore,
+    askHub: storeQuestions.ask,
+  };
+  let live: LiveOptions = options;
+  const adoptionPorts = {
+    ...storePorts,
+    configured: () => live.tokenFiles ?? [],
+    states: (): readonly TokenFileState[] => tokenFiles.states(),
+    onChange: () => applyLive(live),
+  };
+  const adoptions: SystemAdoptions | undefined =
+    options.adoptNamespaces &&
+    (await (
+      await import('../adoption/system-adoptions.ts')
+    ).createSystemAdoptions(adoptionPorts, options.adoptNamespaces));
+  const listTokenFiles = (): readonly TokenFileConfig[] => [
+    ...(live.tokenFiles ?? []),
+    ...(adoptions?.tokenFiles() ?? []),
+  ];
+  let configured = listTokenFiles();
+  const openStore = openOnce((adoptions ?? storePorts).openStore);
+  const destinations = createDestinations({ ...storePorts, openStore }, configured, assignments);
+  const runPorts = { ...createSystemRuns(() => live.scanProcesses), clock: createSystemClock() };
+  const tokenFiles = withRuns(runPorts, destinations, configured, assignments);
+  const services = await createSystemServices({ log, place, lock, tokenFiles: tokenFiles.states }, configured, initial);
+  const applyLive = (next: LiveOptions): void => {
+    live = next;
+    log.setLevel(next.logLevel ?? 'info');
+    configured = listTokenFiles();
+    tokenFiles.configure(configured);
+    services.configure(configured);
+  };
+  const reload = createReload(options, applyLive, log);
+  return {
+    configured: () => configured,
+    live: () => live,
+    reload,
+    tokenFiles,
+    services,
+    adoptions,
+    storeQuestions,
+    openStore,
+  };
+}
+
+export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose'>> {
+  readonly scan: ReturnType<typeof createScans>['report'];
+  readonly serviceStatus: SystemServices['status'];
+}
+
+export async function startTokenPart(context: Context, dependents: Dependents): Promise<TokenPart> {
+  const { options, place, lock, clock, log, state, ending } = context;
+  const { configured, tokenFiles, services, adoptions, storeQuestions, openStore } = dependents;
+  const { directory } = place;
+  const running = Promise.all([tokenFiles.run(ending), services.run(ending), adoptions?.run(ending)]);
+  const inner = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
+  const places = () => searchedPlaces(directory, { ...dependents.live(), tokenFiles: configured() });
+  const scans = createScans({ clock, log, search: inner.inSearch(searchInProcess), places }, ending);
+  const assignments = () =>
+    (state().issued ?? state().durable.issued ?? [])
+      .filter((secret) => configured().some((file) => file.secret === secret))
+      .flatMap((secret) => state().durable.assignments.get(secret) ?? []);
+  const logins = createLoginTests(
+    { clock, log, random: systemRandom, tryLogin: tryLoginInProcess, assignments },
+    ending,
+  );
+  const issuers =
+    options.issuers &&
+    (await import('../issuers/system-issuers.ts')).startIssuers(
+      { clock, log, place, takeLock: lock.take },
+      options.issuers,
+      ending,
+    );
+  return {
+    scan: scans.report,
+    serviceStatus: () => inner.inStatus(services.status()),
+    reports: joinReports(
+      inner.inReports(services.reports),
+      tokenFiles.reports,
+      storeQuestions.reports,
+      adoptions?.reports ?? plainReport(),
+      issuers?.reports ?? plainReport(),
+      scans.reports,
+      logins.reports,
+      createPodReports(clock, () => ({ ...options, tokenFiles: configured() }), state, ending),
+    ),
+    update(next: AgentState) {
+      adoptions?.update(next);
+      // Update services before token files, because a program may report a version as soon as it can read it.
+      services.update(next);
+      tokenFiles.hold(assignmentsInUse(next));
+      tokenFiles.holdVariables(next.variables);
+      if (isStateConfirmed(next)) tokenFiles.confirm();
+      storeQuestions.update(next);
+      issuers?.update(next);
+      logins.update(next.lastAnswer?.testLogins);
+      scans.hold(next.lastAnswer?.scan, next.durable.assignments);
+      // A delivery in the same response must reach the token file first, or the program would restart twice.
+      if (next.doing.kind !== 'persisting') tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
+    },
+    async diagnose() {
+      const { checkPlatforms } = await import('../../doctor/check-platforms.ts');
+      return { platforms: await checkPlatforms(clock, { tokenFiles: configured(), openStore, issuers }, ending) };
+    },
+    async close() {
+      await running;
+      await issuers?.stopped;
+    },
+  };
+}

@@ -1,0 +1,54 @@
+/** What the work on a token file leaves for heartbeats and for the agent's status. */
+import type { ErrorCode } from '@rollcall/core/errors';
+import type { SecretBytes } from '@rollcall/core/keys';
+import type { CoverageGap, TokenFileReport } from '@rollcall/protocol';
+
+/** The error that explains each gap in the agent's log and status. */
+export const gapErrors = {
+  path_mounted: 'token_file_mounted',
+  mounts_hidden: 'token_file_mounts_hidden',
+  path_shared: 'token_file_shared',
+  backend_exposed: 'run_backend_exposed',
+  backend_unknown: 'run_backend_unknown',
+  token_misplaced: 'run_token_misplaced',
+  token_too_long: 'token_file_token_too_long',
+} as const satisfies Record<string, ErrorCode>;
+
+export type TokenFileGap = CoverageGap & { readonly code: keyof typeof gapErrors };
+
+/** The state of a token file, for heartbeats and for `rollcall agent status`. */
+export interface TokenFileState
+  extends Pick<
+    TokenFileReport,
+    | 'name'
+    | 'secret'
+    | 'version'
+    | 'revision'
+    | 'state'
+    | 'checksTokens'
+    | 'restartsAtSwitch'
+    | 'programs'
+    | 'skipsTurns'
+  > {
+  /** A directory, or the URI of a store. */
+  readonly path: string;
+  /** The store's own name for the version that the agent has read back. */
+  readonly storeVersion?: string;
+  readonly site?: string;
+  /** When the agent last began to restore a value that the store had lost. */
+  readonly repairedAtMs?: number;
+  /** The agent cannot read the store back. */
+  readonly isWriteOnly?: true;
+  /** The store has only the token to send. */
+  readonly sendOnly?: true;
+  /** `rollcall run` starts its programs. */
+  readonly isRun?: true;
+  readonly gaps?: TokenFileGap[];
+  readonly problem?: ErrorCode;
+  /** The underlying error, such as a system error code. */
+  readonly cause?: string;
+  /** For an identity: the stamp of the SVID that this state is about. It says nothing about later SVIDs. */
+  readonly stamp?: string;
+  /** The token that programs currently read from `send`, or `null` if there is none. */
+  readonly live: SecretBytes<'token'> | null;
+}
