@@ -86,6 +86,7 @@ export function stateOf(status: RotationStatus): readonly [Tone, string] {
   if (verdict === 'unverified' && unverified.length > 0) return ['warn', 'Unverified'];
   if (status.unverified?.some(({ code }) => code === 'jwt_key_recent')) return ['busy', 'Publishing the JWT key'];
   if (status.policy?.heldUntil !== undefined) return ['neutral', 'Outside allowed hours'];
-  if (blockers.length === 0 && nextStepOf(rotation) !== undefined) return ['good', 'Ready to continue'];
+  if (blockers.length === 0 && status.advancesAutomatically !== true && nextStepOf(rotation) !== undefined)
+    return ['good', 'Ready to continue'];
   return ['busy', 'In progress'];
 }

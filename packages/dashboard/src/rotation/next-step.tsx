@@ -31,12 +31,12 @@ function describe(status: RotationStatus): string {
   if (because !== null) {
     return `Paused: ${'reason' in because ? because.reason : `${because.host} rejected its delivery (${because.problem}).`}`;
   }
-  const { verdict, unverified } = judgePhase(status);
+  const { verdict } = judgePhase(status);
   if (verdict === 'blocked') return `The ${phase} phase cannot end until you resolve its blockers.`;
   const heldUntil = status.policy?.heldUntil;
   if (heldUntil !== undefined) return `The hub waits for the allowed hours, until ${formatClock(heldUntil)}.`;
   if (verdict === 'waiting') return `The ${phase} phase is waiting. Its blockers normally clear by themselves.`;
-  if (unverified.length === 0 && nextStepOf(rotation) === undefined) return 'The hub continues by itself.';
+  if (status.advancesAutomatically === true || rotation.reason === 'rehearsal') return 'The hub continues by itself.';
   return `The ${phase} phase ${describeVerdict(status)}.`;
 }
 
