@@ -42,29 +42,45 @@ export class RecordSelection {
   }
 
   add(record: LogRecord): void {
-    const { action, target, outcome } = record;
-    if (outcome !== 'done' || action === 'rotation.batch') return;
-    if (reportIdOf(target) === this.#id && 'phase' in record.details) {
-      const leg = this.legs.find(([start]) => start.target === target);
-      if (leg !== undefined) leg.push(record);
-      else if (action === 'rotation.started' && (target === this.#id || this.legs.length > 0)) this.legs.push([record]);
-      return;
-    }
-    for (const leg of this.legs) if (this.#concerns(leg, record)) leg.push(record);
-    // A new secret with the same name starts at version 1 again.
-    this.#isDeleted ||= action === 'secret.deleted' && target === this.legs[0]?.[0].details['secret'];
+    if (record.outcome !== 'done' || record.action === 'rotation.batch') return;
+    if (reportIdOf(record.target) === this.#id && 'phase' in record.details) this.#addStep(record);
+    else this.#addRelated(record);
   }
 
-  #concerns(leg: readonly [LogRecord, ...LogRecord[]], { action, target, details }: LogRecord): boolean {
-    if (action === 'audit.adopted')
-      return leg.some(({ seq }) => seq >= numberOf(details['from']) && seq <= numberOf(details['to']));
-    const { secret, from, to } = leg[0].details;
-    if (this.#isDeleted || (action === 'rotation.started' ? details['secret'] : target) !== secret) return false;
-    const end = findEnd(leg);
-    if (VERSION_CHANGES.has(action))
-      return details['version'] === (end?.details['phase'] === 'rolled_back' ? to : from);
-    return end === undefined && (DECISIONS.has(action) || action === 'rotation.started');
+  /** A record about the rotation itself continues its leg, or starts one. A later leg needs the first. */
+  #addStep(record: LogRecord): void {
+    const { action, target } = record;
+    const leg = this.legs.find(([start]) => start.target === target);
+    if (leg !== undefined) leg.push(record);
+    else if (action === 'rotation.started' && (target === this.#id || this.legs.length > 0)) this.legs.push([record]);
   }
+
+  #addRelated(record: LogRecord): void {
+    for (const leg of this.legs)
+      if (isAdoptionOf(leg, record) || (!this.#isDeleted && isAboutSecretOf(leg, record))) leg.push(record);
+    // Later records are about a new secret with the same name, which starts at version 1 again.
+    const secret = this.legs[0]?.[0].details['secret'];
+    this.#isDeleted ||= record.action === 'secret.deleted' && record.target === secret;
+  }
+}
+
+type Leg = readonly [start: LogRecord, ...LogRecord[]];
+
+/** The hub has signed a range of records that it did not write itself, and the range includes one of this leg. */
+function isAdoptionOf(leg: Leg, { action, details }: LogRecord): boolean {
+  const isInRange = ({ seq }: LogRecord): boolean => seq >= numberOf(details['from']) && seq <= numberOf(details['to']);
+  return action === 'audit.adopted' && leg.some(isInRange);
+}
+
+/** What happens to the version that the leg takes out of use, at any time, and what affects the leg while it runs. */
+function isAboutSecretOf(leg: Leg, { action, target, details }: LogRecord): boolean {
+  const { secret, from, to } = leg[0].details;
+  const isNextRotation = action === 'rotation.started';
+  if ((isNextRotation ? details['secret'] : target) !== secret) return false;
+  const end = findEnd(leg);
+  const retired = end?.details['phase'] === 'rolled_back' ? to : from;
+  if (VERSION_CHANGES.has(action)) return details['version'] === retired;
+  return end === undefined && (DECISIONS.has(action) || isNextRotation);
 }
 
 /** A superseded rotation of the master key has no last record. The start of the next rotation ends it. */

@@ -215,7 +215,10 @@ function flagsOf(hub: Using<'liveness' | 'evidence' | 'replicas'>, entry: HostEn
   return flagChecks.filter(([, holds]) => holds(hub, entry, time)).map(([flag]) => flag);
 }
 
-/** A witness does not store each heartbeat, so this is the earliest time at which it can have received the last one. */
+/**
+ * The replica that gets a host's heartbeats, its `witness`, does not store each one. While it vouches for the host, this
+ * is the earliest time at which the last one can have arrived.
+ */
 export function lastSeenAt({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): number | null {
   if (!hasWitness(entry, nowMs)) return nullIfNever(entry.lastSeenAt);
   return Math.max(entry.lastSeenAt, clock.now() - witnessForMs(entry.intervalMs));
