@@ -18,8 +18,8 @@ import type {
 } from '../supervisor/state.ts';
 import { STOP_SIGNALS, startSupervisor, supervise } from '../supervisor/supervise.ts';
 import { type HeldClaims, NO_CLAIMS, openClaims, readClaims } from './files/claim-locks.ts';
-import { chooseToken, type HeldCredential, takeCredential } from './files/take-credential.ts';
-import { readTokens } from './files/usable-files.ts';
+import { chooseToken, type HeldCredential, takeCredential, unreadableError } from './files/take-credential.ts';
+import { attempt, readTokens } from './files/usable-files.ts';
 import { isListening } from './front/backend.ts';
 import type { Backend, Front } from './front/front.ts';
 import { pickAddress } from './front/port.ts';
@@ -93,6 +93,8 @@ export class Wrapper {
 
   #look(): void {
     const files = this.#plan.secrets.map(readTokens);
+    const unread = this.#plan.secrets[files.indexOf(undefined)];
+    if (unread !== undefined && this.#plan.restarts) warnAbout(unreadableError(unread));
     // An unreadable file leaves the last tokens valid.
     survive(() => this.#front?.look(files[0] ?? this.#state.files[0]));
     this.#relay();
@@ -165,7 +167,8 @@ export class Wrapper {
     // A pod that is being deleted needs no new version.
     if (log !== undefined)
       return this.#isLingering ? NO_AGENT : { ...NO_AGENT, agent: 'cluster', hasTurn: log.mayRestart };
-    const claims = this.#plan.secrets.flatMap(({ path }) => readClaims(path));
+    const claims = attempt(() => this.#plan.secrets.flatMap(({ path }) => readClaims(path)));
+    if (claims === undefined) throw new RollcallError('run_processes_unknown');
     return readAgentAnswer(claims, this.#state.settings.id);
   }
 

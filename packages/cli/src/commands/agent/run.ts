@@ -45,7 +45,10 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     { flags: '--hold <address>', description: 'or accept any TCP connection here, and check no token' },
     { flags: '--to <address>', description: 'loopback address of the program' },
     { flags: '--accept-file <file>', description: 'accepted tokens in a mounted Secret, with --secret VARIABLE=/FILE' },
-    { flags: '--name <name>', description: 'name of the service (default: port-PORT, or the name of the program)' },
+    {
+      flags: '--name <name>',
+      description: 'name of the service; without a port, it is named after the program (default: port-PORT)',
+    },
     {
       flags: '--max-unavailable <count>',
       description: 'instances of the service that may restart at once: N or P% (default: 1)',

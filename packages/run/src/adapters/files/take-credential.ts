@@ -25,14 +25,17 @@ export function takeCredential(of: RunSecret, preferred?: number): HeldCredentia
     const chosen = chooseToken(tokens, preferred);
     if (chosen === undefined) {
       claims.close();
-      if (of.acceptPath !== undefined)
-        throw new RollcallError('run_mount_unusable', { file: `${of.path}, ${of.acceptPath}` });
-      throw new RollcallError(tokens === undefined ? 'run_secret_missing' : 'run_secret_withdrawn', {
-        secret: of.secret,
-      });
+      if (tokens === undefined || of.acceptPath !== undefined) throw unreadableError(of);
+      throw new RollcallError('run_secret_withdrawn', { secret: of.secret });
     }
     if (chosen.version === claimed) return { ...of, version: chosen.version, token: chosen.token, claims };
     claimed = chosen.version;
     claims.set([{ kind: 'holds', version: claimed, id: process.pid }]);
   }
+}
+
+export function unreadableError({ secret, path, acceptPath }: RunSecret): RollcallError {
+  return acceptPath === undefined
+    ? new RollcallError('run_secret_missing', { secret })
+    : new RollcallError('run_mount_unusable', { file: `${path}, ${acceptPath}` });
 }
