@@ -49,7 +49,14 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
   }
   if (isFull(count)) return down[0];
   const isLastHealthy = healthy === 0 && own.state !== 'crashed';
-  return isLastHealthy && own.handover === 'closes' ? (down[0] ?? offline) : undefined;
+  if (!isLastHealthy || own.handover !== 'closes') return undefined;
+  return down.find((other) => !waitsBehind(other, own)) ?? offline;
+}
+
+/** Instances that got their turns while a third one was healthy would wait for each other once that one has left. */
+function waitsBehind(other: Instance, own: Instance): boolean {
+  const isWaiting = other.hasTurn && other.state === 'up' && other.isBehind;
+  return own.hasTurn && isWaiting && `${other.host} ${other.id}` > `${own.host} ${own.id}`;
 }
 
 /** It did not come back from a restart, and the next instance would probably not come back either. */

@@ -14,7 +14,7 @@ import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { planRotation } from '../../operations/rotate/plan.ts';
 import { probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { stepRotations } from '../../operations/rotate/rotation.ts';
+import { rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { startRehearsal } from '../../operations/schedule/rehearse.ts';
 
@@ -197,6 +197,52 @@ it('stops at a program that does not come back, tells a person once, and goes on
   expect(holders()).toEqual([]);
   machines[0].program = { id: 'run-2' };
   expect(await restartAll()).toEqual(['b', 'c']);
+});
+
+it.each([
+  ['restarting', ['a', 'b']],
+  ['failed', ['a']],
+])('allows a second restart in one turn only if no instance has failed: the other is %s', async (state, expected) => {
+  for (const machine of machines) machine.program = { budget: '2' };
+  await startRehearsal(hub, { secret: 'db' }, operator);
+  await settle();
+  expect(holders()).toEqual(['a', 'b']);
+  machines[0].program = { budget: '2', state };
+  await rollBackRotation(hub, 'db', 'not today', operator);
+  for (const machine of machines.slice(0, 2)) machine.versions = [2, 1];
+  machines[1].program = { budget: '2', state: 'restarting' };
+  await settle();
+  expect(holders()).toEqual(expected);
+});
+
+it.each([
+  ['in its turn stops the others', false, []],
+  ['outside a turn only uses the budget', true, ['c']],
+])('a program that vanishes unreported %s', async (_what, isBack, expected) => {
+  for (const machine of machines) machine.program = { budget: '2', handover: 'holds', state: 'up' };
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  expect(holders()).toEqual(['a', 'b']);
+  machines[1].versions = [2, 1];
+  if (isBack) {
+    machines[0].versions = [2, 1];
+    await beat(machines[0]);
+  }
+  machines[0].program = undefined;
+  await settle();
+  expect(holders()).toEqual(expected);
+});
+
+it('lets one of two instances with a turn go first, once the healthy third has left', async () => {
+  for (const machine of machines) machine.program = { budget: '2', state: 'up' };
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  expect(holders()).toEqual(['a', 'b']);
+  machines[2].program = undefined;
+  await settle();
+  expect(holders()).toEqual([]);
+  await excludeRotation(hub, 'db', { exclude: ['c'], reason: 'retired' }, operator);
+  expect(await restartAll()).toEqual(['a', 'b']);
 });
 
 it('names a crashed instance, also after a restart of the hub, until its host is excluded', async () => {

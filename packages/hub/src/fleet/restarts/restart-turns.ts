@@ -132,7 +132,11 @@ export class RestartTurns {
   }
 
   #decide(entry: HostEntry): { granted: HostInstance[]; added: HostInstance[]; ended: Turn[] } {
-    const local = listInstances(this.#sources, entry).map((own) => (own.isBack ? { ...own, hasTurn: false } : own));
+    // A restart that has begun must count, even if the hub has lost its turn or a deadline has replaced it.
+    const local = listInstances(this.#sources, entry).map((own) => ({
+      ...own,
+      hasTurn: own.state === 'restarting' || own.state === 'lost' || (own.hasTurn && !own.isBack),
+    }));
     const granted: HostInstance[] = [];
     for (const [at, own] of local.entries()) {
       if (!this.#mayRestart(own, local)) continue;
@@ -142,12 +146,11 @@ export class RestartTurns {
     // This also ends the turns of programs that were stopped or removed, which will never report that they are back.
     const lasts = ({ program }: Turn): boolean => local.some(({ id, hasTurn }) => id === program && hasTurn);
     const ended = (this.#byHost.get(entry.id) ?? []).filter((turn) => !lasts(turn));
-    return { granted, added: granted.filter(({ hasTurn }) => !hasTurn), ended };
+    return { granted, added: local.filter(({ id, hasTurn }) => hasTurn && !this.hasTurn(entry.id, id)), ended };
   }
 
+  /** Whether it may begin a restart. One that has begun goes on without this, but newer versions can cause another. */
   #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
-    // A restart that has begun must go on, and must count even if the hub has lost its turn.
-    if (own.state === 'restarting' || (own.state === 'lost' && !own.hasTurn)) return true;
     // A turn ends with the current assignment, so a host that cannot store it would keep the turn.
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
     // The hub may have lost the turn of a program that such an agent does not report.

@@ -16,6 +16,11 @@ export function recordPrograms(
 ): ReadonlyMap<ReportedFile, readonly ProgramRecord[]> {
   const known = new Map(before.filter(({ programs }) => programs).map((file) => [`${file.secret} ${file.name}`, file]));
   const forgotten = new Set([...known.values()].flatMap((file) => listForgotten(hub, entry.id, file)));
+  // An agent can go down before it reports that a restart has begun. A program that is gone by then has failed in it.
+  const withTurn = (program: ProgramRecord): ProgramRecord =>
+    program.state === 'up' && program.isBehind && hub.restartTurns.hasTurn(entry.id, program.id)
+      ? { ...program, state: 'restarting' }
+      : program;
   const recorded = new Map<ReportedFile, readonly ProgramRecord[]>();
   for (const file of body.tokenFiles ?? []) {
     const last = known.get(`${file.secret} ${file.name}`)?.programs?.filter(({ id }) => !forgotten.has(id));
@@ -26,7 +31,7 @@ export function recordPrograms(
         ? // An agent names no programs until it has looked at them after a write.
           (inferPrograms(file, last, hub.restartTurns.hasTurn(entry.id, file.name)) ??
           (file.state === 'reloaded' ? undefined : last))
-        : followPrograms(last?.filter(({ isInferred }) => !isInferred) ?? [], reported, time.nowMs);
+        : followPrograms(last?.filter(({ isInferred }) => !isInferred).map(withTurn) ?? [], reported, time.nowMs);
     if (programs !== undefined) recorded.set(file, programs.slice(0, 2 * limits.programsPerTokenFile));
   }
   return recorded;
