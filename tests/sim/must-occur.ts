@@ -304,6 +304,30 @@ const withDependents: MustOccur = {
   ],
 };
 
+const withRestarts: MustOccur = {
+  minSeeds: 40,
+  events: [
+    ...['closes', 'holds', 'overlaps'].map((handover) => `a restart began: ${handover}`),
+    ...['exits', 'crashes', 'hangs'].map((defect) => `a restart failed: the program ${defect}`),
+    ...['their budget', '--batch'].map((cause) => `instances restarted together by ${cause}`),
+    ...['planned: done', 'planned: rolled_back', 'rehearsal: rolled_back'].map((end) => `restarts, ${end}`),
+    'a restart served two secrets',
+    'a program went back to its previous versions',
+    'a failed restart was tried again',
+    'no init system started a program again',
+    'check: restart budget: near a deadline',
+    'operator: exclude a host',
+    'fault: a program crashes',
+    'fault: a wrapper is killed',
+    'fault: an operator restarts a program',
+    'fault: a program fails with the next version',
+    'fault: an agent is down',
+    'fault: the hub is down',
+    'fault: a host is offline',
+    'fault: a host loses power',
+  ],
+};
+
 /** Every scenario but the controls. */
 export const mustOccur: Readonly<Record<string, MustOccur>> = {
   fleet: inFleet,
@@ -328,4 +352,5 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
   restores: withRestores,
   'lost-leak': { minSeeds: 4, events: ['callers switched from a revoked version', 'the tokens of a fleet converged'] },
   rehearsals: { minSeeds: 6, events: ['a rehearsal ended: completed'] },
+  restarts: withRestarts,
 };

@@ -10,6 +10,7 @@ import { runIssued } from './issuers/scenario.ts';
 import { runLeases } from './leases/scenario.ts';
 import { runRehearsals } from './rehearsals/scenario.ts';
 import { runReplicas } from './replicas/scenario.ts';
+import { runRestarts } from './restarts/scenario.ts';
 import { runLostLeak, runRestores } from './restores/scenario.ts';
 import { runRevertedHosts } from './reverted-hosts/scenario.ts';
 import { type RunResult, run } from './run.ts';
@@ -37,6 +38,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   restores: { run: runRestores },
   'lost-leak': { run: runLostLeak },
   rehearsals: { run: runRehearsals },
+  restarts: { run: runRestarts },
   dependents: { run: runDependents },
   issuers: { run: runIssued },
   // A control that must fail: a quiet window cannot find callers that pause for longer than the window.

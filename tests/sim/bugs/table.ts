@@ -10,6 +10,7 @@ import { leaseBugs } from './lease-bugs.ts';
 import { recoveryBugs } from './recovery-bugs.ts';
 import { rehearsalBugs } from './rehearsal-bugs.ts';
 import { replicaBugs } from './replica-bugs.ts';
+import { restartBugs } from './restart-bugs.ts';
 import { restoreBugs } from './restore-bugs.ts';
 import { reversionBugs } from './reversion-bugs.ts';
 import { sampleBugs } from './sample-bugs.ts';
@@ -34,6 +35,7 @@ export const bugs: readonly Bug[] = [
   ...auditBugs,
   ...replicaBugs,
   ...rehearsalBugs,
+  ...restartBugs,
   ...issuerBugs,
   ...storeBugs,
   ...dependentBugs,

@@ -31,7 +31,7 @@ function restartService(world: World, machine: AgentMachine): void {
   machine.service?.restart(chooseStop(world, 'a service', machine.name));
 }
 
-function restartAgent(world: World, machine: AgentMachine, downMs: number): void {
+export function restartAgent(world: World, machine: AgentMachine, downMs: number): void {
   if (machine.isGone) return;
   machine.isGone = true;
   if (chooseStop(world, 'an agent', machine.name) === 'killed' || !machine.stop()) machine.crash();
@@ -42,7 +42,7 @@ function restartAgent(world: World, machine: AgentMachine, downMs: number): void
   });
 }
 
-function restartHub(world: World, _machine: AgentMachine, downMs: number): void {
+export function restartHub(world: World, _machine: AgentMachine, downMs: number): void {
   world.hub.isHeldDown = true;
   if (chooseStop(world, 'the hub', 'hub') === 'killed' || !world.hub.stop()) world.hub.crash();
   world.scheduler.after(downMs, 'the hub starts', () => {

@@ -1,7 +1,8 @@
-/** The parts that the simulator runs against its own vendor and store. */
+/** The parts that the simulator runs against its own vendor, store and programs. */
 export { assignmentsInUse } from '../deliveries/assignments-in-use.ts';
 export type { Issuer } from '../issuers/issuer.ts';
 export { runIssuers } from '../issuers/run-issuers.ts';
+export { type RunPorts, withRuns } from '../run/watch-runs.ts';
 export { createStoreQuestions } from '../stores/ask-hub.ts';
 export { createStoreDestination } from '../stores/store-destination.ts';
 export { isStateConfirmed } from '../token-files/is-current.ts';

@@ -1,0 +1,229 @@
+/** The guarantee "Restart budget", judged by what the fake processes really do. */
+import { Violation } from '../engine/scheduler.ts';
+import { applies } from '../exemptions.ts';
+import type { Check } from '../invariants/invariant.ts';
+import type { RotationRow } from '../machines/store-snapshot.ts';
+import type { World } from '../world.ts';
+import { findDeadline, hasEnded, isExcluded, type Override } from './overrides.ts';
+import { areCurrent, type Instance, isAlive, isHealthy, type Service } from './services.ts';
+import type { Observer, Process } from './wrapper.ts';
+
+/** `heardAtMs`: the hub has answered a heartbeat that the agent sent after it could see this. */
+interface Fact {
+  readonly atMs: number;
+  heardAtMs?: number;
+}
+
+interface Notes {
+  /** Its last restart. */
+  restart?: {
+    readonly from: readonly number[];
+    readonly batch: number;
+    override: Override | undefined;
+    to?: readonly number[];
+  };
+  /** That restart has stopped a healthy process, and the instance has not been healthy since. */
+  isTaken: boolean;
+  /** A process of a restart has ended by its defect. */
+  failure?: Fact | undefined;
+  /** Why it is not healthy does not matter. */
+  outage?: Fact | undefined;
+  /** Since when it has been up. Until the hub has heard of that, it need not know that the instance exists. */
+  arrival?: Fact | undefined;
+  /** The largest `--batch` during its present turn. */
+  batch: number;
+}
+
+export class RestartChecks implements Omit<Observer, 'onExit'> {
+  /** The `--batch` that the operator gave, for the last rotation of each secret. */
+  readonly batches: Map<string, number> = new Map();
+  readonly #world: World;
+  readonly #notes: ReadonlyMap<Instance, Notes>;
+  /** By the body of a heartbeat: up to when its agent had seen the programs. */
+  readonly #seenUntilMs = new WeakMap<Uint8Array, number>();
+
+  constructor(world: World, services: readonly Service[]) {
+    this.#world = world;
+    this.#notes = new Map(
+      services.flatMap(({ instances }) => instances.map((one) => [one, { isTaken: false, batch: 1 }])),
+    );
+  }
+
+  readonly check: Check = {
+    onStep: () => this.follow(),
+    onRequest: (_world, machine, { path, body }) => {
+      const host = [...this.#notes.keys()].find((one) => one.host.machine === machine)?.host;
+      if (path === '/v1/heartbeat' && host && body) this.#seenUntilMs.set(body, host.noteHeartbeat());
+    },
+    onAnswered: ({ scheduler }, { request }, { status }) => {
+      const seenUntilMs = status === 200 ? (this.#seenUntilMs.get(request.body) ?? 0) : 0;
+      for (const [{ host }, { failure, outage, arrival }] of this.#notes) {
+        if (host.name !== request.from) continue;
+        for (const fact of [failure, outage, arrival])
+          if (fact && fact.atMs < seenUntilMs) fact.heardAtMs ??= scheduler.nowMs;
+      }
+    },
+    onCommit: (_world, before, after) => {
+      this.#followTurns();
+      for (const [secret, rotation] of after.tokenRotations) {
+        const last = before.tokenRotations.get(secret);
+        if (last?.id === rotation.id && last.phase !== rotation.phase) this.#onPhase(rotation);
+      }
+    },
+  };
+
+  /** Call after each step, and before a check. */
+  follow(): void {
+    const atMs = this.#world.scheduler.nowMs;
+    for (const [instance, notes] of this.#notes) {
+      const { wrapper } = instance;
+      if (isHealthy(instance)) {
+        [notes.isTaken, notes.outage] = [false, undefined];
+        if (wrapper?.state.step.name === 'running') notes.arrival ??= { atMs };
+        // The program has the versions that it needs, after a rollback or a repair.
+        if (notes.failure && wrapper?.processes.some((one) => !one.defect && areCurrent(instance, one.versions)))
+          notes.failure = undefined;
+      } else if (wrapper?.processes.some(({ state }) => state === 'ready')) notes.outage = undefined;
+      else notes.outage ??= { atMs };
+      if (!isExcluded(this.#world, instance)) continue;
+      if (notes.restart) notes.restart.override ??= 'excluded';
+      this.forget(instance);
+    }
+  }
+
+  /** The hub no longer has to count the instance, until it has been up again. */
+  forget(instance: Instance): void {
+    Object.assign(this.#of(instance), { failure: undefined, arrival: undefined });
+  }
+
+  /** An operator stops the instance, so Rollcall is not the reason why it is down. */
+  onStopped(instance: Instance): void {
+    this.forget(instance);
+    this.#of(instance).isTaken = false;
+  }
+
+  onRestart(instance: Instance): void {
+    const [world, notes] = [this.#world, this.#of(instance)];
+    this.follow();
+    const override = findDeadline(world, instance) ?? (isExcluded(world, instance) ? 'excluded' : undefined);
+    const from = instance.wrapper?.processes[0]?.versions ?? [];
+    notes.restart = { from, batch: notes.batch, override };
+    world.record(`${instance.name} begins a restart${override ? ` (${override})` : ''}`);
+    world.coverage.note(`a restart began: ${instance.service.handover}`);
+    if (notes.failure !== undefined) {
+      world.coverage.note('a failed restart was tried again');
+      return;
+    }
+    const failed = this.#peersOf(instance).find((peer) => knows(instance, this.#of(peer).failure));
+    if (applies(world, 'restarts after a failure', override === 'past a deadline' ? override : undefined) && failed)
+      this.#fail(`${instance.name} begins a restart, although the hub has heard that ${failed.name} failed`);
+  }
+
+  onStarted(instance: Instance, { versions, defect, purpose }: Process): void {
+    const notes = this.#of(instance);
+    this.#world.record(`${instance.name} starts with ${versions} (${purpose}${defect ? `, ${defect}` : ''})`);
+    if (purpose === 'back') this.#world.coverage.note('a program went back to its previous versions');
+    if (purpose !== 'switch' || notes.restart === undefined) return;
+    notes.restart.to = versions;
+    if (notes.restart.from.filter((version, at) => version !== versions[at]).length > 1)
+      this.#world.coverage.note('a restart served two secrets');
+  }
+
+  onTaken(instance: Instance, process: Process): void {
+    if (isHealthy(instance) || process.defect !== undefined) return;
+    this.follow();
+    const notes = this.#of(instance);
+    notes.isTaken = true;
+    this.#world.record(`${instance.name} is taken down`);
+    this.#checkBudget(instance, notes.restart?.override);
+    if (instance.service.handover === 'closes') this.#checkLastHealthy(instance, notes.restart?.override);
+  }
+
+  onEnded(instance: Instance, { defect, purpose, versions }: Process): void {
+    if (defect === undefined) return;
+    this.#world.record(`${instance.name} has ended with ${versions}`);
+    const isInStop = instance.wrapper?.state.stop !== undefined;
+    if (purpose !== 'switch' || isInStop || isExcluded(this.#world, instance)) return;
+    this.#world.coverage.note(`a restart failed: the program ${defect}`);
+    this.#of(instance).failure ??= { atMs: this.#world.scheduler.nowMs };
+  }
+
+  #checkBudget(instance: Instance, override: Override | undefined): void {
+    if (!applies(this.#world, 'restart budget', override)) return;
+    const { name, budget, instances } = instance.service;
+    const taken = instances.filter((one) => this.#of(one).isTaken && this.#of(one).restart?.override === undefined);
+    const number = Number.parseInt(budget, 10);
+    const size = budget.endsWith('%') ? Math.max(1, Math.floor((instances.length * number) / 100)) : number;
+    if (taken.length > 1)
+      this.#world.coverage.note(`instances restarted together by ${taken.length > size ? '--batch' : 'their budget'}`);
+    if (taken.length > Math.max(size, ...taken.map((one) => this.#of(one).restart?.batch ?? 1)))
+      this.#fail(
+        `${name} has a budget of ${budget}, but Rollcall has taken down ${taken.map((one) => one.name).join(', ')}`,
+      );
+  }
+
+  #checkLastHealthy(instance: Instance, override: Override | undefined): void {
+    const peers = this.#peersOf(instance);
+    const isKnownDown = (peer: Instance): boolean => {
+      const { isTaken, restart, outage, arrival } = this.#of(peer);
+      return knows(instance, arrival) && ((isTaken && restart?.override === undefined) || knows(instance, outage));
+    };
+    const isLast = !peers.some(isHealthy);
+    const cause = override ?? (isLast && !peers.every(isKnownDown) ? 'not known yet' : undefined);
+    if (applies(this.#world, 'last healthy instance', cause) && isLast)
+      this.#fail(`Rollcall stops ${instance.name}, the last healthy instance of its service`);
+  }
+
+  #onPhase(rotation: RotationRow): void {
+    const { secret, phase, deadline, excluded } = rotation;
+    const users = [...this.#notes.keys()].filter(({ service }) => service.secrets.includes(secret));
+    // The hub forgets a missed program when a rotation has finished without it.
+    if (phase === 'done') for (const one of users) if (!isHealthy(one)) this.forget(one);
+    if (hasEnded(rotation)) this.#world.coverage.note(`restarts, ${rotation.reason}: ${phase}`);
+    if (phase !== 'disable' && phase !== 'withdrawing') return;
+    const ended = phase === 'disable' ? rotation.from_version : rotation.to_version;
+    const isOverdue = deadline !== null && deadline <= this.#world.hub.clock.now();
+    for (const instance of users) {
+      const cause = isOverdue ? 'past a deadline' : excluded.includes(instance.host.name) ? 'excluded' : undefined;
+      if (!applies(this.#world, 'end of a version', cause)) continue;
+      const at = instance.service.secrets.indexOf(secret);
+      if (instance.wrapper?.processes.some(({ versions }) => versions[at] === ended))
+        this.#fail(`${secret} enters ${phase} while ${instance.name} has version ${ended}`);
+      const { isTaken, restart, failure, arrival } = this.#of(instance);
+      const isAwaited = restart?.from[at] === ended || failure?.heardAtMs !== undefined;
+      if (phase === 'disable' && isTaken && isAwaited && arrival !== undefined && !isAlive(instance))
+        this.#fail(`${secret} enters disable while ${instance.name} is dead after its restart`);
+    }
+  }
+
+  /** A turn that `--batch` has allowed can outlast the switch. Only for that do the checks read the hub's turns. */
+  #followTurns(): void {
+    const { database, snapshot } = this.#world;
+    const rows = database.sqlite.prepare('select token_file from restart_turns').all([]) as { token_file: string }[];
+    for (const [{ service, wrapper }, notes] of this.#notes) {
+      const batches = service.secrets.map((secret) => {
+        const rotation = snapshot.tokenRotations.get(secret);
+        return (rotation?.phase === 'switch' && rotation.reason !== 'rehearsal' && this.batches.get(secret)) || 1;
+      });
+      const hasTurn = rows.some(({ token_file: row }) => row.endsWith(` run-${wrapper?.state.settings.id}`));
+      notes.batch = hasTurn ? Math.max(notes.batch, ...batches) : 1;
+    }
+  }
+
+  #of(instance: Instance): Notes {
+    return this.#notes.get(instance) as Notes;
+  }
+
+  #peersOf(instance: Instance): Instance[] {
+    return instance.service.instances.filter((other) => other !== instance);
+  }
+
+  #fail(message: string): void {
+    this.#world.fail(new Violation('restart budget', message));
+  }
+}
+
+/** Whether the hub had heard of the fact when it last told this instance's agent what to do. */
+function knows({ host }: Instance, fact: Fact | undefined): boolean {
+  return fact?.heardAtMs !== undefined && fact.heardAtMs < host.toldAsOfMs;
+}

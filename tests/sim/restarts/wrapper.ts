@@ -1,0 +1,246 @@
+/** Runs the real supervisor of `rollcall run` as its adapter does, with fake processes. */
+import { CLAIM_IDS, type Claim, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
+import {
+  type Ending,
+  programOf,
+  type SupervisorAction,
+  type SupervisorEvent,
+  type SupervisorState,
+  startSupervisor,
+  supervise,
+  type Transition,
+  versionClaimsOf,
+  waitLimitMs,
+} from '@rollcall/run/internal/supervisor';
+import type { World } from '../world.ts';
+import type { Claimant } from './host.ts';
+import { type Defect, type Instance, TIMEOUT_MS } from './services.ts';
+
+export interface Process {
+  readonly run: number;
+  readonly versions: readonly number[];
+  readonly defect: Defect | undefined;
+  /** `first`: someone has started the wrapper. `back`: the way back from a failed restart. */
+  readonly purpose: 'first' | 'switch' | 'back';
+  state: 'booting' | 'ready' | 'leaving';
+}
+
+export interface Observer {
+  /** The wrapper begins a restart. Its actions follow. */
+  onRestart(instance: Instance): void;
+  onStarted(instance: Instance, process: Process): void;
+  /** The wrapper has taken the traffic from a process that was ready, in order to replace it. */
+  onTaken(instance: Instance, process: Process): void;
+  onEnded(instance: Instance, process: Process): void;
+  /** The wrapper has exited, or was killed. */
+  onExit(instance: Instance, isFailure: boolean): void;
+}
+
+const LOOK_MS = 200;
+/** The real wrapper looks every `LOOK_MS`. This one does after a change, and otherwise only as its time limits need. */
+const IDLE_MS = { busy: 1_000, failed: 20_000, running: 120_000 } as const;
+const TERMINATED: Ending = { status: 143, signal: 'SIGTERM' };
+
+export class Wrapper implements Claimant {
+  /** Those that are alive. */
+  processes: readonly Process[] = [];
+  state: SupervisorState;
+  readonly #world: World;
+  readonly #instance: Instance;
+  readonly #observer: Observer;
+  /** Also stands for the process id. */
+  readonly #id: number;
+  #claims = new Map<string, readonly Claim[]>();
+  #claimed = '';
+  #lookAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(world: World, instance: Instance, observer: Observer) {
+    this.#world = world;
+    this.#instance = instance;
+    this.#observer = observer;
+    this.#id = world.dice.below(CLAIM_IDS);
+    const { name: service, secrets, budget, handover } = instance.service;
+    const limits = { drainTimeoutMs: TIMEOUT_MS, startTimeoutMs: TIMEOUT_MS, adaptsStartTimeout: true };
+    const settings = { id: this.#id, restarts: true, service, secrets, budget, handover, ...limits };
+    const first = startSupervisor(settings, this.#readFiles(), world.scheduler.nowMs);
+    this.state = first.state;
+    instance.wrapper = this;
+    instance.host.wrappers.add(this);
+    this.#apply(first);
+  }
+
+  claimsOn(secret: string): readonly Claim[] {
+    return this.#claims.get(secret) ?? [];
+  }
+
+  notice(): void {
+    this.#lookIn(this.#world.dice.between(1, LOOK_MS));
+  }
+
+  /** `systemctl stop` */
+  stop(): void {
+    this.#tell({ type: 'signaled', signal: 'SIGTERM' });
+  }
+
+  /** The processes end by themselves. */
+  crash(): void {
+    for (const process of this.processes) this.#end(process, { status: 1 });
+  }
+
+  /** Ends the wrapper with all its processes and claims. */
+  exit(isFailure: boolean): void {
+    const { host } = this.#instance;
+    this.#instance.wrapper = undefined;
+    host.wrappers.delete(this);
+    host.notice();
+    this.#observer.onExit(this.#instance, isFailure);
+  }
+
+  #readFiles(): SupervisorState['files'] {
+    const { service, host } = this.#instance;
+    return service.secrets.map((secret) => host.files.get(secret));
+  }
+
+  #after(ms: number, what: string, act: () => void): void {
+    this.#world.scheduler.after(ms, `${this.#instance.name} ${what}`, () => {
+      if (this.#instance.wrapper === this) act();
+    });
+  }
+
+  #lookIn(ms: number): void {
+    const atMs = this.#world.scheduler.nowMs + ms;
+    if (atMs >= this.#lookAtMs) return;
+    this.#lookAtMs = atMs;
+    this.#after(ms, 'looks', () => {
+      if (this.#lookAtMs !== atMs) return;
+      this.#lookAtMs = Number.POSITIVE_INFINITY;
+      this.#tell({ type: 'looked', files: this.#readFiles(), isWorse: false });
+    });
+  }
+
+  #tell(event: SupervisorEvent): void {
+    if (this.#instance.wrapper !== this) return;
+    const next = supervise(this.state, this.#world.scheduler.nowMs, event);
+    if (event.type === 'answered' && next.actions.some(({ type }) => type !== 'exit'))
+      this.#observer.onRestart(this.#instance);
+    this.#apply(next);
+  }
+
+  #apply({ state, actions }: Transition): void {
+    const { step, failure, leaving } = state;
+    const hasMoved = step.name !== this.state.step.name || leaving !== this.state.leaving;
+    this.state = state;
+    this.#claim();
+    const pace = step.name !== 'running' ? 'busy' : failure === undefined ? 'running' : 'failed';
+    if (hasMoved) this.notice();
+    else
+      this.#lookIn(step.name === 'proving' ? Math.max(1, step.untilMs - this.#world.scheduler.nowMs) : IDLE_MS[pace]);
+    for (const action of actions) this.#perform(action);
+  }
+
+  #claim(): void {
+    const { state } = this;
+    const entries = state.settings.secrets.map((secret, at): [string, Claim[]] => [
+      secret,
+      [
+        ...this.processes.map(({ versions }): Claim => ({ kind: 'holds', version: versions[at] ?? 0, id: this.#id })),
+        ...versionClaimsOf(state, at, this.#id),
+        ...(state.reported.length > 0 ? toProgramClaims(programOf(state, at)) : []),
+      ],
+    ]);
+    const claimed = JSON.stringify(entries);
+    if (claimed === this.#claimed) return;
+    [this.#claims, this.#claimed] = [new Map(entries), claimed];
+    this.#instance.host.notice();
+  }
+
+  #perform(action: SupervisorAction): void {
+    const { service, host } = this.#instance;
+    const process = this.processes.find(({ run }) => 'run' in action && run === action.run);
+    switch (action.type) {
+      case 'ask_agent': {
+        const claims = service.secrets.flatMap((secret) => host.claimsOn(secret));
+        this.#tell({ type: 'answered', answer: readAgentAnswer(claims, this.#id) });
+        break;
+      }
+      case 'start':
+        this.#start(action.run, action.wayBack);
+        break;
+      case 'serve':
+        if (process?.state === 'leaving') process.state = 'ready';
+        break;
+      case 'drain':
+        this.#leave(process, () => this.#tell({ type: 'drained' }));
+        break;
+      case 'retire':
+      case 'stop':
+        this.#stop(process, () => this.#tell({ type: 'stopped', run: action.run }));
+        break;
+      case 'signal':
+        this.#stop(process, () => undefined);
+        break;
+      case 'close':
+        for (const left of this.processes) this.#end(left, TERMINATED);
+        this.#after(1, 'closes', () => this.#tell({ type: 'closed' }));
+        break;
+      case 'exit':
+        this.exit(this.state.stop === undefined);
+        break;
+      case 'log_failure':
+        this.#world.record(`${this.#instance.name} gives up version ${action.version}`);
+        break;
+      case 'log_restart':
+      case 'log_silence':
+        break;
+    }
+  }
+
+  #start(run: number, wayBack: readonly number[] | undefined): void {
+    const { dice } = this.#world;
+    const { service, defect: broken } = this.#instance;
+    const tokens = this.#readFiles().flatMap((file, at) => {
+      const find = (wanted: number | undefined) => file?.accept.find(({ version }) => version === wanted);
+      return find(wayBack?.[at]) ?? find(file?.send) ?? [];
+    });
+    const versions = tokens.map(({ version }) => version);
+    const isSpared =
+      broken?.only !== undefined && versions[service.secrets.indexOf(broken.only.secret)] !== broken.only.version;
+    const defect = isSpared ? undefined : broken?.kind;
+    const process: Process = { run, versions, defect, purpose: this.state.purpose, state: 'booting' };
+    this.processes = [...this.processes, process];
+    this.#observer.onStarted(this.#instance, process);
+    this.#tell({ type: 'started', tokens });
+    if (defect === 'hangs') return;
+    this.#after(dice.between(0.8 * service.bootMs, 1.2 * service.bootMs), 'has booted', () => {
+      if (defect === 'exits') this.#end(process, { status: 3 });
+      if (process.state !== 'booting' || !this.processes.includes(process)) return;
+      process.state = 'ready';
+      if (defect === 'crashes')
+        this.#after(dice.between(500, 4_000), 'crashes', () => this.#end(process, { status: 4 }));
+      if (service.handover !== 'closes') this.#tell({ type: 'ready', run, isWorse: false });
+    });
+  }
+
+  /** The process gets no more requests, and finishes those that it has. */
+  #leave(process: Process | undefined, then: () => void): void {
+    const wasReady = process?.state === 'ready';
+    if (process !== undefined) process.state = 'leaving';
+    if (wasReady && this.state.stop === undefined) this.#observer.onTaken(this.#instance, process);
+    const longestMs = process ? Math.min(this.#instance.service.stopMs, waitLimitMs(this.state, process.run)) : 1;
+    this.#after(this.#world.dice.between(1, longestMs), 'has finished its requests', then);
+  }
+
+  #stop(process: Process | undefined, then: () => void): void {
+    this.#leave(process, () => {
+      if (process !== undefined) this.#end(process, TERMINATED);
+      then();
+    });
+  }
+
+  #end(process: Process, ending: Ending): void {
+    if (!this.processes.includes(process)) return;
+    this.processes = this.processes.filter((other) => other !== process);
+    this.#observer.onEnded(this.#instance, process);
+    this.#tell({ type: 'exited', run: process.run, ending });
+  }
+}
