@@ -1,5 +1,5 @@
 /** Notices about services, programs and stores whose fault has had time to heal. */
-import { causesOf } from '@rollcall/core/internal/causes';
+import { type Cause, causesOf } from '@rollcall/core/internal/causes';
 import { dependentId } from '@rollcall/core/internal/dependents';
 import { type Fault, healingTimeMs } from '@rollcall/core/internal/faults';
 import type { TimedFault } from '../health/watch-faults.ts';
@@ -41,9 +41,17 @@ export function describeFaults(
     const identity = isUnattended(secret)
       ? { causes: rows.flatMap((row) => causesOf({ who: dependentId(row), code: row.problem ?? fault }, 0)) }
       : { key };
-    return [{ ...identity, type: 'dependent.unhealthy', text, data: { secret, fault, count: rows.length, items } }];
+    return [toFaultNotice(identity, text, { secret, fault, count: rows.length, items })];
   });
   return notices.slice(0, NOTICES_PER_ROUND);
+}
+
+export function toFaultNotice(
+  identity: { readonly key: string } | { readonly causes: readonly Cause[] },
+  text: string,
+  data: { secret: string; fault: Fault; count: number; items: readonly { who: string; code: string | null }[] },
+): Notice {
+  return { ...identity, type: 'dependent.unhealthy', text, data };
 }
 
 /** One service on many hosts is one fault. So are token files, which fail together when a disk is full or a store is down. */
