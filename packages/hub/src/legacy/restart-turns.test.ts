@@ -125,3 +125,18 @@ it('waits after a start of the hub, because another host may still be restarting
   await wait();
   expect(await take(one, waiting)).toEqual(['api']);
 });
+
+it('restarts one of two programs that do not answer their probes, and calls it failed if it stays silent', async () => {
+  const services = [{ name: 'api', secret: 'fleet', probe: null, usage: null, problem: 'service_unreachable' }];
+  const silent = { tokenFiles: [file('reloaded')], services };
+  await wait();
+  expect([await take(one, { ...waiting, services }), await take(two, { ...waiting, services })]).toEqual([['api'], []]);
+  await take(one, { tokenFiles: [file('unreloaded')], services });
+  await take(one, silent);
+  expect(hub.restartTurns.listFailed()).toEqual([]);
+  await hub.wall.advance(45_000);
+  await take(one, silent);
+  expect([hub.restartTurns.listFailed(), await take(two, waiting)]).toMatchObject([[{ host: 'web-1' }], []]);
+  await take(one, restarted(passed));
+  expect(await take(two, waiting)).toEqual(['api']);
+});

@@ -89,7 +89,9 @@ it.each<[string, Partial<Instance>, Partial<Instance>[], string | undefined, num
   ['the last healthy one', {}, [offline], '0'],
   ['the last healthy one, with room in the budget', {}, [busy], '0', 5],
   ['the last healthy one, which holds its requests', { handover: 'holds' }, [offline], undefined],
-  ['one that is down itself', { state: 'crashed' }, [{ state: 'crashed' }], undefined],
+  ['a silent peer that waits', {}, [{ isSilent: true }], '0'],
+  ['silent ones', { isSilent: true }, [{ isSilent: true }], undefined],
+  ['silent ones, of which one restarts', { isSilent: true }, [{ ...busy, isSilent: true }, { isSilent: true }], '0'],
   ['an excluded failure', {}, [{ ...failed, isExcluded: true }], undefined],
   ['two excluded ones', { isExcluded: true }, [{ ...busy, isExcluded: true }, {}], '0'],
 ])('a restart with %s finds its obstacle', (_what, own, peers, expected, batch = 1) => {

@@ -12,6 +12,8 @@ export interface Instance extends Program {
   readonly hasTurn: boolean;
   /** `unknown`: the hub has just started, and a restore or failover may have lost a turn of this host. */
   readonly presence: 'online' | 'offline' | 'unknown';
+  /** It did not answer its last probe. Probes pause while it waits for a restart, so that may be outdated. */
+  readonly isSilent?: boolean;
   /** An operator has told a running rotation to continue without it. */
   readonly isExcluded: boolean;
 }
@@ -27,30 +29,30 @@ export interface Peers {
 
 /** The other instance that keeps `own` from restarting now, if any. */
 export function findRestartObstacle(own: Instance, { others, size, batch }: Peers): Instance | undefined {
-  // A retry needs no room in the budget, and neither does the restart of a program that is down.
-  const isCounted = own.state === 'crashed' || own.state === 'failed' || (own.hasTurn && !own.isExcluded);
+  // A retry needs no more room in the budget.
+  const isCounted = own.state === 'failed' || (own.hasTurn && !own.isExcluded);
   const budgets = new Set([own.budget]);
   const down: Instance[] = [];
   const isFull = (instances: number): boolean =>
     !isCounted && down.length >= Math.max(batch, Math.min(...[...budgets].map((one) => sizeOfBudget(one, instances))));
   let [count, healthy] = [1, 0];
-  let offline: Instance | undefined;
+  let unproven: Instance | undefined;
   for (const other of others) {
     // An excluded instance still waits for the others, or two of them would restart together.
     if (other.isExcluded && !own.isExcluded) continue;
     count += 1;
     budgets.add(other.budget);
-    // Some fleets always have an offline host, so that uses no budget. It proves no health either.
-    if (other.presence === 'offline' && !other.hasTurn) offline = other;
+    // Some fleets always have an offline host, so one whose state is unknown uses no budget. It proves no health either.
+    if ((other.presence === 'offline' || other.isSilent === true) && !other.hasTurn) unproven = other;
     else if (hasFailed(other) && own.state !== 'failed') return other;
     else if (other.hasTurn || other.state !== 'up' || other.presence === 'unknown') down.push(other);
     else healthy += 1;
     if (isFull(size)) return down[0];
   }
   if (isFull(count)) return down[0];
-  const isLastHealthy = healthy === 0 && own.state !== 'crashed';
+  const isLastHealthy = healthy === 0 && own.isSilent !== true;
   if (!isLastHealthy || own.handover !== 'closes') return undefined;
-  return down.find((other) => !waitsBehind(other, own)) ?? offline;
+  return down.find((other) => !waitsBehind(other, own)) ?? unproven;
 }
 
 /** Instances that got their turns while a third one was healthy would wait for each other once that one has left. */

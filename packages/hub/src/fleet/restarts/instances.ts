@@ -22,7 +22,7 @@ export interface HostInstance extends Instance {
 }
 
 export interface InstanceSources {
-  readonly clock: { monotonic(): number };
+  readonly clock: { monotonic(): number; now(): number };
   readonly reports: Pick<HostReports, 'of'>;
   readonly secrets: Pick<LiveSecrets, 'rotation'>;
   readonly hasTurn: (host: string, program: string) => boolean;
@@ -67,13 +67,16 @@ function toInstance(
   });
   // The agent looks at one token file after another, so they can disagree for a moment.
   const { program } = own.find((part) => part.program.state !== 'up') ?? own[0];
-  const isSilent = parts.some(({ service }) => SILENT.has(service?.problem));
+  const silentMs = clock.now() - Math.min(...own.map((part) => part.program.silentSinceMs ?? Infinity));
+  const isSilent = silentMs > -Infinity;
+  const isDead = hasTurn(entry.id, program.id) && silentMs >= ANSWER_WITHIN_MS;
   const isBehind = parts.some((part) => part.program.isBehind);
   const isReportCurrent = parts.every((part) => part.program.revision === part.wanted?.revision);
   const batches = parts.map(({ running, isDue }) => (isDue && running?.phase === 'switch' ? running.terms.batch : 1));
   return {
     ...program,
-    state: program.state === 'up' && isSilent ? 'crashed' : program.state,
+    state: program.state === 'up' && isSilent && !isBehind ? (isDead ? 'failed' : 'crashed') : program.state,
+    isSilent: isSilent && isBehind,
     isBehind,
     host: entry.id,
     hasTurn: hasTurn(entry.id, program.id),
@@ -102,8 +105,8 @@ function toInstance(
   };
 }
 
-/** Problems of a probe that show a program to be down. */
-const SILENT: ReadonlySet<string | null | undefined> = new Set(['service_unreachable', 'service_timeout']);
+/** How long a restarted program may take to answer its probe. */
+const ANSWER_WITHIN_MS = 45_000;
 
 function hasPassed(
   { probe }: ReportedService,

@@ -70,9 +70,9 @@ async function beat(machine: Machine): Promise<void> {
 }
 
 /** Lets the hub and the hosts do all that they can without a restart. */
-async function settle(ms = 0): Promise<void> {
+async function settle(ms = 0, rounds = 12): Promise<void> {
   await hub.wall.advance(ms);
-  for (let round = 0; round < 12; round += 1) {
+  for (let round = 0; round < rounds; round += 1) {
     await hub.wall.advance(500);
     for (const machine of machines) await beat(machine);
     await observeRotations(hub, new AbortController().signal);
@@ -110,7 +110,7 @@ beforeEach(async () => {
       operator,
     );
   }
-  await settle();
+  await settle(0, 3);
   return () => hub.close();
 });
 

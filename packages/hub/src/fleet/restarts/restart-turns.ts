@@ -17,9 +17,8 @@ import type { HostEntry } from '../registry/host-entry.ts';
 import type { Registry } from '../registry/registry.ts';
 import { type HostInstance, type InstanceSources, listInstances, type ServiceIndex } from './instances.ts';
 
-interface Deps extends Pick<InstanceSources, 'reports' | 'secrets'> {
+interface Deps extends Pick<InstanceSources, 'clock' | 'reports' | 'secrets'> {
   readonly db: Db;
-  readonly clock: { monotonic(): number; now(): number };
   readonly registry: Pick<Registry, 'get'>;
   readonly settings: { readonly heartbeatMs: number };
   readonly services: ServiceIndex;
@@ -31,6 +30,9 @@ interface Turn {
   readonly host: string;
   readonly program: string;
 }
+
+const LARGE_SERVICE = 50;
+const OBSTACLE_KEPT_MS = 1_000;
 
 export async function createRestartTurns(deps: Deps): Promise<RestartTurns> {
   const turns = new RestartTurns(deps);
@@ -44,6 +46,9 @@ export class RestartTurns {
   #byHost: ReadonlyMap<string, readonly Turn[]> = new Map();
   #byKey: ReadonlyMap<string, readonly Turn[]> = new Map();
   #ended = 0;
+  /** By service and terms: what a waiting instance of a large service has just found. */
+  readonly #obstacles = new Map<string, Instance>();
+  #obstaclesUntilMs = 0;
 
   constructor(deps: Deps) {
     const startedMs = deps.clock.monotonic();
@@ -115,7 +120,10 @@ export class RestartTurns {
       return { row, key: `${secret} ${service}`, host, program };
     });
     const kept = new Set(turns.map(({ row }) => row));
-    if ([...this.#byHost.values()].flat().some(({ row }) => !kept.has(row))) this.#ended += 1;
+    if ([...this.#byHost.values()].flat().some(({ row }) => !kept.has(row))) {
+      this.#ended += 1;
+      this.#obstacles.clear();
+    }
     this.#byHost = Map.groupBy(turns, ({ host }) => host);
     this.#byKey = Map.groupBy(turns, ({ key }) => key);
   }
@@ -169,7 +177,19 @@ export class RestartTurns {
 
   #findObstacle(own: HostInstance, local: readonly HostInstance[] = this.#instancesOn(own.host)): Instance | undefined {
     const size = own.keys.reduce((sum, key) => sum + this.#deps.services.sizeOf(key), 0);
-    return findRestartObstacle(own, { others: this.#listOthers(own, local), size, batch: own.batch });
+    const find = (): Instance | undefined =>
+      findRestartObstacle(own, { others: this.#listOthers(own, local), size, batch: own.batch });
+    if (size < LARGE_SERVICE || own.hasTurn || own.state !== 'up') return find();
+    // Thousands of instances can wait for the same reason. An outdated obstacle only delays a restart.
+    const nowMs = this.#deps.clock.monotonic();
+    if (nowMs >= this.#obstaclesUntilMs) {
+      this.#obstacles.clear();
+      this.#obstaclesUntilMs = nowMs + OBSTACLE_KEPT_MS;
+    }
+    const terms = JSON.stringify([own.keys, own.budget, own.batch, own.handover, own.isExcluded, own.isSilent]);
+    const obstacle = this.#obstacles.get(terms) ?? find();
+    if (obstacle !== undefined) this.#obstacles.set(terms, obstacle);
+    return obstacle;
   }
 
   *#listOthers(own: HostInstance, local: readonly HostInstance[]): Generator<Instance> {
@@ -183,7 +203,9 @@ export class RestartTurns {
         seen.add(host);
         const peers = this.#instancesOn(host).filter(isPeer);
         // This replica may not have read the report for which another one has granted the turn.
-        const unread = turns.find((turn) => turn.host === host && !peers.some(({ id }) => id === turn.program));
+        const unread = this.#byHost
+          .get(host)
+          ?.find((turn) => own.keys.includes(turn.key) && !peers.some(({ id }) => id === turn.program));
         if (unread !== undefined)
           yield {
             ...own,

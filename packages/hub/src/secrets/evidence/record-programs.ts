@@ -8,6 +8,8 @@ import type { Using } from '../../hub.ts';
 import { inferPrograms } from '../../legacy/restart-turns.ts';
 import type { ProgramRecord, TokenFileReport } from './token-file-report.ts';
 
+const SILENT: ReadonlySet<string | undefined> = new Set(['service_unreachable', 'service_timeout']);
+
 /** `before` is from the host's previous report. */
 export function recordPrograms(
   hub: Using<'evidence'>,
@@ -21,6 +23,7 @@ export function recordPrograms(
     program.state === 'up' && program.isBehind && hub.restartTurns.hasTurn(entry.id, program.id)
       ? { ...program, state: 'restarting' }
       : program;
+  const silent = new Set(body.services?.filter(({ problem }) => SILENT.has(problem)).map(({ name }) => name));
   const recorded = new Map<ReportedFile, readonly ProgramRecord[]>();
   for (const file of body.tokenFiles ?? []) {
     const last = known.get(`${file.secret} ${file.name}`)?.programs?.filter(({ id }) => !forgotten.has(id));
@@ -32,7 +35,11 @@ export function recordPrograms(
           (inferPrograms(file, last, hub.restartTurns.hasTurn(entry.id, file.name)) ??
           (file.state === 'reloaded' ? undefined : last))
         : followPrograms(last?.filter(({ isInferred }) => !isInferred).map(withTurn) ?? [], reported, time.nowMs);
-    if (programs !== undefined) recorded.set(file, programs.slice(0, 2 * limits.programsPerTokenFile));
+    const withSilence = ({ silentSinceMs: _, ...program }: ProgramRecord): ProgramRecord => {
+      const sinceMs = last?.find(({ id }) => id === program.id)?.silentSinceMs ?? time.nowMs;
+      return program.state === 'up' && silent.has(file.name) ? { ...program, silentSinceMs: sinceMs } : program;
+    };
+    if (programs !== undefined) recorded.set(file, programs.slice(0, 2 * limits.programsPerTokenFile).map(withSilence));
   }
   return recorded;
 }

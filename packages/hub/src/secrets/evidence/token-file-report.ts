@@ -28,6 +28,8 @@ export interface TokenFileReport {
 export interface ProgramRecord extends Program {
   /** Of the assignment that `isBehind` refers to. */
   readonly revision: number | null;
+  /** Since when it has not answered its probe, since it was last restarted. */
+  readonly silentSinceMs?: number;
   /** An agent from before 0.5 reports no programs, so the hub has inferred this one from its token file. */
   readonly isInferred?: true;
 }
