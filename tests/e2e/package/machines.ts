@@ -44,7 +44,7 @@ const ISOLATE = `
   unshare --cgroup --pid --fork --mount-proc sh -ec 'mount -t cgroup2 cgroup2 /sys/fs/cgroup; systemd-nspawn "$@"; exit' sh "$@"`;
 
 /** Boots a copy of `image` in `directory`, whose name becomes the host name. It shares the loopback interface of `peer`. */
-export async function bootMachine(image: string, directory: string, peer?: Machine): Promise<Machine> {
+export async function bootMachine(image: string, directory: string, peer?: Pick<Machine, 'pid'>): Promise<Machine> {
   await check('cp', ['-a', image, directory]);
   const network = peer === undefined ? ['--private-network'] : [];
   const options = ['--boot', '--register=no', '--keep-unit', '--link-journal=no', ...network, '-D', directory];

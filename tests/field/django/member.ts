@@ -1,0 +1,88 @@
+/** Django under gunicorn with a Celery worker, PostgreSQL and Redis, on three hosts behind nginx. */
+import { sleep } from '../../e2e/harness/wait-until.ts';
+import type { Member } from '../harness/member.ts';
+import { countRestarts } from '../harness/restarts.ts';
+import { rehearse, rollBack, rotateOnSchedules } from '../harness/rotations.ts';
+import type { Site } from '../harness/site.ts';
+import { breakRelease } from './broken-release.ts';
+import { deploy, readEvents, services } from './deploy.ts';
+import { judgeRequests, underShoppers } from './shoppers.ts';
+
+export const django: Member = {
+  packages: [
+    'celery',
+    'postgresql',
+    'python3-dj-database-url',
+    'python3-django',
+    'python3-psycopg2',
+    'python3-redis',
+    'redis-server',
+  ],
+  hosts: ['web-1', 'web-2', 'web-3'],
+  async run(site, isShort) {
+    await deploy(site);
+    site.say('deployed the shop');
+    const acceptedBefore = await tryFirstLogins(site);
+    const rotations = isShort ? 1 : 10;
+    const answers = await underShoppers(async () => {
+      await rotateOnSchedules(site, ['app-db', 'cache'], rotations);
+      if (!isShort) await Promise.all([rehearse(site, 'app-db'), rollBack(site, 'cache')]);
+    });
+    site.report(judgeRequests('web', answers), judgeRequests('api', answers));
+    await judgeJobs(site);
+    await judgeRestarts(site, rotations);
+    const calls = site.notifications().filter(({ type }) => type !== 'rotation.ended');
+    for (const { text } of calls) site.say(`notification: ${text}`);
+    const acceptedAfter = await tryFirstLogins(site);
+    site.report(
+      { measure: 'Calls for a person', result: `${calls.length}`, bound: '0', isMet: calls.length === 0 },
+      {
+        measure: 'First passwords that work, before and after',
+        result: `${acceptedBefore} and ${acceptedAfter}`,
+        bound: '2 and 0',
+        isMet: acceptedBefore === 2 && acceptedAfter === 0,
+      },
+    );
+    if (!isShort) for (const service of services) await breakRelease(site, service);
+  },
+};
+
+async function judgeJobs({ control, report }: Site): Promise<void> {
+  const query = 'select count(*) filter (where shipped), count(*) from orders';
+  const count = async (): Promise<number[]> =>
+    (await control.run(`cd /; runuser -u postgres -- psql -XAt shop -c '${query}'`)).split('|').map(Number);
+  let [done, queued = 0] = await count();
+  for (let tries = 0; done !== queued && tries < 30; tries += 1) [done, queued = 0] = await sleep(1_000).then(count);
+  const isMet = queued > 0 && done === queued;
+  report({ measure: 'Celery jobs that ran', result: `${done} of ${queued}`, bound: 'all', isMet });
+}
+
+async function judgeRestarts(site: Site, rotations: number): Promise<void> {
+  const least = rotations * site.hosts.length;
+  for (const service of services) {
+    const { name, mayBeDown } = service;
+    const { restarts, shared, mostDown } = countRestarts(await readEvents(site, service));
+    site.report(
+      {
+        measure: `${name}: restarts`,
+        result: `${restarts}, ${shared} for both secrets`,
+        bound: `at least ${least}`,
+        isMet: restarts >= least,
+      },
+      {
+        measure: `${name}: instances down together`,
+        result: `${mostDown}`,
+        bound: `at most ${mayBeDown}`,
+        isMet: mostDown <= mayBeDown,
+      },
+    );
+  }
+}
+
+/** Returns how many of the two servers accept the imported login. */
+async function tryFirstLogins({ control }: Site): Promise<number> {
+  const output = await control.run(`. /run/first.env
+    psql -XAtw "$DATABASE_URL" -c "select 'PONG'" || true
+    redis-cli -u "$REDIS_URL" ping || true`);
+  return output.match(/^PONG$/gm)?.length ?? 0;
+}

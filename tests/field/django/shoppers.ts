@@ -1,0 +1,26 @@
+/** The shop's traffic, through nginx. Each request uses PostgreSQL and Redis, and an order also queues a job. */
+import type { Row } from '../harness/site.ts';
+import { type Answer, underTraffic } from '../harness/traffic.ts';
+
+const PER_SECOND = 8;
+/** Four, so that nginx sends each page to each of the three hosts. */
+const PAGES = ['browse', 'order', 'browse', 'report'];
+
+export function underShoppers(work: () => Promise<unknown>): Promise<Answer[]> {
+  const urlOf = (number: number): string =>
+    `http://127.0.0.1:8080/${number % 2 === 0 ? 'web' : 'api'}/${PAGES[Math.floor(number / 2) % PAGES.length]}`;
+  return underTraffic(PER_SECOND, urlOf, work);
+}
+
+export function judgeRequests(service: string, answers: readonly Answer[]): Row {
+  const own = answers.filter(({ url }) => url.includes(`/${service}/`));
+  const failures = own.flatMap(({ failure }) => failure ?? []);
+  const causes = failures.length === 0 ? '' : ` (${[...new Set(failures)].join(', ')})`;
+  const slowestMs = own.reduce((most, { tookMs }) => Math.max(most, tookMs), 0);
+  return {
+    measure: `${service}: failed requests`,
+    result: `${failures.length} of ${own.length}${causes}, slowest ${(slowestMs / 1_000).toFixed(1)} s`,
+    bound: '0',
+    isMet: own.length > 0 && failures.length === 0,
+  };
+}

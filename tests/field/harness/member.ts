@@ -1,0 +1,11 @@
+import type { Site } from './site.ts';
+
+/** A system that we did not write, with what its operator does to it. */
+export interface Member {
+  /** Of Debian 12. Every host has them, and starts none by itself. */
+  readonly packages: readonly string[];
+  /** The hosts besides `control`, which has the hub. */
+  readonly hosts: readonly string[];
+  /** Deploys the system, rotates its secrets, and passes each result to `site.report`. `isShort` asks for one rotation. */
+  readonly run: (site: Site, isShort: boolean) => Promise<void>;
+}

@@ -1,0 +1,77 @@
+/** Rotations, with the commands of the guides. Polling uses curl, which costs far less than a start of `rollcall`. */
+import type { RotationRow } from '@rollcall/protocol';
+import type { Site } from './site.ts';
+
+const ROTATION_MS = 600_000;
+
+/** Lets the schedules run until each secret has rotated that often. Both legs of a database login are one rotation. */
+export async function rotateOnSchedules(site: Site, secrets: readonly string[], times: number): Promise<void> {
+  const setPolicies = (flags: string): Promise<string[]> =>
+    Promise.all(secrets.map((secret) => site.control.run(`rollcall secret policy ${secret} ${flags}`)));
+  const countStarts = async (secret: string): Promise<number> =>
+    (await listRotations(site, secret)).filter(({ id }) => !id.endsWith('-back')).length;
+  await setPolicies('--every 10s --unattended');
+  for (let round = 1; round <= times; round += 1) {
+    for (const secret of secrets)
+      await untilRotation(site, secret, `rotation ${round} starts`, async () => (await countStarts(secret)) >= round);
+    site.say(`each secret has started rotation ${round}`);
+  }
+  await setPolicies('--unset every');
+  for (const secret of secrets) {
+    const starts = await countStarts(secret);
+    await untilRotation(site, secret, 'the last rotation is done', () => countDone(site, secret) >= starts);
+    const done = countDone(site, secret);
+    const measure = `Scheduled rotations of ${secret}`;
+    site.report({ measure, result: `${done}`, bound: `at least ${times}`, isMet: done >= times });
+  }
+}
+
+/** The command fails if the rehearsal has findings. */
+export async function rehearse(site: Site, secret: string): Promise<void> {
+  await site.control.run(`rollcall rotation rehearse ${secret} --detach`);
+  await untilPhase(site, secret, 'rolled_back');
+  await site.eventually(site.control, `rollcall rotation rehearsals ${secret}`);
+  site.report({ measure: `Rehearsal of ${secret}`, result: 'no findings', isMet: true });
+}
+
+/** Rolls back once every host has switched. */
+export async function rollBack(site: Site, secret: string): Promise<void> {
+  await site.control.run(`rollcall rotation start ${secret}`);
+  for (const phase of ['accept', 'switch', 'observe'] as const)
+    await untilRotation(site, secret, `phase ${phase} begins`, async () => {
+      if ((await listRotations(site, secret))[0]?.phase === phase) return true;
+      return site.control.run(`rollcall rotation advance ${secret} --yes`).then(
+        () => false,
+        () => false,
+      );
+    });
+  await site.control.run(`rollcall rotation rollback ${secret} --reason 'a field test' --yes`);
+  await untilPhase(site, secret, 'rolled_back');
+  site.report({ measure: `Rollback of ${secret}`, result: 'rolled back', isMet: true });
+}
+
+export function untilPhase(site: Site, secret: string, phase: RotationRow['phase']): Promise<void> {
+  const isThere = async (): Promise<boolean> => (await listRotations(site, secret))[0]?.phase === phase;
+  return untilRotation(site, secret, `the phase is ${phase}`, isThere);
+}
+
+/** A timeout has the status in its message. */
+async function untilRotation(site: Site, secret: string, what: string, probe: () => boolean | Promise<boolean>) {
+  try {
+    await site.until(`${what} for ${secret}`, probe, ROTATION_MS);
+  } catch (error) {
+    const status = await site.control.run(`rollcall rotation status ${secret} 2>&1 || true`);
+    throw new Error(`${String(error)}\n${status}`, { cause: error });
+  }
+}
+
+/** The newest comes first. */
+async function listRotations({ control }: Site, secret: string): Promise<RotationRow[]> {
+  const answer = await control.run('curl -fsS --unix-socket /run/rollcall/operator.sock http://hub/v1/rotations');
+  return (JSON.parse(answer) as { rotations: RotationRow[] }).rotations.filter((one) => one.secret === secret);
+}
+
+function countDone({ notifications }: Site, secret: string): number {
+  const ends = notifications().filter(({ type }) => type === 'rotation.ended');
+  return ends.filter(({ data }) => data.secret === secret && data.phase === 'done').length;
+}

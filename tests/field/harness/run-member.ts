@@ -1,0 +1,35 @@
+/** Runs one member, and prints its table. `main.ts` starts this in an empty network namespace. */
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { root } from '../../e2e/harness/child.ts';
+import { members } from '../members.ts';
+import { type Row, startSite } from './site.ts';
+
+const [name = '', size, image = '', deb = '', dir = ''] = process.argv.slice(2);
+const member = members.get(name);
+if (member === undefined || Object.keys(networkInterfaces()).length > 0) throw new Error('Run `npm run field`.');
+
+const stopping = new AbortController();
+process.on('SIGTERM', () => stopping.abort(new Error('interrupted')));
+const logs = join(root, 'reports/field', name);
+const rows: Row[] = [];
+const say = (text: string): void => console.log(`${name}: ${Math.round(performance.now() / 1_000)} s: ${text}`);
+const report = (...more: readonly Row[]): void => void rows.push(...more);
+
+try {
+  await using cleanup = new AsyncDisposableStack();
+  const plan = { hosts: member.hosts, image, deb, dir, logs, say, report, signal: stopping.signal };
+  await member.run(await startSite(plan, cleanup), size === 'short');
+} catch (error) {
+  say(String(error));
+  report({ measure: 'The run', result: 'ended early', bound: 'complete', isMet: false });
+}
+
+const width = (column: 'measure' | 'result'): number => Math.max(...rows.map((row) => row[column].length));
+say(`finished, with the journals in ${logs}\n`);
+for (const { measure, result, bound = '', isMet } of rows) {
+  const mark = isMet === undefined ? '    ' : isMet ? 'ok  ' : 'MISS';
+  console.log(`${mark}  ${measure.padEnd(width('measure'))}  ${result.padEnd(width('result'))}  ${bound}`.trimEnd());
+}
+// After a failure, requests may still be waiting.
+process.exit(rows.length > 0 && rows.every(({ isMet }) => isMet !== false) ? 0 : 1);
