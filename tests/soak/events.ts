@@ -25,19 +25,22 @@ export type EventName = (typeof eventNames)[number];
 export const restarts: readonly EventName[] = ['redeploy', 'host off', 'hub restart', 'agent restart'];
 
 export function prepareEvents(world: World, dice: Dice): Record<EventName, () => Promise<void>> {
-  const { app, edge, fleet, pool, until } = world;
+  const { apps, edge, fleet, pool, until } = world;
   const { log } = edge.proxy;
   const signals = ['SIGTERM', 'SIGKILL'] as const;
   const [hubSignal, agentSignal] = [dice.deck(signals), dice.deck(signals)];
   const nextAgent = dice.deck([...world.agents().keys()]);
+  const nextApp = dice.deck(apps);
   const replaceOldest = async (): Promise<WebHost> => {
     await world.scaleOut();
     return pool.shift() as WebHost;
   };
   return {
     async redeploy() {
-      await app.stopPrograms('SIGTERM');
-      await app.startPrograms();
+      for (const app of apps) {
+        await app.stopPrograms('SIGTERM');
+        await app.startPrograms();
+      }
     },
     async 'new address'() {
       for (const host of pool) {
@@ -69,6 +72,7 @@ export function prepareEvents(world: World, dice: Dice): Record<EventName, () =>
       await agent.process.kill('SIGKILL');
     },
     async 'host off'() {
+      const app = nextApp();
       await app.stopPrograms('SIGKILL');
       await app.agent.process.kill('SIGKILL');
       // Long enough for the hub to count the host as offline.

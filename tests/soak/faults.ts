@@ -54,7 +54,7 @@ export const faults: readonly Fault[] = [
     secret: 'api-token',
     after: 0.6,
     named: 'nightly-export',
-    async plant({ app, edge, storedToken, traffic }) {
+    async plant({ apps: [app], edge, storedToken, traffic }) {
       const job = { name: 'nightly-export/1', address: '127.0.3.1' };
       const copy = join(app.agent.etc, 'export.token');
       writeFileSync(copy, await storedToken());
@@ -72,7 +72,7 @@ export const faults: readonly Fault[] = [
     secret: 'app-db',
     after: 0.8,
     named: 'invoices',
-    async plant({ app, traffic }) {
+    async plant({ apps: [app], traffic }) {
       const job = { name: 'invoices', address: '127.0.4.1' };
       const readLogin = (): string => readFileSync(`${app.agent.state}.d/tokens/run-app-db/url`, 'utf8');
       let copy: string | undefined;

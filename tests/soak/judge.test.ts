@@ -13,6 +13,7 @@ const good: Result = {
   calls: [call],
   faults: [{ name: 'dead issuer', calls: [call] }],
   requests: { served: 1, refused: 0, failed: 0 },
+  daemon: { restarts: 156, mostDown: 1 },
   refusesFirstValues: true,
   growth: [{ name: 'hub', megabytes: [100, 120], files: [10, 12] }],
 };
@@ -31,6 +32,8 @@ it.each<Partial<Result>>([
   { requests: { served: 0, refused: 0, failed: 0 } },
   { requests: { served: 1, refused: 1, failed: 0 } },
   { requests: { served: 1, refused: 0, failed: 1 } },
+  { daemon: { restarts: 156, mostDown: 2 } },
+  { daemon: { restarts: 0, mostDown: 0 } },
   { refusesFirstValues: false },
   { growth: [] },
   { growth: [{ name: 'hub', megabytes: [100, 121], files: [10, 10] }] },

@@ -8,7 +8,7 @@ const MAX_MINUTES = 30;
 const MAX_GROWTH = 0.2;
 
 export function judge(plan: Pick<Plan, 'rotations' | 'faults'>, result: Result): Check[] {
-  const { failure, rotations, events, commands, calls, requests, growth, minutes } = result;
+  const { failure, rotations, events, commands, calls, requests, daemon, growth, minutes } = result;
   const { served, refused, failed } = requests;
   const kinds = [...Map.groupBy(events.toSorted(), String)].map(([name, all]) => `${name} ${all.length}`);
   const isUnmeasured = plan.rotations > BASELINE_ROTATION && growth.length === 0;
@@ -27,6 +27,11 @@ export function judge(plan: Pick<Plan, 'rotations' | 'faults'>, result: Result):
       return [own.length === 1 && isNamed, `${name}: ${own.map(({ text }) => text).join(' AND ')}`];
     }),
     [served > 0 && refused + failed === 0, `${served} requests served, ${refused} refused, ${failed} failed otherwise`],
+    // Only a deadline may override the budget, and no rotation of the soak has one.
+    [
+      daemon.restarts > 0 && daemon.mostDown <= 1,
+      `${daemon.restarts} restarts of the daemon, ${daemon.mostDown} at a time`,
+    ],
     [result.refusesFirstValues, 'every service and PostgreSQL must refuse the first value at the end'],
     ...(isUnmeasured ? [[false, 'memory and open files were not compared'] as const] : growth.map(judgeGrowth)),
   ];

@@ -18,7 +18,7 @@ const runs: Readonly<Record<string, Pick<Plan, 'events' | 'faults'>>> = {
 const { rotations = '52', seed = '1', only } = readFlags();
 const chosen = Object.entries(runs).filter(([name]) => name === (only ?? name));
 if (!/^[1-9]\d{0,3}$/.test(rotations) || chosen.length === 0) refuse(USAGE);
-const missing = ['nginx', 'vault', 'psql', 'curl', 'python3'].filter((name) => findTool(name) === undefined);
+const missing = ['nginx', 'vault', 'psql', 'curl'].filter((name) => findTool(name) === undefined);
 if (missing.length > 0) refuse(`The soak needs ${missing.join(', ')}. On Debian 12, run .ci/install-tools.`);
 
 const stopping = new AbortController();

@@ -19,8 +19,12 @@ export interface Growth {
 const SAMPLES = 21;
 
 /** Takes medians over ten seconds, because each request and each garbage collection changes the numbers. */
-export function measure({ fleet, app, agents }: World): Promise<Usage[]> {
-  const processes = [fleet.hub(), app.daemon() ?? [], ...agents().map((agent) => agent.process)].flat();
+export function measure({ fleet, apps, agents }: World): Promise<Usage[]> {
+  const processes = [
+    fleet.hub(),
+    apps.flatMap((app) => app.daemon() ?? []),
+    ...agents().map((agent) => agent.process),
+  ].flat();
   return Promise.all(
     processes.map(async ({ name, pid }) => {
       const [megabytes, files]: [number[], number[]] = [[], []];

@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AuditCheckpointAnswer, AuditRecord } from '@rollcall/protocol';
 import { sleep } from '../e2e/harness/wait-until.ts';
+import { countRestarts, type Restarts } from '../field/harness/restarts.ts';
 import { createDice } from './dice.ts';
 import { type EventName, prepareEvents } from './events.ts';
 import type { Fault } from './faults.ts';
@@ -40,6 +41,7 @@ export interface Result extends Readonly<Story> {
   readonly commands: readonly string[];
   readonly calls: readonly HubEvent[];
   readonly requests: Traffic['counts'];
+  readonly daemon: Pick<Restarts, 'restarts' | 'mostDown'>;
   /** The control: at the end, every service and PostgreSQL must refuse the first value. */
   readonly refusesFirstValues: boolean;
   readonly minutes: number;
@@ -88,6 +90,7 @@ async function observe(plan: Plan, world: World): Promise<Omit<Result, 'minutes'
     commands: await listCommands(world, setUpRecords),
     calls: listCalls(world),
     requests: { ...world.traffic.counts },
+    daemon: countRestarts(world.apps.flatMap((app) => app.daemonEvents())),
     // Last, because the hub rightly reports these requests.
     refusesFirstValues: await refusesFirstValues(world),
   };
@@ -166,11 +169,11 @@ async function listCommands(world: World, after: number): Promise<string[]> {
   return last === undefined ? [] : [...own, ...(await listCommands(world, last.seq))];
 }
 
-async function refusesFirstValues({ edge, app, pool, firstValues }: World): Promise<boolean> {
+async function refusesFirstValues({ edge, apps, pool, firstValues }: World): Promise<boolean> {
   const caller = { name: 'first-value', address: '127.0.5.1' };
   const outcomes = await Promise.all([
     logIn(caller, firstValues['app-db']),
-    ...[edge, app, ...pool].map(({ url }) => callService(caller, url, firstValues['api-token'])),
+    ...[edge, ...apps, ...pool].map(({ url }) => callService(caller, url, firstValues['api-token'])),
   ]);
   return outcomes.every(({ result }) => result === 'refused');
 }

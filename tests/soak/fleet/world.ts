@@ -10,7 +10,8 @@ import { startWebHost, type WebHost } from './web-host.ts';
 
 export interface World extends Site {
   readonly edge: EdgeHost;
-  readonly app: AppHost;
+  /** The first one also has the job. */
+  readonly apps: readonly [AppHost, ...AppHost[]];
   readonly issuer: Agent;
   /** The oldest host first. */
   readonly pool: WebHost[];
@@ -31,7 +32,7 @@ export async function startWorld(site: Site): Promise<World> {
     '--import',
     `app-db=${fleet.write('login', login)}`,
   );
-  const joinToken = await succeed(site, 'host', 'join-token', '--hosts', 'edge-1,app-1,db-1');
+  const joinToken = await succeed(site, 'host', 'join-token', '--hosts', 'edge-1,app-[1-3],db-1');
   const issuer = new Agent(site, 'db-1', joinToken, {
     issuers: [{ secret: 'app-db', ...database.settings, owner: 'app_owner', logins: ['app', 'app_b'] }],
   });
@@ -39,7 +40,8 @@ export async function startWorld(site: Site): Promise<World> {
 
   const edge = await startEdgeHost(site, joinToken);
   const firstValues = { 'api-token': await site.storedToken(), 'app-db': login };
-  const app = await startAppHost(site, joinToken, edge);
+  const startApp = (number: number): Promise<AppHost> => startAppHost(site, joinToken, edge, number);
+  const apps = [await startApp(1), await startApp(2), await startApp(3)] as const;
   const pool: WebHost[] = [];
   let machines = 0;
   const scaleOut = async (): Promise<void> => {
@@ -50,8 +52,8 @@ export async function startWorld(site: Site): Promise<World> {
   await scaleOut();
   // Until now, the hub could rightly have called about hosts that had not joined.
   await site.restartHub('SIGTERM');
-  const agents = (): Agent[] => [issuer, ...[edge, app, ...pool].map(({ agent }) => agent)];
-  return { ...site, edge, app, issuer, pool, firstValues, scaleOut, agents };
+  const agents = (): Agent[] => [issuer, ...[edge, ...apps, ...pool].map(({ agent }) => agent)];
+  return { ...site, edge, apps, issuer, pool, firstValues, scaleOut, agents };
 }
 
 export async function succeed({ fleet }: Site, ...args: readonly string[]): Promise<string> {
