@@ -41,12 +41,15 @@ async function buildDeb(): Promise<string> {
   return join(scratch, readdirSync(scratch).find((name) => name.endsWith('.deb')) ?? '');
 }
 
-/** A process cannot change its network, so each member gets a new process in an empty one. */
+/** Each member gets a process with namespaces of its own, so that its network and mounts end with it. */
 async function runMember(name: string, image: string, deb: string): Promise<boolean> {
   const args = [name, values.short ? 'short' : 'whole', image, deb, join(scratch, name)];
   const script = join(import.meta.dirname, 'harness/run-member.ts');
   // Ctrl-C must reach only that process, which saves the journals before it stops the hosts.
-  const child = spawn('unshare', ['--net', process.execPath, script, ...args], { stdio: 'inherit', detached: true });
+  const child = spawn('unshare', ['--net', '--mount', process.execPath, script, ...args], {
+    stdio: 'inherit',
+    detached: true,
+  });
   stopping.signal.addEventListener('abort', () => child.kill());
   const [code] = await once(child, 'exit');
   return code === 0;

@@ -44,8 +44,13 @@ const ISOLATE = `
   unshare --cgroup --pid --fork --mount-proc sh -ec 'mount -t cgroup2 cgroup2 /sys/fs/cgroup; systemd-nspawn "$@"; exit' sh "$@"`;
 
 /** Boots a copy of `image` in `directory`, whose name becomes the host name. It shares the loopback interface of `peer`. */
-export async function bootMachine(image: string, directory: string, peer?: Pick<Machine, 'pid'>): Promise<Machine> {
+export async function bootMachine(image: string, directory: string, peer?: Machine): Promise<Machine> {
   await check('cp', ['-a', image, directory]);
+  return bootRoot(directory, peer);
+}
+
+/** Boots the system that is in `directory`, in the network of the process `peer` or else in its own. */
+export async function bootRoot(directory: string, peer?: Pick<Machine, 'pid'>): Promise<Machine> {
   const network = peer === undefined ? ['--private-network'] : [];
   const options = ['--boot', '--register=no', '--keep-unit', '--link-journal=no', ...network, '-D', directory];
   const peerNetwork = `--net=/proc/${peer?.pid ?? process.pid}/ns/net`;

@@ -1,5 +1,6 @@
 /** Django under gunicorn with a Celery worker, PostgreSQL and Redis, on three hosts behind nginx. */
 import { sleep } from '../../e2e/harness/wait-until.ts';
+import { readJournal } from '../harness/journal.ts';
 import type { Member } from '../harness/member.ts';
 import { countRestarts } from '../harness/restarts.ts';
 import { rehearse, rollBack, rotateOnSchedules } from '../harness/rotations.ts';
@@ -47,14 +48,30 @@ export const django: Member = {
   },
 };
 
-async function judgeJobs({ control, report }: Site): Promise<void> {
+/**
+ * A stopping worker of Debian 12 leaves one BRPOP unanswered, and loses the job that Redis gives to it, whoever stops
+ * the worker: https://github.com/celery/kombu/pull/1733. A job that fails, as with a disabled login, is never excused.
+ */
+async function judgeJobs(site: Site): Promise<void> {
   const query = 'select count(*) filter (where shipped), count(*) from orders';
-  const count = async (): Promise<number[]> =>
-    (await control.run(`cd /; runuser -u postgres -- psql -XAt shop -c '${query}'`)).split('|').map(Number);
-  let [done, queued = 0] = await count();
-  for (let tries = 0; done !== queued && tries < 30; tries += 1) [done, queued = 0] = await sleep(1_000).then(count);
-  const isMet = queued > 0 && done === queued;
-  report({ measure: 'Celery jobs that ran', result: `${done} of ${queued}`, bound: 'all', isMet });
+  let before = '';
+  const counts = await site.until('the workers are idle', async () => {
+    await sleep(1_000);
+    const now = await site.control.run(`cd /; runuser -u postgres -- psql -XAt shop -c '${query}'`);
+    if (now === before) return now;
+    before = now;
+    return false;
+  });
+  const [done = 0, queued = 0] = counts.split('|').map(Number);
+  const journal = await readJournal(site.hosts, 'worker');
+  const count = (words: string): number => journal.filter(({ text }) => text.includes(words)).length;
+  const [stops, failed] = [count('Warm shutdown'), count('raised unexpected')];
+  site.report({
+    measure: 'Celery jobs',
+    result: `${done} of ${queued} ran, ${failed} failed`,
+    bound: `0 failed; Celery may drop 1 at each of ${stops} stops`,
+    isMet: done > 0 && failed === 0 && queued - done <= stops,
+  });
 }
 
 async function judgeRestarts(site: Site, rotations: number): Promise<void> {

@@ -1,7 +1,7 @@
 /** Machines with systemd and Rollcall's package, on a network without a route out. `control` shares the test's interfaces. */
-import { cpSync, mkdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bootMachine, check, type Machine } from '../../e2e/package/machines.ts';
+import { bootRoot, check, type Machine } from '../../e2e/package/machines.ts';
 
 export interface Host extends Machine {
   readonly name: string;
@@ -14,7 +14,7 @@ export interface HostsPlan {
   readonly hosts: readonly string[];
   readonly image: string;
   readonly deb: string;
-  /** A new directory for the disks. */
+  /** Where to mount the disks, which end with the mount namespace of this process. */
   readonly dir: string;
   /** Gets the journal of each host. */
   readonly logs: string;
@@ -28,17 +28,13 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
   const names = ['control', ...plan.hosts];
   rmSync(plan.logs, { recursive: true, force: true });
   for (const folder of [plan.dir, plan.logs]) mkdirSync(folder, { recursive: true });
-  cleanup.defer(() => rmSync(plan.dir, { recursive: true }));
+  await check('mount', ['-t', 'tmpfs', 'disks', plan.dir]);
   await ip(process.pid, 'link add lan type bridge', ...bringUp('lan', addressOf(0)));
 
   const boot = async (name: string, index: number): Promise<Host> => {
-    const [disk, address] = [join(plan.dir, name), addressOf(index)];
-    const machine = await bootMachine(plan.image, disk, index === 0 ? process : undefined);
-    cleanup.defer(async () => {
-      await machine.run('journalctl -o short-iso-precise > /journal').catch(() => machine.write('/journal', ''));
-      cpSync(join(disk, 'journal'), join(plan.logs, `${name}.log`));
-      await machine.stop();
-    });
+    const [disk, address] = [await createDisk(plan, name), addressOf(index)];
+    const machine = await bootRoot(disk, index === 0 ? process : undefined);
+    cleanup.defer(() => machine.stop());
     if (index > 0) {
       await ip(process.pid, `link add host${index} up master lan type veth peer name eth0 netns ${machine.pid}`);
       await ip(machine.pid, ...bringUp('eth0', address));
@@ -53,7 +49,21 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
   const booting = [boot('control', 0), ...plan.hosts.map((name, at) => boot(name, at + 1))] as const;
   // If one fails, the others must still register their cleanup.
   await Promise.allSettled(booting);
-  return Promise.all([...booting]);
+  const hosts = await Promise.all([...booting]);
+  for (const host of hosts)
+    cleanup.defer(async () =>
+      writeFileSync(join(plan.logs, `${host.name}.log`), await host.run('journalctl -o short-iso-precise')),
+    );
+  return hosts;
+}
+
+/** An overlay, because a copy of the image for each host would take longer than the rest of the setup. */
+async function createDisk({ dir, image }: HostsPlan, name: string): Promise<string> {
+  const disk = join(dir, name);
+  for (const folder of [disk, `${disk}.upper`, `${disk}.work`]) mkdirSync(folder);
+  const layers = `lowerdir=${image},upperdir=${disk}.upper,workdir=${disk}.work`;
+  await check('mount', ['-t', 'overlay', '-o', layers, name, disk]);
+  return disk;
 }
 
 function bringUp(device: string, address: string): string[] {

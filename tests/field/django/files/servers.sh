@@ -8,7 +8,7 @@ sql() { (cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1 "$@"); }
 database_password=$(new_password) redis_password=$(new_password) REDISCLI_AUTH=$(new_password)
 export REDISCLI_AUTH
 
-pg_conftool set listen_addresses "$address"
+echo "listen_addresses = '$address'" >> /etc/postgresql/15/main/postgresql.conf
 echo "host shop +app,rollcall $address/24 scram-sha-256" >> /etc/postgresql/15/main/pg_hba.conf
 printf '%s\n' "bind 127.0.0.1 $address" "requirepass $REDISCLI_AUTH" >> /etc/redis/redis.conf
 systemctl start postgresql@15-main redis-server
