@@ -1,8 +1,8 @@
 /** A release that cannot start is on every disk when a rotation restarts one service. Then an operator repairs it. */
-import { readJournal } from '../harness/journal.ts';
+import { type Line, readJournal } from '../harness/journal.ts';
 import { countRestarts } from '../harness/restarts.ts';
 import { untilPhase } from '../harness/rotations.ts';
-import type { Notification, Row, Site } from '../harness/site.ts';
+import type { Site } from '../harness/site.ts';
 import { installRelease, readEvents, type Service } from './deploy.ts';
 import { judgeRequests, underShoppers } from './shoppers.ts';
 
@@ -11,60 +11,50 @@ const NOTIFY_MS = 60_000;
 const UNREPAIRED_MS = 80_000;
 
 export async function breakRelease(site: Site, service: Service): Promise<void> {
-  const { control, hosts, until } = site;
-  const { name, mayBeDown } = service;
-  const [sinceMs, earlier] = [Date.now(), site.notifications().length];
+  const { control, hosts, until, report } = site;
+  const { name, mayBeDown, brokenStatus } = service;
+  const [sinceMs, earlier] = [Date.now(), site.calls().length];
   for (const host of hosts) host.write(`/srv/${name}/shop/__init__.py`, 'raise RuntimeError("broken release")\n');
   site.say(`broke the release of ${name}`);
 
-  const findFailure = async () =>
-    (await readJournal(hosts, name)).find(({ text }) => text.includes('RuntimeError: broken release'));
+  const findFailure = (): Promise<Line> =>
+    until(`${name} fails to start`, async () =>
+      (await readJournal(hosts, name)).find(({ text }) => text.includes('RuntimeError: broken release')),
+    );
+  let calledAtMs: number | undefined;
   const answers = await underShoppers(async () => {
     await control.run('rollcall rotation start cache --auto all');
-    const { atMs } = await until(`${name} fails to start`, findFailure);
-    await until('the operator returns', () => Date.now() > atMs + UNREPAIRED_MS);
+    const { atMs } = await findFailure();
+    await until('the operator returns', () => {
+      if (site.calls().length > earlier) calledAtMs ??= Date.now();
+      return Date.now() > atMs + UNREPAIRED_MS;
+    });
   });
+  const failure = await findFailure();
   const { mostDown } = countRestarts(await readEvents(site, service), sinceMs);
-  const failure = await until('the journal has the failure', findFailure);
+  report({
+    measure: `Broken ${name}: instances down`,
+    result: `${mostDown}`,
+    bound: `at most ${mayBeDown}`,
+    isMet: mostDown <= mayBeDown,
+  });
+  // nginx keeps sending requests to an instance that is down.
+  if (mayBeDown === 0) report({ ...judgeRequests(name, answers), measure: `Broken ${name}: failed requests` });
 
   for (const host of hosts) installRelease(host, service);
   await Promise.all(hosts.map((host) => host.run(`systemctl reset-failed ${name}; systemctl start ${name}`)));
   site.say(`repaired the release of ${name}`);
-  const requests = judgeRequests(name, answers);
-  const rows: Row[] = [
-    {
-      measure: `${name}: instances down together`,
-      result: `${mostDown}`,
-      bound: `at most ${mayBeDown}`,
-      isMet: mostDown <= mayBeDown,
-    },
-    // nginx keeps sending requests to an instance that is down.
-    ...(mayBeDown === 0 ? [requests] : []),
-  ];
-  site.report(...rows.map((row) => ({ ...row, measure: `Broken ${row.measure}` })));
-  try {
-    await untilPhase(site, 'cache', 'done');
-  } finally {
-    const calls = site
-      .notifications()
-      .slice(earlier)
-      .filter(({ type }) => type !== 'rotation.ended');
-    for (const { text } of calls) site.say(`notification: ${text}`);
-    site.report(judgeCalls(service, failure, calls));
-  }
-}
+  await untilPhase(site, 'cache', 'done');
 
-function judgeCalls(service: Service, failure: { host: string; atMs: number }, calls: readonly Notification[]): Row {
-  const { name, brokenStatus } = service;
-  const [{ text = '', timestamp = '' } = {}] = calls;
-  const tookMs = Date.parse(timestamp) - failure.atMs;
-  // The word `web` is also part of each host's name.
-  const words = [`${name}(?!-)`, failure.host, `status ${brokenStatus}`];
-  const isNamed = words.every((word) => new RegExp(`\\b${word}\\b`).test(text));
-  return {
+  const calls = site.calls().slice(earlier);
+  const tookMs = (calledAtMs ?? Number.POSITIVE_INFINITY) - failure.atMs;
+  const isNamed = calls.every(
+    ({ text }) => text.includes(`${failure.host}/${name}`) && text.includes(`status ${brokenStatus}.`),
+  );
+  report({
     measure: `Broken ${name}: notifications`,
-    result: calls.length === 0 ? '0' : `${calls.length}, after ${Math.round(tookMs / 1_000)} s`,
-    bound: `1 with service, host and exit status, within ${NOTIFY_MS / 1_000} s`,
+    result: calledAtMs === undefined ? 'none in time' : `${calls.length}, after ${Math.round(tookMs / 1_000)} s`,
+    bound: `1 with instance and exit status, within ${NOTIFY_MS / 1_000} s`,
     isMet: calls.length === 1 && isNamed && tookMs <= NOTIFY_MS,
-  };
+  });
 }

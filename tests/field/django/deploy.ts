@@ -21,10 +21,12 @@ export const services: readonly Service[] = [
 
 const file = (name: string): string => join(import.meta.dirname, 'files', name);
 
-export async function deploy(site: Site): Promise<void> {
+/** With `hasOneLeg`, a rotation of the database login does not return to the first user, and takes half the time. */
+export async function deploy(site: Site, hasOneLeg: boolean): Promise<void> {
   const { control, hosts } = site;
   for (const name of ['servers.sh', 'issuers.yaml']) control.copy(file(name), `/root/${name}`);
   control.copy(file('nginx.conf'), '/etc/nginx/conf.d/shop.conf');
+  if (hasOneLeg) await control.run("sed -i 's/alternate: false/alternate: true/' issuers.yaml");
   await control.run(`sh -e servers.sh ${control.address} ${hosts.map(({ name }) => name).join(' ')}
     rm /etc/nginx/sites-enabled/default; systemctl start nginx`);
   await Promise.all(

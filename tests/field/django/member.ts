@@ -21,7 +21,7 @@ export const django: Member = {
   ],
   hosts: ['web-1', 'web-2', 'web-3'],
   async run(site, isShort) {
-    await deploy(site);
+    await deploy(site, isShort);
     site.say('deployed the shop');
     const acceptedBefore = await tryFirstLogins(site);
     const rotations = isShort ? 1 : 10;
@@ -32,8 +32,7 @@ export const django: Member = {
     site.report(judgeRequests('web', answers), judgeRequests('api', answers));
     await judgeJobs(site);
     await judgeRestarts(site, rotations);
-    const calls = site.notifications().filter(({ type }) => type !== 'rotation.ended');
-    for (const { text } of calls) site.say(`notification: ${text}`);
+    const calls = site.calls();
     const acceptedAfter = await tryFirstLogins(site);
     site.report(
       { measure: 'Calls for a person', result: `${calls.length}`, bound: '0', isMet: calls.length === 0 },

@@ -26,7 +26,7 @@ export async function rotateOnSchedules(site: Site, secrets: readonly string[], 
   }
 }
 
-/** The command fails if the rehearsal has findings. */
+/** Rejects if the rehearsal has findings. */
 export async function rehearse(site: Site, secret: string): Promise<void> {
   await site.control.run(`rollcall rotation rehearse ${secret} --detach`);
   await untilPhase(site, secret, 'rolled_back');

@@ -13,7 +13,6 @@ export interface Row {
 
 export interface Notification {
   readonly type: string;
-  readonly timestamp: string;
   readonly text: string;
   readonly data: { readonly secret?: string; readonly phase?: string };
 }
@@ -29,6 +28,8 @@ export interface Site extends Pick<SitePlan, 'say' | 'report'> {
   readonly control: Host;
   readonly hosts: readonly Host[];
   readonly notifications: () => readonly Notification[];
+  /** The notifications that ask for a person. */
+  readonly calls: () => readonly Notification[];
   /** Asks once a second, and rejects if the run is interrupted. */
   readonly until: <T>(what: string, probe: () => T | Nothing | Promise<T | Nothing>, withinMs?: number) => Promise<T>;
   /** Repeats a script until it succeeds. */
@@ -76,5 +77,9 @@ export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): 
     await until(`\`${script}\` succeeds on ${host.name}`, succeeds);
   };
   const notifications = (): Notification[] => receiver.events.map((event) => event as Notification);
-  return { control, hosts, say, report, notifications, until, eventually };
+  const calls = (): Notification[] => notifications().filter(({ type }) => type !== 'rotation.ended');
+  cleanup.defer(() => {
+    for (const { text } of calls()) say(`the hub called: ${text}`);
+  });
+  return { control, hosts, say, report, notifications, calls, until, eventually };
 }
