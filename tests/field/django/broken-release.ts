@@ -42,7 +42,9 @@ export async function breakRelease(site: Site, service: Service): Promise<void> 
   if (mayBeDown === 0) report({ ...judgeRequests(name, answers), measure: `Broken ${name}: failed requests` });
 
   for (const host of hosts) installRelease(host, service);
-  await Promise.all(hosts.map((host) => host.run(`systemctl reset-failed ${name}; systemctl start ${name}`)));
+  await hosts
+    .find((host) => host.name === failure.host)
+    ?.run(`systemctl reset-failed ${name}; systemctl restart ${name}`);
   site.say(`repaired the release of ${name}`);
   await untilPhase(site, 'cache', 'done');
 

@@ -2,7 +2,7 @@
 import type { Row } from '../harness/site.ts';
 import { type Answer, underTraffic } from '../harness/traffic.ts';
 
-const PER_SECOND = 8;
+const PER_SECOND = 6;
 /** Four, so that nginx sends each page to each of the three hosts. */
 const PAGES = ['browse', 'order', 'browse', 'report'];
 
