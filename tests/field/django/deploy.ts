@@ -16,7 +16,7 @@ export interface Service {
 export const services: readonly Service[] = [
   { name: 'api', mayBeDown: 0, brokenStatus: 3 },
   { name: 'web', mayBeDown: 1, brokenStatus: 3 },
-  { name: 'worker', mayBeDown: 1, brokenStatus: 1 },
+  { name: 'worker', mayBeDown: 1, brokenStatus: 2 },
 ];
 
 const file = (name: string): string => join(import.meta.dirname, 'files', name);

@@ -35,7 +35,7 @@ export const django: Member = {
     const calls = site.calls();
     const acceptedAfter = await tryFirstLogins(site);
     site.report(
-      { measure: 'Calls for a person', result: `${calls.length}`, bound: '0', isMet: calls.length === 0 },
+      { measure: 'Notifications of a problem', result: `${calls.length}`, bound: '0', isMet: calls.length === 0 },
       {
         measure: 'First passwords that work, before and after',
         result: `${acceptedBefore} and ${acceptedAfter}`,

@@ -34,17 +34,12 @@ export async function rehearse(site: Site, secret: string): Promise<void> {
   site.report({ measure: `Rehearsal of ${secret}`, result: 'no findings', isMet: true });
 }
 
-/** Rolls back once every host has switched. */
+/** Rolls back once every program has the new version. */
 export async function rollBack(site: Site, secret: string): Promise<void> {
-  await site.control.run(`rollcall rotation start ${secret}`);
-  for (const phase of ['accept', 'switch', 'observe'] as const)
-    await untilRotation(site, secret, `phase ${phase} begins`, async () => {
-      if ((await listRotations(site, secret))[0]?.phase === phase) return true;
-      return site.control.run(`rollcall rotation advance ${secret} --yes`).then(
-        () => false,
-        () => false,
-      );
-    });
+  await site.control.run(`rollcall rotation start ${secret} --auto`);
+  await untilRotation(site, secret, 'only the disable phase is left', () =>
+    site.notifications().some(({ data }) => data.secret === secret && data.reason === 'ready'),
+  );
   await site.control.run(`rollcall rotation rollback ${secret} --reason 'a field test' --yes`);
   await untilPhase(site, secret, 'rolled_back');
   site.report({ measure: `Rollback of ${secret}`, result: 'rolled back', isMet: true });

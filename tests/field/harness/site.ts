@@ -14,7 +14,7 @@ export interface Row {
 export interface Notification {
   readonly type: string;
   readonly text: string;
-  readonly data: { readonly secret?: string; readonly phase?: string };
+  readonly data: { readonly secret?: string; readonly phase?: string; readonly reason?: string };
 }
 
 export interface SitePlan extends HostsPlan {
@@ -28,7 +28,7 @@ export interface Site extends Pick<SitePlan, 'say' | 'report'> {
   readonly control: Host;
   readonly hosts: readonly Host[];
   readonly notifications: () => readonly Notification[];
-  /** The notifications that ask for a person. */
+  /** The notifications about a problem. */
   readonly calls: () => readonly Notification[];
   /** Asks once a second, and rejects if the run is interrupted. */
   readonly until: <T>(what: string, probe: () => T | Nothing | Promise<T | Nothing>, withinMs?: number) => Promise<T>;
@@ -77,7 +77,8 @@ export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): 
     await until(`\`${script}\` succeeds on ${host.name}`, succeeds);
   };
   const notifications = (): Notification[] => receiver.events.map((event) => event as Notification);
-  const calls = (): Notification[] => notifications().filter(({ type }) => type !== 'rotation.ended');
+  const calls = (): Notification[] =>
+    notifications().filter(({ type, data }) => type !== 'rotation.ended' && data.reason !== 'ready');
   cleanup.defer(() => {
     for (const { text } of calls()) say(`the hub called: ${text}`);
   });
