@@ -8,13 +8,13 @@ secrets:
   api-token:
     generate: true
     used_by: [edge-1, app-1, app-2, app-3, "pool:web"]
-    policy: { owner: team-api, every: 10s, quiet_window: 2s, batch: 4, unattended: true }
+    policy: { owner: team-api, every: 10s, quiet_window: 2s, unattended: true }
     accepted_risks:
       - { code: log_truncated, for: "service:nginx", reason: logrotate uses copytruncate }
       - { code: hosts_vanished, for: "pool:web", reason: the autoscaler terminates machines }
   app-db:
     issuer: db-1
     used_by: [app-1, app-2, app-3, "pool:web"]
-    policy: { owner: team-data, every: 10s, quiet_window: 2s, batch: 4, unattended: true }
+    policy: { owner: team-data, every: 10s, quiet_window: 2s, unattended: true }
     accepted_risks:
       - { code: hosts_vanished, for: "pool:web", reason: the autoscaler terminates machines }
