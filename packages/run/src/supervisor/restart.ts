@@ -5,6 +5,7 @@ import {
   type Cause,
   canGoBack,
   type Failure,
+  hasTraffic,
   type SupervisorAction,
   type SupervisorState,
   type Transition,
@@ -25,9 +26,10 @@ export function beginSwitch(state: SupervisorState, nowMs: number): Transition {
 
 function replaceRun(state: SupervisorState, nowMs: number): Transition {
   const { settings, run, step, leaving } = state;
-  const hasTraffic = settings.handover !== 'closes' && step.name !== 'starting' && run.ending === undefined;
-  if (!hasTraffic) return stopRun(state);
-  if (settings.handover === 'overlaps' && leaving === undefined) return startRun({ ...state, standby: run }, nowMs);
+  const isServing = settings.handover !== 'closes' && step.name !== 'starting' && run.ending === undefined;
+  if (!isServing) return stopRun(state);
+  const mayStay = leaving === undefined && areAccepted(state, run.tokens);
+  if (settings.handover === 'overlaps' && mayStay) return startRun({ ...state, standby: run }, nowMs);
   return to({ ...state, step: { name: 'draining' } }, { type: 'drain', run: run.id });
 }
 
@@ -53,13 +55,27 @@ export function beginProof(state: SupervisorState, nowMs: number): Transition {
   const hasPort = settings.handover !== 'closes';
   const adapts = hasPort && purpose === 'first' && settings.adaptsStartTimeout;
   const proofMs = hasPort ? Math.min(PROOF_MS, settings.startTimeoutMs) : settings.startTimeoutMs;
+  const proof = { name: 'proving', untilMs: nowMs + proofMs } as const;
   const next: SupervisorState = {
     ...state,
-    step: { name: 'proving', untilMs: nowMs + proofMs },
+    // A crash in the first half costs no request. The second half shows one that only requests cause.
+    step: standby === undefined ? proof : { ...proof, handoverAtMs: nowMs + proofMs / 2 },
     restartMs: purpose === 'back' ? state.restartMs : tookMs,
     startTimeoutMs: adapts ? Math.max(state.startTimeoutMs, 2 * tookMs) : state.startTimeoutMs,
   };
   return hasPort && standby === undefined ? to(next, { type: 'serve', run: run.id }) : to(next);
+}
+
+/** Gives the traffic to a process that is being proven beside the old one. A delay does not shorten its time with traffic. */
+export function handOver(state: SupervisorState, nowMs: number): Transition {
+  const { step, run, missedSignals } = state;
+  if (step.name !== 'proving' || step.handoverAtMs === undefined) return to(state);
+  const untilMs = step.untilMs + Math.max(0, nowMs - step.handoverAtMs);
+  return to(
+    { ...state, step: { name: 'proving', untilMs }, missedSignals: [], isWorse: false },
+    { type: 'serve', run: run.id },
+    ...missedSignals.map((signal): SupervisorAction => ({ type: 'signal', run: run.id, signal })),
+  );
 }
 
 /** The process has stayed up. */
@@ -75,13 +91,7 @@ export function endProof(state: SupervisorState): Transition {
   };
   const log: SupervisorAction[] = purpose === 'switch' ? [{ type: 'log_restart' }] : [];
   if (standby === undefined) return to(next, ...log);
-  return to(
-    { ...next, standby: undefined, leaving: standby, missedSignals: [], isWorse: false },
-    { type: 'serve', run: run.id },
-    { type: 'retire', run: standby.id },
-    ...state.missedSignals.map((signal): SupervisorAction => ({ type: 'signal', run: run.id, signal })),
-    ...log,
-  );
+  return to({ ...next, standby: undefined, leaving: standby }, { type: 'retire', run: standby.id }, ...log);
 }
 
 export function hasWayBack(state: SupervisorState): boolean {
@@ -98,13 +108,30 @@ export function goBack(state: SupervisorState, nowMs: number, cause: Cause): Tra
   return to(next.state, { type: 'log_failure', cause, version }, ...next.actions);
 }
 
-/** Gives up the new process. The old one has had the traffic all along. */
+/** Gives up the new process, and leaves the traffic to the old one. */
 export function keepStandby(state: SupervisorState): Transition {
   const { run, standby } = state;
   if (standby === undefined) return to(state);
   const kept = { run: standby, standby: undefined, leaving: run, previous: undefined, missedSignals: [] };
-  const reported = versionsOf(standby.tokens);
-  return to({ ...state, ...kept, reported, step: { name: 'running' } }, { type: 'stop', run: run.id });
+  const next: SupervisorState = { ...state, ...kept, reported: versionsOf(standby.tokens), step: { name: 'running' } };
+  if (!hasTraffic(state)) return to(next, { type: 'stop', run: run.id });
+  return to(next, { type: 'serve', run: standby.id }, { type: run.ending ? 'stop' : 'retire', run: run.id });
+}
+
+/** Gives up the old process. The restart goes on as if it had stopped that process first. */
+export function dropStandby(state: SupervisorState, nowMs: number): Transition {
+  const { standby, step } = state;
+  if (standby === undefined) return to(state);
+  const next = handOver(state, nowMs);
+  const canFinish = step.name === 'proving' && standby.ending === undefined;
+  return to(
+    { ...next.state, standby: undefined, leaving: standby, missedSignals: [], isWorse: false },
+    ...next.actions,
+    {
+      type: canFinish ? 'retire' : 'stop',
+      run: standby.id,
+    },
+  );
 }
 
 export function isLate({ step, startedAtMs, startTimeoutMs }: SupervisorState, nowMs: number): boolean {
@@ -134,6 +161,6 @@ export function waitLimitMs(state: SupervisorState, id: number): number {
   const run = [state.run, state.standby, state.leaving].find((one) => one?.id === id);
   const delaysWayBack =
     step.name === 'draining' ? purpose === 'back' : id === state.leaving?.id && state.isWorse && canGoBack(state);
-  const isUrgent = delaysWayBack || !areAccepted(state, run?.tokens ?? []);
+  const isUrgent = delaysWayBack || [run, state.run].some((one) => !areAccepted(state, one?.tokens ?? []));
   return isUrgent ? Math.min(settings.drainTimeoutMs, URGENT_MS) : settings.drainTimeoutMs;
 }

@@ -55,8 +55,8 @@ export type Step =
   | { readonly name: 'stopping' }
   /** `isSilent`: the program has not become ready in time, and there is no other version to try. */
   | { readonly name: 'starting'; readonly isSilent: boolean }
-  /** The program is ready, and must stay up. */
-  | { readonly name: 'proving'; readonly untilMs: number }
+  /** The program is ready, and must stay up. `handoverAtMs` is set while the old process still has the traffic. */
+  | { readonly name: 'proving'; readonly untilMs: number; readonly handoverAtMs?: number }
   | { readonly name: 'running' }
   | { readonly name: 'closing'; readonly outcome: Outcome; readonly exit: Exit }
   /** The agent has until then to note the outcome. */
@@ -72,7 +72,7 @@ export interface SupervisorState {
   readonly beganAtMs: number;
   /** The process that `step` is about. */
   readonly run: Run;
-  /** The old process, which keeps the traffic while `run` starts beside it. */
+  /** The old process, which stays as the way back while `run` starts beside it, and while its versions are accepted. */
   readonly standby: Run | undefined;
   /** A process that gets no more traffic, and has not been stopped yet. */
   readonly leaving: Run | undefined;
@@ -157,6 +157,11 @@ export function areWanted({ files }: SupervisorState, versions: readonly number[
 
 export function areAccepted({ files }: SupervisorState, tokens: readonly Token[]): boolean {
   return tokens.every(({ token }, at) => files[at]?.accept.some((one) => one.token === token));
+}
+
+/** Whether `run` gets the new requests. */
+export function hasTraffic({ step }: SupervisorState): boolean {
+  return step.name === 'running' || (step.name === 'proving' && step.handoverAtMs === undefined);
 }
 
 export function canGoBack(state: SupervisorState): boolean {

@@ -149,8 +149,17 @@ describe('a restart', () => {
   it('without a port needs the whole start timeout, whatever arrives meanwhile', () => {
     const bench = running('closes');
     expect([bench.send(2, 1), bench.stop()]).toEqual(['stop 1', 'start 2 with 2 7']);
-    expect([bench.send(3), bench.look(29_999), bench.told]).toEqual(['', '', 'restarting 1 7']);
+    expect([bench.send(3, 2), bench.look(29_999), bench.told]).toEqual(['', '', 'restarting 1 7']);
     expect([bench.look(1), bench.told, bench.look()]).toEqual(['log_restart', 'up 2 7', 'stop 2']);
+  });
+
+  it.each([true, false])('is cut short when its own version ends, if the process is ready: %s', (isReady) => {
+    const bench = running('holds');
+    bench.send(2, 1);
+    bench.stop();
+    if (isReady) bench.ready();
+    expect([bench.send(3, 2), bench.send(3)]).toEqual(['', isReady ? 'drain 2' : 'stop 2']);
+    expect(bench.stop()).toBe('start 3 with 3 7');
   });
 
   it('may interrupt the proof of the first start', () => {
@@ -262,19 +271,63 @@ describe('a failed restart', () => {
 });
 
 describe('a start before the stop', () => {
-  it('moves the traffic and the missed signals once the new process has stayed up', () => {
+  /** The new process has had the traffic for a second. */
+  function handedOver(): Bench {
     const bench = running('overlaps');
-    expect([bench.send(2, 1), bench.ready(), bench.look(4_999)]).toEqual(['start 2 with 2 7', '', '']);
-    expect(bench.tell({ type: 'signaled', signal: 'SIGHUP' })).toBe('SIGHUP 1');
-    expect([bench.look(1), bench.told]).toEqual(['serve 2, retire 1, SIGHUP 2, log_restart', 'up 2 7']);
+    bench.send(2, 1);
+    bench.ready();
+    bench.look(2_500);
+    bench.look(1_000);
+    return bench;
+  }
+
+  it('moves the traffic and the missed signals halfway, and keeps the old process and the turn until the end', () => {
+    const bench = running('overlaps');
+    const reload = () => bench.tell({ type: 'signaled', signal: 'SIGHUP' });
+    expect([bench.send(2, 1), bench.ready(), bench.look(2_499)]).toEqual(['start 2 with 2 7', '', '']);
+    expect([reload(), bench.look(1), reload()]).toEqual(['SIGHUP 1', 'serve 2, SIGHUP 2', 'SIGHUP 2, SIGHUP 1']);
+    expect([bench.look(2_499), bench.told]).toEqual(['', 'restarting 1 7']);
+    expect([bench.look(1), bench.told]).toEqual(['retire 1, log_restart', 'up 2 7']);
     expect([bench.claims.includes('holds 1'), isReplacing(bench.state), bench.send(3, 2, 1)]).toEqual([true, true, '']);
     bench.stop(1);
     expect([bench.claims.includes('holds 1'), bench.look()]).toEqual([false, 'start 3 with 3 7']);
   });
 
-  it.each([[[1]], [[]]])('never touches the old process for a broken release, with the old versions %j', (old) => {
+  it('returns the traffic to the old process if requests crash the new one', () => {
+    const bench = handedOver();
+    expect([bench.exit(3), bench.told]).toEqual(['log_failure, serve 1, stop 2', 'failed 1 7 status 3']);
+  });
+
+  it('returns the traffic to the old process if the new one refuses requests', () => {
+    const bench = handedOver();
+    bench.isWorse = true;
+    expect([bench.look(), bench.told]).toEqual(['log_failure, serve 1, retire 2', 'failed 1 7']);
+  });
+
+  it('stops both processes after SIGTERM, and leaves the traffic where it is', () => {
+    const bench = handedOver();
+    expect([bench.tell({ type: 'signaled', signal: 'SIGTERM' }), bench.exit(1)]).toEqual([
+      'SIGTERM 2, retire 1',
+      'close',
+    ]);
+    expect(bench.told).toBe('stopped 1 7 status 1');
+  });
+
+  it('keeps neither process beyond the end of its version', () => {
+    expect([handedOver().send(2), handedOver().send(1)]).toEqual(['retire 1', 'serve 1, retire 2']);
     const bench = running('overlaps');
-    bench.send(2, ...old);
+    expect([bench.send(2, 1), bench.send(2), bench.exit(3)]).toEqual(['start 2 with 2 7', 'stop 1', 'close']);
+    expect(bench.told).toBe('lost 1 7 status 3');
+  });
+
+  it('stops first if the old version has ended already', () => {
+    const bench = running('overlaps');
+    expect([bench.send(2), bench.stop(), bench.exit(3)]).toEqual(['drain 1', 'start 2 with 2 7', 'close']);
+  });
+
+  it('never touches the old process for a broken release', () => {
+    const bench = running('overlaps');
+    bench.send(2, 1);
     bench.ready();
     expect([bench.exit(3), bench.told]).toEqual(['log_failure, stop 2', 'failed 1 7 status 3']);
     expect([bench.stop(2), bench.look(59_999), bench.look(1)]).toEqual(['', '', 'start 3 with 2 7']);
@@ -285,7 +338,7 @@ describe('a start before the stop', () => {
     const bench = running('overlaps');
     bench.send(2, 1);
     bench.ready();
-    expect([bench.exit(9, 1), bench.told]).toEqual(['stop 1, serve 2', 'restarting 1 7']);
+    expect([bench.exit(9, 1), bench.told]).toEqual(['serve 2, stop 1', 'restarting 1 7']);
     expect([bench.look(5_000), bench.told]).toEqual(['log_restart', 'up 2 7']);
   });
 });

@@ -8,8 +8,10 @@ import { takesTurns } from './describe.ts';
 import {
   beginProof,
   beginSwitch,
+  dropStandby,
   endProof,
   goBack,
+  handOver,
   hasWayBack,
   isLate,
   keepStandby,
@@ -18,11 +20,14 @@ import {
   stopRun,
 } from './restart.ts';
 import {
+  areAccepted,
   areWanted,
   canGoBack,
   type Ending,
   type Exit,
+  hasTraffic,
   type Outcome,
+  type Run,
   type Settings,
   type SupervisorAction,
   type SupervisorEvent,
@@ -92,17 +97,20 @@ export function supervise(state: SupervisorState, nowMs: number, event: Supervis
 
 function onLooked(before: SupervisorState, nowMs: number, look: SupervisorEvent & { type: 'looked' }): Transition {
   const state = noteLook(before, nowMs, look);
-  const { settings, step, files } = state;
+  const { settings, step, files, run, standby } = state;
   if (!settings.restarts) return to(state);
   const withdrawn = settings.secrets.find((_, at) => files[at]?.accept.length === 0);
   if (withdrawn !== undefined) return close(state, 'stopped', { code: 'run_secret_withdrawn', cause: withdrawn });
   // A program that is shutting down must not be started again.
   if (state.stop !== undefined) return to(state);
+  if (standby !== undefined && !areAccepted(state, standby.tokens)) return dropStandby(state, nowMs);
+  if (standby !== undefined && !areAccepted(state, run.tokens)) return keepStandby(state);
   if (isLate(state, nowMs)) return onLate(state, nowMs);
   // Without its files, nobody knows which versions the program needs.
   const isReadable = !look.files.includes(undefined);
   if (isReadable && mustGoBack(state)) return goBack(state, nowMs, { kind: 'refused' });
-  if (step.name === 'proving' && nowMs >= step.untilMs) return endProof(state);
+  if (step.name === 'proving' && nowMs >= (step.handoverAtMs ?? step.untilMs))
+    return hasTraffic(state) ? endProof(state) : handOver(state, nowMs);
   return isReadable && isRestartDue(state, nowMs) ? to(state, { type: 'ask_agent' }) : to(state);
 }
 
@@ -117,9 +125,7 @@ function noteLook(state: SupervisorState, nowMs: number, look: SupervisorEvent &
 }
 
 function mustGoBack(state: SupervisorState): boolean {
-  const { step, standby, leaving } = state;
-  const hasTraffic = (step.name === 'proving' || step.name === 'running') && standby === undefined;
-  return hasTraffic && leaving === undefined && state.isWorse && canGoBack(state);
+  return hasTraffic(state) && state.leaving === undefined && state.isWorse && canGoBack(state);
 }
 
 function onDrained(state: SupervisorState): Transition {
@@ -157,7 +163,7 @@ function onPortTaken(state: SupervisorState, nowMs: number): Transition {
 }
 
 function onExited(before: SupervisorState, nowMs: number, id: number, ending: Ending): Transition {
-  if (id === before.standby?.id) return onStandbyExited(before, { ...before.standby, ending });
+  if (id === before.standby?.id) return dropStandby({ ...before, standby: { ...before.standby, ending } }, nowMs);
   if (id !== before.run.id) return to(before);
   const state = { ...before, run: { ...before.run, ending } };
   const { step, purpose, stop } = state;
@@ -169,23 +175,18 @@ function onExited(before: SupervisorState, nowMs: number, id: number, ending: En
   return goBack(state, nowMs, { kind: 'failed', detail: ending.status });
 }
 
-/** The restart goes on as if it had stopped the old process first. */
-function onStandbyExited(state: SupervisorState, leaving: SupervisorState['run']): Transition {
-  const serve: SupervisorAction[] = state.step.name === 'proving' ? [{ type: 'serve', run: state.run.id }] : [];
-  const next = { ...state, standby: undefined, leaving, missedSignals: [], isWorse: false };
-  return to(next, { type: 'stop', run: leaving.id }, ...serve);
-}
-
 function onSignaled(state: SupervisorState, nowMs: number, signal: NodeJS.Signals): Transition {
   const { run, standby, missedSignals, stop } = state;
-  const forward: SupervisorAction = { type: 'signal', run: (standby ?? run).id, signal };
+  const forwardTo = ({ id }: Run): SupervisorAction => ({ type: 'signal', run: id, signal });
   if (STOP_SIGNALS.includes(signal)) {
-    const next = keepStandby({ ...state, stop: stop?.signal === 'SIGTERM' ? stop : { signal, atMs: nowMs } });
-    return to(next.state, forward, ...next.actions);
+    const stopping = { ...state, stop: stop?.signal === 'SIGTERM' ? stop : { signal, atMs: nowMs } };
+    const next = hasTraffic(state) ? dropStandby(stopping, nowMs) : keepStandby(stopping);
+    return to(next.state, forwardTo(next.state.run), ...next.actions);
   }
+  if (standby === undefined) return to(state, forwardTo(run));
+  if (hasTraffic(state)) return to(state, forwardTo(run), forwardTo(standby));
   // A process that is still starting may have no handler yet, and may have read its configuration before a reload.
-  const isMissed = standby !== undefined && !missedSignals.includes(signal);
-  return to(isMissed ? { ...state, missedSignals: [...missedSignals, signal] } : state, forward);
+  return to({ ...state, missedSignals: [...new Set([...missedSignals, signal])] }, forwardTo(standby));
 }
 
 function close(state: SupervisorState, outcome: Outcome, exit: Exit): Transition {

@@ -23,11 +23,13 @@ export function mayRestart(state: SupervisorState, { agent, hasTurn }: Answer): 
   }
 }
 
-/** Newer versions never cut a restart short, because the next instance relies on its proof. */
-function isFree({ settings, step, purpose, stop, leaving }: SupervisorState): boolean {
-  if (!settings.restarts || stop !== undefined || leaving !== undefined) return false;
-  if (step.name === 'proving') return purpose === 'first';
-  return step.name === 'running' || (step.name === 'starting' && step.isSilent);
+/** Only the end of its own version cuts a restart short, because the next instance relies on its proof. */
+function isFree(state: SupervisorState): boolean {
+  const { settings, step, purpose, stop, standby, leaving } = state;
+  if (!settings.restarts || (stop ?? standby ?? leaving) !== undefined) return false;
+  const isOverdue = !areAccepted(state, state.run.tokens);
+  if (step.name === 'proving') return purpose === 'first' || isOverdue;
+  return step.name === 'running' || (step.name === 'starting' && (step.isSilent || isOverdue));
 }
 
 function isOutdated(state: SupervisorState): boolean {
