@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { request } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { refuseUpgrade } from '@rollcall/protocol/adapters/refuse-upgrade';
+import { exchange } from '@rollcall/platforms/internal/exchange';
 import { type PlacedToken, placeToken } from '@rollcall/protocol/internal/network';
 import { readTcpListeners, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
 import type { Address, ProxyPlan } from '../../plan.ts';
@@ -125,19 +125,10 @@ async function askWithToken(
   return status;
 }
 
-function ask({ url, headers }: PlacedToken, timeoutMs: number): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    // The timeout may come from a measured time, and Node throws unless it is a whole number.
-    const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
-    const sent = request(
-      url,
-      { agent: false, signal, headers: { ...headers, 'User-Agent': 'rollcall-run' } },
-      (answer) => {
-        resolve(answer.statusCode);
-        answer.on('error', () => undefined).resume();
-      },
-    );
-    refuseUpgrade(sent);
-    sent.on('error', () => resolve(undefined)).end();
-  });
+async function ask({ url, headers }: PlacedToken, timeoutMs: number): Promise<number | undefined> {
+  // The timeout may come from a measured time, and Node throws unless it is a whole number.
+  const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+  // The body is read after the exchange has ended, so the request needs the signal too.
+  const sent = request(url, { agent: false, signal, headers: { ...headers, 'User-Agent': 'rollcall-run' } });
+  return exchange(sent, { signal, read: (response) => response.resume().statusCode }).catch(() => undefined);
 }

@@ -1,6 +1,7 @@
 /** Counts the proxy's callers, and reports them on the service's socket. They wait in memory while the agent is down. */
 import { request } from 'node:http';
 import { limits } from '@rollcall/core/limits';
+import { exchange, readStatus } from '@rollcall/platforms/internal/exchange';
 
 interface Use {
   readonly version: number;
@@ -48,16 +49,11 @@ export class UseReports {
 }
 
 /** A refused report counts as done: the agent tells the hub of the loss, and would refuse it again. */
-function post(socketPath: string, body: object): Promise<boolean> {
-  return new Promise((resolve) => {
-    const sent = request(
-      { socketPath, method: 'POST', path: '/v1/usage', agent: false, timeout: TIMEOUT_MS },
-      (answer) => {
-        resolve([204, 400, 413].includes(answer.statusCode ?? 0));
-        answer.on('error', () => undefined).resume();
-      },
-    );
-    sent.on('timeout', () => sent.destroy()).on('error', () => resolve(false));
-    sent.end(JSON.stringify(body));
-  });
+async function post(socketPath: string, body: object): Promise<boolean> {
+  const status = await exchange(request({ socketPath, method: 'POST', path: '/v1/usage', agent: false }), {
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+    send: (unsent) => unsent.end(JSON.stringify(body)),
+    read: readStatus,
+  }).catch(() => 0);
+  return [204, 400, 413].includes(status);
 }
