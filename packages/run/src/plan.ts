@@ -37,8 +37,8 @@ export interface Address {
 }
 
 export interface PortPlan {
-  /** Without a host, all addresses. */
-  readonly listen: { readonly host?: string; readonly port: number };
+  /** Without a host, all addresses. `fd` is the socket that systemd has opened there. */
+  readonly listen: { readonly host?: string; readonly port: number; readonly fd?: number | undefined };
   /** Without it, each process gets a port of its own in place of `{port}`, and starts before the old one stops. */
   readonly to: Address | undefined;
   readonly readyPath: string | undefined;

@@ -17,7 +17,6 @@ User=www-data
 WorkingDirectory=/srv/shop
 ExecStart=/usr/bin/${RUN} --start-timeout 2s -- gunicorn --bind 127.0.0.1:8001 shop:app
 ExecReload=/bin/sh -c 'kill -s HUP $MAINPID'
-KillMode=mixed
 WatchdogSec=${WATCHDOG_SECONDS}
 PrivateTmp=true
 `;
@@ -39,6 +38,28 @@ def on_exit(server):
     signal.setitimer(signal.ITIMER_REAL, 0)
     systemd.sd_notify(0, b"STOPPING=1")
     time.sleep(${WATCHDOG_SECONDS + 2} if os.path.exists("slow") else 0)
+`;
+
+/** Takes a second to stop, so that it would notice a second SIGTERM. Like many programs, it then exits with 143. */
+const TILL = `import os, signal, socket, time
+def note(number, _):
+    global left
+    print("got", number, flush=True)
+    if number == signal.SIGTERM: left = min(left, 20)
+for number in (signal.SIGTERM, 40): signal.signal(number, note)
+passed = f"{os.environ['LISTEN_FDS']} {socket.socket(fileno=3).getsockname()[1]}"
+server = socket.create_server(("127.0.0.1", 8101)); server.settimeout(0.05); left = 10_000
+while (left := left - 1) > 0:
+    try:
+        with server.accept()[0] as caller:
+            if caller.recv(999): caller.sendall(f"HTTP/1.0 200 OK\\r\\n\\r\\n{passed} {'NODE_TOKEN' in os.environ}".encode())
+    except OSError: pass
+exit(143)
+`;
+
+const TILL_UNIT = `[Service]
+DynamicUser=yes
+ExecStart=/usr/bin/rollcall run --state /srv/agent --secret fleet --hold 127.0.0.1:8100 --to :8101 -- python3 /srv/shop/till.py
 `;
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
@@ -131,5 +152,41 @@ socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"${text}", path)'`);
     const [master] = (await machine.run(CALL)).split(' ');
     await machine.run(`kill -STOP ${master}`);
     await eventually('journalctl -u shop | grep "Watchdog timeout"');
+  });
+
+  it('tells a DynamicUser how to get a grant, and refuses one for an id that systemd reuses', async () => {
+    machine.write('/srv/shop/till.py', TILL);
+    machine.write('/etc/systemd/system/till.service', TILL_UNIT);
+    await machine.run('systemctl start till');
+    await eventually('systemctl is-failed till');
+    const log = (await machine.run('journalctl --sync; journalctl -o cat -u till')).replaceAll(/\s+/g, ' ');
+    for (const account of ['till', '61234'])
+      await expect(machine.run(`${RUN} --grant ${account}`)).rejects.toThrow('no permanent account');
+    const commands = log.match(/(?<=`)(?:useradd|rollcall run) [^`]+/g) ?? [];
+    expect(commands).toHaveLength(2);
+    await machine.run(commands.join('; '));
+  });
+
+  it('holds the socket at its address, and leaves the other one to the daemon', async () => {
+    const sockets = '[Socket]\nListenStream=127.0.0.1:8100\nListenStream=127.0.0.1:8102\n';
+    machine.write('/etc/systemd/system/till.socket', sockets);
+    const call = 'systemctl daemon-reload; systemctl start till.socket; curl -fsS -m 60 http://127.0.0.1:8100/';
+    expect(await machine.run(call)).toBe('1 8102 True');
+  });
+
+  it.each([
+    ['all its processes', 'systemctl stop till.socket till'],
+    [
+      'only its main process',
+      'systemctl kill --kill-whom=main till.service; while systemctl is-active till; do sleep 0.1; done',
+    ],
+  ])('passes on a real-time signal, and gives the daemon one SIGTERM that goes to %s', async (_, stop) => {
+    await machine.run('systemctl start till.socket; curl -fsS -m 60 http://127.0.0.1:8100/; sleep 0.3');
+    const run = await machine.run('systemctl show -P InvocationID till.service');
+    const got = `journalctl --sync; journalctl -o cat _SYSTEMD_INVOCATION_ID=${run} | grep ^got`;
+    await machine.run('systemctl kill --kill-whom=main -s 40 till.service');
+    await eventually(got);
+    await machine.run(stop);
+    expect(await machine.run(got)).toBe('got 40\ngot 15');
   });
 });

@@ -36,7 +36,7 @@ async function findTokenFile(
   const { clock } = context.io;
   const { secret, service } = wanted;
   const name = tokenFileNameOf(wanted);
-  const { setup, failure = notGranted(context, options, wanted) } = await readOwnSetup(context, options);
+  const { setup, failure = await notGranted(context, options, wanted) } = await readOwnSetup(context, options);
   const homes = setup ? [setup.home] : homesOf(agentConfigFileOf(context.io, options));
   const list = (): UsableRunFile[] =>
     homes.flatMap((home) => listRunFiles(`${home}/tokens`)).filter((file) => file.secret === secret);
@@ -92,18 +92,33 @@ async function readOwnSetup(
   }
 }
 
-function notGranted({ io }: Context, options: RunOptions, { secret, service }: WantedSecret): RollcallError {
+async function notGranted(
+  { io }: Context,
+  options: RunOptions,
+  { secret, service }: WantedSecret,
+): Promise<RollcallError> {
+  const dynamicUser = await findDynamicUser({ io });
   const flags = Object.entries({
     secret,
     ...(service && { listen: options.listen, name: options.name, 'tls-identity': service.identity }),
-    grant: isAccount(io.user) ? io.user : String(io.configFiles.uid),
+    grant: dynamicUser ?? (isAccount(io.user) ? io.user : String(io.configFiles.uid)),
   }).flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${shellWord(value)}`));
   const command = `\`rollcall run ${flags.join(' ')}${choiceFlags(options)}\``;
+  // systemd prefers an existing user of that name, whose id no other unit gets.
+  const first = dynamicUser
+    ? `Stop the unit, and give its DynamicUser a permanent id: \`useradd --system --user-group ${shellWord(dynamicUser)}\`. Then run`
+    : 'Run';
   const hint =
     io.configFiles.uid === 0
       ? `Run \`rollcall agent join\` first, or name the agent with --state DIR. For a container, run ${command} on its host, and mount the token files.`
-      : `Run this once as root: ${command}.`;
+      : `${first} this once as root: ${command}.`;
   return new RollcallError('run_not_granted', { secret, hint });
+}
+
+/** The name of this process's user, if systemd has made it up for the unit. Without nss-systemd, only `USER` has that name. */
+async function findDynamicUser({ io }: Pick<Context, 'io'>): Promise<string | undefined> {
+  const lock = await io.files.stat(`/run/systemd/dynamic-uid/${io.configFiles.uid}`).catch(() => undefined);
+  return lock && [io.user, io.env['USER'] ?? ''].find(isAccount);
 }
 
 /** An agent with the default configuration file uses the first one if it runs as root. */

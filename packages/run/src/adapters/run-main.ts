@@ -2,12 +2,15 @@
 import { constants } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { errorTable } from '@rollcall/core/errors';
-import type { RunPlan } from '../plan.ts';
+import type { PortPlan, RunPlan } from '../plan.ts';
 import type { WrapperError } from '../supervisor/state.ts';
+import { STOP_SIGNALS } from '../supervisor/supervise.ts';
 import type { Front } from './front/front.ts';
 import { PLAN_VARIABLE, passOnFiles } from './launch.ts';
+import { takePassedSocket } from './process/passed-sockets.ts';
 import { adoptOrphans, exitAs, hasTerminal } from './process/process-tree.ts';
-import { unblockSignals } from './system/libc.ts';
+import { StopWitness } from './process/stop-witness.ts';
+import { onSignalNumbers, unblockSignals } from './system/libc.ts';
 import { describeError, warn, warnAbout } from './system/log.ts';
 import { Wrapper } from './wrapper.ts';
 
@@ -15,6 +18,8 @@ import { Wrapper } from './wrapper.ts';
 const OWN = /^SIG(?:KILL|STOP|CHLD|PIPE|XFSZ|SEGV|BUS|FPE|ILL|TRAP|SYS)$/;
 /** A terminal sends these to the wrapper and the program alike, and the shell waits until both have stopped. */
 const JOB_CONTROL = /^SIG(?:TSTP|TTIN|TTOU|CONT)$/;
+/** libc keeps 32 and 33 for itself. */
+const REAL_TIME = Array.from({ length: 31 }, (_, at) => 34 + at);
 
 function listForwarded(): NodeJS.Signals[] {
   const keepsJobControl = hasTerminal();
@@ -32,8 +37,12 @@ async function main(): Promise<void> {
   setFlagsFromString('--liftoff-only');
   adoptOrphans();
   passOnFiles();
-  const wrapper = new Wrapper(plan, await createFront(plan));
-  for (const signal of listForwarded()) process.on(signal, () => wrapper.forward(signal));
+  const [front, forwarded] = [await createFront(plan), listForwarded()];
+  const others = forwarded.filter((name) => !STOP_SIGNALS.includes(name)).map((name) => constants.signals[name]);
+  const witness = 'INVOCATION_ID' in process.env ? new StopWitness(STOP_SIGNALS, [...others, ...REAL_TIME]) : undefined;
+  const wrapper = new Wrapper(plan, front, witness);
+  for (const signal of forwarded) process.on(signal, () => wrapper.forward(signal));
+  onSignalNumbers(REAL_TIME, (signal) => wrapper.forward(signal));
   // An error in one request must not end the program, or close its port.
   process.on('uncaughtException', warnAbout);
   unblockSignals();
@@ -44,8 +53,15 @@ async function main(): Promise<void> {
 
 /** Each is loaded only if it is needed, to save memory. */
 async function createFront({ proxy, hold, secrets }: RunPlan): Promise<Front | undefined> {
-  if (proxy === undefined) return hold && new (await import('./front/tcp-front.ts')).TcpFront(hold);
-  return new (await import('./front/token-front.ts')).TokenFront(proxy, secrets[0]?.acceptPath !== undefined);
+  if (proxy === undefined) return hold && new (await import('./front/tcp-front.ts')).TcpFront(withPassedSocket(hold));
+  return new (await import('./front/token-front.ts')).TokenFront(
+    withPassedSocket(proxy),
+    secrets[0]?.acceptPath !== undefined,
+  );
+}
+
+function withPassedSocket<Plan extends PortPlan>(plan: Plan): Plan {
+  return { ...plan, listen: { ...plan.listen, fd: takePassedSocket(plan.listen) } };
 }
 
 function fail({ code, cause }: WrapperError): never {

@@ -11,6 +11,7 @@ import type {
   Answer,
   Exit,
   Settings,
+  Signal,
   SupervisorAction,
   SupervisorEvent,
   SupervisorState,
@@ -25,6 +26,7 @@ import type { Backend, Front } from './front/front.ts';
 import { pickAddress } from './front/port.ts';
 import { isInForeground } from './process/process-tree.ts';
 import { Program } from './process/program.ts';
+import type { StopWitness } from './process/stop-witness.ts';
 import { SystemdUnit } from './process/systemd-unit.ts';
 import { describeError, say, survive, warn, warnAbout } from './system/log.ts';
 
@@ -32,12 +34,15 @@ const LOOK_MS = 200;
 const ASK_MS = 25;
 const NO_AGENT: Answer = { agent: 'none', hasTurn: false, isNoted: false };
 /** A terminal sends these to the program too. */
-const FROM_TERMINAL: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT', 'SIGWINCH'];
+const FROM_TERMINAL: readonly Signal[] = ['SIGINT', 'SIGQUIT', 'SIGWINCH'];
 
 export class Wrapper {
   readonly #plan: RunPlan;
   readonly #port: PortPlan | undefined;
   readonly #front: Front | undefined;
+  readonly #witness: StopWitness | undefined;
+  /** For each stop signal, the processes that got its last instance directly, and must not get it twice. */
+  readonly #reached = new Map<Signal, Promise<ReadonlySet<number>>>();
   readonly #clock = createSystemClock();
   readonly #unit = new SystemdUnit();
   readonly #program = new Program();
@@ -52,10 +57,11 @@ export class Wrapper {
   #hasBegun = false;
   #isLingering = false;
 
-  constructor(plan: RunPlan, front: Front | undefined) {
+  constructor(plan: RunPlan, front: Front | undefined, witness: StopWitness | undefined) {
     this.#plan = plan;
     this.#port = plan.proxy ?? plan.hold;
     this.#front = front;
+    this.#witness = witness;
     this.#claims = plan.secrets.map(openClaims);
     this.#first = startSupervisor(settingsOf(plan), plan.secrets.map(readTokens), this.#clock.monotonic());
     this.#state = this.#first.state;
@@ -76,9 +82,9 @@ export class Wrapper {
     return exit;
   }
 
-  forward(signal: NodeJS.Signals): void {
+  forward(signal: Signal): void {
     if (!this.#hasBegun) {
-      if (STOP_SIGNALS.includes(signal)) process.exit(128 + constants.signals[signal]);
+      if (STOP_SIGNALS.includes(signal)) process.exit(128 + constants.signals[signal as NodeJS.Signals]);
     } else if (signal === 'SIGTERM' && this.#front?.log !== undefined && !this.#isLingering) {
       this.#isLingering = true;
       void this.#front
@@ -86,9 +92,15 @@ export class Wrapper {
         .catch(warnAbout)
         .then(() => this.forward(signal));
     } else {
+      if (STOP_SIGNALS.includes(signal)) this.#reached.set(signal, this.#findReached(signal));
       this.#tell({ type: 'signaled', signal });
       if (signal === 'SIGTERM') this.#front?.followStop().catch(warnAbout);
     }
+  }
+
+  async #findReached(signal: Signal): Promise<ReadonlySet<number>> {
+    const reachable = this.#witness && survive(() => this.#program.listReachable());
+    return reachable && (await this.#witness?.hasReachedAll(signal)) ? reachable : new Set();
   }
 
   #look(): void {
@@ -224,7 +236,8 @@ export class Wrapper {
   }
 
   async #stop(run: number): Promise<void> {
-    const stopping = this.#stops.get(run) ?? this.#program.stop(run, this.#limitOf(run)).catch(warnAbout);
+    const terminated = async (): Promise<ReadonlySet<number>> => (await this.#reached.get('SIGTERM')) ?? new Set();
+    const stopping = this.#stops.get(run) ?? this.#program.stop(run, this.#limitOf(run), terminated).catch(warnAbout);
     this.#stops.set(run, stopping);
     await stopping;
     this.#stops.delete(run);
@@ -244,9 +257,10 @@ export class Wrapper {
     await this.#front?.close(isOrderly);
   }
 
-  #signal(run: number, signal: NodeJS.Signals): void {
+  async #signal(run: number, signal: Signal): Promise<void> {
+    const reached = await this.#reached.get(signal);
     const pid = this.#program.pidOf(run);
-    if (pid !== undefined && !(FROM_TERMINAL.includes(signal) && isInForeground(pid)))
+    if (pid !== undefined && !reached?.has(pid) && !(FROM_TERMINAL.includes(signal) && isInForeground(pid)))
       this.#program.signal(run, signal);
   }
 

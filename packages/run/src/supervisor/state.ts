@@ -15,6 +15,9 @@ export interface Settings
   readonly handover: Handover;
 }
 
+/** A real-time signal has only a number. */
+export type Signal = NodeJS.Signals | number;
+
 export interface Ending {
   /** As a shell reports it. */
   readonly status: number;
@@ -89,9 +92,9 @@ export interface SupervisorState {
   readonly restartMs: number | undefined;
   readonly startTimeoutMs: number;
   /** Someone has asked the program to stop. */
-  readonly stop: { readonly signal: NodeJS.Signals; readonly atMs: number } | undefined;
+  readonly stop: { readonly signal: Signal; readonly atMs: number } | undefined;
   /** What `standby` got, and `run` gets when it takes over. */
-  readonly missedSignals: readonly NodeJS.Signals[];
+  readonly missedSignals: readonly Signal[];
 }
 
 /** `cluster`: the program runs in a pod, and the agent of the cluster asks it over the network. */
@@ -108,7 +111,7 @@ export type SupervisorEvent =
   | { readonly type: 'exited'; readonly run: number; readonly ending: Ending }
   | { readonly type: 'drained' }
   | { readonly type: 'stopped'; readonly run: number }
-  | { readonly type: 'signaled'; readonly signal: NodeJS.Signals }
+  | { readonly type: 'signaled'; readonly signal: Signal }
   /** In place of `started`: there is nothing to start the program with. */
   | { readonly type: 'aborted'; readonly error: WrapperError }
   | { readonly type: 'closed' };
@@ -129,7 +132,7 @@ export type SupervisorAction =
   | { readonly type: 'stop'; readonly run: number }
   /** Lets the run finish its requests and streams, and then stops it. Ends with `stopped`. */
   | { readonly type: 'retire'; readonly run: number }
-  | { readonly type: 'signal'; readonly run: number; readonly signal: NodeJS.Signals }
+  | { readonly type: 'signal'; readonly run: number; readonly signal: Signal }
   | { readonly type: 'log_restart' }
   | { readonly type: 'log_silence' }
   | { readonly type: 'log_failure'; readonly cause: Cause; readonly version: number }

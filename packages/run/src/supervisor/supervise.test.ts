@@ -374,6 +374,17 @@ describe('the end', () => {
     expect([bench.exit(status), bench.told]).toEqual(['close', `${state} 1 7 status ${status}`]);
   });
 
+  it.each([
+    ['SIGTERM', 'stopped'],
+    ['SIGHUP', 'crashed'],
+  ] as const)('that is noticed just before %s is %s', (signal, state) => {
+    const bench = running('closes');
+    bench.exit(143);
+    bench.tell({ type: 'closed' });
+    bench.tell({ type: 'signaled', signal });
+    expect(bench.told).toBe(`${state} 1 7 status 143`);
+  });
+
   it('follows a withdrawal, also without a turn', () => {
     const bench = running('holds');
     bench.answer = NO_TURN;

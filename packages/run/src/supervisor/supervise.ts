@@ -29,6 +29,7 @@ import {
   type Outcome,
   type Run,
   type Settings,
+  type Signal,
   type SupervisorAction,
   type SupervisorEvent,
   type SupervisorState,
@@ -40,7 +41,7 @@ import { isRestartDue, mayRestart } from './when-to-restart.ts';
 
 /** How long the wrapper waits for the agent before it exits. */
 const NOTE_MS = 2_000;
-export const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGQUIT'];
+export const STOP_SIGNALS: readonly Signal[] = ['SIGTERM', 'SIGINT', 'SIGQUIT'];
 
 export function startSupervisor(settings: Settings, files: SupervisorState['files'], nowMs: number): Transition {
   const state: SupervisorState = {
@@ -175,7 +176,7 @@ function onExited(before: SupervisorState, nowMs: number, id: number, ending: En
   return goBack(state, nowMs, { kind: 'failed', detail: ending.status });
 }
 
-function onSignaled(state: SupervisorState, nowMs: number, signal: NodeJS.Signals): Transition {
+function onSignaled(state: SupervisorState, nowMs: number, signal: Signal): Transition {
   const { run, standby, missedSignals, stop } = state;
   const forwardTo = ({ id }: Run): SupervisorAction => ({ type: 'signal', run: id, signal });
   if (STOP_SIGNALS.includes(signal)) {
@@ -202,7 +203,11 @@ function superviseExit(
   event: SupervisorEvent,
 ): Transition {
   const exit: SupervisorAction = { type: 'exit', exit: step.exit };
-  if (event.type === 'signaled') return to(state, { type: 'signal', run: state.run.id, signal: event.signal });
+  if (event.type === 'signaled') {
+    // systemd signals the program too, whose exit can be noticed first.
+    const outcome = STOP_SIGNALS.includes(event.signal) && step.outcome === 'crashed' ? 'stopped' : step.outcome;
+    return to({ ...state, step: { ...step, outcome } }, { type: 'signal', run: state.run.id, signal: event.signal });
+  }
   if (event.type === 'closed') {
     const closed: SupervisorState = { ...state, step: { ...step, name: 'closed', untilMs: nowMs + NOTE_MS } };
     return to(closed, takesTurns(state) ? { type: 'ask_agent' } : exit);

@@ -8,6 +8,7 @@ import { describeFailure, formatFailure } from '../../failure.ts';
 import { findSecret } from '../../run/find-secret.ts';
 import {
   DEFAULTS,
+  type Grant,
   type RunOptions,
   readGrant,
   readHold,
@@ -141,9 +142,21 @@ async function install(directory: string): Promise<Result> {
   return { json: { executable }, text: [`Installed ${printable(executable)}.`] };
 }
 
+/** The token file belongs to an id, so whoever gets that id later could read it. */
+async function assertPermanent({ owner, group }: Grant): Promise<void> {
+  const { mayBeDynamic } = await import('@rollcall/run/internal/launch');
+  const account = owner ?? group;
+  if (account !== undefined && mayBeDynamic(owner === undefined ? 'group' : 'passwd', account))
+    throw usageError(
+      `${account} is no permanent account, so systemd could give its id to another unit`,
+      'Check the name. For a unit with DynamicUser=yes, stop it, create its user with `useradd --system --user-group NAME`, and grant that name.',
+    );
+}
+
 async function grant(context: Context, options: RunOptions, account: string): Promise<Result> {
   const isSelf = account === context.io.user || account === String(context.io.configFiles.uid);
   const to = isSelf ? {} : readGrant(account);
+  await assertPermanent(to);
   const granted: { secret: string; name: string }[] = [];
   let isRunning = true;
   for (const wanted of readSecrets(options)) {

@@ -7,10 +7,11 @@ import type { Address, PortPlan } from '../../plan.ts';
 import { isListening } from './backend.ts';
 
 const STOP_LOOK_MS = 10;
+const BACKLOG = 4_096;
 
 /** Throws `run_listen_failed`. */
-export async function openPort(server: Server, listen: PortPlan['listen']): Promise<void> {
-  await once(server.listen({ ...listen, backlog: 4_096 }), 'listening').catch((error: unknown) => {
+export async function openPort(server: Server, { fd, ...address }: PortPlan['listen']): Promise<void> {
+  await once(server.listen(fd === undefined ? address : { fd }, BACKLOG), 'listening').catch((error: unknown) => {
     throw new RollcallError('run_listen_failed', { cause: (error as NodeJS.ErrnoException).code ?? 'unknown' });
   });
   server.on('error', () => undefined);

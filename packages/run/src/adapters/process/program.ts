@@ -1,12 +1,12 @@
 /** The processes of the wrapped program. They stay in the wrapper's process group, so that the terminal and job control work. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentOf } from '../../credentials/environment.ts';
 import { MARK_VARIABLE, marksIn } from '../../credentials/marks.ts';
 import type { RunPlan } from '../../plan.ts';
-import type { Ending } from '../../supervisor/state.ts';
+import type { Ending, Signal } from '../../supervisor/state.ts';
 import type { HeldCredential } from '../files/take-credential.ts';
 import { attempt } from '../files/usable-files.ts';
 import { listDescendants, reapOrphans } from './process-tree.ts';
@@ -18,7 +18,7 @@ export interface Invocation {
 }
 
 interface Started {
-  readonly child: ChildProcess;
+  readonly atMs: number;
   readonly credentials: readonly HeldCredential[];
   readonly marks: string | undefined;
   /** Its descendants, as last seen. Once their parent has ended, the process tree no longer says whose they are. */
@@ -28,6 +28,8 @@ interface Started {
 }
 
 const LOOK_MS = 20;
+/** A process this young may have started just after a signal to the whole unit. */
+const YOUNG_MS = 250;
 
 export class Program {
   /** By the supervisor's number. There are two while a new process starts beside the old one. */
@@ -46,7 +48,13 @@ export class Program {
     for (const { claims } of credentials) claims.setInherited(true);
     const child = spawn(file, args, { env, stdio: 'inherit' });
     for (const { claims } of credentials) claims.setInherited(false);
-    const started: Started = { child, credentials, marks: env[MARK_VARIABLE], family: new Set(), pid: child.pid };
+    const started: Started = {
+      atMs: performance.now(),
+      credentials,
+      marks: env[MARK_VARIABLE],
+      family: new Set(),
+      pid: child.pid,
+    };
     this.#runs.set(run, started);
     child.on('error', ({ code }: NodeJS.ErrnoException) => {
       if (child.pid === undefined) onEnd({ status: code === 'ENOENT' ? 127 : 126 });
@@ -62,22 +70,35 @@ export class Program {
     return this.#runs.get(run)?.pid;
   }
 
-  signal(run: number, signal: NodeJS.Signals): void {
-    if (this.pidOf(run) !== undefined) this.#runs.get(run)?.child.kill(signal);
+  signal(run: number, signal: Signal): void {
+    const pid = this.pidOf(run);
+    if (pid !== undefined) attempt(() => process.kill(pid, signal));
+  }
+
+  /** The processes that a signal to the whole unit has reached, if it was sent just now. */
+  listReachable(): ReadonlySet<number> {
+    const runs = [...this.#runs.values()];
+    const young = runs.filter(({ atMs }) => performance.now() - atMs < YOUNG_MS).map(({ pid }) => pid);
+    const all = [...listDescendants(), ...runs.flatMap(({ pid }) => pid ?? [])];
+    return new Set(all.filter((pid) => !young.includes(pid)));
   }
 
   reapOrphans(): void {
     reapOrphans([...this.#runs.values()].map(({ pid }) => pid));
   }
 
-  /** Asks the process to end, and then what it has left, such as the daemon below a shell. Kills both after the timeout. */
-  async stop(run: number, timeoutMs: () => number): Promise<void> {
+  /**
+   * Asks the process to end, and then what it has left, such as the daemon below a shell. Kills both after the timeout.
+   * `terminated` resolves to the processes that systemd has asked already.
+   */
+  async stop(run: number, timeoutMs: () => number, terminated: () => Promise<ReadonlySet<number>>): Promise<void> {
     const started = this.#runs.get(run);
     if (started === undefined) return;
     const startMs = performance.now();
     const asked = new Set<number>();
     if (this.#runs.size > 1) this.#findFamily(started);
     for (;;) {
+      for (const pid of await terminated()) asked.add(pid);
       const left = started.pid === undefined ? this.#findFamily(started) : [started.pid];
       if (left.length === 0) break;
       const isOver = performance.now() - startMs >= timeoutMs();

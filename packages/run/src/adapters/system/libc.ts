@@ -11,12 +11,17 @@ interface Libc {
   socket(domain: number, type: number, protocol: number): number;
   setsockopt(fd: number, level: number, option: number, value: Buffer, length: number): number;
   bind(fd: number, address: Buffer, length: number): number;
+  getsockopt(fd: number, level: number, option: number, value: Buffer, length: Buffer): number;
+  getsockname(fd: number, address: Buffer, length: Buffer): number;
+  dup2(fd: number, to: number): number;
   recvmsg(fd: number, message: Buffer, flags: number): bigint;
   sendmsg(fd: number, message: Buffer, flags: number): bigint;
   addressOf(bytes: Buffer): bigint;
 }
 
 let loaded: Libc | undefined;
+/** The callbacks of a library end when it is collected. */
+const libraries: unknown[] = [];
 
 /** Throws `run_unsupported`. */
 export function libc(): Libc {
@@ -33,6 +38,9 @@ export function libc(): Libc {
     socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
     setsockopt: { arguments: ['int32', 'int32', 'int32', 'pointer', 'int32'], return: 'int32' },
     bind: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
+    getsockopt: { arguments: ['int32', 'int32', 'int32', 'pointer', 'pointer'], return: 'int32' },
+    getsockname: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
+    dup2: { arguments: ['int32', 'int32'], return: 'int32' },
     recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
     sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
   });
@@ -43,6 +51,29 @@ export function libc(): Libc {
 /** With `--disable-sigusr1`, Node blocks that signal, also for a program that takes its place. */
 export function unblockSignals(): void {
   libc().sigprocmask(SIG_SETMASK, Buffer.alloc(128), 0n);
+}
+
+/** `process.on` knows only signals with a name, so this asks Node's event loop directly. It lasts until the exit. */
+export function onSignalNumbers(signals: readonly number[], handle: (signal: number) => void): void {
+  const ffi = loadQuietly();
+  if (ffi === undefined) throw new RollcallError('run_unsupported');
+  const { lib, functions } = ffi.dlopen(null, {
+    calloc: { arguments: ['uint64', 'uint64'], return: 'pointer' },
+    uv_handle_size: { arguments: ['int32'], return: 'uint64' },
+    uv_default_loop: { arguments: [], return: 'pointer' },
+    uv_signal_init: { arguments: ['pointer', 'pointer'], return: 'int32' },
+    uv_signal_start: { arguments: ['pointer', 'pointer', 'int32'], return: 'int32' },
+  });
+  libraries.push(lib);
+  // A callback must not throw, so the work happens outside it.
+  const callback = lib.registerCallback({ arguments: ['pointer', 'int32'], return: 'void' }, (_, signal) => {
+    setImmediate(handle, signal);
+  });
+  for (const signal of signals) {
+    const watcher = functions.calloc(1n, functions.uv_handle_size(UV_SIGNAL));
+    if (functions.uv_signal_init(functions.uv_default_loop(), watcher) === 0)
+      functions.uv_signal_start(watcher, callback, signal);
+  }
 }
 
 /** Node warns that the module is experimental, and cron would mail that warning after each run. */
@@ -57,10 +88,12 @@ function loadQuietly(): typeof import('node:ffi') | undefined {
 }
 
 const SIG_SETMASK = 2;
+const UV_SIGNAL = 16;
 export const F_DUPFD = 0;
 export const F_SETFD = 2;
 export const F_GETFL = 3;
 export const F_SETFL = 4;
 export const F_OFD_GETLK = 36;
 export const F_OFD_SETLK = 37;
+export const F_DUPFD_CLOEXEC = 1_030;
 export const SIG_DFL = 0n;
