@@ -29,6 +29,7 @@ describe('docs/INVARIANTS.md', () => {
       'Uniform refusal',
       'Two versions',
       'Reversible until the end',
+      'Restart budget',
       'One owner',
       'Witnessed log',
     ]);
