@@ -28,6 +28,13 @@ export const restartBugs: readonly Bug[] = [
     ...inPacing,
   },
   {
+    name: 'last-healthy-stops',
+    description: 'the last healthy instance closes its port while the budget has room',
+    from: "own.handover !== 'closes'",
+    to: "own.handover !== 'closes' || BUG()",
+    ...inPacing,
+  },
+  {
     name: 'deadline-skips-turns',
     description: 'any deadline lets all instances restart at once, however distant it is',
     from: '!oldTokenVerifies(rotation, doneAtMs)',
