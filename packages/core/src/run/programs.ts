@@ -1,4 +1,5 @@
 /** A program that Rollcall restarts: one instance of a service. Wrappers, agents and the hub describe it in these terms. */
+import { limits } from '../limits.ts';
 
 export const programStates = [
   /** Someone else has started it, and it has not stayed up yet. */
@@ -74,4 +75,13 @@ export function followPrograms<P extends Program>(before: readonly P[], reported
     return all.slice(0, Math.max(0, Math.max(1, count(expected)) - count(running)));
   });
   return [...running, ...missed];
+}
+
+/** For programs that have failed or ended. */
+export function describePrograms(programs: readonly Program[]): string {
+  const describe = ({ service, state, cause }: Program): string =>
+    hasEnded(state)
+      ? `${service} ${cause ?? 'has ended'}, and is not running`
+      : `${service} ${cause ?? 'did not come back'}`;
+  return programs.map(describe).join('; ').slice(0, limits.placeCharacters);
 }

@@ -66,8 +66,8 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'If this persists, run `rollcall agent status` on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
   ],
   instance_down: [
-    'The program of the token file {tokenFile} is not restarted, because its service is down on {waitsFor}.',
-    'Start the program on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
+    'Rollcall restarts no instance of the service {place}, because the one on {waitsFor} is down.',
+    'Start it on that host, or continue without it: `rollcall rotation exclude SECRET {waitsFor} --reason TEXT`.',
   ],
 
   listener_closed: ['The host’s listener is closed.', askAgent],

@@ -86,7 +86,7 @@ function describeRestart({ service, instances, atOnce, times, handover, restartM
       ? 'The new process starts first, so no request is lost'
       : handover === 'holds'
         ? 'Requests wait meanwhile'
-        : 'Any requests to an instance are lost meanwhile';
+        : 'If it serves requests, those are lost meanwhile';
   return `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`;
 }
 

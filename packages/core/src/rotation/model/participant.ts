@@ -87,8 +87,8 @@ export interface TokenFileState {
   readonly gaps?: readonly CoverageGap[] | undefined;
   /** The host of the instance that keeps its program from restarting. */
   readonly waitsFor?: string | undefined;
-  /** That instance is down, and no restart of it is under way. */
-  readonly waitsForRepair?: boolean | undefined;
+  /** The service of that instance, if it is down and no restart of it is under way. */
+  readonly downService?: string | undefined;
   /** For a store: its error, or the consumers that are behind. */
   readonly cause?: string | undefined;
   /** For a store: whether it has the list of accepted tokens, and earlier versions that the agent disables. */

@@ -120,7 +120,8 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
     return { code, tokenFile: name, ...(problem && { problem }), ...(cause && { place: cause }) };
   }
   const restarting = tokenFiles?.find(
-    ({ restartsAtSwitch, problem }) => restartsAtSwitch && (problem === 'unreloaded' || problem === WAITING),
+    ({ restartsAtSwitch, isReloaded, problem }) =>
+      restartsAtSwitch && !isReloaded && [null, 'unreloaded', WAITING].includes(problem),
   );
   return restarting && (findTurnWait(restarting) ?? { code, tokenFile: restarting.name });
 }
@@ -128,10 +129,11 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
 const WAITING = 'token_file_restart_waiting';
 
 /** A program that waits for no other host gets its turn with a later heartbeat. */
-function findTurnWait({ name: tokenFile, problem, waitsFor, waitsForRepair }: TokenFileState): Reason | undefined {
+function findTurnWait({ name: tokenFile, problem, waitsFor, downService }: TokenFileState): Reason | undefined {
   if (problem !== WAITING) return undefined;
   if (waitsFor === undefined) return { code: 'token_file_not_reloaded', tokenFile };
-  return { code: waitsForRepair === true ? 'instance_down' : 'restart_waiting', tokenFile, waitsFor };
+  if (downService !== undefined) return { code: 'instance_down', tokenFile, waitsFor, place: downService };
+  return { code: 'restart_waiting', tokenFile, waitsFor };
 }
 
 function isReachingPods({ store, restartsAtSwitch, isReloaded, problem }: TokenFileState): boolean {

@@ -1,6 +1,7 @@
 /** Which services a rotation would restart, and how long that would take. */
 import { USUAL_RESTART_MS } from '@rollcall/core/internal/restarts';
 import { DEFAULT_BUDGET, handovers, type Program, sizeOfBudget } from '@rollcall/core/internal/run';
+import type { Blocker } from '@rollcall/core/rotation';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { filterBySecret } from '../../database/by-secret.ts';
 import type { Using } from '../../hub.ts';
@@ -33,6 +34,32 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
     };
   });
   return services.sort((a, b) => a.service.localeCompare(b.service));
+}
+
+/** The crashed instances of services whose budget has no room for the planned restarts. */
+export function predictDownInstances(
+  { registry, reports, clock }: Using<'evidence'>,
+  secret: string,
+  planned: readonly PlannedRestart[],
+): Blocker[] {
+  const down = [...registry.entries()].flatMap((entry) => {
+    if (entry.status !== 'active' || !hasToken(entry, secret)) return [];
+    const files = filterBySecret(reports.of(entry.id, entry.incarnation).tokenFiles, secret);
+    const crashed = files.flatMap(({ programs = [] }) => programs.filter(({ state }) => state === 'crashed'));
+    return crashed.map(
+      ({ service }): Blocker => ({
+        who: entry.id,
+        code: 'instance_down',
+        waitsFor: entry.id,
+        place: service,
+        sinceMs: clock.now(),
+      }),
+    );
+  });
+  return planned.flatMap(({ service, atOnce }) => {
+    const own = down.filter(({ place }) => place === service);
+    return own.length >= atOnce ? own : [];
+  });
 }
 
 function listRestarted(file: TokenFileReport): Restarted[] {

@@ -17,6 +17,7 @@ import { probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture
 import { rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { startRehearsal } from '../../operations/schedule/rehearse.ts';
+import { showHost } from '../../operations/show-fleet/show-host.ts';
 
 const SECRETS = ['db', 'queue'];
 
@@ -249,6 +250,11 @@ it('names a crashed instance, also after a restart of the hub, until its host is
   machines[2].program = undefined;
   await settle();
   hub = await hub.restart();
+  const down = { code: 'instance_down', waitsFor: 'c', place: 'web' };
+  expect((await planRotation(hub, 'db')).blockers).toContainEqual(expect.objectContaining(down));
+  expect((await showHost(hub, 'c')).dependents).toContainEqual(
+    expect.objectContaining({ health: 'failing', cause: 'web has ended, and is not running' }),
+  );
   await rotate('db');
   expect(await restartAll()).toEqual([]);
   expect(await blockers()).toContainEqual(expect.objectContaining({ who: 'a', code: 'instance_down', waitsFor: 'c' }));
@@ -295,7 +301,7 @@ it('lists the restarts in the plan, with their losses and their time', async () 
   expect(describePlan(plan, String).map(([, text]) => text)).toEqual(
     expect.arrayContaining([
       'api: 1 instance, last took 2 s. The new process starts first, so no request is lost',
-      'web: 2 instances, 1 at a time, last took 7 s. Any requests to an instance are lost meanwhile',
+      'web: 2 instances, 1 at a time, last took 7 s. If it serves requests, those are lost meanwhile',
     ]),
   );
   expect(plan.duration.switchMs).toBeGreaterThan(2 * 37_000);

@@ -23,7 +23,7 @@ import {
 } from '@rollcall/core/rotation';
 import { type PlanAnswer, type StartRotationAnswer, version } from '@rollcall/protocol';
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
-import { estimateRestartsMs, planRestarts } from '../../fleet/restarts/plan-restarts.ts';
+import { estimateRestartsMs, planRestarts, predictDownInstances } from '../../fleet/restarts/plan-restarts.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
@@ -117,6 +117,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const originalLogin = planLegs(issuer, hub.secrets.stateOf(secret).staying);
   const restarting = batch === GROWING_BATCH ? findRestarting(hosts).size : 0;
   const restarts = planRestarts(hub, secret, batch);
+  blockers.push(...predictDownInstances(hub, secret, restarts));
   const pace = estimate(hub, hosts, batch, quietWindowOf(hub, secret), restarting);
   const restartsMs = estimateRestartsMs(restarts);
   const duration = { ...pace, switchMs: pace.switchMs + restartsMs, totalMs: pace.totalMs + restartsMs };

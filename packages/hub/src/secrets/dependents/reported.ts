@@ -1,4 +1,5 @@
 /** The dependents in the last report of a registered host. Reads only memory. */
+
 import {
   type Condition,
   type Dependent,
@@ -8,6 +9,7 @@ import {
   type Successor,
   toDependent,
 } from '@rollcall/core/internal/dependents';
+import { describePrograms } from '@rollcall/core/internal/run';
 import { isHostFresh } from '@rollcall/core/liveness';
 import { type HostEntry, nullIfNever } from '../../fleet/registry/host-entry.ts';
 import type { Hub } from '../../hub.ts';
@@ -96,8 +98,11 @@ function listPrograms(
   return found;
 }
 
-function judgeFile({ problem, cause, store }: TokenFileReport): Condition {
-  return judgeTokenFile(problem, cause ?? store?.cause);
+function judgeFile({ problem, cause, store, programs = [] }: TokenFileReport): Condition {
+  const condition = judgeTokenFile(problem, cause ?? store?.cause);
+  const crashed = programs.filter(({ state }) => state === 'crashed');
+  if (crashed.length === 0 || condition.health === 'failing') return condition;
+  return { health: 'failing', problem: 'run_not_running', cause: describePrograms(crashed) };
 }
 
 type Silence = Pick<Dependent, 'problem' | 'sinceMs'>;

@@ -1,5 +1,6 @@
 /** Records the programs that a host restarts. The hub remembers one that is missed, because its agent may restart too. */
-import { followPrograms, handovers, programStates } from '@rollcall/core/internal/run';
+import { hasFailed } from '@rollcall/core/internal/restarts';
+import { describePrograms, followPrograms, handovers, programStates } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
 import type { ProgramReport, TokenFileReport as ReportedFile } from '@rollcall/protocol';
@@ -66,11 +67,11 @@ function toRecord(program: ProgramReport, revision: number | null): ProgramRecor
 export function withPrograms(file: TokenFileReport, programs: readonly ProgramRecord[] | undefined): TokenFileReport {
   if (programs === undefined) return file;
   const notInForce = { ...file, programs, reloadedRevision: null, holds: null };
-  const lost = programs.find(({ state }) => state === 'lost');
-  if (lost !== undefined) {
-    const cause = `${lost.service} ${lost.cause ?? 'has ended'}, and is not running`;
-    return { ...notInForce, problem: 'run_restart_failed', cause: cause.slice(0, limits.placeCharacters) };
-  }
+  if (programs.some(({ state }) => state === 'lost'))
+    return { ...notInForce, problem: 'run_restart_failed', cause: describePrograms(programs.filter(hasFailed)) };
+  const failed = programs.filter(hasFailed).map(({ service }) => service);
+  if (failed.length > 0 && file.cause !== undefined)
+    return { ...file, programs, cause: `${failed.join(', ')}: ${file.cause}`.slice(0, limits.placeCharacters) };
   const isRestarting = file.problem === null && programs.some(({ state }) => state === 'restarting');
   return isRestarting ? { ...notInForce, problem: 'unreloaded' } : { ...file, programs };
 }

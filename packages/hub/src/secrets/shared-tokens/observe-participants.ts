@@ -222,13 +222,14 @@ function toTokenFile(
   obstacle: Instance | undefined,
 ): TokenFileState {
   const { name, problem, holds, reloadedRevision, checksTokens, restartsAtSwitch, gaps, store, cause } = file;
+  const isDown = obstacle?.state === 'crashed' && (!obstacle.hasTurn || obstacle.endedAtMs !== undefined);
   return {
     name,
     problem,
     cause: cause ?? store?.cause,
     store: store && changesOfStore(store),
     waitsFor: obstacle?.host,
-    waitsForRepair: obstacle?.state === 'crashed' && (!obstacle.hasTurn || obstacle.endedAtMs !== undefined),
+    downService: isDown ? obstacle.service : undefined,
     takesTurns: file.programs !== undefined && file.skipsTurns !== true,
     checksTokens,
     restartsAtSwitch,
