@@ -146,12 +146,12 @@ export async function assembleHub(
   registry.onDeparted((host) => samples.noteChange(host));
   const updates = await createUpdates({ db, clock, replicas, registry });
   const shared = { db, vault, clock, registry, replicas, updates };
-  const defaults = await readHubDefaults(db, vault);
+  const { namesPods } = await readHubDefaults(db, vault);
   const services = new ServiceIndex();
   registry.onDeparted((host) => services.note(host, undefined));
   const reports = await createHostReports({
     ...shared,
-    namesPods: () => (settings.podCallers === undefined ? defaults.namesPods : settings.podCallers === 'workload'),
+    namesPods: () => (settings.podCallers === undefined ? namesPods : settings.podCallers === 'workload'),
     onChange: (host, before, after) => {
       noteReport(samples, host, before, after);
       services.note(host, after);
@@ -169,7 +169,7 @@ export async function assembleHub(
     trust,
     registry,
     updates,
-    erasesKeysByDefault: defaults.erasesKeys,
+    erasesKeysByDefault: (await readHubDefaults(db, vault)).erasesKeys,
     liveness: await SharedLiveness.create({ ...shared, onMerged: (host) => samples.noteChange(host) }),
     leases: await createLeases({ ...shared, log, trust, settings, epoch: () => hub.epoch }),
     reads: createSharedReads({ clock, registry }),

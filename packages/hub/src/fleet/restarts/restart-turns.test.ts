@@ -250,6 +250,7 @@ it('names a crashed instance, also after a restart of the hub, until its host is
   machines[2].program = undefined;
   await settle();
   hub = await hub.restart();
+  await settle(0, 1);
   const down = { code: 'instance_down', waitsFor: 'c', place: 'web' };
   expect((await planRotation(hub, 'db')).blockers).toContainEqual(expect.objectContaining(down));
   expect((await showHost(hub, 'c')).dependents).toContainEqual(

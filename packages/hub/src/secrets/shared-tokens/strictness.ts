@@ -54,13 +54,15 @@ export function knownFacts(hub: Caches, secret: string): StrictnessFacts {
   return { setting: hub.settings.unverified, isUnattended: policyOf(hub, secret).unattended === true };
 }
 
+/** Each round of a rotation asks, so the hub's age is read only if the secret `hasOrphans`. */
 export async function readStrictness(
   hub: Caches,
   db: Db,
   secret: string,
-  issuer?: StrictnessFacts['issuer'],
+  { issuer, hasOrphans = false }: Pick<StrictnessFacts, 'issuer'> & { readonly hasOrphans?: boolean } = {},
 ): Promise<Strictness> {
-  const isOldHub = !(await readHubDefaults(db, hub.vault)).stopsForOrphans;
-  const isOldSecret = (await listUpgradedSecrets(db, hub.vault, secret)).length > 0;
-  return decideStrictness({ ...knownFacts(hub, secret), isOldHub, isOldSecret, issuer });
+  const facts = knownFacts(hub, secret);
+  const isOldHub = hasOrphans && facts.setting !== 'stop' && !(await readHubDefaults(db, hub.vault)).stopsForOrphans;
+  const isOldSecret = facts.setting === undefined && (await listUpgradedSecrets(db, hub.vault, secret)).length > 0;
+  return decideStrictness({ ...facts, isOldHub, isOldSecret, issuer });
 }

@@ -82,6 +82,7 @@ export async function readEvidence(
   const participants: Participant[] = ofIssuer === undefined ? [] : [ofIssuer.participant];
   await observeParticipants(hub, db, secret, rotation, (participant) => participants.push(participant));
   const dependents = await listStoresAndOrphans(hub, db, secret);
+  const hasOrphans = dependents.some(({ health }) => health === 'orphaned');
   const { unsettled, excused, hasLost } = await judgeCallers(hub, db, rotation, issuer);
   const { quietWindowMs } = timingOf(hub, secret);
   return {
@@ -92,7 +93,7 @@ export async function readEvidence(
     hasLostCallers: hasLost,
     acceptances,
     dependents,
-    ...(await readStrictness(hub, db, secret, issuer)),
+    ...(await readStrictness(hub, db, secret, { issuer, hasOrphans })),
     ruleOf: (pool) => ruleOfPool(hub, pool),
     ...describeTurnover(hub, secret),
   };
