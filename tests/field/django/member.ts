@@ -33,17 +33,21 @@ export const django: Member = {
     await judgeJobs(site);
     await judgeRestarts(site, rotations);
     const calls = site.calls();
-    const acceptedAfter = await tryFirstLogins(site);
-    site.report(
-      { measure: 'Notifications of a problem', result: `${calls.length}`, bound: '0', isMet: calls.length === 0 },
-      {
-        measure: 'First passwords that work, before and after',
-        result: `${acceptedBefore} and ${acceptedAfter}`,
-        bound: '2 and 0',
-        isMet: acceptedBefore === 2 && acceptedAfter === 0,
-      },
-    );
+    site.report({
+      measure: 'Notifications of a problem',
+      result: `${calls.length}`,
+      bound: '0',
+      isMet: calls.length === 0,
+    });
     if (!isShort) for (const service of services) await breakRelease(site, service);
+    // Last, because the hub rightly reports these logins.
+    const acceptedAfter = await tryFirstLogins(site);
+    site.report({
+      measure: 'First passwords that work, before and after',
+      result: `${acceptedBefore} and ${acceptedAfter}`,
+      bound: '2 and 0',
+      isMet: acceptedBefore === 2 && acceptedAfter === 0,
+    });
   },
 };
 
