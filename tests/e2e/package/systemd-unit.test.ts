@@ -160,8 +160,8 @@ socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"${text}", path)'`);
     await machine.run('systemctl start till');
     await eventually('systemctl is-failed till');
     const log = (await machine.run('journalctl --sync; journalctl -o cat -u till')).replaceAll(/\s+/g, ' ');
-    for (const account of ['till', '61234'])
-      await expect(machine.run(`${RUN} --grant ${account}`)).rejects.toThrow('no permanent account');
+    await expect(machine.run(`${RUN} --grant till`)).rejects.toThrow('token_file_owner_unknown');
+    await expect(machine.run(`${RUN} --grant 61234`)).rejects.toThrow('no permanent account');
     const commands = log.match(/(?<=`)(?:useradd|rollcall run) [^`]+/g) ?? [];
     expect(commands).toHaveLength(2);
     await machine.run(commands.join('; '));

@@ -36,9 +36,9 @@ export function recordPrograms(
           (inferPrograms(file, last, hub.restartTurns.hasTurn(entry.id, file.name)) ??
           (file.state === 'reloaded' ? undefined : last))
         : followPrograms(last?.filter(({ isInferred }) => !isInferred).map(withTurn) ?? [], reported, time.nowMs);
-    const withSilence = ({ silentSinceMs: _, ...program }: ProgramRecord): ProgramRecord => {
+    const withSilence = (program: ProgramRecord): ProgramRecord => {
       const sinceMs = last?.find(({ id }) => id === program.id)?.silentSinceMs ?? time.nowMs;
-      return program.state === 'up' && silent.has(file.name) ? { ...program, silentSinceMs: sinceMs } : program;
+      return { ...program, silentSinceMs: program.state === 'up' && silent.has(file.name) ? sinceMs : undefined };
     };
     if (programs !== undefined) recorded.set(file, programs.slice(0, 2 * limits.programsPerTokenFile).map(withSilence));
   }

@@ -29,7 +29,7 @@ export interface ProgramRecord extends Program {
   /** Of the assignment that `isBehind` refers to. */
   readonly revision: number | null;
   /** Since when it has not answered its probe, since it was last restarted. */
-  readonly silentSinceMs?: number;
+  readonly silentSinceMs?: number | undefined;
   /** An agent from before 0.5 reports no programs, so the hub has inferred this one from its token file. */
   readonly isInferred?: true;
 }
