@@ -67,7 +67,10 @@ export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): 
   say('the hosts have joined');
 
   const until: Site['until'] = (what, probe, withinMs = 180_000) =>
-    waitUntil(what, () => (signal.aborted ? Promise.reject(signal.reason) : probe()), { withinMs, everyMs: 1_000 });
+    waitUntil(what, () => (signal.aborted ? Promise.reject(signal.reason as Error) : probe()), {
+      withinMs,
+      everyMs: 1_000,
+    });
   const eventually: Site['eventually'] = async (host, script) => {
     const succeeds = (): Promise<boolean> =>
       host.run(script).then(

@@ -18,7 +18,7 @@ async function ask(text: string, ends: boolean, more: Partial<Exchange<string>> 
     signal: new AbortController().signal,
     read: async (response) => Buffer.from((await readAnswer(response, 4)).body).toString(),
     ...more,
-  }).catch((error: NodeJS.ErrnoException) => error.code ?? error.message);
+  }).catch((error: unknown) => (error as NodeJS.ErrnoException).code ?? (error as Error).message);
   await closed.promise;
   return outcome;
 }

@@ -107,7 +107,11 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
       socket.retry();
       for (const part of [host, tokens, identities, daemons]) part.update(next);
     };
-    await departure.run(ports, state, { signal: ended.signal, onState }).finally(() => socket.close());
+    try {
+      await departure.run(ports, state, { signal: ended.signal, onState });
+    } finally {
+      await socket.close();
+    }
     await host.keepCounts();
     log.info('agent stopped', { host: state.durable.host });
   } finally {

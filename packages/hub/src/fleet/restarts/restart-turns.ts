@@ -65,8 +65,14 @@ export class RestartTurns {
     if (!this.#deps.services.has(entry.id) && !this.hasTurn(entry.id)) return [];
     const { granted, added, ended } = this.#decide(entry);
     if (added.length + ended.length === 0) return granted;
-    // A commit may have happened even if it reports an error.
-    return queue(() => transact(this.#deps.db, (tx) => this.#write(tx, entry)).finally(() => this.reload()));
+    return queue(async () => {
+      try {
+        return await transact(this.#deps.db, (tx) => this.#write(tx, entry));
+      } finally {
+        // A commit may have happened even if it reports an error.
+        await this.reload();
+      }
+    });
   }
 
   /** According to the cache, like all methods below. */
