@@ -102,6 +102,7 @@ describe('a heartbeat', () => {
       'time',
       'nextHeartbeatMs',
       'pin',
+      'turns',
       'deliveries',
       'certify',
       'statements',
