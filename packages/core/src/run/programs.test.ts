@@ -29,6 +29,8 @@ it.each([
   ['ignores a repeated end after the replacement', ['a:up', 'a:crashed b:up', 'a:crashed b:up'], 'b:up'],
   ['takes no other service for a replacement', ['a:up', 'x:up'], 'x:up a:crashed'],
   ['takes no sibling for a replacement', ['a:up b:up', 'b:up', 'b:up'], 'b:up a:crashed'],
+  ['takes no sibling that was starting for a replacement', ['a:restarting b:starting', 'b:up'], 'b:up a:lost'],
+  ['does not when that sibling stays up later', ['a:up b:starting', 'b:starting', 'b:starting', 'b:up'], 'b:up a:crashed'],
   ['finds a program again', ['a:up', '', 'a:up'], 'a:up'],
 ])('%s', (_what, reports, expected) => {
   expect(follow(...reports)).toBe(expected);

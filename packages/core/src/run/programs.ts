@@ -51,6 +51,8 @@ export interface Program {
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;
+  /** It is starting, and no program of its service was missed when it appeared. So it replaces none. */
+  readonly isAdded?: true;
 }
 
 /**
@@ -59,7 +61,17 @@ export interface Program {
  */
 export function followPrograms<P extends Program>(before: readonly P[], reported: readonly P[], nowMs: number): P[] {
   const reports = new Map(reported.map((report) => [report.id, report]));
-  const running = reported.filter(({ state }) => !hasEnded(state));
+  const isAdded = ({ id, service }: P): boolean => {
+    const last = before.find((one) => one.id === id && one.state === 'starting');
+    return (
+      last !== undefined && (last.isAdded ?? !before.some((one) => one.service === service && hasEnded(one.state)))
+    );
+  };
+  const alive = reported.filter(({ state }) => !hasEnded(state));
+  const added = alive.filter(isAdded);
+  const running = alive.map(
+    (one): P => (one.state === 'starting' && added.includes(one) ? { ...one, isAdded: true } : one),
+  );
   const expected = before.filter(({ id, state }) => state !== 'starting' && reports.get(id)?.state !== 'stopped');
   const ended = new Map<string, P>();
   for (const last of [...expected, ...reported]) {
@@ -69,10 +81,10 @@ export function followPrograms<P extends Program>(before: readonly P[], reported
   }
   const oldestFirst = [...ended.values()].sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
   const missed = [...Map.groupBy(oldestFirst, ({ service }) => service)].flatMap(([service, all]) => {
-    const count = (programs: readonly P[]): number =>
-      programs.filter((one) => one.service === service && one.state !== 'starting').length;
+    const count = (programs: readonly P[]): number => programs.filter((one) => one.service === service).length;
+    const present = count(alive.filter((one) => one.state !== 'starting' || added.includes(one)));
     // A program that fails each of its starts has a new id each time, and is missed once.
-    return all.slice(0, Math.max(0, Math.max(1, count(expected)) - count(running)));
+    return all.slice(0, Math.max(0, Math.max(1, count(expected) + count(added)) - present));
   });
   return [...running, ...missed];
 }
