@@ -136,7 +136,7 @@ describe.skipIf(!hasCurl)('curl', () => {
         expect([seq, answer.status, Object.keys(answer.json())]).toEqual([
           seq,
           200,
-          ['time', 'nextHeartbeatMs', 'pin', 'deliveries', 'statements'],
+          ['time', 'nextHeartbeatMs', 'pin', 'turns', 'deliveries', 'statements'],
         ]);
       }
     });
