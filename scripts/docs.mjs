@@ -12,8 +12,7 @@ const { errorSources, renderErrors } = await load('scripts/render-errors.ts');
 const errorSource = errorSources.map((path) => readFileSync(join(root, path), 'utf8')).join('');
 writeFileSync(join(root, 'docs/reference/errors.md'), renderErrors(errorTable, errorSource));
 
-const { metricTable } = await load('packages/protocol/src/monitoring/metrics.ts');
-const { agentMetricTable } = await load('packages/protocol/src/monitoring/agent-metrics.ts');
+const { agentMetricTable, metricTable } = await load('packages/protocol/src/monitoring/metrics.ts');
 const { renderMetrics } = await load('scripts/render-metrics.ts');
 writeFileSync(join(root, 'docs/reference/metrics.md'), renderMetrics({ ...metricTable, ...agentMetricTable }));
 

@@ -1,17 +1,16 @@
 /** Builds the context of a command from the global options. */
 
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { parseInstant } from '@rollcall/core/time';
 import { routes } from '@rollcall/protocol';
-import { createHubClient, type HubConnection } from './client.ts';
+import { createHubClient, type HubClient, type HubConnection } from './client.ts';
 import { followKeyRotation } from './follow-key-rotation.ts';
 import { findLocalHub, type GivenAddress, resolveHubAddress } from './hub-address.ts';
 import { authorization, type HubCredentials, readHubCredentials } from './hub-credentials.ts';
 import { wrap } from './output/page.ts';
 import { createStyle } from './output/style.ts';
 import type { Io, OutputStream } from './ports.ts';
-import { suggestHost } from './suggest-host.ts';
 import type { Context, GlobalOptions } from './verb.ts';
 
 export function createContext(io: Io, global: GlobalOptions): Context {
@@ -86,4 +85,16 @@ async function confirm(io: Io, question: string, options: { readonly yes?: boole
   if (!io.stdin.isTerminal || !io.stderr.isTerminal) throw new RollcallError('confirmation_required');
   const answer = await io.stdin.ask(`${question} [y/N] `);
   if (!/^y(es)?$/i.test(answer.trim())) throw new RollcallError('not_confirmed');
+}
+
+/** Returns the error to throw: with a hint if a registered host differs only in letter case. */
+async function suggestHost(hub: HubClient, error: unknown): Promise<unknown> {
+  if (!isRollcallError(error, 'host_unknown')) return error;
+  const { host } = error.details;
+  if (typeof host !== 'string') return error;
+  const found = await hub.call(routes.fleet, { query: { search: host, limit: '500' } }).catch(() => undefined);
+  const meant = found?.hosts.find(({ id }) => id !== host && id.toLowerCase() === host.toLowerCase());
+  if (meant === undefined) return error;
+  const hint = `Did you mean ${meant.id}? Host ids are case-sensitive.`;
+  return new RollcallError('host_unknown', { ...error.details, hint }, { cause: error.cause });
 }

@@ -1,7 +1,7 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type HostInFile, parseHostFile } from './host-file.ts';
+import { type HostInFile, parseHostFile } from './commands/fleet/host-import.ts';
 
 function parse(text: string): HostInFile[] {
   return parseHostFile(new TextEncoder().encode(text));

@@ -13,13 +13,20 @@ import { doctorVerb } from './commands/monitoring/doctor.ts';
 import { statusVerb } from './commands/monitoring/status.ts';
 import { createContext } from './context.ts';
 import { describeFailure, type Failure, failureJson, formatBlocked, formatFailure } from './failure.ts';
-import { formatEverydayCommands } from './help.ts';
 import { translateArguments, withOldJsonFields, withOldVariables } from './legacy/translate.ts';
 import { createStyle } from './output/style.ts';
 import { adaptHints, withPodHints } from './pod-hints.ts';
 import type { Io, OutputStream } from './ports.ts';
 import { usageError } from './usage-error.ts';
 import { addVerb, type Context, type GlobalOptions, type Result, type Verb } from './verb.ts';
+
+const everyday: Readonly<Record<string, readonly string[]>> = {
+  'Set up': ['hub init', 'secret import', 'host join-token', 'agent join', 'secret scan', 'run'],
+  Rotate: ['rotation start', 'rotation watch', 'rotation advance'],
+  Check: ['status'],
+};
+
+const NAME_COLUMNS = 18;
 
 /** Runs `rollcall` with these arguments and returns its exit code: 0 done, 1 failed, 2 usage, 3 blocked. */
 export async function runProgram(typed: readonly string[], given: Io): Promise<number> {
@@ -216,4 +223,16 @@ function innermostCommand(program: Command, argv: readonly string[]): string {
     command = next;
   }
   return path.join(' ');
+}
+
+/** The first part of `rollcall --help`: the commands of a token rotation, in the order of their use. */
+function formatEverydayCommands(program: Command): string {
+  const lineOf = (name: string): string => {
+    let command: Command | undefined = program;
+    for (const word of name.split(' ')) command = command?.commands.find((each) => each.name() === word);
+    return `  ${name.padEnd(NAME_COLUMNS)}${command?.summary() ?? ''}\n`;
+  };
+  return Object.entries(everyday)
+    .map(([heading, names]) => `${heading}:\n${names.map(lineOf).join('')}\n`)
+    .join('');
 }

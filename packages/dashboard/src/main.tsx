@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { windowBrowser } from './adapters/window-browser.ts';
 import { App } from './app/app.tsx';
-import { applyStoredTheme } from './app/theme-button.tsx';
+import { applyStoredTheme } from './app/top-bar.tsx';
 import './styles/index.css';
 
 applyStoredTheme(windowBrowser);

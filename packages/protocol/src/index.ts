@@ -48,7 +48,6 @@ export {
   type RevocationsAnswer,
 } from './keys/svids.ts';
 export * from './legacy/index.ts';
-export * from './monitoring/agent-metrics.ts';
 export * from './monitoring/audit.ts';
 export * from './monitoring/audit-archive.ts';
 export * from './monitoring/doctor.ts';

@@ -7,8 +7,8 @@ import { authMethodFields } from './auth-methods.ts';
 import { formatDependents, nameWithSecret } from './dependents.ts';
 import { fieldsIf, hasPinProblem, isUntouchedMaster } from './internals.ts';
 import { leaseFields } from './lease.ts';
+import { formatReverted } from './old-versions.ts';
 import { formatFields, indented, type View, wrap } from './page.ts';
-import { formatReverted } from './reverted.ts';
 import { type Cell, formatTable } from './table.ts';
 
 export function formatHosts(hosts: readonly HostRow[], view: View, isVerbose = false): string[] {

@@ -11,9 +11,9 @@ import {
 } from '@rollcall/core/internal/schedule-wording';
 import { formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import type { Calendar, RehearsalReport, RotationScheduleRow } from '@rollcall/protocol';
+import { formatReverted } from './old-versions.ts';
 import { formatFields, type View, wrap } from './page.ts';
 import { formatProblems, type Problem } from './problems.ts';
-import { formatReverted } from './reverted.ts';
 import { isEnded, titleOf } from './rotation.ts';
 import { formatTable } from './table.ts';
 import { formatWarnings } from './verdict.ts';

@@ -18,13 +18,12 @@ import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer, formatIssuerNotes, isRefusedAtIssuer } from './issuer.ts';
 import { formatOldUses } from './old-uses.ts';
+import { formatReverted, formatUnconfirmed } from './old-versions.ts';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
 import { formatOutlook } from './policy.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
-import { formatReverted } from './reverted.ts';
 import { formatUnassigned } from './scan.ts';
 import { type Cell, formatTable } from './table.ts';
-import { formatUnconfirmed } from './unconfirmed.ts';
 import { type Detail, formatVerdict, unverifiedOf } from './verdict.ts';
 
 /** The phases of a rotation in order, without those of a rollback. */
@@ -291,4 +290,19 @@ function formatAcceptance(rotation: RotationRow, until: string | null, view: Vie
 /** In an unknown phase, assume that the old version is still accepted. */
 function isOldAccepted({ phase }: RotationRow): boolean {
   return !Object.hasOwn(phases, phase) || phases[phase].verifierAccepts.includes('old');
+}
+
+const BAR_CELLS = 32;
+const forward: readonly Phase[] = ['accept', 'switch', 'observe', 'disable'];
+const back: readonly Phase[] = ['reverting', 'withdrawing'];
+
+/** Each phase has an equal share. Only the switch has a measure of its own: the hosts seen with the new version. */
+export function formatProgressBar({ rotation, progress }: RotationStatus): string[] {
+  const { phase } = rotation;
+  const order = isRehearsal(rotation) ? [...forward.slice(0, -1), ...back] : back.includes(phase) ? back : forward;
+  const ended = order.indexOf(phase);
+  if (ended < 0) return [];
+  const part = phase === 'switch' && progress.total > 0 ? progress.proven / progress.total : 0;
+  const filled = '#'.repeat(Math.floor((BAR_CELLS * (ended + part)) / order.length));
+  return [`[${filled.padEnd(BAR_CELLS, '-')}] ${phase}, phase ${ended + 1} of ${order.length}`];
 }

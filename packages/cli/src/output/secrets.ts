@@ -4,18 +4,15 @@ import { isUnhealthy } from '@rollcall/core/internal/dependents';
 import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
-import type { SecretRow } from '@rollcall/protocol';
+import type { SecretRow, StoreRow } from '@rollcall/protocol';
 import { formatDependents } from './dependents.ts';
-import { formatEndings } from './endings.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer, formatIssuerNotes } from './issuer.ts';
-import { formatFields, type View } from './page.ts';
+import { formatEndings, formatReverted, formatUnconfirmed } from './old-versions.ts';
+import { formatFields, indented, type View } from './page.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
-import { formatReverted } from './reverted.ts';
-import { formatStores } from './stores.ts';
 import { type Cell, type Column, formatTable } from './table.ts';
-import { formatUnconfirmed } from './unconfirmed.ts';
 
 type VersionRow = SecretRow['versions'][number];
 
@@ -167,3 +164,25 @@ export const versionColumns: readonly Column[] = [
   { title: 'CREATED' },
   { title: 'UNTIL' },
 ];
+
+/** The stores of a shared token. Versions are never shortened, because consumers pin them. */
+function formatStores({ stores = [] }: SecretRow, view: View): string[] {
+  if (stores.length === 0) return [];
+  const lines = stores
+    .slice(0, limits.outputListRows)
+    .flatMap((store) => [
+      printable(`${store.uri} (${store.name} on ${store.host})`),
+      ...indented(printable(describeStore(store)), view, 2),
+    ]);
+  const more = stores.length - limits.outputListRows;
+  return ['', ...lines, ...(more > 0 ? [`… and ${more} more (see --json)`] : [])];
+}
+
+function describeStore({ version, storeVersion, problem, cause }: StoreRow): string {
+  const parts = [
+    version !== null && `version ${version}`,
+    storeVersion !== undefined && `store version ${storeVersion}`,
+    problem !== null && (cause === undefined ? problem : `${problem}: ${cause}`),
+  ];
+  return parts.filter((part) => part !== false).join(', ');
+}

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { createHubWaitNotice } from './hub-wait-notice.ts';
+import { createHubWaitNotice } from '../commands/agent/agent-join.ts';
 
 it.each([
   [10_000, 1],

@@ -1,3 +1,2 @@
 export * from '../wording/plan.ts';
 export * from '../wording/policy.ts';
-export * from '../wording/rehearsal.ts';

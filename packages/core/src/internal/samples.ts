@@ -1,3 +1,3 @@
 export { findGroupKeys, findNamedHosts } from '../rotation/pacing/group-keys.ts';
 export { HostGroups } from '../rotation/pacing/host-groups.ts';
-export { restMs } from '../rotation/pacing/rest.ts';
+export { keepReadingMs, restMs } from '../rotation/pacing/rest.ts';

@@ -4,7 +4,7 @@ import type { IssuerEvidence } from '../issuers/dated-report.ts';
 import { issuerId } from '../issuers/evidence.ts';
 import { findScanGap } from '../rotation/evidence/host-scan.ts';
 import { type CoverageGap, type HostScan, type Probe, serviceId } from '../rotation/model/participant.ts';
-import { databases } from '../wording/databases.ts';
+import { databases } from '../wording/issuer.ts';
 import { type MapItem, ORDINARY, type Remark } from './model.ts';
 
 export interface MappedHost {

@@ -1,6 +1,7 @@
 /** A report as one page without scripts or external resources. Every byte follows from the report: see `report.ts`. */
+
+import { spellOut } from '../wording/age.ts';
 import { countOf } from '../wording/phrases.ts';
-import { spellOut } from '../wording/spell-out.ts';
 import { listGroup } from './find-gaps.ts';
 import { type Content, table, tag, toHtml } from './markup.ts';
 import type { RefusalRow } from './phase-evidence.ts';

@@ -164,8 +164,15 @@ export {
   isMajority,
   type Revision,
 } from './restore/hosts-ahead.ts';
-export { decideAdvance, decideExclude, decideRollback } from './steps/advance.ts';
-export { advanceNeedsRecord, findRecordBlockers, startNeedsRecord } from './steps/recorded-steps.ts';
+export {
+  advanceNeedsRecord,
+  continuesAutomatically,
+  decideAdvance,
+  decideExclude,
+  decideRollback,
+  findRecordBlockers,
+  startNeedsRecord,
+} from './steps/advance.ts';
 export {
   assertReal,
   decideRehearsalStep,
@@ -184,7 +191,6 @@ export {
   isSuperseded,
 } from './steps/supersede.ts';
 export {
-  continuesAutomatically,
   decideTokenDeadline,
   decideTokenStart,
   hasEveryoneSwitched,

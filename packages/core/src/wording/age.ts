@@ -1,4 +1,6 @@
-/** Formats durations and timestamps. */
+/** Formats durations, timestamps and codes. */
+
+import { countOf } from './phrases.ts';
 
 /** `3 s`, `12 min`, `26 h` or `9 d`: a single unit, rounded down. */
 export function formatSpan(ms: number): string {
@@ -33,4 +35,17 @@ export function formatInstant(time: string | null, nowMs: number): string {
 /** Drops the fractional seconds from an RFC 3339 timestamp. */
 export function formatClock(time: string): string {
   return time.replace(/\.\d+Z$/, 'Z');
+}
+
+const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1_000 });
+
+/** Exact and in words, so that nobody takes `3m` for three months. */
+export function spellOut(ms: number): string {
+  const [unit, size] = units.find(([, each]) => ms % each === 0) ?? ['millisecond', 1];
+  return countOf(ms / size, unit);
+}
+
+/** `copy found` for `copy_found`. A code from a host cannot begin a command. */
+export function spellCode(code: string): string {
+  return code.replaceAll(/[\W_]/g, ' ');
 }

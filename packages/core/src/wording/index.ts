@@ -3,13 +3,11 @@
 export { judgePhase, needsFix } from '../rotation/model/verdict.ts';
 export { formatAge, formatClock, formatInstant, formatSkew, formatSpan } from './age.ts';
 export { describeOutcome } from './audit-outcome.ts';
-export { describeEnding } from './ending.ts';
 export { explanations } from './explanations.ts';
 export { describeIssuer } from './issuer.ts';
+export { describeEnding, describeReverted, describeUnconfirmed } from './old-versions.ts';
 export { countOf, fingerprintStart } from './phrases.ts';
 export { printable } from './printable.ts';
 export { fillIn, nameOf, type Problem, templatesOf } from './problems.ts';
-export { describeReverted } from './reverted.ts';
-export { describeUnconfirmed } from './unconfirmed.ts';
 export { describeUsageGap } from './usage-gap.ts';
 export { describeVerdict, describeWaiting } from './verdict.ts';

@@ -19,3 +19,10 @@ export function describeIssuer({ host, kind, reportedAt, requestedAt }: IssuerRo
   const request = requestedAt === undefined ? '' : `; asked for a new version ${formatAge(requestedAt, nowMs)}`;
   return `${kinds.get(kind) ?? kind} on ${host}, reported ${formatAge(reportedAt, nowMs)}${request}`;
 }
+
+/** The names of database products, by the kind of their issuer. */
+export const databases: ReadonlyMap<string | undefined, string> = new Map([
+  ['postgres', 'PostgreSQL'],
+  ['mysql', 'MySQL'],
+  ['redis', 'Redis'],
+]);

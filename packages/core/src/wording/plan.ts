@@ -4,7 +4,7 @@ import { judgePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
 import { countOf } from './phrases.ts';
 import { printable } from './printable.ts';
-import { nameOf } from './problems.ts';
+import { nameOf, type Problem } from './problems.ts';
 import { readinessWords } from './summary.ts';
 
 /** `planAnswer` in protocol describes the fields. */
@@ -131,3 +131,17 @@ function describeDuration({ secret, duration: { batch, largestBatch = batch, swi
 }
 
 const DAY_MS = 86_400_000;
+
+/** The result of a rehearsal in words, for the command line and the dashboard. */
+export function resultOf({ outcome, found }: { readonly outcome: string | null; readonly found: number }): string {
+  if (outcome === 'completed') return found === 0 ? 'passed' : countOf(found, 'finding');
+  const result = printable(outcome ?? 'running');
+  return found === 0 ? result : `${result}, ${countOf(found, 'finding')}`;
+}
+
+/** Replaces the usual text for a caller, which says when the phase can end. Other findings keep their text. */
+export function describeFinding({ code, userAgent, address, version }: Problem): string | undefined {
+  if (code !== 'old_version_used') return undefined;
+  const caller = `${userAgent || 'A program'} at ${address}`;
+  return printable(`${caller} still sent version ${version}, and would have been cut off. Make it read a token file.`);
+}

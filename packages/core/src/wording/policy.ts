@@ -3,8 +3,7 @@
 import { durationMsOf } from '../duration.ts';
 import { isEveryDay, isWholeDays } from '../policy/allowed-hours.ts';
 import type { Policy } from '../policy/policy.ts';
-import { formatInstant } from './age.ts';
-import { spellCode, spellOut } from './spell-out.ts';
+import { formatInstant, spellCode, spellOut } from './age.ts';
 
 interface NextRun {
   readonly secret: string;

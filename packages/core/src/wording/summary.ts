@@ -2,9 +2,8 @@
 
 import { durationMsOf } from '../duration.ts';
 import type { Readiness, Summary } from '../summary/summary.ts';
-import { formatAge, formatSpan } from './age.ts';
-import { databases } from './databases.ts';
-import { spellCode, spellOut } from './spell-out.ts';
+import { formatAge, formatSpan, spellCode, spellOut } from './age.ts';
+import { databases } from './issuer.ts';
 
 const kinds: Readonly<Record<string, string>> = {
   shared_token: 'shared token',

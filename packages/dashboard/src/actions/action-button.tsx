@@ -2,8 +2,8 @@ import type { Name } from '../api/routes.ts';
 import { useServices } from '../app/services.ts';
 import { Icon } from '../ui/icon.tsx';
 import type { Action } from './action.ts';
+import { mayAct } from './action-dialog.tsx';
 import { usePropose } from './action-host.tsx';
-import { mayAct } from './may-act.ts';
 
 interface Props<N extends Name> {
   readonly action: Action<N>;

@@ -1,10 +1,9 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { HubError, toHubError } from '../api/hub-error.ts';
-import { useServices } from '../app/services.ts';
+import { type Session, useServices } from '../app/services.ts';
 import { ErrorNotice, Notice } from '../ui/notice.tsx';
 import { Prose } from '../ui/prose.tsx';
 import type { Action, Field } from './action.ts';
-import { mayAct } from './may-act.ts';
 
 interface Props {
   readonly action: Action;
@@ -116,4 +115,9 @@ export function ActionField({ field, problem }: { readonly field: Field; readonl
       </p>
     </div>
   );
+}
+
+/** All actions of the dashboard need the operator role. The hub enforces that; this only decides what to show. */
+export function mayAct({ role }: Session): boolean {
+  return role === 'operator' || role === 'admin';
 }

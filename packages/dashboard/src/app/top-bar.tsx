@@ -1,11 +1,13 @@
 import { useState } from 'preact/hooks';
 import { useQuery } from '../api/use-query.ts';
+import type { Browser } from '../browser.ts';
 import { Badge } from '../ui/badge.tsx';
+import { Icon } from '../ui/icon.tsx';
 import { links } from './address.ts';
-import { Brand } from './brand.tsx';
 import { useLostAtMs } from './live.tsx';
 import { useServices } from './services.ts';
-import { ThemeButton } from './theme-button.tsx';
+
+const THEME_KEY = 'rollcall.theme';
 
 interface Props {
   readonly section: string;
@@ -48,5 +50,34 @@ export function TopBar({ section, onSkip, onSignOut }: Props) {
         </button>
       </div>
     </header>
+  );
+}
+
+export function Brand() {
+  return (
+    <span class="brand">
+      <img src="/icon.svg" alt="" width="24" height="24" />
+      Rollcall
+    </span>
+  );
+}
+
+export function applyStoredTheme(browser: Browser): void {
+  document.documentElement.dataset['theme'] = browser.load(THEME_KEY) ?? 'system';
+}
+
+/** Switches between the system's theme and its opposite. */
+function ThemeButton() {
+  const { browser } = useServices();
+  const toggle = () => {
+    const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
+    const opposite = system === 'dark' ? 'light' : 'dark';
+    browser.store(THEME_KEY, browser.load(THEME_KEY) === opposite ? null : opposite);
+    applyStoredTheme(browser);
+  };
+  return (
+    <button type="button" class="button quiet" aria-label="Switch between light and dark" onClick={toggle}>
+      <Icon name="theme" />
+    </button>
   );
 }

@@ -1,7 +1,7 @@
 import { describeOutcome, fingerprintStart } from '@rollcall/core/wording';
 import type { AuditRecord } from '@rollcall/protocol';
 import { Badge } from '../ui/badge.tsx';
-import { Empty } from '../ui/empty.tsx';
+import { Empty } from '../ui/card.tsx';
 import { formatUtc, listed } from '../ui/format.ts';
 import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';

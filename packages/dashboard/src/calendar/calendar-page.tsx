@@ -11,7 +11,7 @@ import type { JSX } from 'preact';
 import { useQuery } from '../api/use-query.ts';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
-import { Empty } from '../ui/empty.tsx';
+import { Empty } from '../ui/card.tsx';
 import { formatUtc } from '../ui/format.ts';
 import type { Tone } from '../ui/icon.tsx';
 import { Loaded } from '../ui/loaded.tsx';

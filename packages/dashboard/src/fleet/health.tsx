@@ -1,7 +1,6 @@
 import type { FleetAnswer, FleetTotals } from '@rollcall/protocol';
 import { Fragment, type JSX } from 'preact';
-import { allOf } from '../api/all-of.ts';
-import { type Query, useQuery } from '../api/use-query.ts';
+import { allOf, type Query, useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
 import { useLostAtMs } from '../app/live.tsx';
 import { Card } from '../ui/card.tsx';

@@ -1,8 +1,7 @@
 import { formatSkew } from '@rollcall/core/wording';
 import type { ShowHostAnswer, ShowPinAnswer, TrustSource } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
-import { Card } from '../ui/card.tsx';
-import { Facts } from '../ui/facts.tsx';
+import { Card, Facts } from '../ui/card.tsx';
 import { Untrusted } from '../ui/prose.tsx';
 import { attentions } from './attention.ts';
 

@@ -1,20 +1,34 @@
-import type { ShowHostAnswer } from '@rollcall/protocol';
+import type { RefusedRequest, ShowHostAnswer } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
-import { allOf } from '../api/all-of.ts';
-import { useQuery } from '../api/use-query.ts';
+import { allOf, useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
 import { AuditTable } from '../audit/audit-table.tsx';
 import { KeyChange } from '../keys/key-change.tsx';
+import { Age } from '../ui/age.tsx';
 import { Card } from '../ui/card.tsx';
+import { formatNumber } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Page } from '../ui/page.tsx';
+import { Untrusted } from '../ui/prose.tsx';
+import { Table } from '../ui/table.tsx';
 import { evictHost, resumeHost, suspendHost } from './host-actions.tsx';
 import { HostDependents } from './host-dependents.tsx';
 import { Connection, Identity } from './host-details.tsx';
 import { HostProblems } from './host-problems.tsx';
 import { HostSecrets } from './host-secrets.tsx';
 import { HostStatus } from './host-status.tsx';
-import { RefusedRequests } from './refused-requests.tsx';
+
+const reasons: Readonly<Record<RefusedRequest['reason'], string>> = {
+  host_not_joined: 'The host had not joined yet.',
+  host_suspended: 'The host was suspended.',
+  host_evicted: 'The host was evicted.',
+  auth_method_denied: 'The auth method is denied for this host.',
+  certificate_expired: 'The certificate had expired.',
+  certificate_revoked: 'The certificate was revoked.',
+  authority_removed: 'The certificate’s authority is no longer trusted.',
+  token_disabled: 'The token’s version is disabled.',
+  invalid_credential: 'The credential was wrong or outdated.',
+};
 
 export function HostPage({ id }: { readonly id: string }) {
   const input = { params: { host: id } };
@@ -72,6 +86,26 @@ export function HostHistory({ id }: { readonly id: string }) {
   return (
     <Card title="History" aside={<a href={links.audit({ target: id })}>All records</a>}>
       <Loaded query={query}>{({ records }) => <AuditTable records={records} />}</Loaded>
+    </Card>
+  );
+}
+
+function RefusedRequests({ requests }: { readonly requests: readonly RefusedRequest[] }) {
+  if (requests.length === 0) return null;
+  return (
+    <Card title="Refused requests" aside={<span class="muted">Anyone can send a request in this host’s name</span>}>
+      <Table
+        label="Refused requests"
+        rows={requests}
+        keyOf={({ reason }) => reason}
+        columns={{
+          Reason: ({ reason }) => reasons[reason],
+          Requests: ({ count }) => formatNumber(count),
+          'Auth method': ({ authMethod }) => authMethod,
+          From: ({ address }) => <Untrusted text={address} />,
+          'Last refusal': ({ at }) => <Age time={at} />,
+        }}
+      />
     </Card>
   );
 }

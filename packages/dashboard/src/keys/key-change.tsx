@@ -3,7 +3,7 @@ import type { PendingPin } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
 import { links } from '../app/address.ts';
 import { Age } from '../ui/age.tsx';
-import { Facts } from '../ui/facts.tsx';
+import { Facts } from '../ui/card.tsx';
 import { counted } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';

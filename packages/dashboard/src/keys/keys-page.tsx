@@ -1,7 +1,7 @@
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
 import { attentions } from '../host/attention.ts';
-import { Empty } from '../ui/empty.tsx';
+import { Empty } from '../ui/card.tsx';
 import { Loaded } from '../ui/loaded.tsx';
 import { Notice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';

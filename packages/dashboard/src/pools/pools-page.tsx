@@ -2,7 +2,7 @@ import { describeDamagedPool, describeExpiry, describeJoining } from '@rollcall/
 import type { JSX } from 'preact';
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
-import { Empty } from '../ui/empty.tsx';
+import { Empty } from '../ui/card.tsx';
 import { Loaded } from '../ui/loaded.tsx';
 import { Notice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';

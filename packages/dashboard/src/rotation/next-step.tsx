@@ -1,10 +1,10 @@
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { describeVerdict, formatClock, judgePhase } from '@rollcall/core/wording';
-import type { RotationStatus } from '@rollcall/protocol';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
-import { nextStepOf, type Step } from './describe-rotation.ts';
-import { advance, resume } from './rotation-actions.tsx';
+import { isRunning, nextStepOf, type Step } from './describe-rotation.ts';
+import { advance, pause, resume, rollBack } from './rotation-actions.tsx';
 
 /** Says whether the phase can end, next to the button that ends it. */
 export function NextStep({ status }: { readonly status: RotationStatus }) {
@@ -45,4 +45,23 @@ function lastStepOf(status: RotationStatus): Step | undefined {
   if (status.rotation.reason === 'rehearsal' || judgePhase(status).unverified.length === 0) return undefined;
   const phase = status.rotation.phase === 'disable' ? 'done' : 'rolled_back';
   return { phase, name: 'Final', meaning: 'The rotation ends.' };
+}
+
+/** The buttons that stop a rotation. */
+export function Interventions({ status }: { readonly status: RotationStatus }) {
+  const { rotation } = status;
+  return (
+    <>
+      {canPause(rotation) && <ActionButton action={pause(rotation)} />}
+      {canRollBack(rotation) && <ActionButton action={rollBack(status)} />}
+    </>
+  );
+}
+
+function canPause(rotation: RotationRow): boolean {
+  return isRunning(rotation) && rotation.pausedBecause === null && rotation.reason !== 'rehearsal';
+}
+
+function canRollBack({ terms, phase }: RotationRow): boolean {
+  return terms?.deadline === null && ['accept', 'switch', 'observe'].includes(phase);
 }

@@ -1,8 +1,7 @@
 import { describeUsageGap, nameOf } from '@rollcall/core/wording';
 import type { RotationStatus } from '@rollcall/protocol';
 import { Age } from '../ui/age.tsx';
-import { Card } from '../ui/card.tsx';
-import { Empty } from '../ui/empty.tsx';
+import { Card, Empty } from '../ui/card.tsx';
 import { counted } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Untrusted } from '../ui/prose.tsx';

@@ -1,18 +1,17 @@
-import type { RotationRow } from '@rollcall/protocol';
-import { allOf } from '../api/all-of.ts';
-import { useQuery } from '../api/use-query.ts';
+import type { RotationRow, SecretRow } from '@rollcall/protocol';
+import { allOf, useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
 import { Age } from '../ui/age.tsx';
 import { Badge } from '../ui/badge.tsx';
 import { Card } from '../ui/card.tsx';
 import { Loaded } from '../ui/loaded.tsx';
 import { Page } from '../ui/page.tsx';
+import { Untrusted } from '../ui/prose.tsx';
 import { Table } from '../ui/table.tsx';
 import { isRunning, titleOf } from './describe-rotation.ts';
 import { Issuers } from './issuers.tsx';
 import { RefusedCallers } from './refused-callers.tsx';
 import { RunningRotations } from './running-rotations.tsx';
-import { Stores } from './stores.tsx';
 
 export function RotationsPage() {
   const query = allOf(useQuery('listSecrets', 'rotations'), useQuery('listRotations', 'rotations'));
@@ -55,6 +54,27 @@ function EndedRotations({ rotations }: { readonly rotations: readonly RotationRo
           Reason: ({ reason }) => reason,
           Excluded: ({ excluded }) => excluded.length,
           Started: ({ startedAt }) => <Age time={startedAt} />,
+        }}
+      />
+    </Card>
+  );
+}
+
+/** The stores in which agents keep a shared token, with the version that consumers can pin. */
+function Stores({ secret: { name, stores } }: { readonly secret: SecretRow }) {
+  if (stores === undefined) return null;
+  return (
+    <Card title={`Stores of ${name}`}>
+      <Table
+        label={`Stores of ${name}`}
+        rows={stores}
+        keyOf={(store) => `${store.host}/${store.name}`}
+        columns={{
+          Store: ({ uri }) => <Untrusted text={uri} />,
+          'Written by': ({ host }) => <a href={links.host(host)}>{host}</a>,
+          Version: ({ version }) => version ?? '-',
+          'Store version': ({ storeVersion = '-' }) => <Untrusted text={storeVersion} />,
+          Problem: ({ problem, cause }) => <Untrusted text={[problem ?? 'none', cause ?? []].flat().join(': ')} />,
         }}
       />
     </Card>

@@ -1,9 +1,10 @@
 import { resultOf } from '@rollcall/core/internal/plan-wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
-import { useQuery } from '../api/use-query.ts';
+import { type Query, useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
 import { Blockers } from '../rotation/blockers.tsx';
 import { isRunning, stateOf } from '../rotation/describe-rotation.ts';
+import { fewBlockers } from '../rotation/group-blockers.ts';
 import { LeftBehind } from '../rotation/left-behind.tsx';
 import { NextStep } from '../rotation/next-step.tsx';
 import { ReportHint } from '../rotation/report-hint.tsx';
@@ -15,7 +16,6 @@ import { counted } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Notice } from '../ui/notice.tsx';
 import { Findings } from './findings.tsx';
-import { useNewestRotation } from './use-newest-rotation.ts';
 
 const LISTED_BLOCKERS = 5;
 
@@ -99,4 +99,10 @@ function Rehearsed({ rotation: { id, secret, startedAt } }: { readonly rotation:
       )}
     </Loaded>
   );
+}
+
+/** The data is `null` for a secret that was never rotated or rehearsed. */
+export function useNewestRotation(secret: string): Query<RotationStatus | null> {
+  const query = useQuery('showRotation', 'rotations', { params: { id: secret }, query: fewBlockers });
+  return query.error?.code === 'rotation_unknown' ? { data: null, reload: query.reload } : query;
 }

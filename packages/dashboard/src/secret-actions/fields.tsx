@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { Facts } from '../ui/facts.tsx';
+import { Facts } from '../ui/card.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
 
 interface Props {

@@ -2,16 +2,16 @@ import { sessionMayManage } from '@rollcall/core/internal/session-changes';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { useRef, useState } from 'preact/hooks';
 import type { Action } from '../actions/action.ts';
+import { mayAct } from '../actions/action-dialog.tsx';
 import { usePropose } from '../actions/action-host.tsx';
-import { mayAct } from '../actions/may-act.ts';
 import { type HubError, toHubError } from '../api/hub-error.ts';
 import type { Name } from '../api/routes.ts';
 import { useServices } from '../app/services.ts';
 import { isRunning } from '../rotation/describe-rotation.ts';
-import { Interventions } from '../rotation/interventions.tsx';
+import { Interventions } from '../rotation/next-step.tsx';
 import { ErrorNotice } from '../ui/notice.tsx';
+import { useNewestRotation } from './current-rotation.tsx';
 import { rehearse, start } from './start-actions.tsx';
-import { useNewestRotation } from './use-newest-rotation.ts';
 
 /** The buttons in the head of a secret's page. */
 export function SecretActions({ name }: { readonly name: string }) {

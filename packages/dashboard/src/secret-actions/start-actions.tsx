@@ -1,12 +1,16 @@
-import { startOf } from '@rollcall/core/internal/plan-wording';
+import { describeOutcome, describePlan, startOf } from '@rollcall/core/internal/plan-wording';
 import { sessionMayManage } from '@rollcall/core/internal/session-changes';
 import { formatSpan } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
 import type { Action } from '../actions/action.ts';
 import { Choice } from '../actions/choice.tsx';
+import { listed } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
-import { Prose } from '../ui/prose.tsx';
-import { Plan, Refusal } from './plan.tsx';
+import { Prose, Untrusted } from '../ui/prose.tsx';
+import { Fields } from './fields.tsx';
+import { Findings } from './findings.tsx';
+
+const LISTED_NAMES = 6;
 
 const paces = [
   ['to_disable', 'Before disabling the old version'],
@@ -68,4 +72,34 @@ export function rehearse(plan: PlanAnswer): Action<'startRehearsal'> {
     input: (_, read) => ({ body: { secret, ...(read('watch') !== '' && { observeMs: Number(read('watch')) }) } }),
     result: 'The rehearsal has started.',
   };
+}
+
+/** What `rollcall rotation plan` prints. */
+function Plan({ plan }: { readonly plan: PlanAnswer }) {
+  const { secret, blockers, unverified, issuer } = plan;
+  return (
+    <>
+      {/* The focus starts here, so that a long plan opens at its beginning. */}
+      <p class="plan-outcome" tabIndex={-1} autofocus>
+        {describeOutcome(plan)}
+      </p>
+      <Refusal plan={plan} />
+      <Fields fields={describePlan(plan, (names) => listed(names, LISTED_NAMES))} />
+      {issuer?.warnings?.map((warning) => (
+        <Notice key={warning} tone="warn" title={<Untrusted text={warning} />} />
+      ))}
+      <Findings label="Would wait for" rows={blockers} secret={secret} />
+      <Findings label="Unverified" rows={unverified} secret={secret} />
+    </>
+  );
+}
+
+function Refusal({ plan: { refusal } }: { readonly plan: PlanAnswer }) {
+  if (refusal === undefined) return null;
+  return (
+    <Notice tone="bad" title={<Prose text={refusal.message} />}>
+      <p>{listed(refusal.hosts)}</p>
+      <Prose text={refusal.hint} />
+    </Notice>
+  );
 }

@@ -2,8 +2,7 @@ import type { MapAnswer } from '@rollcall/protocol/internal/map';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Query } from '../api/use-query.ts';
 import { setFilters, useAddress } from '../app/address.ts';
-import { Card } from '../ui/card.tsx';
-import { Empty } from '../ui/empty.tsx';
+import { Card, Empty } from '../ui/card.tsx';
 import { Loaded, Placeholder } from '../ui/loaded.tsx';
 import { Prose } from '../ui/prose.tsx';
 

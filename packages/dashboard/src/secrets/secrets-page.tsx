@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { useQuery } from '../api/use-query.ts';
 import { type Filters, setFilters } from '../app/address.ts';
 import { FleetTrouble } from '../fleet/health.tsx';
-import { Empty } from '../ui/empty.tsx';
+import { Empty } from '../ui/card.tsx';
 import { counted } from '../ui/format.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Page } from '../ui/page.tsx';

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { HubClient } from '../api/hub-client.ts';
 import type { HubError } from '../api/hub-error.ts';
-import { Brand } from '../app/brand.tsx';
+import { Brand } from '../app/top-bar.tsx';
 import { ErrorNotice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';
 import { Prose } from '../ui/prose.tsx';

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Empty } from './empty.tsx';
+import { Empty } from './card.tsx';
 import { Placeholder } from './loaded.tsx';
 
 type Charts = typeof import('../charts/index.tsx');

@@ -1,7 +1,10 @@
-/** Reads the files of a hub without changing them, for `rollcall doctor`. */
+/** Reads the files and the socket of a hub without changing anything, for `rollcall doctor`. */
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { limits } from '@rollcall/core/limits';
+import { exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
 
 export function exists(path: string): boolean {
   return existsSync(path);
@@ -21,5 +24,21 @@ export async function withCopy<T>(database: string, read: (copy: string) => Prom
     return await read(copy);
   } finally {
     rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+const ANSWER_MAX_BYTES = 67_108_864; // 64 MiB
+
+/** Asks a running hub over its operator socket. `null` if no hub answers. */
+export async function askSocket<Answer>(socketPath: string, path: string, timeoutMs: number): Promise<Answer | null> {
+  if (!exists(socketPath) || Buffer.byteLength(socketPath) > limits.unixSocketPathBytes) return null;
+  try {
+    const { status, body } = await exchange(request({ socketPath, path }), {
+      signal: AbortSignal.timeout(timeoutMs),
+      read: (response) => readAnswer(response, ANSWER_MAX_BYTES),
+    });
+    return status === 200 ? (JSON.parse(Buffer.from(body).toString()) as Answer) : null;
+  } catch {
+    return null;
   }
 }

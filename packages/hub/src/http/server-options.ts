@@ -3,11 +3,11 @@
 import { constants } from 'node:crypto';
 import type { Server } from 'node:http';
 import type { Server as TlsServer } from 'node:tls';
+import { AjvCompiler, type BuildCompilerFromPool } from '@fastify/ajv-compiler';
 import { limits } from '@rollcall/core/limits';
 import { closeWithStatus } from '@rollcall/protocol';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { answerError } from './errors.ts';
-import { buildLazyValidator } from './lazy-validators.ts';
 
 /**
  * Node keeps idle connections open for only 5 s by default, so that every heartbeat would need a new handshake. By
@@ -48,6 +48,23 @@ export interface ServerTls {
 export function setCertificate(app: FastifyInstance, { certificate, key }: ServerTls): void {
   (app.server as unknown as TlsServer).setSecureContext({ ...tlsOptions, key, cert: certificate });
 }
+
+type Validator = ReturnType<ReturnType<BuildCompilerFromPool>>;
+
+/** Shared by all listeners, so that each schema is compiled once. */
+const buildCompiler = AjvCompiler();
+
+/** Compiles the schema of a route at its first request. Compiling all of them takes a fifth of the hub's start. */
+const buildLazyValidator: BuildCompilerFromPool = (schemas, options) => (route) => {
+  let compiled: Validator | undefined;
+  const validate = ((data: unknown) => {
+    compiled ??= buildCompiler(schemas, options)(route);
+    const isValid = compiled(data);
+    validate.errors = compiled.errors ?? null;
+    return isValid;
+  }) as Validator;
+  return validate;
+};
 
 /** Options of every Fastify instance. */
 export const fastifyOptions = {

@@ -3,15 +3,41 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { type ConfigOf, type Given, readConfig } from './config-file.ts';
-import { address, directory, host, hubAddresses, logLevels, oneOf, path, paths, positive } from './config-kinds.ts';
+import {
+  address,
+  directory,
+  type FlagKind,
+  host,
+  hubAddresses,
+  logLevels,
+  oneOf,
+  path,
+  paths,
+  positive,
+} from './config-kinds.ts';
 import { issuerList } from './issuer-config.ts';
 import { findJwtProblem, jwtConfigTable } from './jwt-config.ts';
 import { adoptNamespacesRow, scanNamespacesRow } from './kubernetes-config.ts';
 import type { ConfigSource } from './plain-yaml.ts';
 import { commandLine } from './reload-config.ts';
-import { scanProcessesRow } from './scan-config.ts';
 import { daemonSocketList, workloadSocketList } from './socket-config.ts';
 import { clashes, isWithin, type TokenFileConfig, tokenFileList, trueOrFalse } from './token-file-config.ts';
+
+/** The setting that narrows the search of processes. */
+const processScope: FlagKind<'all' | 'none' | number> = {
+  parse: (value) => (value === 'all' || value === 'none' ? value : positive.parse(value)),
+  accepts: 'must be all, none or a process id',
+  placeholder: 'all|none|pid',
+};
+
+const scanProcessesRow = {
+  key: 'scan_processes',
+  kind: processScope,
+  isLive: true,
+  about:
+    'Which processes the agent searches for copies of shared tokens. The default is `all`. Use `none`, or a process id for that process and its descendants.',
+  example: 'all',
+} as const;
 
 export const agentConfigTable = {
   stateDir: {

@@ -3,6 +3,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
+import { parseAddressRange } from '@rollcall/platforms/internal/proxy-choice';
 import { type ConfigOf, type Given, readConfig } from './config-file.ts';
 import {
   address,
@@ -10,7 +11,9 @@ import {
   directory,
   duration,
   durationOrZero,
+  type FlagKind,
   hubAddresses,
+  listItems,
   logLevels,
   oneOf,
   path,
@@ -18,8 +21,18 @@ import {
 import { dashboardConfigTable, findDashboardProblems } from './dashboard-config.ts';
 import { findHostKeyProblems, hostKeyConfigTable } from './host-key-config.ts';
 import type { ConfigSource } from './plain-yaml.ts';
-import { tunnelConfigTable } from './tunnel-config.ts';
 import { findWebhookProblems, webhookConfigTable } from './webhook-config.ts';
+
+const addressRanges: FlagKind<readonly string[]> = {
+  parse: (value) => {
+    const all = listItems(value, /[,\s]/);
+    return Array.isArray(all) && all.every((item) => typeof item === 'string' && parseAddressRange(item))
+      ? all
+      : undefined;
+  },
+  accepts: 'must be a list of IP addresses or ranges, such as 10.0.0.0/24',
+  placeholder: 'ranges',
+};
 
 export const hubConfigTable = {
   dir: { key: 'dir', kind: directory, isLive: false, about: 'Data directory.', example: '/var/lib/rollcall' },
@@ -90,7 +103,21 @@ export const hubConfigTable = {
     about: 'File in which the Helm chart describes its release. Only the chart sets this.',
     example: '/etc/rollcall/chart.json',
   },
-  ...tunnelConfigTable,
+  tunnelListen: {
+    key: 'tunnel_listen',
+    kind: address,
+    isLive: false,
+    about:
+      'Plain HTTP address for a load balancer that ends TLS. It accepts WebSockets with the hosts’ own TLS inside.',
+    example: '10.0.0.5:7480',
+  },
+  trustedProxies: {
+    key: 'trusted_proxies',
+    kind: addressRanges,
+    isLive: false,
+    about: 'Load balancers whose X-Forwarded-For header gives the client address of a WebSocket. None by default.',
+    example: '[10.0.0.0/24]',
+  },
   ...dashboardConfigTable,
   ...webhookConfigTable,
   heartbeatMs: {

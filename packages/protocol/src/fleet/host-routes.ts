@@ -1,11 +1,11 @@
 /** Operator routes for hosts, merged into `routes`. */
 
-import { type Static, Type } from 'typebox';
+import { type Static, type TString, Type } from 'typebox';
 import { ceilingsAnswer, ceilingsBody } from '../heartbeat/inventory.ts';
 import { reclaimAnswer } from '../heartbeat/leases.ts';
 import { revocation } from '../schema/revocation.ts';
 import { get, nothing, post, put } from '../schema/route.ts';
-import { hostId } from '../schema/text-kinds.ts';
+import { hostId, shownOnce, time, word } from '../schema/text-kinds.ts';
 import { compromiseRoutes } from './compromises.ts';
 import {
   addHostAnswer,
@@ -24,7 +24,6 @@ import {
   rejoinBody,
   showHostAnswer,
 } from './hosts.ts';
-import { signOnAnswer, signOnBody } from './sign-on.ts';
 
 // `GET /v1/events`: every host, then `synced`, then each change.
 
@@ -42,6 +41,18 @@ export const fleetEvent = Type.Union([
   Type.Object({ type: Type.Literal('synced') }),
 ]);
 export type FleetEvent = Static<typeof fleetEvent>;
+
+/** Without control characters, because hosts and the audit log show it. */
+const label = (): TString =>
+  Type.String({ kind: 'sentence', minLength: 1, maxLength: 255, pattern: '^[^\\x00-\\x1f\\x7f-\\x9f]*$' });
+
+const signOnBody = Type.Object({
+  user: label(),
+  /** What the user may use on the host. Only the host's program interprets it. */
+  resource: Type.Optional(label()),
+});
+
+const signOnAnswer = Type.Object({ token: shownOnce(), id: word(), expiresAt: time() });
 
 export const hostRoutes = {
   listHosts: {

@@ -1,9 +1,12 @@
 /** `POST /v1/heartbeat`. */
 
+import { LOST_TOKENS_PER_HEARTBEAT as maxItems } from '@rollcall/core/internal/lost-tokens';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { membership, ticketStamp } from '../schema/membership.ts';
 import {
+  certificate,
+  certificateUse,
   ciphertext,
   digest,
   fingerprint,
@@ -33,15 +36,45 @@ import {
 import { inventoryReport } from './inventory.ts';
 import { issuerOrders, issuerReports } from './issuer-messages.ts';
 import { leaseGrant } from './leases.ts';
-import { lostTokensReplies, lostTokensRequest } from './lost-tokens.ts';
 import { podsReport } from './pods.ts';
-import { signedListAnswerFields, signedListReportFields } from './signed-lists.ts';
-import { storeAnswers, storeQuestions } from './store-messages.ts';
+import { storeAnswers, storeQuestions } from './stores.ts';
 
 export * from './host-reports.ts';
 
+const listPosition = () =>
+  Type.Optional(Type.Object({ epoch: count(), sequence: count(), hasFormerKey: Type.Optional(Type.Boolean()) }));
+const signedJson = () => Type.Optional(sentence(limits.responseMaxBytes));
+
+/** The lists and certificates that hosts keep with the hub's signature, and show to a hub that has lost them. */
+const signedListReportFields = {
+  /** The lists that the host can show. Absent before 0.4. */
+  lists: Type.Optional(Type.Object({ revocations: listPosition(), lockouts: listPosition() })),
+  /** Answers `showLists` with the JSON that the hub once sent. */
+  shownLists: Type.Optional(Type.Object({ revocations: signedJson(), lockouts: signedJson() })),
+  /** Answers `showCertificates` with the leaves of the listener, the caller and each service identity. */
+  shownCertificates: Type.Optional(
+    Type.Array(Type.Object({ use: certificateUse(), certificate: certificate() }), {
+      maxItems: limits.identitiesPerHost + 2,
+    }),
+  ),
+};
+
+const signedListAnswerFields = {
+  /** The hosts and credentials that are locked out, if the host has another list. Signed like `revocations`. */
+  lockouts: Type.Optional(Type.Object({ statement: Type.Unknown(), list: sentence(limits.responseMaxBytes) })),
+  /** A restored hub asks for these lists, and sends none until it has them. */
+  showLists: Type.Optional(Type.Array(word())),
+  /** A restored hub asks for the certificates of the host's programs, so that it can revoke them later. */
+  showCertificates: Type.Optional(Type.Boolean()),
+};
+
 /** For a shared token, `issuedAtMs` tells apart two assignments that got the same revision. */
 const heldAssignment = Type.Object({ ...position.properties, issuedAtMs: Type.Optional(count()) });
+
+/** Asks for the tokens that a restore has lost. `request` is signed and encrypted, and contains the reply key. */
+const lostTokensRequest = Type.Object({ secrets: Type.Array(name(), { maxItems }), request: Type.Unknown() });
+
+const lostTokensReplies = Type.Array(Type.Object({ secret: name(), reply: ciphertext() }), { maxItems });
 
 export const heartbeatBody = Type.Object({
   instance: instance(),

@@ -8,7 +8,6 @@ import { faults } from '@rollcall/core/internal/faults';
 import { reservedServices } from '@rollcall/core/internal/old-uses';
 import { limits } from '@rollcall/core/limits';
 import { leaseStates } from '@rollcall/core/liveness';
-import { poolMetrics } from './pool-metrics.ts';
 
 export interface MetricRow {
   readonly type: 'counter' | 'gauge' | 'histogram';
@@ -55,6 +54,9 @@ const deliveryReasons = [
   ...['delivery_unknown_hub_key', 'delivery_bad_signature', 'delivery_unopenable', 'delivery_contradicts'],
   ...['disk_full', 'state_unwritable'],
 ];
+
+const anyPool = 'the name of a pool';
+const pool = [anyPool];
 
 export const metricTable = {
   rollcall_info: {
@@ -190,7 +192,23 @@ export const metricTable = {
     help: 'Hosts in the registry by status.',
     labels: { status: ['invited', 'active', 'suspended', 'evicted'] },
   },
-  ...poolMetrics,
+  rollcall_pool_hosts: { type: 'gauge', help: 'Hosts in a pool, with any status.', labels: { pool } },
+  rollcall_pool_hosts_silent: {
+    type: 'gauge',
+    help: 'Active hosts of a pool that have missed heartbeats.',
+    labels: { pool },
+  },
+  rollcall_pool_max_hosts: { type: 'gauge', help: 'The most hosts that a pool admits.', labels: { pool } },
+  rollcall_pool_expiry_paused: {
+    type: 'gauge',
+    help: '1 while no host of a pool expires, because many fell silent at once.',
+    labels: { pool },
+  },
+  rollcall_pool_token_remaining_seconds: {
+    type: 'gauge',
+    help: 'Time until the newest token of a pool expires. Absent if the pool has no token.',
+    labels: { pool },
+  },
   rollcall_hosts_fresh: {
     type: 'gauge',
     help: 'Hosts that sent a heartbeat recently. Resets to zero when the hub restarts.',
@@ -447,3 +465,17 @@ export function versionMetrics(token: string) {
     },
   } as const;
 }
+
+/** What `rollcall agent metrics` prints. They do not pass through the hub, which could hide an alarm. */
+export const agentMetricTable = {
+  rollcall_agent_audit_alarm: {
+    type: 'gauge',
+    help: '1 if the audit log of the hub was rewritten or truncated, or the hub withholds the proof.',
+    labels: {},
+  },
+  rollcall_agent_audit_records: {
+    type: 'gauge',
+    help: 'Records in the newest audit checkpoint that this host has verified.',
+    labels: {},
+  },
+} as const satisfies Readonly<Record<`rollcall_agent_${string}`, MetricRow>>;

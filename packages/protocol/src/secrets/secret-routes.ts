@@ -1,10 +1,11 @@
 /** Operator routes for secrets and their versions, merged into `routes`. */
 
+import { Type } from 'typebox';
 import { listOwnersAnswer, ownersBody } from '../fleet/owners.ts';
+import { count } from '../heartbeat/host-reports.ts';
 import { setIssuerBody } from '../heartbeat/issuer-messages.ts';
 import { revocation } from '../schema/revocation.ts';
 import { get, nothing, post } from '../schema/route.ts';
-import { adoptFromHostsAnswer, adoptFromHostsBody } from './adopt-from-hosts.ts';
 import { retireDependentsAnswer, retireDependentsBody } from './dependents.ts';
 import { mapAnswer } from './map.ts';
 import { acceptBody, planAnswer, planQuery } from './plan.ts';
@@ -28,6 +29,15 @@ import {
   versionBody,
 } from './secrets.ts';
 import { summariesAnswer, summariesQuery } from './summaries.ts';
+
+/** `secret adopt` without a file. */
+const adoptFromHostsBody = Type.Object({
+  /** The version that must become current, as a dry run has named it. */
+  send: Type.Optional(count(1)),
+  dryRun: adoptTokensBody.properties.dryRun,
+});
+
+const adoptFromHostsAnswer = Type.Object({ ...adoptTokensAnswer.properties, send: count(1) });
 
 export const secretRoutes = {
   listSecrets: get('operator', '/v1/secrets', 'viewer', 'List secrets and their versions', listSecretsAnswer),

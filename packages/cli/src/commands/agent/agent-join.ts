@@ -1,6 +1,7 @@
 /** `rollcall agent join`: takes a machine from a join token or a JWT to an agent that is online. */
 import { dirname, resolve } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import type { Clock } from '@rollcall/core/ports';
 import { printable } from '@rollcall/core/wording';
 import {
   type AgentConfig,
@@ -24,13 +25,15 @@ import { loadAgent } from '../../optional-package.ts';
 import { formatFields } from '../../output/page.ts';
 import type { AgentPackage } from '../../ports.ts';
 import { type Daemon, findDaemon, type StartedAs, startedFields } from '../../setup/daemon.ts';
-import { createHubWaitNotice } from '../../setup/hub-wait-notice.ts';
 import { assertRoot, hasOwnConfig, renderConfig } from '../../setup/own-config.ts';
 import { removePendingJoin, writePendingJoin } from '../../setup/pending-join.ts';
 import { saveProxyEnvironment } from '../../setup/proxy-environment.ts';
 import { durationOption } from '../../time-option.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Verb } from '../../verb.ts';
+
+/** An agent that has just started has not reached the hub either. */
+const PATIENCE_MS = 3_000;
 
 const DEFAULT_TIMEOUT = '60s';
 
@@ -232,4 +235,19 @@ async function waitUntilOnline(
     problems: problems.map(({ code, hint }) => `${code}: ${hint}`),
     log: daemon.log,
   });
+}
+
+/** Says once why the join still waits. Call the result with each status of the agent, or `undefined` while it is not running. */
+export function createHubWaitNotice(
+  clock: Pick<Clock, 'monotonic'>,
+  say: (line: string) => void,
+): (status: { readonly hubReachable: boolean } | undefined) => void {
+  let sinceMs: number | undefined;
+  let wasSaid = false;
+  return (status) => {
+    sinceMs = status?.hubReachable === false ? (sinceMs ?? clock.monotonic()) : undefined;
+    if (wasSaid || sinceMs === undefined || clock.monotonic() - sinceMs < PATIENCE_MS) return;
+    wasSaid = true;
+    say('Waiting for the hub. If it is stopped, run `rollcall hub start` on its machine.');
+  };
 }

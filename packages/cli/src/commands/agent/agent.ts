@@ -1,5 +1,6 @@
 /** `rollcall agent`: the daemon on a host. */
 
+import { once } from 'node:events';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import { formatAge, formatInstant, printable } from '@rollcall/core/wording';
@@ -20,10 +21,9 @@ import type { AgentPackage } from '../../ports.ts';
 import { withJoinedConfig } from '../../setup/joined-config.ts';
 import { readPendingJoin } from '../../setup/pending-join.ts';
 import { usageError } from '../../usage-error.ts';
-import { defineVerb, type Noun, yesOption } from '../../verb.ts';
+import { defineVerb, type Noun, type Verb, yesOption } from '../../verb.ts';
 import { issuerSetup } from './agent-issuer-setup.ts';
 import { joinVerb } from './agent-join.ts';
-import { relayVerb } from './agent-relay.ts';
 import { testIssuer } from './agent-test-issuer.ts';
 import { wait } from './agent-wait.ts';
 
@@ -169,6 +169,25 @@ const resetHostKey = defineVerb<{ readonly state: string; readonly yes?: boolean
     );
     const answer = await agent.resetHostKey(state);
     return { json: answer, text: formatReset(answer, context.view) };
+  },
+});
+
+const DEFAULT_PORT = '7445';
+
+const relayVerb: Verb = defineVerb<{ readonly port?: string }>({
+  usage: 'relay <directory>',
+  summary: 'Keep a pod’s usage reports for the cluster’s agent',
+  details:
+    'Run it as the sidecar of a service whose library reads tokens.json from the Secret mounted at this directory. It needs no hub.',
+  examples: ['rollcall agent relay /token'],
+  options: [{ flags: '--port <port>', description: `where the agent collects the reports (default: ${DEFAULT_PORT})` }],
+  run: async ({ io }, [directory = ''], { port = DEFAULT_PORT }) => {
+    if (!/^[1-9]\d*$/.test(port) || Number(port) > 65_535) throw usageError('--port must be a number from 1 to 65535');
+    const { openRelay, stopOnSignals } = await import('@rollcall/agent/internal/relay');
+    const relay = await openRelay(io.clock, directory, { port: Number(port) });
+    await once(stopOnSignals().signal, 'abort');
+    await relay.close();
+    return { json: { stopped: true }, text: ['The relay has stopped.'] };
   },
 });
 

@@ -1,10 +1,11 @@
 /** `rollcall service`: connects the programs of this host to its agent. */
+
+import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig } from '@rollcall/protocol';
 import { stateOption } from '../../agent-state.ts';
 import { readInnerToken } from '../../imported-value.ts';
-import { innerTokenSettings } from '../../inner-token-settings.ts';
 import { formatLocalInnerTokens } from '../../output/inner-tokens.ts';
 import { type View, wrap } from '../../output/page.ts';
 import { conflictsOf, editsOf, formatProxySteps } from '../../output/proxy-steps.ts';
@@ -237,3 +238,10 @@ export const serviceNoun: Noun = {
   summary: 'Connect the programs on this host',
   verbs: [add, list, check, remove],
 };
+
+/** `file`: the value of `--inner-token-file`. */
+function innerTokenSettings(file: string | undefined, proxyDirectory: string): Record<string, string> {
+  if (file === undefined) return {};
+  const isPipe = /^(?:-$|\/dev\/(?:stdin|fd\/)|\/proc\/)/.test(file);
+  return { proxy_directory: proxyDirectory, ...(!isPipe && { inner_token_file: resolve(file) }) };
+}

@@ -1,13 +1,19 @@
 /** `rollcall host import`: adds a list of hosts atomically, and reports the outcome of each row. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { decodeLossyText, whyNotText } from '@rollcall/core/text';
 import { countOf } from '@rollcall/core/wording';
 import { type ImportHostsAnswer, routes } from '@rollcall/protocol';
-import { HOST_FILE_MAX_BYTES, type HostInFile, parseHostFile } from '../../host-file.ts';
+import { readCsv } from '../../host-formats/csv.ts';
+import { readJson, readYaml } from '../../host-formats/documents.ts';
+import { type HostInFile, HostList, invalidHostFile } from '../../host-formats/host-list.ts';
+import { readHostLines } from '../../host-formats/lines.ts';
 import { readPlainFile } from '../../input-file.ts';
 import { indented, type View, wrap } from '../../output/page.ts';
 import { type Cell, formatTable } from '../../output/table.ts';
 import { defineVerb } from '../../verb.ts';
+
+const HOST_FILE_MAX_BYTES = 4_194_304; // 4 MiB
 
 interface ImportOptions {
   readonly dryRun?: boolean;
@@ -84,4 +90,17 @@ function verdict(
     ? 'The hosts are active, but their keys are not pinned yet. Review the risk with `rollcall pin exposure`.'
     : 'Create one join token for them: `rollcall host join-token --hosts PATTERN`.';
   return [`${countOf(added, 'host')} added.`, ...wrap(next, view.width)];
+}
+
+/** Recognizes the format by the content. `note` learns which parts are ignored. Throws `host_file_invalid` with all errors. */
+export function parseHostFile(bytes: Uint8Array, note: (text: string) => void = () => undefined): HostInFile[] {
+  // A list that was copied from a ticket may still have its Markdown fences.
+  const text = decodeLossyText(bytes)?.replaceAll(/^```\w*$/gm, '');
+  if (text === undefined) throw invalidHostFile([`the file: ${whyNotText(bytes)}`]);
+  const list = new HostList();
+  const firstLine = /^[ \t]*([^\s#;].*)/m.exec(text)?.[1] ?? '';
+  if (/^(?:\{|\[\s*(?:["{[\]]|$))/.test(firstLine)) readJson(text, list);
+  else if (/^(?:---|- |[\w.-]+:\s*(?:[#{[]|$))/.test(firstLine)) readYaml(text, list);
+  else if (!readCsv(text, list)) readHostLines(text, list);
+  return list.finish(note);
 }

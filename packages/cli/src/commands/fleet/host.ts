@@ -9,14 +9,13 @@ import { type View, wrap } from '../../output/page.ts';
 import { readPages } from '../../read-pages.ts';
 import { withTokenOut } from '../../token-out.ts';
 import { usageError } from '../../usage-error.ts';
-import { defineVerb, type Noun, type Shown, yesOption } from '../../verb.ts';
+import { defineVerb, type Noun, type Shown, type Verb, yesOption } from '../../verb.ts';
 import { withRevocationProgress } from '../keys/identity-revocations.ts';
 import { ceiling } from './host-ceiling.ts';
 import { compromised } from './host-compromised.ts';
 import { evict, formatKnownSecrets } from './host-evict.ts';
 import { importHosts } from './host-import.ts';
 import { formatRevokedJoinTokens, joinToken, showJoinToken, ttlOf, ttlOption } from './host-join-token.ts';
-import { reclaim } from './host-reclaim.ts';
 import { poolName } from './pool.ts';
 import { recover } from './recovery.ts';
 
@@ -203,6 +202,19 @@ const dropToken = defineVerb<YesOptions>({
     await context.confirm(`Revoke token ${tokenId} of ${host}? It stops working immediately.`, options);
     const answer = await context.hub().call(routes.revokeHostToken, { params: { host, id: tokenId } });
     return { json: answer, text: [`Revoked token ${tokenId} of ${host}.`] };
+  },
+});
+
+const reclaim: Verb = defineVerb({
+  usage: 'reclaim <host>',
+  summary: 'Reclaim an expired lease, so that work can move',
+  details:
+    'Raises the host’s fencing number. Fails until the lease has expired. The host keeps its credentials, and gets a lease with the new number when it returns.',
+  examples: ['rollcall host reclaim agent-7'],
+  run: async (context, [id]) => {
+    const answer = await context.hub().call(routes.reclaimHost, { params: { host: parseHostId(id) } });
+    const text = `Reclaimed the lease of ${answer.host}. You can move work that it took with a fencing number below ${answer.fencingNumber}.`;
+    return { json: answer, text: wrap(text, context.view.width) };
   },
 });
 

@@ -5,7 +5,7 @@ import { formatClock, formatInstant } from '@rollcall/core/wording';
 import { type HubStatusAnswer, hubConfigTable, readHubConfig, routes } from '@rollcall/protocol';
 import { readSettings, type SettingOptions, settingOptions } from '../../config-source.ts';
 import { loadHub } from '../../optional-package.ts';
-import { formatEndings } from '../../output/endings.ts';
+import { formatEndings } from '../../output/old-versions.ts';
 import { formatFields, type View, wrap } from '../../output/page.ts';
 import { formatReadiness } from '../../output/readiness.ts';
 import { formatReplicas } from '../../output/replicas.ts';

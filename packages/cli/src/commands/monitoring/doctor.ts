@@ -16,12 +16,12 @@ import {
   readHubConfig,
   shellWord,
 } from '@rollcall/protocol';
+import type { PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
 import { readDropIns } from '../../agent-config.ts';
 import { DEFAULT_STATE_DIR } from '../../agent-state.ts';
 import { databaseOptions, readConfigSource } from '../../config-source.ts';
 import { loadAgent, loadHub } from '../../optional-package.ts';
 import { firstOf, indented, type View, wrap } from '../../output/page.ts';
-import { formatPlatforms } from '../../output/platform-checks.ts';
 import { DEFAULT_HUB_CONFIG, isDefaultConfigFor, withHubConfig } from '../../setup/hub-config.ts';
 import { readProxyEnvironment } from '../../setup/proxy-environment.ts';
 import { usageError } from '../../usage-error.ts';
@@ -206,4 +206,17 @@ function formatFinding({ code, about, text, remedy }: Finding, view: View): stri
     // Not wrapped, so that the command can be copied.
     `    $ ${printable(remedy)}`,
   ];
+}
+
+/** What `rollcall doctor` could and could not try on each platform. Faults appear as findings instead. */
+function formatPlatforms(checks: readonly PlatformCheck[], view: View): string[] {
+  const shown = checks.filter(({ result }) => result === 'passed' || result === 'unchecked');
+  return [...Map.groupBy(shown, ({ platform }) => platform)].flatMap(([platform, own]) => {
+    const byReason = Map.groupBy(own, ({ result, reason = '' }) => (result === 'passed' ? undefined : reason));
+    const lines = [...byReason].map(([reason, group]) => {
+      const actions = group.map(({ action }) => action).join(', ');
+      return reason === undefined ? `passed: ${actions}` : `not checked: ${actions} (${reason})`;
+    });
+    return [...indented(platform, view, 2), ...lines.flatMap((line) => indented(line, view, 4))];
+  });
 }

@@ -1,7 +1,7 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
 import { done } from '../../answers.fixture.ts';
-import { followLegs } from './follow-legs.ts';
+import { followLegs } from './watch-rotation.ts';
 
 it.each([
   ['planned', 'done', 'r-back'],

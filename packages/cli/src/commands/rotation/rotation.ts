@@ -5,7 +5,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { isRehearsal, judgePhase, type Phase } from '@rollcall/core/rotation';
 import { routes } from '@rollcall/protocol';
-import { createCopyList } from '../../old-copies.ts';
+import { createCopyList } from '../../legacy/old-copies.ts';
 import { formatPlan } from '../../output/plan.ts';
 import { formatRotation, formatRotations, formatSummary, isEnded, phaseOrder } from '../../output/rotation.ts';
 import { formatUnassigned } from '../../output/scan.ts';
@@ -13,7 +13,6 @@ import { formatAcceptances, formatUnverified, formatWarnings, unverifiedOf } fro
 import { durationOption } from '../../time-option.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Verb, yesOption } from '../../verb.ts';
-import { followLegs } from './follow-legs.ts';
 import { exclude, pause, resume, rollback, setDeadline } from './rotation-control.ts';
 import { calendar, rehearsals, rehearse } from './rotation-rehearse.ts';
 import { report } from './rotation-report.ts';
@@ -26,7 +25,7 @@ import {
 } from './rotation-results.ts';
 import { unschedule } from './rotation-schedule.ts';
 import { start } from './rotation-start.ts';
-import { hasReached, watchRotation } from './watch-rotation.ts';
+import { followLegs, hasReached, watchRotation } from './watch-rotation.ts';
 
 /** `rollcall rotation plan` and `accept`: what Rollcall can verify about a secret, and what the operator answers for. */
 export const plan: Verb = defineVerb<{ readonly batch?: string }>({

@@ -6,13 +6,13 @@ import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { encodeTime } from '@rollcall/core/time';
 import { formatClock, judgePhase } from '@rollcall/core/wording';
 import type { BlockerRow, RotationStatus } from '@rollcall/protocol';
-import { createCopyList } from '../../old-copies.ts';
+import { createCopyList } from '../../legacy/old-copies.ts';
 import { createLiveBlock } from '../../output/live-block.ts';
 import { formatOutlook } from '../../output/policy.ts';
-import { formatProgressBar } from '../../output/progress-bar.ts';
 import {
   formatBrief,
   formatEarlierDeadline,
+  formatProgressBar,
   formatRotation,
   formatSummary,
   isEnded,
@@ -157,4 +157,29 @@ function createPlainDisplay(context: Context): Display {
 
 function viewNow({ view, io }: Context): Context['view'] {
   return { ...view, nowMs: io.clock.now() };
+}
+
+/**
+ * Reads a rotation for `watch`, which ends with the second leg. It stays with the first if it waits for an earlier
+ * phase, or for a leaked version to be refused.
+ */
+export function followLegs(
+  read: (id: string) => Promise<RotationStatus>,
+  chosen: string,
+  until: Phase,
+): () => Promise<RotationStatus> {
+  const staysWith = ({ rotation }: RotationStatus): boolean => until !== 'done' || rotation.reason === 'leak';
+  let target = chosen;
+  let last: RotationStatus | undefined;
+  return async () => {
+    const status = await read(target);
+    const { number, other } = status.leg ?? {};
+    const wantsOther =
+      number === 1 ? !staysWith(status) : last !== undefined && last.rotation.id === other && staysWith(last);
+    if (other !== undefined && wantsOther) {
+      target = other;
+      last = await read(other);
+    } else last = status;
+    return last;
+  };
 }

@@ -3,22 +3,23 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Answers } from '@rollcall/core/internal/credentials';
+import { nameDependent } from '@rollcall/core/internal/dependents';
 import { parseParticipant, parsePurpose, parseSecretName } from '@rollcall/core/keys';
-import { countOf } from '@rollcall/core/wording';
+import { countOf, printable } from '@rollcall/core/wording';
 import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } from '@rollcall/protocol';
 import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
+import { firstOf } from '../../output/page.ts';
 import { formatSecret, formatSecrets } from '../../output/secrets.ts';
 import { usageError } from '../../usage-error.ts';
-import { type Context, defineVerb, type Noun, type Result, yesOption } from '../../verb.ts';
+import { type Context, defineVerb, type Noun, type Result, type Verb, yesOption } from '../../verb.ts';
 import { withRotationHints } from '../rotation/rotation-results.ts';
 import { adopt } from './secret-adopt.ts';
 import { importIssued, issuer, issuerOption } from './secret-issuer.ts';
 import { list } from './secret-list.ts';
 import { owner } from './secret-owner.ts';
 import { policy } from './secret-policy.ts';
-import { retireDependent } from './secret-retire-dependent.ts';
 import { dismiss, scan } from './secret-scan.ts';
 import { verifier } from './secret-verifier.ts';
 import { deleteSecret, destroy, disable, enable } from './secret-versions.ts';
@@ -134,6 +135,30 @@ const unassign = defineVerb<YesOptions>({
     const participants = usedBy.map(parseParticipant);
     await confirmChange(context, { unassign: { secret: parseSecretName(name), participants } }, options);
     return changeParticipants(context, name, { remove: participants });
+  },
+});
+
+const retireDependent: Verb = defineVerb<{ readonly reason: string }>({
+  usage: 'retire-dependent <secret> <dependent...>',
+  summary: 'Forget what has lost its agent',
+  details:
+    'Name a store by its URI or as HOST/NAME, a service as HOST/NAME, all vanished services of a pool as pool:POOL, or the issuer as issuer. A store keeps its value. Without an issuer, the secret cannot be rotated.',
+  examples: [
+    'rollcall secret retire-dependent api vault://secret/ci --reason unused',
+    "rollcall secret retire-dependent api pool:web --reason 'scaled in'",
+  ],
+  options: [{ flags: '--reason <text>', description: 'reason for the audit log', required: true }],
+  run: async (context, [text, ...dependents], { reason }) => {
+    if (reason.trim() === '') throw usageError('--reason must not be empty');
+    const name = parseSecretName(text);
+    const answer = await context
+      .hub()
+      .call(routes.retireDependents, { params: { name }, body: { dependents, reason } });
+    const lines = firstOf(answer.retired, (one) => [`  ${printable(nameDependent(one))}`]);
+    const next = answer.retired.some(({ kind }) => kind === 'issuer')
+      ? ['To rotate it again, choose another issuer:', `  rollcall secret issuer ${name} HOST`]
+      : [];
+    return { json: answer, text: [`Retired these dependents of ${name}:`, ...lines, ...next] };
   },
 });
 

@@ -1,12 +1,36 @@
-/** Moves a rotation to its next phase or back, and excludes participants. */
+/** Decides when a rotation moves to its next phase or back, and excludes participants. */
 
 import { RollcallError } from '../../errors.ts';
+import type { Caller } from '../evidence/callers.ts';
+import { isOnlySelfReported } from '../evidence/unverified.ts';
 import { rollbackPhase } from '../model/awaited-value.ts';
 import type { Blocker } from '../model/blocker.ts';
 import { coverExclude } from '../model/exclude.ts';
-import { isRunning, type Phase, phases, type Rotation } from '../model/phases.ts';
+import type { Participant } from '../model/participant.ts';
+import { isRunning, type Phase, phases, type Rotation, type RotationReason } from '../model/phases.ts';
 import { secretKind } from '../model/secret-kind.ts';
 import { assertReal } from './rehearsal.ts';
+
+/**
+ * Whether the phase ends without an operator. `disable` cannot be rolled back, so it only starts automatically with
+ * `--auto=all`. No version is disabled automatically on self-reported evidence alone.
+ * `callersBehind`: callers whose latest request used the old version. Only an operator may lock them out.
+ */
+export function continuesAutomatically(
+  rotation: Rotation,
+  blockers: readonly Blocker[],
+  participants: readonly Participant[],
+  callersBehind: readonly Caller[] = [],
+): boolean {
+  if (blockers.length > 0 || rotation.pausedBecause !== null) return false;
+  const { next, rollback } = phases[rotation.phase];
+  const disablesVersion = next === 'disable' || next === 'withdrawing';
+  if (disablesVersion && participants.some((participant) => isOnlySelfReported(participant, rotation))) return false;
+  // After `disable` and during a rollback, there is nothing left to decide.
+  if (rollback === null) return true;
+  const { auto } = rotation.terms;
+  return next === 'disable' ? auto === 'all' && callersBehind.length === 0 : auto !== 'off';
+}
 
 /**
  * Moves the rotation to its next phase. `expectedPhase` is the phase that the operator saw, so that two operators
@@ -60,4 +84,24 @@ export function decideExclude(rotation: Rotation, names: readonly string[], part
 function leadsTo(phase: Phase, target: Phase): boolean {
   const { next, rollback } = phases[phase];
   return [next, rollback].some((later) => later !== null && (later === target || leadsTo(later, target)));
+}
+
+/**
+ * Which steps of a rotation wait while the trust record cannot be written. Without the record, a restore would undo
+ * them unnoticed. Deadlines, rollbacks and rotations after a leak take access away, so they never wait.
+ */
+export function startNeedsRecord(reason: RotationReason): boolean {
+  return reason !== 'leak';
+}
+
+/** Whether the end of this phase disables a version or an auth method. A rehearsal must always be able to end. */
+export function advanceNeedsRecord({ phase, reason }: Pick<Rotation, 'phase' | 'reason'>): boolean {
+  const { next } = phases[phase];
+  return reason === 'planned' && (next === 'disable' || next === 'withdrawing');
+}
+
+/** `writeFailure`: the error code of the last write of the trust record; `null` if it succeeded. */
+export function findRecordBlockers(rotation: Rotation, writeFailure: string | null): readonly Blocker[] {
+  if (writeFailure === null || !advanceNeedsRecord(rotation)) return [];
+  return [{ who: 'hub', code: 'trust_record_unwritable', problem: writeFailure, sinceMs: rotation.phaseStartedAtMs }];
 }

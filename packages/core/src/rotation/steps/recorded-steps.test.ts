@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { advanceNeedsRecord, startNeedsRecord } from './recorded-steps.ts';
+import { advanceNeedsRecord, startNeedsRecord } from './advance.ts';
 
 it.each([
   ['planned', true],

@@ -11,8 +11,8 @@ import { isRunning, type Phase, phases, type Rotation } from '../model/phases.ts
 import { planBatch } from '../pacing/batch.ts';
 import { findBlockers } from '../requirements/find-blockers.ts';
 import { type AssignmentSets, assignmentSets, contains } from '../versions/assignment-sets.ts';
-import { decideAdvance, decideRollback } from './advance.ts';
-import { continuesAutomatically, decideTokenStart } from './token-start.ts';
+import { continuesAutomatically, decideAdvance, decideRollback } from './advance.ts';
+import { decideTokenStart } from './token-start.ts';
 
 export type TokenAct =
   | {

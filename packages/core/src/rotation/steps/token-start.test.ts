@@ -5,9 +5,8 @@ import { caller, participant, replica, tokenRotation } from '../model/participan
 import type { Participant } from '../model/participant.ts';
 import type { Phase, Rotation } from '../model/phases.ts';
 import { now } from '../model/registry.fixture.ts';
-import { decideRollback } from './advance.ts';
+import { continuesAutomatically, decideRollback } from './advance.ts';
 import {
-  continuesAutomatically,
   decideTokenDeadline,
   decideTokenStart,
   hasEveryoneSwitched,

@@ -1,8 +1,5 @@
-/** Starts the rotation of a shared token, sets its deadline, and decides when it continues automatically. */
+/** Starts the rotation of a shared token, and sets its deadline. */
 import { RollcallError } from '../../errors.ts';
-import type { Caller } from '../evidence/callers.ts';
-import { isOnlySelfReported } from '../evidence/unverified.ts';
-import type { Blocker } from '../model/blocker.ts';
 import { coverExclude } from '../model/exclude.ts';
 import { isWindowOpen } from '../model/master-versions.ts';
 import type { Participant } from '../model/participant.ts';
@@ -150,27 +147,6 @@ export function shortenDeadline(
   assertTimeToSwitch({ untilMs, heartbeatMs, excluded: [...exclude, ...before] }, stranded, nowMs);
   const excluded = coverExclude({ exclude, excluded: before }, stranded, participants, 'would_strand');
   return { ...rotation, excluded, terms: withDeadline(terms, deadlineMs) };
-}
-
-/**
- * Whether the phase ends without an operator. `disable` cannot be rolled back, so it only starts automatically with
- * `--auto=all`. No version is disabled automatically on self-reported evidence alone.
- * `callersBehind`: callers whose latest request used the old version. Only an operator may lock them out.
- */
-export function continuesAutomatically(
-  rotation: Rotation,
-  blockers: readonly Blocker[],
-  participants: readonly Participant[],
-  callersBehind: readonly Caller[] = [],
-): boolean {
-  if (blockers.length > 0 || rotation.pausedBecause !== null) return false;
-  const { next, rollback } = phases[rotation.phase];
-  const disablesVersion = next === 'disable' || next === 'withdrawing';
-  if (disablesVersion && participants.some((participant) => isOnlySelfReported(participant, rotation))) return false;
-  // After `disable` and during a rollback, there is nothing left to decide.
-  if (rollback === null) return true;
-  const { auto } = rotation.terms;
-  return next === 'disable' ? auto === 'all' && callersBehind.length === 0 : auto !== 'off';
 }
 
 /**

@@ -23,7 +23,7 @@ import { readLastChange } from '../../database/changes.ts';
 import { writeMeta } from '../../database/meta.ts';
 import type { Tx } from '../../database/schema.ts';
 import { readSnapshot, transact } from '../../database/transaction.ts';
-import type { RefusedValues } from '../../secrets/versions/refused-values.ts';
+import type { RefusedValues } from '../../secrets/versions/secrets.ts';
 import { liftBan, listLiftedBans } from '../trust-changes/lifted-bans.ts';
 import {
   decodeIfValid,

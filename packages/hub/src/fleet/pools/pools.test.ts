@@ -14,7 +14,7 @@ import {
   type TestHub,
 } from '../../hub.fixture.ts';
 import { changeIdentity } from '../../keys/certificates/assign-identity.ts';
-import { poolValues } from '../../monitoring/metrics/pool-values.ts';
+import { poolValues } from '../../monitoring/metrics/collect-values.ts';
 import { addHost } from '../../operations/join/add-host.ts';
 import { addOperator, removeOperator } from '../../operations/manage-access/manage-operators.ts';
 import { evictHost } from '../../operations/manage-hosts/end-host.ts';

@@ -3,13 +3,16 @@
  * the issuing authority or the TLS key changes. Renewal affects only new connections.
  */
 
-import { createPublicKey } from 'node:crypto';
+import { createPublicKey, type KeyObject } from 'node:crypto';
+import { equalBytes } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import type { Log, Random } from '@rollcall/core/ports';
 import { isInGap } from '@rollcall/core/rotation';
 import {
+  createRoot,
   decodePem,
   encodeCertificatePem,
+  exportSpki,
   hubId,
   type IssuedCertificate,
   issueCertificateAsync,
@@ -17,13 +20,14 @@ import {
 } from '@rollcall/x509';
 import { isKmsFailure } from '../../adapters/kms/open-kms-key.ts';
 import type { HubClock } from '../../continuity/clock/hub-clock.ts';
+import { findMeta, writeMeta } from '../../database/meta.ts';
 import { createSharedRun } from '../../database/shared-run.ts';
-import type { Tables } from '../../database/trust-row.ts';
+import { transact } from '../../database/transaction.ts';
+import { awaitOrUnreadable, type Tables } from '../../database/trust-row.ts';
 import type { ServerTls } from '../../http/server-options.ts';
 import { type LiveAuthorities, signingAuthorityOf } from '../authority/live-authorities.ts';
 import { importServerKey, type LiveHubKeys } from '../hub-keys/hub-keys.ts';
 import { ignoreKmsFailure } from '../kms/watched-key.ts';
-import { readSpareCertificate, storeSpareCertificate } from './spare-certificate.ts';
 
 export interface ServerCertificate {
   /** The current certificate and key. */
@@ -160,4 +164,25 @@ function withinValidity({ notBeforeMs, notAfterMs }: Validity, nowMs: number): n
 
 function shareOfLifetime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): number {
   return (nowMs - notBeforeMs) / (notAfterMs - notBeforeMs);
+}
+
+/**
+ * Keeps the chain (PEM, leaf first) for a start while the KMS cannot sign. The hub has to start even if that key is lost,
+ * because only a running hub can rotate to another one.
+ */
+function storeSpareCertificate({ db, vault }: Tables, chain: string): Promise<void> {
+  return transact(db, (tx) => writeMeta(tx, vault, 'spare_certificate', chain));
+}
+
+/** The stored chain for this key. Otherwise a self-signed certificate, which only callers that pin the key accept. */
+async function readSpareCertificate(
+  { db, vault }: Tables,
+  privateKey: KeyObject,
+  otherwise: { readonly trustDomain: string; readonly random: Random; readonly nowMs: number },
+): Promise<string> {
+  const publicKey = createPublicKey(privateKey);
+  const chain = (await awaitOrUnreadable(findMeta(db, vault, 'spare_certificate'))) ?? '';
+  const [leaf] = decodePem('CERTIFICATE', chain);
+  if (leaf !== undefined && equalBytes(parseCertificate(leaf).spkiDer, exportSpki(publicKey))) return chain;
+  return createRoot({ ...otherwise, generateKeyPair: () => ({ publicKey, privateKey }) }).certificatePem;
 }

@@ -6,7 +6,7 @@ import { addPool, setPool } from '../../operations/manage-pools/manage-pools.ts'
 import { changeIdentity } from '../certificates/assign-identity.ts';
 import { certify, leafOf, newRequest, proofBody } from '../certificates/certificate.fixture.ts';
 import { grantNames, listNames, removeNames } from './grant-names.ts';
-import { namesOfHub } from './hub-names.ts';
+import { namesOfHub } from './live-names.ts';
 
 let hub: TestHub;
 let db: TestHost;

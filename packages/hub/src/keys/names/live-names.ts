@@ -2,13 +2,12 @@
 import { isIP } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
 import type { CsrUse } from '@rollcall/core/keys';
-import { dnsNamesOf, expandName, isBuiltInName, isNamePattern } from '@rollcall/x509';
+import { canonicalName, dnsNamesOf, expandName, isBuiltInName, isDnsName, isNamePattern } from '@rollcall/x509';
 import type { TrustKeeper } from '../../continuity/trust-record/trust-record.ts';
 import { EVERY_HOST, readLastChange } from '../../database/changes.ts';
 import type { Db } from '../../database/schema.ts';
 import type { Readable, Tables } from '../../database/trust-row.ts';
 import type { Registry } from '../../fleet/registry/registry.ts';
-import { hostOf } from './hub-names.ts';
 import { type GrantedNames, readGrantedNames } from './name-rows.ts';
 
 interface Deps extends Tables {
@@ -84,4 +83,18 @@ export class LiveNames {
     const pool = this.#deps.registry.get(host)?.pool ?? null;
     return pool === null ? [host] : [host, `pool:${pool}`];
   }
+}
+
+/** The names in the hub's own certificate. Verifiers of JWT-SVIDs fetch the keys from an advertised URL, and check its name. */
+export function namesOfHub(
+  host: string,
+  advertiseUrls: readonly string[] = [],
+): { readonly dnsNames: readonly string[]; readonly ipAddresses: readonly string[] } {
+  const advertised = advertiseUrls.map(hostOf).filter((name) => isIP(name) !== 0 || isDnsName(name));
+  const names = [...new Set([host, ...advertised])];
+  return { dnsNames: names.filter((name) => isIP(name) === 0), ipAddresses: names.filter((name) => isIP(name) !== 0) };
+}
+
+function hostOf(url = ''): string {
+  return canonicalName(URL.parse(url)?.hostname ?? '');
 }

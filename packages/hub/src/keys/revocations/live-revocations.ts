@@ -12,10 +12,17 @@ import {
   withEndedIncarnations,
   withRevokedCredentials,
 } from '@rollcall/core/internal/signed-lists';
-import { boundRevocations, isRoutineRevocation, REVOKED_KEPT_MS, type RevocationList } from '@rollcall/core/keys';
+import {
+  boundRevocations,
+  isRoutineRevocation,
+  REVOKED_KEPT_MS,
+  type Revocation,
+  type RevocationList,
+} from '@rollcall/core/keys';
 import type { Log } from '@rollcall/core/ports';
 import type { HubKey } from '@rollcall/core/seal';
 import type { HubClock } from '../../continuity/clock/hub-clock.ts';
+import { inBatches } from '../../database/batches.ts';
 import { listChanges, readLastChange } from '../../database/changes.ts';
 import { hubRecord } from '../../database/records.ts';
 import type { Db } from '../../database/schema.ts';
@@ -27,7 +34,9 @@ import { type CrlSigner, createCrlSigner, digestOfSerials, type StoredAuthority 
 import { findRevocations, type RevocationSources } from './find-revocations.ts';
 import { readLockouts } from './read-lockouts.ts';
 import { type ListEntry, latestNowMs, listHolders, stepLostIssuers, withRecovered } from './recovered-entries.ts';
-import { findReplacingHosts } from './replacing-hosts.ts';
+
+/** How long a rejoined host may take to reload, from the first certificate of the new incarnation. */
+const REPLACEMENT_MS = 300_000; // 5 min
 
 /** Each new list reloads the proxies of the fleet, so routine revocations are added only this often. */
 export const ROUTINE_REVOCATIONS_MS = 600_000; // 10 min
@@ -274,4 +283,29 @@ function toSignedForm({
 async function readStamp(db: Db): Promise<string> {
   const row = await db.selectFrom('meta').select('mac').where('key', '=', 'revocations').executeTakeFirst();
   return row?.mac instanceof Uint8Array ? Buffer.from(row.mac).toString('hex') : '';
+}
+
+/**
+ * The hosts whose `replaced` certificates must not be listed yet. After a rejoin, programs use those until the agent has
+ * new ones and has reloaded them.
+ */
+async function findReplacingHosts(
+  { db, registry }: RevocationSources,
+  found: readonly Revocation[],
+  nowMs: number,
+): Promise<ReadonlySet<string>> {
+  const replacing = new Set(found.filter(({ reason }) => reason === 'replaced').map(({ host }) => host));
+  for (const some of inBatches([...replacing])) {
+    const issued = await db
+      .selectFrom('certificates')
+      .select(['host', 'incarnation'])
+      .where('host', 'in', some)
+      .where('issued_at', '<=', Math.floor(nowMs - REPLACEMENT_MS))
+      .execute();
+    for (const { host, incarnation } of issued) {
+      const entry = registry.get(host);
+      if (entry?.incarnation === incarnation && !entry.isReloading) replacing.delete(host);
+    }
+  }
+  return replacing;
 }

@@ -9,9 +9,8 @@ import { type HubRootFileJson, type HubStatusAnswer, routes } from '@rollcall/pr
 import { codeOf, freeBytes, readFileInfo, whyUnwritable } from '@rollcall/protocol/adapters/file-info';
 import type { HubDiagnosis, PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
 import { Kysely } from 'kysely';
-import { askSocket } from '../../adapters/ask-socket.ts';
 import { certificateRootPath, type HubPaths, recoveryKeyPath } from '../../adapters/hub-paths.ts';
-import { exists, readWhole, withCopy } from '../../adapters/inspect-files.ts';
+import { askSocket, exists, readWhole, withCopy } from '../../adapters/inspect-files.ts';
 import { locateOfflineKey } from '../../adapters/key-location.ts';
 import { hubUserId } from '../../adapters/process.ts';
 import { findKekFingerprint } from '../../database/meta.ts';

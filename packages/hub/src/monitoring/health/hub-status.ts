@@ -1,14 +1,18 @@
-/** `rollcall hub status`. */
+/** What a running hub says about itself, to `rollcall hub status` and `rollcall doctor`. */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
 import type { HubRootFile } from '@rollcall/core/keys';
+import { isPlatformError } from '@rollcall/platforms/secret-store';
 import { type HubRootFileJson, type HubStatusAnswer, routes } from '@rollcall/protocol';
+import type { HubDiagnosis, PlatformCheck } from '@rollcall/protocol/internal/platform-checks';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
+import { isKmsFailure } from '../../adapters/kms/open-kms-key.ts';
+import { digestOfWrappedKek, unwrapKek } from '../../adapters/wrapped-kek.ts';
 import type { Using } from '../../hub.ts';
 import { checkOldAgents } from '../../legacy/old-agents.ts';
 import { listReplicas } from '../../operations/replicate/sync-replica.ts';
 import { showReadiness } from '../../operations/rotate/show-rotation.ts';
-import { diagnoseHub } from './diagnose-hub.ts';
+import { readContents, whyUnreadable } from './database-contents.ts';
 import { checkHosts } from './host-checks.ts';
 import { showLenience } from './lenience.ts';
 import { isDatabaseSilent, type SelfChecks } from './self-checks.ts';
@@ -74,4 +78,42 @@ export function toHubRootJson(trust: HubRootFile): HubRootFileJson {
     ...(trust.serial === undefined ? {} : { serial: trust.serial }),
     ...(trust.suite === undefined ? {} : { suite: trust.suite }),
   };
+}
+
+/**
+ * For `rollcall doctor`. The hub tries its KMS keys itself, because only it has their credentials. It never encrypts:
+ * a running hub does not need to, and Vault would create a missing key.
+ */
+async function diagnoseHub({ db, vault, authorities, wrappedKek }: Using<'kms'>): Promise<HubDiagnosis> {
+  const signers = authorities.trusted.flatMap(({ remote }) => remote ?? []);
+  const platforms = await Promise.all([
+    ...(wrappedKek === undefined ? [] : [judgeCall(wrappedKek.kms, 'decrypt', unwrapKek(wrappedKek))]),
+    ...signers.map(({ uri, issuer }) => judgeCall(uri, 'sign', issuer.signer.test())),
+  ]);
+  if (wrappedKek === undefined) return { platforms };
+  const read = await readContents(db, vault).then(
+    (contents) => ({ contents }),
+    (error: unknown) => ({ cause: whyUnreadable(error) }),
+  );
+  return {
+    platforms,
+    wrappedKek: { fileDigest: digestOfWrappedKek(wrappedKek), fingerprint: vault.fingerprint, ...read },
+  };
+}
+
+async function judgeCall(platform: string, action: 'decrypt' | 'sign', call: Promise<unknown>): Promise<PlatformCheck> {
+  try {
+    await call;
+    return { platform, action, result: 'passed' };
+  } catch (error) {
+    if (!isKmsFailure(error)) throw error;
+    const permission = isPlatformError(error.cause, 'denied') ? error.cause.permission : undefined;
+    return {
+      platform,
+      action: permission ?? action,
+      result: permission === undefined ? 'failed' : 'denied',
+      code: action === 'decrypt' ? 'kek_unreadable' : error.code,
+      reason: String(error.details['reason']),
+    };
+  }
 }

@@ -8,6 +8,7 @@ import { anyErrorCode, certificateHorizonsMs, type MetricName, metricTable } fro
 import { droppedLogLines } from '@rollcall/protocol/adapters/log';
 import { hasTokenFileProblem } from '../../fleet/hosts/token-file-problems.ts';
 import { isOverCeiling } from '../../fleet/inventory/inventory.ts';
+import type { Pool } from '../../fleet/pools/pool-rows.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import { statusOf } from '../../fleet/registry/registry.ts';
 import { authCounts, type CountName } from '../../http/counts.ts';
@@ -24,7 +25,6 @@ import { isDatabaseSilent, type SelfChecks } from '../health/self-checks.ts';
 import type { DependentsWatch } from '../health/watch-faults.ts';
 import { ageValues } from './age-values.ts';
 import { oldUseValues } from './old-use-values.ts';
-import { poolValues } from './pool-values.ts';
 import {
   countRotation,
   readNamedRotations,
@@ -311,4 +311,24 @@ function expiring(certificates: readonly CertificateEnd[], nowMs: number): reado
 function byLabel(label: string, known: readonly string[], counted: ReadonlyMap<string, number>) {
   const words = new Set([...known.filter((word) => word !== anyErrorCode), ...counted.keys()]);
   return samples(label, [...words], (word) => counted.get(word));
+}
+
+/** The values of the metrics of pools. */
+export function poolValues({ pools, registry, clock }: Using<'pools'>) {
+  // Until all hosts are loaded, any count would be wrong.
+  const survey = registry.isLoaded ? pools.survey() : undefined;
+  const of = (read: (pool: Pool) => number | boolean | undefined) =>
+    pools.all().flatMap((pool) => {
+      const value = read(pool);
+      return value === undefined ? [] : { labels: { pool: pool.name }, value: Number(value) };
+    });
+  return {
+    rollcall_pool_hosts: of(({ name }) => survey?.get(name)?.members.length),
+    rollcall_pool_hosts_silent: of(({ name }) => survey?.get(name)?.silent.length),
+    rollcall_pool_max_hosts: of(({ maxHosts }) => maxHosts),
+    rollcall_pool_expiry_paused: of(({ name }) => survey?.get(name)?.isPaused),
+    rollcall_pool_token_remaining_seconds: of(
+      ({ tokens: [newest] }) => newest && Math.max(0, newest.expiresAtMs - clock.now()) / 1_000,
+    ),
+  };
 }

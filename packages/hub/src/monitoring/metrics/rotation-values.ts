@@ -1,22 +1,26 @@
 /** The metrics of rotations, rehearsals and unexpected versions. */
 import { isActionable, isRehearsal, judgePhase, type Rotation } from '@rollcall/core/rotation';
+import { isDrop } from '@rollcall/core/seal';
 import { metricTable } from '@rollcall/protocol';
 import { listEndings } from '../../continuity/lost-changes/lost-rotations.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
+import { isSpareName } from '../../fleet/hosts/host-rows.ts';
 import { reversionsOf } from '../../fleet/liveness/show-reverted.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
+import { statusOf } from '../../fleet/registry/registry.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { hostsDeadlineWouldCutOff, kindOf, NAMED_ROTATIONS } from '../../operations/rotate/kind-of.ts';
 import { type PolicyView, withPolicy } from '../../operations/rotate/policy-kind.ts';
 import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRehearsalRows } from '../../operations/schedule/calendar.ts';
 import { showRehearsals } from '../../operations/schedule/show-rehearsals.ts';
+import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
+import { readPossiblyUnassigned } from '../../secrets/assignments/participants.ts';
 import { findRunning, listRunning } from '../../secrets/rotation/rotations.ts';
 import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
 import { listUnconfirmedAfterRotation } from '../../secrets/versions/unconfirmed-hosts.ts';
-import { countUnproven } from './count-unproven.ts';
 
 export interface Count {
   readonly labels: Readonly<Record<string, string>>;
@@ -180,4 +184,23 @@ export async function readNamedRotations(hub: Using<'evidence' | 'replicas'>): P
   };
   const found = await Promise.all(NAMED_ROTATIONS.map((secret) => awaitOrUnreadable(read(secret))));
   return found.filter((rotation) => rotation !== 'unreadable');
+}
+
+/** Counts the hosts that have not proven the right version, with one query and one pass for all secrets. */
+async function countUnproven(hub: Caches): Promise<ReadonlyMap<string, number>> {
+  const counts = new Map<string, number>();
+  const count = (secret: string): unknown => counts.set(secret, (counts.get(secret) ?? 0) + 1);
+  const possiblyUnassigned = await readPossiblyUnassigned(hub.db);
+  await hub.registry.visitAll(hub.db, (entry) => {
+    const status = statusOf(entry);
+    if (status === 'evicted' || isSpareName(entry)) return;
+    for (const { secret, wanted } of entry.assignments) {
+      const isSettled =
+        wanted !== undefined && (wanted.ackedRevision === wanted.revision || (status === 'invited' && isDrop(wanted)));
+      if (!isSettled) count(secret);
+    }
+    for (const secret of possiblyUnassigned(entry.id, entry.pool))
+      if (assignmentOf(entry, secret) === undefined) count(secret);
+  });
+  return counts;
 }

@@ -1,4 +1,6 @@
 /** Summarizes all secrets, except for their plans. An idle secret adds no statement and no visit of a host. */
+
+import { HEALING_HEARTBEATS } from '@rollcall/core/internal/causes';
 import { byUrgency, judgeAge } from '@rollcall/core/internal/summary';
 import type { Rotation } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
@@ -8,12 +10,15 @@ import type { Readable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { type JudgedSchedule, listSchedules } from '../../operations/schedule/schedules.ts';
+import { listFaults } from '../../secrets/dependents/list-faults.ts';
 import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
 import { type IssuerRecord, listIssuers } from '../../secrets/issuers/issuer-record.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { listRunning } from '../../secrets/rotation/rotations.ts';
 import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
-import { listNeeds } from './list-needs.ts';
+import { describeFaults } from '../webhook/fault-notices.ts';
+import { REMINDER_MS } from '../webhook/fill-outbox.ts';
+import { listNotices, type Notice } from '../webhook/notices.ts';
 
 const DAMAGED = { text: 'A record of this secret is damaged. See `rollcall doctor`.' };
 
@@ -102,4 +107,33 @@ async function listGenerated(db: Db): Promise<ReadonlySet<string>> {
   const last = new Map(origins.map(({ target, action }) => [target, action]));
   const created = [...last.keys()].filter((name) => last.get(name) === 'secret.created');
   return new Set([...rotated.map(({ secret }) => secret), ...created]);
+}
+
+type Deps = Using<'evidence' | 'replicas'>;
+
+/** What needs a person, by secret. These are the webhook's notices, without the time that it gives a fault to heal. */
+async function listNeeds(hub: Deps): Promise<ReadonlyMap<string, readonly Notice[]>> {
+  const notices = (await listNotices(hub, Math.floor(hub.clock.now()) - REMINDER_MS)).filter((one) =>
+    needsPerson(hub, one),
+  );
+  const needs = Map.groupBy(notices, secretOf);
+  const faults = (await listFaults(hub, hub.db)).map((row) => ({ ...row, lastedMs: Infinity }));
+  // One call describes a limited number of faults, and those of one secret must not hide those of another.
+  for (const [secret, rows] of Map.groupBy(faults, (row) => row.secret)) {
+    const others = needs.get(secret) ?? [];
+    needs.set(secret, [...others, ...describeFaults(rows, others, () => false)]);
+  }
+  return needs;
+}
+
+/** A cause with more than the healing time is a step that is merely slow. It counts once its phase is that old. */
+function needsPerson({ clock, secrets, settings }: Deps, notice: Notice): boolean {
+  if (notice.key !== undefined) return notice.type !== 'rotation.ended';
+  const phaseMs = clock.now() - (secrets.rotation(secretOf(notice))?.phaseStartedAtMs ?? clock.now());
+  const lastedMs = Math.max(phaseMs, HEALING_HEARTBEATS * settings.heartbeatMs);
+  return notice.causes?.some(({ afterMs }) => afterMs <= lastedMs) === true;
+}
+
+function secretOf({ data: { secret } }: Notice): string {
+  return typeof secret === 'string' ? secret : '';
 }

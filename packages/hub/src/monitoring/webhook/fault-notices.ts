@@ -1,7 +1,10 @@
-/** Notices about services, programs and stores whose fault has had time to heal. */
+/** Notices about services, programs and stores that have a fault. */
 import { type Cause, causesOf } from '@rollcall/core/internal/causes';
 import { dependentId } from '@rollcall/core/internal/dependents';
 import { type Fault, healingTimeMs } from '@rollcall/core/internal/faults';
+import { isRehearsal, isRunning, serviceId } from '@rollcall/core/rotation';
+import type { HostInstance } from '../../fleet/restarts/instances.ts';
+import type { Using } from '../../hub.ts';
 import type { TimedFault } from '../health/watch-faults.ts';
 import { LISTED_ITEMS, type Notice, toNames } from './notices.ts';
 
@@ -20,7 +23,7 @@ const situations: Readonly<Partial<Record<Fault, string>>> = {
   unreachable: 'An agent cannot probe a service that checks',
 };
 
-/** Leaves out what one of the `others` names, and the hosts' own words, which could contain markup. */
+/** Faults that have had time to heal. Leaves out what one of the `others` names, and the hosts' own words, which could contain markup. */
 export function describeFaults(
   faults: readonly TimedFault[],
   others: readonly Notice[],
@@ -57,4 +60,35 @@ export function toFaultNotice(
 /** One service on many hosts is one fault. So are token files, which fail together when a disk is full or a store is down. */
 function keyOf({ secret, fault, name }: TimedFault): string {
   return `${FAULT_KEY}${secret} ${fault}${fault === 'token_file' ? '' : ` ${name}`}`;
+}
+
+/** Notices about programs that did not come back from a restart. They go out at once, in every phase and rehearsal. */
+export function describeFailedRestarts({ restartTurns }: Using<'evidence'>): Notice[] {
+  return restartTurns.listFailed().slice(0, NOTICES_PER_ROUND).map(toRestartNotice);
+}
+
+function toRestartNotice(instance: HostInstance): Notice {
+  const { host, id, service, cause = '', keys, tokenFiles, secrets } = instance;
+  // The host has chosen the words of the cause, so only the number is repeated.
+  const [, status] = /status (\d{1,3})\b/.exec(cause) ?? [];
+  const exitStatus = status === undefined ? undefined : Number(status);
+  const text = `The service ${toNames([serviceId(host, service)])} ${describeFailure(instance, exitStatus)} Rollcall restarts no other instance. See the program's log, and \`rollcall host show ${host}\`.`;
+  const item = { who: host, code: 'run_restart_failed', address: undefined, userAgent: undefined };
+  const items = [{ ...item, tokenFile: tokenFiles[0], service, exitStatus }];
+  const key = `${FAULT_KEY}restart ${host} ${id}`;
+  const rotation = secrets.map((one) => one.rotation).find((one) => one && isRunning(one) && !isRehearsal(one));
+  if (rotation === undefined) {
+    const [secret = ''] = keys[0]?.split(' ') ?? [];
+    return toFaultNotice({ key }, text, { secret, fault: 'token_file', count: 1, items });
+  }
+  const { secret, phase, from, to } = rotation;
+  const data = { secret, rotation: rotation.id, phase, from, to, reason: 'blocked' as const, count: 1, items };
+  return { key, type: 'rotation.needs_operator', text, data };
+}
+
+function describeFailure({ state, cause = '' }: HostInstance, exitStatus: number | undefined): string {
+  const how = (what: string): string => (exitStatus === undefined ? '' : `: ${what} exited with status ${exitStatus}`);
+  if (cause.startsWith('drain_command')) return `could not be drained for a restart${how('the command')}.`;
+  const what = cause.startsWith('restart_command') ? 'the command' : 'it';
+  return `did not come back from a restart${how(what)}.${state === 'lost' ? ' It is not running.' : ''}`;
 }

@@ -13,8 +13,7 @@ import { policyOf } from '../../secrets/policy/policy.ts';
 import { watchFaults } from '../health/watch-faults.ts';
 import { createAnnounce } from './announce.ts';
 import { createEvent } from './events.ts';
-import { describeFailedRestarts } from './failed-restarts.ts';
-import { describeFaults } from './fault-notices.ts';
+import { describeFailedRestarts, describeFaults } from './fault-notices.ts';
 import { listNotices } from './notices.ts';
 import { changeOutbox, findOutbox, type Outbox } from './outbox.ts';
 

@@ -2,8 +2,10 @@
  * The job that follows the chart's values. It reads them from the API server: a mounted ConfigMap lags by a minute or more, and
  * differently on each replica. Only the leader acts, and the other replicas show its result.
  */
-import { utf8 } from '@rollcall/core/bytes';
+import { equalBytes, utf8 } from '@rollcall/core/bytes';
 import { errorTable, isRollcallError } from '@rollcall/core/errors';
+import { rootMapOf } from '@rollcall/core/internal/chart';
+import { encodeHubRootFile, type HubRootFile, parseHubRootFile } from '@rollcall/core/keys';
 import type { HubCheck } from '@rollcall/core/rotation';
 import { isPlatformError, PlatformError } from '@rollcall/platforms/secret-store';
 import { writeFleetFile } from '@rollcall/protocol/internal/fleet-file';
@@ -14,7 +16,8 @@ import { hubRecord } from '../../database/records.ts';
 import { transact } from '../../database/transaction.ts';
 import type { Using } from '../../hub.ts';
 import { type Applied, applyValues, readFleet, type Values } from './apply-values.ts';
-import { publishRoot } from './publish-root.ts';
+
+const ROOT_FILE = 'hub-root.json';
 
 export interface ChartJob {
   /** Returns the time until the next round. */
@@ -121,4 +124,37 @@ function remindOfKeys(paths: HubPaths): string[] {
       'Move the certificate root to offline storage: `(umask 077; set -C; rollcall hub export ca-root > root-key.ca.pem)` `rollcall hub export ca-root --delete < root-key.ca.pem`',
     ],
   ].flatMap(([file = '', reminder = '']) => (exists(file) ? reminder : []));
+}
+
+/**
+ * Keeps the hub-root file in a ConfigMap of each namespace that has agents, and returns the problems. Never replaces
+ * the root of another hub, because new agents would trust this hub instead.
+ */
+async function publishRoot(cluster: OwnCluster, trust: HubRootFile): Promise<string[]> {
+  const [name, text] = [rootMapOf(cluster.chart), encodeHubRootFile(trust)];
+  const problems: string[] = [];
+  for (const namespace of cluster.chart.rootNamespaces) {
+    try {
+      const found = (await cluster.readMap(namespace, name))?.[ROOT_FILE];
+      if (found !== undefined && !hasRoot(found, trust))
+        problems.push(
+          `The ConfigMap ${namespace}/${name} does not have the root of this hub. If no other hub needs it, run \`kubectl delete configmap -n ${namespace} ${name}\`.`,
+        );
+      else if (found !== text) await cluster.writeMap(namespace, name, { [ROOT_FILE]: text });
+    } catch (error) {
+      if (!isPlatformError(error)) throw error;
+      problems.push(
+        `New agents need the ConfigMap ${namespace}/${name}, which the hub cannot write: ${error.message}.`,
+      );
+    }
+  }
+  return problems;
+}
+
+function hasRoot(text: string, { root }: HubRootFile): boolean {
+  try {
+    return equalBytes(parseHubRootFile(text).root, root);
+  } catch {
+    return false;
+  }
 }

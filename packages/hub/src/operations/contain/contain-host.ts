@@ -19,16 +19,19 @@ import { type Actor, auditChange } from '../../audit/audit.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { compromises } from '../../fleet/hosts/compromises.ts';
-import { findHost } from '../../fleet/hosts/host-rows.ts';
+import { findHost, listHostsIgnoringCase, putHosts } from '../../fleet/hosts/host-rows.ts';
 import { revokeJoinTokens } from '../../fleet/join-tokens/join-tokens.ts';
 import { readLostHosts } from '../../fleet/pools/lost-hosts.ts';
 import { findMember, readPool, writePool } from '../../fleet/pools/pool-rows.ts';
+import { setMayJoinAgain } from '../../fleet/pools/used-joins.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { storeEviction, storeRemoval } from '../manage-hosts/end-host.ts';
+import { blankHost } from '../pin-keys/repair-rows.ts';
+import { recallDeparted } from '../turnover/return-host.ts';
 import { storeCompromise } from './compromise-records.ts';
 import { continueCompromise, listDueSecrets } from './continue-compromises.ts';
-import { banHost, lockOutSuspect } from './lock-out.ts';
 import { readFacts, readPoolTokens } from './read-facts.ts';
 import { showCompromise, toCompromiseRow } from './show-compromises.ts';
 import { findWaysIn, listInvited, listJoins, listRecorded } from './ways-in.ts';
@@ -160,4 +163,35 @@ async function applyPlan(hub: Deps, tx: Tx, plan: Plan, actor: Actor): Promise<P
   }
   await storeCompromise(hub, tx, stored, planned, actor);
   return { ...plan, planned };
+}
+
+/** Evicts a host, whether it is registered, departed, removed or purged. Returns the incarnation of the banned row. */
+async function banHost(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor): Promise<number> {
+  await recallDeparted(hub, tx, id);
+  const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
+  if (row !== 'unreadable' && (row === undefined || row.status === 'removed')) {
+    const rows = await listHostsIgnoringCase(tx, hub.vault, [id]);
+    const other = rows.find(({ host }) => host === 'unreadable' || host.status !== 'removed')?.id;
+    if (other !== undefined) {
+      const hint = `${other} has taken the id, and may be the same machine. Run \`rollcall host compromised ${other}\`.`;
+      throw new RollcallError('host_unknown', { host: id, hint });
+    }
+    // Only a registered host can have a ban.
+    const former = row ?? { ...(await blankHost(hub, tx, id)), known_master_version: null };
+    await putHosts(tx, hub.vault, [{ ...former, status: 'evicted' }]);
+  }
+  return (await storeEviction(hub, tx, id, true, actor)).incarnation;
+}
+
+/** A departed host only loses its way back. Bans of many such hosts would fill their pool. */
+export async function lockOutSuspect(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor): Promise<void> {
+  const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
+  if (row === undefined) return;
+  if (row === 'unreadable' || row.status !== 'removed') {
+    if (row === 'unreadable' || row.banned === 0) await storeEviction(hub, tx, id, true, actor);
+    return;
+  }
+  await recallDeparted(hub, tx, id);
+  if ((await findHost(tx, hub.vault, id))?.status === 'removed') await setMayJoinAgain(tx, id, false);
+  else await storeRemoval(hub, tx, id, actor);
 }

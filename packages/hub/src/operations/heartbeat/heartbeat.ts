@@ -5,6 +5,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { RollcallError } from '@rollcall/core/errors';
+import { loginTestSpreadMs } from '@rollcall/core/internal/login-test';
 import { nextHeartbeatMs } from '@rollcall/core/liveness';
 import type { PinAnswer } from '@rollcall/core/pins';
 import type { HubTime } from '@rollcall/core/rotation';
@@ -17,6 +18,7 @@ import { sendAuditCheckpoint } from '../../audit/audit-checkpoints.ts';
 import { findDatabaseFailure } from '../../database/failures.ts';
 import { followInstance, recordClone } from '../../fleet/hosts/follow-instance.ts';
 import {
+  field,
   type Part,
   postpone,
   type ReceivedHeartbeat,
@@ -28,7 +30,7 @@ import { renewTicket } from '../../fleet/pools/tickets.ts';
 import { offerUpgrade } from '../../fleet/releases/manage-releases.ts';
 import { grantRestarts, NO_TURNS } from '../../fleet/restarts/grant-restarts.ts';
 import { toTime } from '../../http/to-time.ts';
-import type { Hub, Using } from '../../hub.ts';
+import type { Caches, Hub, Using } from '../../hub.ts';
 import { sendIdentities } from '../../keys/certificates/assign-identity.ts';
 import { sendNames } from '../../keys/names/grant-names.ts';
 import { NO_DELIVERIES, sendDeliveries } from '../../secrets/assignments/due-deliveries.ts';
@@ -55,7 +57,6 @@ import {
   recordWeakerLiveness,
 } from './record-liveness.ts';
 import { CACHED, type ReceivedBody } from './report-cache.ts';
-import { requestLoginTests } from './request-login-tests.ts';
 import {
   findSettled,
   isStillSettled,
@@ -244,4 +245,14 @@ function respond(
   const needsBundle = bundle !== undefined && bundle !== hub.authorities.bundleId;
   const statements = needsBundle ? hub.withBundle(hub.statements()) : hub.statements();
   return `{"time":"${now}"${unconfirmed},"nextHeartbeatMs":${heartbeatMs},"pin":${JSON.stringify(pin)}${fields},"statements":${statements}}`;
+}
+
+/** Hosts test a new database login only in the accept phase, in which the issuer can tell their logins from those of programs. */
+function requestLoginTests({ secrets, registry }: Caches, { body: { logins } }: ReceivedHeartbeat): Part {
+  const due = logins?.map(({ secret }) => secret).filter((secret) => secrets.rotation(secret)?.phase === 'accept');
+  if (!due?.length) return '';
+  return field('testLogins', {
+    secrets: due,
+    withinMs: loginTestSpreadMs(registry.size),
+  });
 }

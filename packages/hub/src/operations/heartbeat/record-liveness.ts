@@ -1,8 +1,10 @@
 /** Records a host's liveness and used versions in memory. Both are written to the database in batches. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { errorTable } from '@rollcall/core/errors';
 import { isHostFresh } from '@rollcall/core/liveness';
 import type { VersionUse } from '@rollcall/core/rotation';
+import type { HeartbeatBody } from '@rollcall/protocol';
 import type { SharedTokenCaller } from '../../access/authentication/authenticate.ts';
 import { isOwnCertificate } from '../../access/authentication/strongest-credential.ts';
 import { filterBySecret, findBySecret } from '../../database/by-secret.ts';
@@ -14,7 +16,8 @@ import { type HostEntry, isUnproven } from '../../fleet/registry/host-entry.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { versionIn } from '../../secrets/assignments/value-digests.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
-import { recordServers } from './record-servers.ts';
+
+const NONE: HostEntry['unprovenServers'] = [];
 
 export function recordLiveness(hub: Using<'liveness'>, { sender, body, from, time }: ReceivedHeartbeat): void {
   const { entry, version } = sender;
@@ -150,4 +153,21 @@ function findOverwritten(hub: Caches, { sender, body }: ReceivedHeartbeat, secre
     if (version !== null && version < sent) return { name, version };
   }
   return undefined;
+}
+
+/** Call after `isReissuing` is set. That flag has a column, so a failed probe still holds a rotation after a restart. */
+function recordServers(entry: HostEntry, body: HeartbeatBody): void {
+  const servers = listUnproven(body);
+  if (!isDeepStrictEqual(entry.unprovenServers, servers)) entry.unprovenServers = servers;
+  entry.isReissuing ||= servers?.some(({ result }) => result !== 'unprobed') === true;
+}
+
+function listUnproven({ served, bundle, reissuing, ticketStamp }: HeartbeatBody): HostEntry['unprovenServers'] {
+  // Agents up to 0.3.0 send neither field.
+  if (served === undefined) return ticketStamp === undefined ? undefined : NONE;
+  return served.flatMap(({ name, result, cause, bundle: probed }) => {
+    // A program cannot serve a certificate that its agent does not have yet.
+    if (result !== 'unprobed' && (probed !== bundle || reissuing === true)) return { name, result: 'pending' };
+    return result === 'current' ? [] : { name, result, ...(cause !== undefined && { cause }) };
+  });
 }

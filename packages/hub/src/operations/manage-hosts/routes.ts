@@ -1,4 +1,4 @@
-/** The routes for registered hosts, except the event streams. */
+/** The routes for registered hosts and their pins, except the event streams. */
 import { limits } from '@rollcall/core/limits';
 import { routes } from '@rollcall/protocol';
 import { expectEndedHost } from '../../access/operators/confirm-revocation.ts';
@@ -6,12 +6,15 @@ import type { OperatorRegister } from '../../access/operators/register-operator.
 import { poolFilter } from '../../access/operators/scope.ts';
 import { setCeilings } from '../../fleet/inventory/inventory.ts';
 import { toTime } from '../../http/to-time.ts';
-import type { Using } from '../../hub.ts';
+import type { Caches, Using } from '../../hub.ts';
 import { importHosts } from '../join/import-hosts.ts';
 import { registerPoolRoutes } from '../manage-pools/routes.ts';
+import { acceptFirstUse, showExposure } from '../pin-keys/accept-first-use.ts';
+import { approvePin, confirmPin, rejectPin } from '../pin-keys/decide-pin.ts';
 import { showAccessOfHost } from '../show-access/open-access.ts';
 import type { FleetView } from '../show-fleet/fleet-view.ts';
 import { listHosts, showHost } from '../show-fleet/show-host.ts';
+import { listPendingPins, showPin } from '../show-fleet/show-pins.ts';
 import { evictHost, removeHost } from './end-host.ts';
 import { registerSignOnRoute } from './issue-sign-on.ts';
 import { resumeHost, suspendHost, unbanHost } from './suspend-host.ts';
@@ -56,4 +59,14 @@ export function registerHostRoutes(
       points: history.read(clock, query.seconds === undefined ? limits.historyDetailMs : 1_000 * Number(query.seconds)),
     };
   });
+}
+
+export function registerPinRoutes(on: OperatorRegister, hub: Caches): void {
+  on(routes.listPins, async () => listPendingPins(hub));
+  on(routes.showPin, async ({ host }) => showPin(hub, host));
+  on(routes.approvePin, async ({ host, body, actor }) => approvePin(hub, host, body.fingerprint, actor));
+  on(routes.confirmPin, async ({ host, body, actor }) => confirmPin(hub, host, body.fingerprint, actor));
+  on(routes.rejectPin, async ({ host, body, actor }) => rejectPin(hub, host, body.fingerprint ?? null, actor));
+  on(routes.exposure, async ({ query }) => showExposure(hub, query.after));
+  on(routes.acceptFirstUse, async ({ body, actor }) => acceptFirstUse(hub, body, actor));
 }

@@ -15,9 +15,9 @@ import { noteGrants } from '../../continuity/trust-changes/removed-grants.ts';
 import { writeMeta } from '../../database/meta.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
+import { wouldMisread } from '../../legacy/old-readers.ts';
 import { assertTokenLimit } from '../../secrets/assignments/host-capacity.ts';
 import { issueAssignments, withdrawToken } from '../../secrets/assignments/issue-assignments.ts';
-import { wouldMisread } from '../../secrets/assignments/old-readers.ts';
 import {
   addMembers,
   readMembership,
@@ -25,12 +25,12 @@ import {
   toStoredParticipant,
 } from '../../secrets/assignments/participants.ts';
 import { findRunning, includeAgain } from '../../secrets/rotation/rotations.ts';
-import { newTokenValue } from '../../secrets/versions/new-value.ts';
 import {
   createVersion,
   findSecret,
   findSecretByDigest,
   MASTER,
+  newTokenValue,
   readSecret,
   writeSecret,
   writeVersion,

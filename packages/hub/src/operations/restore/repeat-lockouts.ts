@@ -1,5 +1,6 @@
-/** Evicts, bans, suspends and removes hosts again, according to the latest list that hosts have shown. */
+/** Locks out hosts and revokes credentials again, according to the latest list that hosts have shown. */
 
+import { encodeHex } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import {
   decideLockout,
@@ -7,18 +8,24 @@ import {
   hasElapsed,
   type Lockout,
   type Recovery,
+  shortCredentialId,
 } from '@rollcall/core/internal/signed-lists';
+import { deleteOperator } from '../../access/operators/operators.ts';
 import { auditChange, hubActor } from '../../audit/audit.ts';
 import { listLiftedBans } from '../../continuity/trust-changes/lifted-bans.ts';
-import { findHost, type HostRecord, listHostsIgnoringCase, putHosts } from '../../fleet/hosts/host-rows.ts';
-import { findMember } from '../../fleet/pools/pool-rows.ts';
-import type { Using } from '../../hub.ts';
+import type { Tx } from '../../database/schema.ts';
+import { awaitOrUnreadable } from '../../database/trust-row.ts';
+import { findHost, type HostRecord, listHostsIgnoringCase, putHosts, updateHost } from '../../fleet/hosts/host-rows.ts';
+import { readUnusedIncarnation } from '../../fleet/hosts/unused-incarnation.ts';
+import { credentialIdsOf, findMember, listPools, readablePools, writePool } from '../../fleet/pools/pool-rows.ts';
+import type { Basics, Caches, Using } from '../../hub.ts';
 import { latestNowMs } from '../../keys/revocations/recovered-entries.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { askForReport } from '../contain/compromise-records.ts';
+import { listRecorded } from '../contain/ways-in.ts';
 import { repeatEnd } from '../manage-hosts/end-host.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
-import { repeatRevokedCredentials } from './repeat-revoked-credentials.ts';
+import { recallDeparted } from '../turnover/return-host.ts';
 
 type Deps = Using<'evidence'>;
 
@@ -120,4 +127,53 @@ function bar(hub: Deps, { host: id, state, incarnation }: Lockout): Promise<void
     await putHosts(tx, hub.vault, [evicted]);
     await auditChange(hub, tx, hubActor, 'host.evicted', id, { ban: state === 'banned' });
   });
+}
+
+/** Ends these operator tokens, pool tokens and JWT rules, with which a stolen machine would return. Safe to retry. */
+async function repeatRevokedCredentials(hub: Caches, ids: readonly string[]): Promise<void> {
+  const isRevoked = (id: string): boolean => ids.includes(shortCredentialId(id));
+  const details = { because: 'revoked_after_backup' };
+  const ended = await commitChange(hub, async (tx) => {
+    const pools = readablePools(await listPools(tx, hub.vault)).filter((pool) => credentialIdsOf(pool).some(isRevoked));
+    for (const pool of pools) {
+      const tokens = pool.tokens.filter(({ id }) => !isRevoked(id));
+      await writePool(tx, hub.vault, { ...pool, tokens, jwt: isRevoked(pool.ruleId) ? undefined : pool.jwt });
+      await auditChange(hub, tx, hubActor, 'pool.changed', pool.name, details);
+    }
+    if (hub.trust.problem === null && hub.registry.pools.size > 0) await suspendRevokedJoins(hub, tx, ids);
+    const rows = await tx.selectFrom('operators').select(['name', 'token_digest']).execute();
+    const operators = rows.filter(({ token_digest }) => isRevoked(encodeHex(token_digest)));
+    for (const { name } of operators) {
+      await auditChange(hub, tx, hubActor, 'operator.removed', name, details);
+      await deleteOperator(tx, name);
+    }
+    return [...pools.map(({ name }) => `pool ${name}`), ...operators.map(({ name }) => `operator ${name}`)];
+  });
+  if (ended.length > 0) hub.log.info('the hub has revoked credentials again after the restore', { of: ended });
+  await hub.revocations.recover(({ credentials = [], revokedAgain = [], ...recovery }) => ({
+    ...recovery,
+    credentials: credentials.filter((id) => !ids.includes(id)),
+    revokedAgain: [...revokedAgain, ...ended],
+  }));
+}
+
+/**
+ * A restored hub admits hosts before it knows all revoked credentials, so that autoscaling need not wait. This suspends
+ * each host that has joined with one of them since the restore, once, and asks operators about it.
+ */
+async function suspendRevokedJoins(hub: Basics, tx: Tx, ids: readonly string[]): Promise<void> {
+  const revoked = new Set<unknown>(ids);
+  const joins = (await listRecorded(tx, 'host.joined')).filter(({ details }) => revoked.has(details['admittedBy']));
+  if (joins.length === 0) return;
+  const firstSinceRestore = await readUnusedIncarnation(tx, hub.vault);
+  for (const { target: id, atMs, details } of joins) {
+    if (Number(details['incarnation']) < firstSinceRestore) continue;
+    if (!(await askForReport(hub, tx, id, 'revoked_join', atMs))) continue;
+    // A host that has stopped or expired could return with its key.
+    await recallDeparted(hub, tx, id);
+    const host = await awaitOrUnreadable(findHost(tx, hub.vault, id));
+    if (typeof host !== 'object' || host.status !== 'active') continue;
+    await updateHost(tx, hub.vault, { ...host, status: 'suspended' });
+    await auditChange(hub, tx, hubActor, 'host.suspended', id, { because: 'revoked_after_backup' });
+  }
 }

@@ -21,10 +21,10 @@ import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/
 import { deriveReplyKey, mayReceiveSecrets, readRecipient } from '../../fleet/hosts/sealed-channel.ts';
 import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
+import { wouldMisread } from '../../legacy/old-readers.ts';
 import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { isHolder } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
-import { wouldMisread } from '../../secrets/assignments/old-readers.ts';
 import { timingOf } from '../../secrets/evidence/timing.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { catchUp, refresh } from '../../transactions/refresh.ts';

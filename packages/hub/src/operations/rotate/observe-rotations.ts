@@ -6,9 +6,8 @@ import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { askForScans } from '../../secrets/scans/request-scans.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { catchUp } from '../../transactions/refresh.ts';
-import { forEachSecret } from './for-each-secret.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
-import { pollRunning } from './poll-running.ts';
+import { forEachSecret, pollRunning } from './poll-running.ts';
 
 /**
  * Collects evidence over the network for every running rotation. This can be slow, so it runs separately from

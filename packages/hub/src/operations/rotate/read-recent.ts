@@ -1,5 +1,5 @@
 /** Keeps monitoring from judging every host of every waiting rotation again and again. No step may depend on it. */
-import { keepReadingMs } from '@rollcall/core/internal/readings';
+import { keepReadingMs } from '@rollcall/core/internal/samples';
 import type { Rotation } from '@rollcall/core/rotation';
 import type { Using } from '../../hub.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';

@@ -38,10 +38,9 @@ import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { wakeIssuer } from './await-issuer.ts';
 import { advance } from './find-step.ts';
-import { forEachSecret } from './for-each-secret.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { askIssuer } from './obtain-value.ts';
-import { pollRunning } from './poll-running.ts';
+import { forEachSecret, pollRunning } from './poll-running.ts';
 import { storeStep } from './store-step.ts';
 
 type Deps = Using<'evidence' | 'replicas' | 'wakeups'>;

@@ -1,6 +1,7 @@
 /** Shows operators a rotation: its progress, its blockers, and who still uses the old version. */
 
 import { createGrouping, type Grouping } from '@rollcall/core/internal/group-blockers';
+import { limits } from '@rollcall/core/limits';
 import {
   type Blocker,
   describeBatch,
@@ -16,8 +17,8 @@ import type { BlockerRow, ReadinessAnswer, RotationRow, RotationStatus, Unverifi
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import { showReverted } from '../../fleet/liveness/show-reverted.ts';
 import { toTime, toTimeOrNull } from '../../http/to-time.ts';
-import type { Basics, Using } from '../../hub.ts';
-import { withStores } from '../../secrets/dependents/name-stores.ts';
+import type { Basics, Hub, Using } from '../../hub.ts';
+import { reportedStores } from '../../secrets/dependents/reported.ts';
 import { readRotation, viewRegistry } from '../../secrets/master-key/view.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
@@ -151,4 +152,15 @@ export function toRotationRow(rotation: Rotation): RotationRow {
   if (secret === MASTER) return row;
   const deadline = toTimeOrNull(terms.deadlineMs);
   return { ...row, terms: { auto: terms.auto, ...describeBatch(terms.batch), deadline } };
+}
+
+/** Lets the blocker of an absent host name its store, which another agent can take over. */
+function withStores(hub: Pick<Hub, 'clock' | 'registry' | 'reports'>, secret: string, blocker: Blocker): Blocker {
+  const isAbsent = blocker.code === 'host_offline' || blocker.code === 'host_suspended';
+  const entry = isAbsent ? hub.registry.get(blocker.who) : undefined;
+  if (entry === undefined) return blocker;
+  const place = reportedStores(hub, entry, secret)
+    .map(({ uri, name }) => uri ?? name)
+    .join(', ');
+  return place === '' ? blocker : { ...blocker, place: place.slice(0, limits.placeCharacters) };
 }

@@ -1,14 +1,16 @@
 /** One round of one rotation. A sample of its hosts shows whether work may be due, and only the view of all hosts decides. */
 import { findGroupKeys, restMs } from '@rollcall/core/internal/samples';
+import type { Clock } from '@rollcall/core/ports';
 import type { Rotation } from '@rollcall/core/rotation';
 import type { Fence } from '../../continuity/replicas/replicas.ts';
 import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
-import { narrowRegistry } from '../../fleet/registry/narrow-registry.ts';
+import type { HostEntry, Registry } from '../../fleet/registry/registry.ts';
 import type { Using } from '../../hub.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import type { Sample } from '../../secrets/rotation/samples.ts';
+import { inSlices } from '../../transactions/in-slices.ts';
 import { findStep } from './find-step.ts';
 import { kindOf } from './kind-of.ts';
 import { waitsAfterRestore } from './restored-kind.ts';
@@ -66,4 +68,23 @@ function keepWaiting({ samples, registry, clock, settings }: Deps, sample: Sampl
   const keys = findGroupKeys(view, (host) => registry.get(host)?.pool);
   samples.settle(view.rotation, sample, keys, restMs(view, clock.now(), settings.heartbeatMs));
   return false;
+}
+
+/** A registry whose passes visit only these hosts. No step may follow from such a pass (the whole registry guarantee). */
+function narrowRegistry(
+  { registry, clock }: { readonly registry: Registry; readonly clock: Pick<Clock, 'monotonic' | 'sleep'> },
+  hosts: Iterable<string>,
+): Registry {
+  const only = [...hosts].sort();
+  const entries = (): readonly HostEntry[] => only.flatMap((id) => registry.get(id) ?? []);
+  return {
+    ...registry,
+    only,
+    entries,
+    cached: entries,
+    async visitAll(db, visit) {
+      await (db.isTransaction ? registry.catchUpIn(db) : registry.catchUp());
+      await inSlices(clock, entries(), visit);
+    },
+  };
 }

@@ -21,8 +21,7 @@ import { activateHubKeys, createHubKeys } from '../../keys/hub-keys/rotate-hub-k
 import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { exportSetup } from '../apply/read-setup.ts';
-import { containHost } from '../contain/contain-host.ts';
-import { lockOutSuspect } from '../contain/lock-out.ts';
+import { containHost, lockOutSuspect } from '../contain/contain-host.ts';
 import { addHost } from '../join/add-host.ts';
 import { admitToPool } from '../join/admit-to-pool.ts';
 import { evictHost, removeHost } from '../manage-hosts/end-host.ts';

@@ -2,9 +2,11 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { describePoolRefusal } from '@rollcall/core/internal/turnover';
+import { limits } from '@rollcall/core/limits';
 import type { ChallengeAnswer, ChallengeBody, KeyProofBody } from '@rollcall/protocol';
-import { auditChange } from '../../audit/audit.ts';
+import { appendAudit, auditChange, hubActor } from '../../audit/audit.ts';
 import type { Db, Tx } from '../../database/schema.ts';
+import { transact } from '../../database/transaction.ts';
 import { awaitOrUnavailable, awaitOrUnreadable } from '../../database/trust-row.ts';
 import { type HostRecord, listHostsIgnoringCase, updateHost } from '../../fleet/hosts/host-rows.ts';
 import { deleteHostKeys, findIntactPin, historyOf } from '../../fleet/pins/host-keys.ts';
@@ -17,7 +19,7 @@ import {
   findPoolOf,
   writeMember,
 } from '../../fleet/pools/pool-rows.ts';
-import { verifyTicket } from '../../fleet/pools/tickets.ts';
+import { type Ticket, verifyTicket } from '../../fleet/pools/tickets.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { issueAllAssignments } from '../../secrets/assignments/issue-assignments.ts';
 import { listTokensOf } from '../../secrets/assignments/participants.ts';
@@ -26,7 +28,6 @@ import { MASTER } from '../../secrets/versions/secrets.ts';
 import { receiveChallengeRequest } from '../certify/certify-host.ts';
 import { NAMED_ROTATIONS } from '../rotate/kind-of.ts';
 import { withdrawLostTokens } from './former-members.ts';
-import { noteCopy } from './note-copy.ts';
 import { judgeTicket, keepLaterTokens, keyOf, storeLostHost } from './redeem-ticket.ts';
 
 /**
@@ -162,4 +163,22 @@ async function findDeparted({ vault }: Basics, tx: Tx, id: string): Promise<Host
   const hosts = (await listHostsIgnoringCase(tx, vault, [id])).map(({ host }) => host);
   const removed = hosts.filter((host): host is HostRecord => host !== 'unreadable' && host.status === 'removed');
   return removed.length === hosts.length ? removed.find((host) => host.id === id) : undefined;
+}
+
+/** An agent has found its state on another machine, and stopped. The original host is not affected. */
+async function noteCopy(hub: Using<'pools'>, { host, pool }: Ticket, from: string): Promise<void> {
+  const { pools, clock } = hub;
+  pools.noteRefusal(pool, describePoolRefusal('copied', pool, host), from);
+  hub.counts.add('instances', 'clone');
+  // An autoscaler starts many machines from the image, and each restarts its agent.
+  if (clock.monotonic() - (pools.copyAlertedAtMs.get(pool) ?? -Infinity) < limits.cloneAlertMs) return;
+  pools.copyAlertedAtMs.set(pool, clock.monotonic());
+  const entry = {
+    at: clock.now(),
+    actor: hubActor,
+    action: 'host.cloned',
+    target: host,
+    details: { pool, copy: from },
+  };
+  await transact(hub.db, (tx) => appendAudit(tx, { ...entry, outcome: 'refused' }));
 }

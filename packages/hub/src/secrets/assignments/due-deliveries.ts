@@ -11,11 +11,11 @@ import { field, type Part, postpone, type ReceivedHeartbeat } from '../../fleet/
 import { mayReceiveSecrets, readRecipient } from '../../fleet/hosts/sealed-channel.ts';
 import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Basics, Caches, Hub, Using } from '../../hub.ts';
+import { wouldMisread } from '../../legacy/old-readers.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { AssignmentEntry } from './assignment-entries.ts';
 import type { AssignmentRecord } from './assignments.ts';
 import { chooseDeliveries } from './choose-deliveries.ts';
-import { wouldMisread } from './old-readers.ts';
 import { findLaterVersions, isWithheld, type WithholdingHub } from './withhold-tokens.ts';
 
 const NONE: readonly never[] = [];

@@ -9,11 +9,10 @@ import { refusalAt } from '@rollcall/core/pins';
 import { createTokenVerifier } from '@rollcall/core/verify';
 import type { Db, Tx } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
-import { isShaped, knowsNoShapes } from '../assignments/old-readers.ts';
+import { isShaped, knowsNoShapes } from '../../legacy/old-readers.ts';
 import { readMembership } from '../assignments/participants.ts';
 import type { StartInput } from '../rotation/kind.ts';
-import { newTokenValue } from '../versions/new-value.ts';
-import { findSecretByDigest, type VersionRecord } from '../versions/secrets.ts';
+import { findSecretByDigest, newTokenValue, type VersionRecord } from '../versions/secrets.ts';
 import { describeGoneIssuer, findIssuer, isIssuerGone } from './issuer-record.ts';
 
 /** Throws `agents_too_old`, `replicas_too_old` or `issuer_unavailable`. An issuer that reports a failure only blocks the rotation. */

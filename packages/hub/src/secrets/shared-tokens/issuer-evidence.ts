@@ -12,7 +12,7 @@ import {
   retiringVersion,
 } from '@rollcall/core/rotation';
 import type { Caches } from '../../hub.ts';
-import { wouldMisread } from '../assignments/old-readers.ts';
+import { wouldMisread } from '../../legacy/old-readers.ts';
 import { timingOf } from '../evidence/timing.ts';
 import { hasFields, isTooOld } from '../issuers/check-start.ts';
 import { type IssuerRecord, isIssuerGone } from '../issuers/issuer-record.ts';

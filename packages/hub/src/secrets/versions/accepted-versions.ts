@@ -24,8 +24,14 @@ import type { Db } from '../../database/schema.ts';
 import type { Vault } from '../../database/vault.ts';
 import { findRotation } from '../rotation/rotations.ts';
 import { type MasterVersionRecord, toMasterKey, withDeadlines } from './master-versions.ts';
-import type { RefusedValues } from './refused-values.ts';
-import { findSecret, listVersions, MASTER, type SecretRecord, type VersionRecord } from './secrets.ts';
+import {
+  findSecret,
+  listVersions,
+  MASTER,
+  type RefusedValues,
+  type SecretRecord,
+  type VersionRecord,
+} from './secrets.ts';
 
 export interface PresentedToken {
   readonly secret: string;

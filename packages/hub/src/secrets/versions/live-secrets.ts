@@ -31,9 +31,8 @@ import {
   undecidedOf,
 } from './accepted-versions.ts';
 import { type MasterVersionRecord, toMasterKey } from './master-versions.ts';
-import type { RefusedValues } from './refused-values.ts';
 import { readRowMarks } from './row-marks.ts';
-import { listSecretNames, MASTER, type VersionRecord } from './secrets.ts';
+import { listSecretNames, MASTER, type RefusedValues, type VersionRecord } from './secrets.ts';
 
 export type { PresentedToken } from './accepted-versions.ts';
 

@@ -1,7 +1,9 @@
 /** Secrets that Rollcall rotates, and their numbered versions with encrypted values. The master key is the secret `master`. */
 
+import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { type MasterScheme, SecretBytes } from '@rollcall/core/keys';
+import { encodeToken, type MasterScheme, SecretBytes } from '@rollcall/core/keys';
+import type { Random } from '@rollcall/core/ports';
 import { secretKind, type TokenVersion } from '@rollcall/core/rotation';
 import { upsertRows } from '../../database/batches.ts';
 import { findMeta } from '../../database/meta.ts';
@@ -164,4 +166,20 @@ export async function readSecret(hub: { readonly vault: Vault }, db: Db, name: s
   const isWaiting = name !== MASTER && (await findMeta(db, hub.vault, `adoption ${name}`)) !== undefined;
   const hint = `It has no value until a Kubernetes Secret in its adopt_from is adopted. Annotate that with rollcall/secret=${name}, and read its Events.`;
   throw new RollcallError('secret_unknown', { secret: name, ...(isWaiting && { hint }) });
+}
+
+/** Secret values that the hub rejects even if its database accepts them, because the database may be an older copy. */
+export interface RefusedValues {
+  refuses(value: SecretBytes): boolean;
+  /** When the hub starts to reject the version with this digest, regardless of the database. */
+  expiryOf(digest: Uint8Array): number | undefined;
+  /** Call before caching rows, in the same transaction. Stops rejecting what an operator has resumed or enabled. */
+  readLiftedBans(tx: Db): Promise<void>;
+  /** Calls `reload` after adopting the rejections of another replica. */
+  onAdopted(reload: () => unknown): void;
+}
+
+/** The value of a shared token that Rollcall generates itself. */
+export function newTokenValue(hub: { readonly random: Random }): Uint8Array {
+  return utf8(encodeToken('rcf', hub.random(32)));
 }

@@ -1,10 +1,10 @@
 import { parseCredential } from '@rollcall/core/internal/credentials';
 import { expect, it, onTestFinished } from 'vitest';
-import { createTestHost, joinNew } from '../../host.fixture.ts';
-import { createTestHub, operator } from '../../hub.fixture.ts';
-import { addHost } from '../../operations/join/add-host.ts';
-import { changeParticipants } from '../../operations/manage-secrets/create-secret.ts';
-import { setIssuer } from '../../operations/manage-secrets/set-issuer.ts';
+import { createTestHost, joinNew } from '../host.fixture.ts';
+import { createTestHub, operator } from '../hub.fixture.ts';
+import { addHost } from '../operations/join/add-host.ts';
+import { changeParticipants } from '../operations/manage-secrets/create-secret.ts';
+import { setIssuer } from '../operations/manage-secrets/set-issuer.ts';
 
 it('hands an agent of 0.3 only what it can write', async () => {
   const hub = await createTestHub();

@@ -1,9 +1,9 @@
 /** Fetches the copies of the old token from a hub up to 0.3.0, whose blockers name only the first copy of each host. */
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { type RotationStatus, routes } from '@rollcall/protocol';
-import { formatCopies } from './output/copies.ts';
-import { isOpen } from './output/scan.ts';
-import type { Context } from './verb.ts';
+import { formatCopies } from '../output/copies.ts';
+import { isOpen } from '../output/scan.ts';
+import type { Context } from '../verb.ts';
 
 /** The function resolves with the lines that replace the `copy_found` blockers, or with none if those say enough. */
 export function createCopyList({ hub, view }: Context): (status: RotationStatus) => Promise<readonly string[]> {

@@ -1,8 +1,8 @@
 /** An agent before 0.4 would write the stored form of a shaped credential where programs expect their URL or variables. */
 import { decodeUtf8 } from '@rollcall/core/bytes';
 import { shapedOf } from '@rollcall/core/internal/credentials';
-import type { Caches } from '../../hub.ts';
-import type { VersionRecord } from '../versions/secrets.ts';
+import type { Caches } from '../hub.ts';
+import type { VersionRecord } from '../secrets/versions/secrets.ts';
 
 export function isShaped({ value }: VersionRecord): boolean {
   return value !== undefined && shapedOf(decodeUtf8(value.reveal()) ?? '') !== undefined;

@@ -1,8 +1,8 @@
 import type { RotationStatus } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
+import { plainStyle } from '../output/style.ts';
+import type { Context } from '../verb.ts';
 import { createCopyList } from './old-copies.ts';
-import { plainStyle } from './output/style.ts';
-import type { Context } from './verb.ts';
 
 const JOB = 'kubernetes://shop/cronjobs/report#spec';
 const HELM = 'kubernetes://shop/secrets/sh.helm.release.v1.shop.v';

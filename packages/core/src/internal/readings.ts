@@ -1,1 +1,0 @@
-export { keepReadingMs } from '../rotation/pacing/keep-reading.ts';
