@@ -36,7 +36,7 @@ export function canonicalJson(value: JsonValue): string {
   return writeCanonical(value, 0);
 }
 
-// Readers for parsed values. They throw `malformed_json` with the name of the field, never with its content.
+// The released readers for parsed values. Our own code uses them only through `decode.ts`.
 
 export function readObject(value: JsonValue | undefined, what: string): JsonObject {
   if (!isObject(value)) throw malformed(what);

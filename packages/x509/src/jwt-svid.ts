@@ -5,7 +5,8 @@
 import { createPublicKey, hash, type KeyObject, verify } from 'node:crypto';
 import { concatBytes, decodeBase64url, encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { parseJson, readInteger, readMember, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { readElements, tags } from './der-elements.ts';
 import type { AsyncSigner } from './signer.ts';
 
@@ -69,26 +70,24 @@ export function verifyJwtSignature(token: string, keys: readonly JwtKey[]): JwtC
   const verifier = { key: key.publicKey, dsaEncoding: 'ieee-p1363' } as const;
   if (!verify(`sha${key.bits}`, utf8(`${header}.${payload}`), verifier, signature)) return undefined;
   try {
-    return parseClaims(payload);
+    return jwtClaims(parseJson(Buffer.from(payload, 'base64url')), 'claims');
   } catch (error) {
     if (isRollcallError(error)) return undefined;
     throw error;
   }
 }
 
-function parseClaims(payload: string): JwtClaims {
-  const claims = readObject(parseJson(Buffer.from(payload, 'base64url')), 'claims');
-  const text = (name: string) => readText(readMember(claims, name), name, JWT_MAX_CHARACTERS);
-  return {
-    iss: text('iss'),
-    sub: text('sub'),
-    aud: text('aud'),
-    iat: readInteger(readMember(claims, 'iat'), 'iat'),
-    exp: readInteger(readMember(claims, 'exp'), 'exp'),
-    rollcall_host: text('rollcall_host'),
-    rollcall_serial: text('rollcall_serial'),
-  };
-}
+const claim = decode.text(JWT_MAX_CHARACTERS);
+
+const jwtClaims: decode.Decoder<JwtClaims> = decode.object({
+  iss: claim,
+  sub: claim,
+  aud: claim,
+  iat: decode.integer(),
+  exp: decode.integer(),
+  rollcall_host: claim,
+  rollcall_serial: claim,
+});
 
 function encode(value: object): string {
   return encodeBase64url(utf8(JSON.stringify(value)));

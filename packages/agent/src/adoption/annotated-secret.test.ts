@@ -30,10 +30,7 @@ function secretWith(wish: Texts = {}, texts: Texts = { token: TOKEN }, name = 'a
 }
 const see = (secret: Secret, hasServer = false): void => one.see({ secret, hasServer: () => hasServer });
 const hear = (heard: Partial<HubVerdict> = {}): void =>
-  one.hear(
-    { ...store, verdict: 'allowed', receipt: undefined, refusal: undefined, isOutdated: false, notes: [], ...heard },
-    one.ask(key),
-  );
+  one.hear({ ...store, verdict: 'allowed', isOutdated: false, notes: [], ...heard }, one.ask(key));
 
 function adopt(secret: Secret, hasServer = false): Adoption {
   see(secret, hasServer);

@@ -1,7 +1,8 @@
 /** Reads the hub's statements, which are signed but not encrypted: its TLS keys and its accepted master key versions. */
 import { equalBytes } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
-import { type JsonObject, type JsonValue, readArray, readInteger, readMember } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { readTlsKeys, type VerifiedStatement, verifyStatement } from '@rollcall/core/seal';
 import { applyTrustBundle, sequenceOf, TRUST_BUNDLE } from '../identities/trust-bundle.ts';
@@ -86,17 +87,15 @@ const kinds: ReadonlyMap<string, (durable: DurableState, body: JsonObject) => Du
   [IN_FORCE, (durable: DurableState) => durable],
 ]);
 
-/** Parses `{masterVersions: [N, …], gracePeriodMs?}`, the versions that the hub accepted when it signed. */
+const inForceBody = decode.object({
+  /** The versions that the hub accepted when it signed. */
+  masterVersions: decode.list(decode.integer(), limits.acceptedVersions),
+  gracePeriodMs: decode.optional(decode.integer()),
+});
+
 function readInForce({ body, timeMs }: VerifiedStatement): MasterVersionsInForce {
-  const masterVersions = readArray(readMember(body, 'masterVersions'), 'masterVersions', limits.acceptedVersions).map(
-    (item) => readInteger(item, 'masterVersions'),
-  );
-  const windowMs = readMember(body, 'gracePeriodMs');
-  return {
-    masterVersions,
-    hubTimeMs: timeMs,
-    ...(windowMs === undefined ? {} : { windowMs: readInteger(windowMs, 'gracePeriodMs') }),
-  };
+  const { masterVersions, gracePeriodMs } = inForceBody(body, 'body');
+  return { masterVersions, hubTimeMs: timeMs, ...(gracePeriodMs !== undefined && { windowMs: gracePeriodMs }) };
 }
 
 /** Stores the hub's addresses, and its current and next TLS key. The agent rejects every other key. */

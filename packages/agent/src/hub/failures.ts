@@ -1,6 +1,7 @@
 /** Classifies failed requests and computes the retry delay. All failures use the same backoff. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import { type JsonObject, parseJson, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { backoffMs } from '@rollcall/core/liveness';
 import type { TransportAnswer } from '@rollcall/core/ports';
@@ -20,11 +21,11 @@ export function isBodyRejected(answer: TransportAnswer | undefined): boolean {
 
 /** For the log: the status, and the path of the field that the hub rejected. Never the field's value. */
 export function describeAnswer(answer: TransportAnswer): string {
-  const at = readProblem(answer, (problem) => readMember(readObject(readMember(problem, 'details'), 'details'), 'at'));
-  return `status ${answer.status}${typeof at === 'string' && FIELD_PATH.test(at) ? ` at ${at}` : ''}`;
+  const at = readProblem(answer, rejectedField);
+  return `status ${answer.status}${at === undefined ? '' : ` at ${at}`}`;
 }
 
-const FIELD_PATH = /^\/[\w./-]{0,200}$/;
+const rejectedField = decode.field('details', decode.field('at', decode.matching(/^\/[\w./-]*$/, 201)));
 
 /** The delay after `failures` consecutive failures: at least a second, and honoring `Retry-After` up to the cap. */
 export function waitMs(failures: number, answer: TransportAnswer | undefined, now: Moment): number {
@@ -69,15 +70,15 @@ const byStatus: Readonly<Record<number, ErrorCode>> = {
 
 /** Returns the code of a problem document (RFC 9457), if the code is known and matches the status. */
 function statedCode(answer: TransportAnswer): ErrorCode | undefined {
-  const code = readProblem(answer, (problem) => readMember(problem, 'code'));
+  const code = readProblem(answer, decode.field('code', decode.unchecked));
   const isOurs = typeof code === 'string' && Object.hasOwn(errorTable, code);
   return isOurs && errorTable[code as ErrorCode].status === answer.status ? (code as ErrorCode) : undefined;
 }
 
-function readProblem<T>({ body }: TransportAnswer, read: (problem: JsonObject) => T): T | undefined {
+function readProblem<T>({ body }: TransportAnswer, decoder: decode.Decoder<T>): T | undefined {
   if (body.length > limits.heartbeatBodyBytes) return undefined;
   try {
-    return read(readObject(parseJson(body), 'problem'));
+    return decoder(parseJson(body), 'problem');
   } catch {
     return undefined; // probably a proxy's error page, so use the status
   }

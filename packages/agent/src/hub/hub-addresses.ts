@@ -1,10 +1,10 @@
 /** The addresses of the hub. The agent stays with one until a request fails or the hub advertises a new list. */
 import { isDeepStrictEqual } from 'node:util';
-import { type JsonObject, readMember } from '@rollcall/core/json';
+import type { JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { orderHubs } from '@rollcall/core/liveness';
 import type { AgentState } from '../state/agent-state.ts';
-import { type DurableState, readHubs } from '../state/durable-state.ts';
+import { type DurableState, hubAddresses } from '../state/durable-state.ts';
 
 /** The stored addresses, in the order in which this host tries them. */
 export function knownHubs({ host, advertised = [], formerHubs = [], hubs }: DurableState): readonly string[] {
@@ -20,10 +20,9 @@ export function hubAddress(state: AgentState, stored = knownHubs(state.durable))
 }
 
 /** Keeps the list if the statement has none, because the only running replica may lack the setting. */
-export function withAdvertised(durable: DurableState, statement: JsonObject): DurableState {
-  const hubs = readMember(statement, 'hubs');
+export function withAdvertised(durable: DurableState, { hubs }: JsonObject): DurableState {
   if (hubs === undefined) return durable;
-  const advertised = readHubs(hubs, 'hubs').toSorted();
+  const advertised = hubAddresses(hubs, 'hubs').toSorted();
   if (isDeepStrictEqual(advertised, durable.advertised)) return durable;
   const earlier = new Set([...(durable.formerHubs ?? []), ...(durable.advertised ?? [])]);
   const formerHubs = [...earlier].slice(0, limits.hubAddresses);

@@ -1,7 +1,8 @@
 /** Gets one JWT-SVID from the hub, with a proof of the host key. */
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { parseJson, readInteger, readMember, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import type { CsrUse } from '@rollcall/core/keys';
 import type { Transport, TransportRequest } from '@rollcall/core/ports';
 import { answerChallenge } from '@rollcall/core/seal';
@@ -11,6 +12,8 @@ import type { AgentState } from '../state/agent-state.ts';
 import { describeAnswer } from './failures.ts';
 import { parseChallengeAnswer } from './hub-answers.ts';
 import { answerRequest, challengeRequest } from './hub-requests.ts';
+
+const jwtAnswer = decode.object({ token: decode.text(JWT_MAX_CHARACTERS), lifetimeMs: decode.integer() });
 
 export async function requestJwt(
   transport: Transport,
@@ -27,9 +30,9 @@ export async function requestJwt(
   const challenge = parseChallengeAnswer(await ask(challengeRequest(state, 'jwt')));
   const { id, answer } = answerChallenge(challenge, { host, hostKeys, subject: { purpose: 'jwt', ...asked } });
   const body = { host, id: encodeBase64url(id), answer: encodeBase64url(answer), ...asked };
-  const issued = readObject(parseJson(await ask(answerRequest(state, routes.issueJwt.path, body))), 'answer');
-  const token = readText(readMember(issued, 'token'), 'token', JWT_MAX_CHARACTERS);
+  const response = await ask(answerRequest(state, routes.issueJwt.path, body));
+  const { token, lifetimeMs } = jwtAnswer(parseJson(response), 'answer');
   // Programs copy the token into a header.
   if (!/^[\w-]+\.[\w-]+\.[\w-]+$/.test(token)) throw new RollcallError('hub_answer_unusable', { reason: 'token' });
-  return { token, lifetimeMs: readInteger(readMember(issued, 'lifetimeMs'), 'lifetimeMs') };
+  return { token, lifetimeMs };
 }

@@ -1,8 +1,8 @@
 /** Answers a restored hub that asks for the tokens that it has lost. */
 import { decodeUtf8 } from '@rollcall/core/bytes';
-import { isRollcallError } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import { LOST_TOKENS_PER_HEARTBEAT, openTokenRequest, sealHostTokens } from '@rollcall/core/internal/lost-tokens';
-import { type JsonValue, readArray, readObject } from '@rollcall/core/json';
+import type { JsonValue } from '@rollcall/core/json';
 import type { Random } from '@rollcall/core/ports';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import type { DurableState } from '../state/durable-state.ts';
@@ -13,7 +13,12 @@ type Own = Pick<DurableState, 'host' | 'hostKeys' | 'hubRoot' | 'hubKeySerial' |
 const REPLY_CHARACTERS = 8_192;
 
 export function returnLostTokens(unverified: unknown, own: Own, random: Random): Pick<HeartbeatBody, 'lostTokens'> {
-  const asked = unverified === undefined ? undefined : verifyRequest(unverified as JsonValue, own);
+  const question = decode.object({
+    secrets: decode.anyList(LOST_TOKENS_PER_HEARTBEAT),
+    request: decode.map(decode.anyObject, (sealed) => ({ replyKey: openTokenRequest(own.host, sealed, own) })),
+  });
+  // An invalid request must not stop heartbeats. An outdated hub key already shows in the refused statements.
+  const asked = decode.ifValid(question)(unverified as JsonValue, 'lostTokens');
   if (asked === undefined) return {};
   let room = REPLY_CHARACTERS;
   const lostTokens = asked.secrets.flatMap((secret) => {
@@ -22,23 +27,9 @@ export function returnLostTokens(unverified: unknown, own: Own, random: Random):
     const accept = held.accept.flatMap(({ version, value }) =>
       'keys' in value ? [] : [{ version, token: decodeUtf8(value.reveal()) ?? '' }],
     );
-    const reply = sealHostTokens(held, { send: held.send, accept }, asked.replyKey, random);
+    const reply = sealHostTokens(held, { send: held.send, accept }, asked.request.replyKey, random);
     room -= reply.length;
     return [{ secret: held.secret, reply }];
   });
   return { lostTokens };
-}
-
-/** An invalid request must not stop heartbeats. An outdated hub key already shows in the refused statements. */
-function verifyRequest(json: JsonValue, own: Own): { secrets: readonly JsonValue[]; replyKey: Uint8Array } | undefined {
-  try {
-    const { secrets, request } = readObject(json, 'lostTokens');
-    return {
-      secrets: readArray(secrets, 'secrets', LOST_TOKENS_PER_HEARTBEAT),
-      replyKey: openTokenRequest(own.host, readObject(request, 'request'), own),
-    };
-  } catch (error) {
-    if (isRollcallError(error)) return undefined;
-    throw error;
-  }
 }

@@ -1,7 +1,7 @@
 /** Keeps the hub's signed lists, and shows them when a restored hub asks. */
 import { isRollcallError } from '@rollcall/core/errors';
 import { comparePositions, type ListKind, listKinds, verifyList } from '@rollcall/core/internal/signed-lists';
-import { type JsonValue, readMember } from '@rollcall/core/json';
+import type { JsonValue } from '@rollcall/core/json';
 import type { HeartbeatBody } from '@rollcall/protocol';
 import type { DurableState } from '../state/durable-state.ts';
 
@@ -21,7 +21,7 @@ function keepList(durable: DurableState, kind: ListKind, signed: JsonValue | und
     const [held, list] = [durable.signedLists?.[kind], { epoch, sequence, hubKeySerial, json: JSON.stringify(signed) }];
     const isNewer = held === undefined || (hubKeySerial - held.hubKeySerial || comparePositions(list, held)) > 0;
     // Until an operator accepts a restore, another one may need the list from before.
-    if (!isNewer || readMember(content, 'isProvisional') === true) return durable;
+    if (!isNewer || content['isProvisional'] === true) return durable;
     return { ...durable, signedLists: { ...durable.signedLists, [kind]: list } };
   } catch (error) {
     // An outdated hub key already shows in the refused statements.

@@ -1,7 +1,7 @@
 /** A restored hub may send a CRL that lacks revocations, for example while its KMS is down. An agent cannot merge CRLs. */
 import type { ListedIssuer } from '@rollcall/core/keys';
 import { readCrlSerials } from '@rollcall/x509/internal/crl';
-import type { HeldRevocations } from '../state/revocations.ts';
+import type { HeldRevocations } from '../state/durable-state.ts';
 
 /** The issuers of `next`. Each keeps its former CRL if the new one only forgets certificates that are still revoked. */
 export function keepStricterCrls(held: HeldRevocations, next: HeldRevocations): readonly ListedIssuer[] {

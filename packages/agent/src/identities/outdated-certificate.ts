@@ -1,5 +1,7 @@
 /** Finds certificates that the agent must replace early: revoked ones, and those whose granted names have changed. */
-import { type JsonValue, readArray, readMember, readObject, readText } from '@rollcall/core/json';
+
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonValue } from '@rollcall/core/json';
 import type { CsrUse } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { canonicalName, parseCertificate } from '@rollcall/x509';
@@ -10,6 +12,12 @@ import { peerChecksOf } from './peer-checks.ts';
 /** Replicas may disagree about the names, which must not cause a renewal with every heartbeat. */
 const NAMES_RETRY_MS = 600_000; // 10 min
 
+const namesOfUse = decode.object({
+  names: decode.list(decode.text(255), limits.certificateNames),
+  use: decode.text(255),
+});
+const grantedNames = decode.listOrEmpty(namesOfUse, limits.certificateNames);
+
 /** Reads the field `names` of a response. */
 export function noteNames(
   { names: before }: AgentState,
@@ -17,14 +25,7 @@ export function noteNames(
   nowMs: number,
 ): AgentState['names'] {
   if (value === null) return undefined;
-  const byUse = new Map<string, string>();
-  for (const item of readArray(value ?? [], 'names', limits.certificateNames)) {
-    const read = (name: string) => readMember(readObject(item, 'names'), name);
-    const names = readArray(read('names'), 'names', limits.certificateNames).map((name) =>
-      readText(name, 'names', 255),
-    );
-    byUse.set(readText(read('use'), 'names', 255), names.sort().join());
-  }
+  const byUse = new Map(grantedNames(value, 'names').map(({ use, names }) => [use, names.toSorted().join()]));
   const isSame = before !== undefined && JSON.stringify([...before.byUse]) === JSON.stringify([...byUse]);
   return isSame ? before : { byUse, sinceMs: nowMs };
 }

@@ -2,25 +2,25 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { encodeBase64url, equalBytes } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
-import { type JsonObject, type JsonValue, readArray, readMember, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject } from '@rollcall/core/json';
 import type { CsrUse, ListedIssuer } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { parseCertificate } from '@rollcall/x509';
 import type { AgentState } from '../state/agent-state.ts';
-import { type DurableState, parseBundleMark } from '../state/durable-state.ts';
+import { bundleMark, type DurableState } from '../state/durable-state.ts';
 
 export const TRUST_BUNDLE = 'trust-bundle';
 
 /** Applies the statement `{id, bundle, issuer}`. Certificates stay until their replacements are stored. */
 export function applyTrustBundle(durable: DurableState, body: JsonObject): DurableState {
-  const bundle = parseBundleMark(body);
-  const roots = readBundle(readMember(body, 'bundle'));
+  const bundle = bundleMark(body, 'body');
+  const roots = bundleRoots(body['bundle'], 'bundle');
   return isDeepStrictEqual([bundle, roots], [durable.bundle, durable.roots]) ? durable : { ...durable, bundle, roots };
 }
 
 export function sequenceOf(body: JsonObject): number | undefined {
-  const sequence = readMember(readObject(readMember(body, 'bundle'), 'bundle'), 'spiffe_sequence');
+  const sequence = decode.anyObject(body['bundle'], 'bundle')['spiffe_sequence'];
   return typeof sequence === 'number' ? sequence : undefined;
 }
 
@@ -61,24 +61,21 @@ function listLostIssuers({
   return awaitsList ? list.issuers : list.issuers.filter(({ lost }) => lost !== undefined);
 }
 
-export function readBundle(value: JsonValue | undefined): readonly Uint8Array[] {
-  const keys = readArray(readMember(readObject(value, 'bundle'), 'keys'), 'keys', limits.trustBundleRoots);
-  if (keys.length === 0) throw new RollcallError('malformed_json', { what: 'keys' });
-  return keys.map((item) => {
-    const key = readObject(item, 'keys');
-    if (readMember(key, 'use') !== 'x509-svid') throw new RollcallError('malformed_json', { what: 'use' });
-    const [certificate, ...more] = readArray(readMember(key, 'x5c'), 'x5c', limits.certificateChain);
-    if (more.length > 0) throw new RollcallError('malformed_json', { what: 'x5c' });
-    const der = decodeBase64(readText(certificate, 'x5c', limits.certificateMaxBytes));
-    // An invalid root would be stored permanently and make the agent reject every hub.
-    if (!parseCertificate(der).isCa) throw new RollcallError('malformed_json', { what: 'x5c' });
-    return der;
-  });
-}
+const bundleKey = decode.object({
+  use: decode.oneOf(['x509-svid']),
+  x5c: decode.nonEmpty(decode.list(decode.map(decode.text(limits.certificateMaxBytes), parseRoot), 1)),
+});
 
-/** RFC 7517 §4.7: standard base64, padded. */
-function decodeBase64(text: string): Uint8Array {
+/** The CA certificates of a SPIFFE bundle, in DER. */
+export const bundleRoots: decode.Decoder<readonly Uint8Array[]> = decode.map(
+  decode.field('keys', decode.nonEmpty(decode.list(bundleKey, limits.trustBundleRoots))),
+  (keys) => keys.flatMap(({ x5c }) => x5c),
+);
+
+/** RFC 7517 §4.7: standard base64, padded. An invalid root would be stored, and make the agent reject every hub. */
+function parseRoot(text: string): Uint8Array {
   const bytes = Buffer.from(text, 'base64');
-  if (bytes.toString('base64') !== text) throw new RollcallError('malformed_json', { what: 'x5c' });
-  return Uint8Array.from(bytes);
+  const der = Uint8Array.from(bytes);
+  if (bytes.toString('base64') !== text || !parseCertificate(der).isCa) throw decode.malformed('x5c');
+  return der;
 }

@@ -1,8 +1,9 @@
 /** Runs each issuer beside the agent's loop, so that a hanging one delays no heartbeat and no other issuer. */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
+import * as decode from '@rollcall/core/internal/decode';
 import { type KeyedOrder, openOrder, orderIdOf, sealReport } from '@rollcall/core/issuers';
-import { type JsonObject, readObject } from '@rollcall/core/json';
+import type { JsonObject } from '@rollcall/core/json';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { IssuerConfig } from '@rollcall/protocol';
 import type { ReportsPort } from '../reports/reports.ts';
@@ -72,7 +73,7 @@ export function runIssuers(ports: IssuerPorts, configs: readonly IssuerConfig[],
     if (answer === undefined) return;
     try {
       const binding = { host: durable.host, secret, nonce: slot.nonce };
-      slot.held = { ...openOrder(readObject(answer['order'], 'order'), binding, durable), reached: new Map() };
+      slot.held = { ...openOrder(decode.anyObject(answer['order'], 'order'), binding, durable), reached: new Map() };
       slot.nonce = newNonce();
       slot.wakeup.notify();
     } catch (error) {

@@ -1,5 +1,7 @@
 /** Reads the state directory of the first release, e74c039. The agent converts in memory, and writes only today's format. */
-import { type JsonObject, type JsonValue, parseJson, readArray, readObject } from '@rollcall/core/json';
+
+import * as decode from '@rollcall/core/internal/decode';
+import { type JsonObject, type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Files } from '@rollcall/core/ports';
 import { systemCode } from '../state/files-on-disk.ts';
@@ -19,22 +21,19 @@ const fieldNames: ReadonlyMap<string, string> = new Map([
 
 /** Both formats have the number 1. */
 export function isOldState(state: JsonValue): boolean {
-  return typeof state === 'object' && state !== null && 'wrapKeys' in state;
+  return decode.isObject(state) && 'wrapKeys' in state;
 }
 
 /** Returns a state of today's format unchanged. Throws `malformed_json`. */
 export function upgradeState(stored: JsonValue): JsonValue {
   if (!isOldState(stored)) return stored;
-  const { listener, statements, ...state } = readObject(renameFields(stored), 'state');
+  const { listener, statements, ...state } = decode.anyObject(renameFields(stored), 'state');
+  const times = decode.list(decode.anyObject, limits.statementsPerAnswer)(statements, 'statements');
   return {
     ...state,
     // That release had one kind of statement, and one hub key.
-    statements: readArray(statements, 'statements', limits.statementsPerAnswer).map((statement) => ({
-      ...readObject(statement, 'statements'),
-      kind: 'master-version-in-force',
-      serial: 1,
-    })),
-    certificates: listener === undefined ? {} : { listener: withIssuer(readObject(listener, 'listener'), state) },
+    statements: times.map((time) => ({ ...time, kind: 'master-version-in-force', serial: 1 })),
+    certificates: listener === undefined ? {} : { listener: withIssuer(decode.anyObject(listener, 'listener'), state) },
   };
 }
 
@@ -68,8 +67,8 @@ export function renameFields(value: JsonValue): JsonValue {
 /** The root issued certificates itself. A rotation of the authority needs the issuer in the chain, to replace the leaf. */
 function withIssuer(slot: JsonObject, { roots }: JsonObject): JsonObject {
   if (slot['current'] === undefined) return slot;
-  const current = readObject(slot['current'], 'listener');
-  const chain = readArray(current['chain'], 'chain', limits.certificateChain);
-  const issuers = readArray(roots, 'roots', limits.trustBundleRoots);
+  const current = decode.anyObject(slot['current'], 'listener');
+  const chain = decode.anyList(limits.certificateChain)(current['chain'], 'chain');
+  const issuers = decode.anyList(limits.trustBundleRoots)(roots, 'roots');
   return { ...slot, current: { ...current, chain: [...chain, ...issuers].slice(0, 2) } };
 }

@@ -1,7 +1,8 @@
 /** The callers of one token that a verifier remembers for the hub. The list is bounded; the counts of uses are not. */
 
 import { CallerList } from '@rollcall/core/internal/callers';
-import { type JsonObject, type JsonValue, readArray, readInteger, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject } from '@rollcall/core/json';
 import { isHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { keepFairly } from '@rollcall/core/rotation';
@@ -137,16 +138,14 @@ export function encodeUnreported({ callers }: WithCallers): JsonObject[] {
   );
 }
 
-export function restoreUnreported(list: WithCallers, stored: JsonValue): void {
-  for (const item of readArray(stored, 'callers', STORED_CALLERS)) {
-    const { version, atMs, count, address, userAgent, route, declaredHost } = readObject(item, 'caller');
-    const caller = {
-      atMs: readInteger(atMs, 'atMs', 0),
-      address: readText(address, 'address', ADDRESS_CHARACTERS),
-      userAgent: readText(userAgent, 'userAgent', limits.userAgentCharacters),
-      route: readText(route, 'route', limits.routeCharacters),
-      declaredHost: isHostId(declaredHost) ? declaredHost : null,
-    };
-    remember(list, readInteger(version, 'version'), caller, readInteger(count, 'count'));
-  }
-}
+const storedCaller = decode.object({
+  version: decode.integer(),
+  atMs: decode.integer(0),
+  count: decode.integer(),
+  address: decode.text(ADDRESS_CHARACTERS),
+  userAgent: decode.text(limits.userAgentCharacters),
+  route: decode.text(limits.routeCharacters),
+  declaredHost: (host) => (isHostId(host) ? host : null),
+});
+
+export const unreportedCallers = decode.listOrEmpty(storedCaller, STORED_CALLERS);

@@ -3,15 +3,8 @@
  * increase under one counter id. A new id tells the hub that counts may have been lost.
  */
 import { encodeBase64url } from '@rollcall/core/bytes';
-import {
-  type JsonObject,
-  type JsonValue,
-  readArray,
-  readBytes,
-  readInteger,
-  readMember,
-  readObject,
-} from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import type { Log, LogFields, Random } from '@rollcall/core/ports';
@@ -24,9 +17,9 @@ import {
   encodeUnreported,
   newCallers,
   remember,
-  restoreUnreported,
   type SeenCaller,
   sampleOf,
+  unreportedCallers,
   type WithCallers,
 } from './caller-list.ts';
 
@@ -194,17 +187,19 @@ function withoutTokens(caller: SeenCaller, redact: Redact): SeenCaller {
   };
 }
 
+const storedCounter = decode.object({
+  secret: parseSecretName,
+  id: decode.map(decode.bytes(COUNTER_BYTES), encodeBase64url),
+  uses: decode.list(decode.object({ version: decode.integer(), count: decode.integer(0) }), limits.countedVersions),
+  callers: unreportedCallers,
+});
+const storedCounters = decode.field('counters', decode.list(storedCounter, limits.secretsPerHost));
+
 function parseCounters(value: JsonValue): [string, Counter][] {
-  const list = readArray(readMember(readObject(value, 'counters'), 'counters'), 'counters', limits.secretsPerHost);
-  return list.map((item) => {
-    const counter = readObject(item, 'counter');
-    const id = encodeBase64url(readBytes(readMember(counter, 'id'), 'id', COUNTER_BYTES));
-    const uses = readArray(readMember(counter, 'uses'), 'uses', limits.countedVersions).map((use) => {
-      const { version, count } = readObject(use, 'use');
-      return [readInteger(version, 'version'), readInteger(count, 'count', 0)] as const;
-    });
-    const parsed = { ...newCounter(id), uses: new Map(uses) };
-    restoreUnreported(parsed, readMember(counter, 'callers') ?? []);
-    return [parseSecretName(readMember(counter, 'secret')), parsed];
+  return storedCounters(value, 'counters').map(({ secret, id, uses, callers }) => {
+    const counter = newCounter(id);
+    for (const { version, count } of uses) counter.uses.set(version, count);
+    for (const caller of callers) remember(counter, caller.version, caller, caller.count);
+    return [secret, counter];
   });
 }

@@ -6,7 +6,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { AcceptedVersion, Assignment } from '@rollcall/core/seal';
 import { describeError } from '@rollcall/platforms/internal/error-text';
-import type { HeartbeatAnswer, HeartbeatBody } from '@rollcall/protocol';
+import type { HeartbeatBody } from '@rollcall/protocol';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, plainReport } from '../reports/reports.ts';
 
@@ -23,7 +23,7 @@ export interface LoginTestPorts {
 }
 
 export interface LoginTests {
-  update(request: HeartbeatAnswer['testLogins']): void;
+  update(request: { readonly secrets: readonly string[]; readonly withinMs: number } | undefined): void;
   readonly reports: ReportsPort;
 }
 

@@ -1,6 +1,7 @@
 /** Handles the response of `POST /v1/time`. Anyone may have sent it, so only its signed parts count. */
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
-import { type JsonValue, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonValue } from '@rollcall/core/json';
 import { verifyStatement } from '@rollcall/core/seal';
 import type { StatedTime } from '../clock/clock.ts';
 import { measureClock } from '../clock/clock.ts';
@@ -48,14 +49,14 @@ function applyUnlessReplayed(
 ) {
   const applied = applyStatements(durable, seen, received);
   if (durable.bundle !== undefined || applied.next.bundle?.id === currentId) return applied;
-  const others = received.filter((json) => readMember(readObject(json, 'statement'), 'kind') !== TRUST_BUNDLE);
+  const others = received.filter((json) => decode.anyObject(json, 'statement')['kind'] !== TRUST_BUNDLE);
   return applyStatements(durable, seen, others);
 }
 
 function verifyTime(state: AgentState, json: JsonValue): StatedTime & { readonly bundle: unknown } {
   const { hubRoot, hubKeySerial } = state.durable;
   const { kind, body, timeMs } = verifyStatement(json, { hubRoot, highestSerial: hubKeySerial });
-  if (kind !== 'time' || readMember(body, 'nonce') !== assertActivity(state, 'asking').nonce)
+  if (kind !== 'time' || body['nonce'] !== assertActivity(state, 'asking').nonce)
     throw new RollcallError('hub_answer_unusable', { reason: 'nonce' });
-  return { hubMs: timeMs, isConfirmed: readMember(body, 'confirmed') === true, bundle: readMember(body, 'bundle') };
+  return { hubMs: timeMs, isConfirmed: body['confirmed'] === true, bundle: body['bundle'] };
 }

@@ -1,5 +1,6 @@
 /** The access log of a service as a source of evidence: its requests, and what it does not cover. */
 import type { ErrorCode } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import type { JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log } from '@rollcall/core/ports';
@@ -124,9 +125,9 @@ const ALL_SITES = 'rollcallAllSites';
 
 /** Returns `undefined` for a line in neither format. */
 export function parseLogLine(line: string): LoggedRequest | undefined {
-  const logged = parseObject(HAPROXY_EVENT.exec(line)?.[1] ?? line);
+  const logged = decode.foreignObject(HAPROXY_EVENT.exec(line)?.[1] ?? line);
   if (logged === undefined) return undefined;
-  const fields = isObject(logged['request']) ? ofCaddy(logged['request'], logged) : logged;
+  const fields = decode.isObject(logged['request']) ? ofCaddy(logged['request'], logged) : logged;
   const { version, address, userAgent, forwardedFor } = fields;
   if (!('version' in fields) || typeof address !== 'string') return undefined;
   return {
@@ -146,7 +147,7 @@ export function parseLogLine(line: string): LoggedRequest | undefined {
 export function isProxyNotice(line: string): boolean {
   const notice =
     /^(?:Proxy |(?:Backup )?Server |backend |Stopping |Health check |\[[A-Z]+\] |\S+:\d+ \[[^\]]+\] \S+: )/;
-  return (notice.test(line) && !line.includes('"version"')) || ALL_SITES in (parseObject(line) ?? {});
+  return (notice.test(line) && !line.includes('"version"')) || ALL_SITES in (decode.foreignObject(line) ?? {});
 }
 
 /** A line that is no piece of a request line for the agent. */
@@ -154,12 +155,7 @@ function isOfSite(line: string): boolean {
   return !/\[debug\] rollcall|"(?:rollcallService|version|forwardedFor)"/.test(line);
 }
 
-interface Fields extends Readonly<Record<string, unknown>> {
-  readonly version?: unknown;
-  readonly address?: unknown;
-  readonly userAgent?: unknown;
-  readonly forwardedFor?: unknown;
-}
+type Fields = Readonly<Record<string, unknown>>;
 
 /** Caddy logs headers as lists. The version is a field that `log_append` adds, or a response header. */
 function ofCaddy(request: Fields, { version, resp_headers: answered }: Fields): Fields {
@@ -173,7 +169,7 @@ function ofCaddy(request: Fields, { version, resp_headers: answered }: Fields): 
 }
 
 function headerOf(headers: unknown, name: string): unknown {
-  const values = isObject(headers) ? headers[name] : undefined;
+  const values = decode.isObject(headers) ? headers[name] : undefined;
   return Array.isArray(values) ? values.join(', ') : undefined;
 }
 
@@ -186,17 +182,4 @@ function versionOf(value: unknown): number | undefined {
 /** A proxy writes a dash, or nothing, for a header that was not sent. */
 function textOf(value: unknown): string {
   return typeof value === 'string' && value !== '-' ? value : '';
-}
-
-function parseObject(line: string): Fields | undefined {
-  try {
-    const value: unknown = JSON.parse(line);
-    return isObject(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

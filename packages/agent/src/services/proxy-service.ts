@@ -4,7 +4,8 @@
  */
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
-import { type JsonValue, parseJson, readArray, readInteger, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import type { ProbeReport } from '@rollcall/protocol';
@@ -50,7 +51,7 @@ export function createProxyService(
   });
   const { counters } = usage;
   const nonce = encodeBase64url(ports.random(NONCE_BYTES));
-  const { isStopped: wasStopped, wrappers: keptIds } = readObject(kept ?? {}, 'service');
+  const { isStopped: wasStopped, wrappers: keptIds } = decode.anyObject(kept ?? {}, 'service');
   const wrappers = new Map<number, Wrapper>(
     [keptIds ?? []].flat().map((id) => [Number(id), { atMs: clock.monotonic() }]),
   );
@@ -235,13 +236,13 @@ export function createProxyService(
   };
 }
 
+const wrapperState = decode.object({
+  accepts: decode.list(decode.integer(), limits.countedVersions),
+  id: decode.integer(0),
+  isStopped: decode.flag,
+});
+
 /** A wrapper describes itself only in a report that leaves none of its callers waiting. */
-function parseWrapper(body: Uint8Array): { id: number; accepts: number[]; isStopped: boolean } | undefined {
-  const wrapper = readMember(readObject(parseJson(body), 'usage'), 'wrapper');
-  if (wrapper === undefined) return undefined;
-  const { id, accepts, isStopped } = readObject(wrapper, 'wrapper');
-  const versions = readArray(accepts, 'accepts', limits.countedVersions).map((version) =>
-    readInteger(version, 'version'),
-  );
-  return { id: readInteger(id, 'id', 0), accepts: versions, isStopped: isStopped === true };
+function parseWrapper(body: Uint8Array): ReturnType<typeof wrapperState> | undefined {
+  return decode.field('wrapper', decode.optional(wrapperState))(parseJson(body), 'usage');
 }

@@ -1,25 +1,13 @@
 /** The counts of one service, and the two ways to tell the hub that uses are missing: a new session, or a new counter. */
 import { encodeBase64url } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
-import {
-  type JsonObject,
-  type JsonValue,
-  parseJson,
-  readArray,
-  readBytes,
-  readInteger,
-  readMember,
-  readObject,
-  readText,
-} from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { type JsonObject, type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { CoverageGap, TokenReport } from '@rollcall/protocol';
 import { continueTokenCounters, type TokenCounters } from '../listener/token-counters.ts';
 import { causeOf } from '../state/files-on-disk.ts';
-import type { LogPosition } from './follow-log.ts';
 import { NONCE_BYTES } from './probe-marks.ts';
-import type { KeptPod } from './wrapped-pods.ts';
 
 const SESSION_BYTES = 16;
 const MOST_PODS = 100_000;
@@ -82,66 +70,46 @@ export function createServiceUsage(
   };
 }
 
-interface ReportedUse {
-  readonly version: number;
-  /** Address of the caller. */
-  readonly source: string;
-  readonly userAgent: string;
-  readonly count: number;
-}
-
-/** Reads the body of `POST /v1/usage`. Throws `malformed_json`. */
-export function parseUsage(body: Uint8Array): readonly ReportedUse[] {
-  const uses = readArray(readMember(readObject(parseJson(body), 'usage'), 'uses'), 'uses', limits.usesPerReport);
-  return uses.map((item) => {
-    const { version, source, userAgent, count } = readObject(item, 'use');
-    const use = {
-      version: readInteger(version, 'version'),
-      source: readText(source, 'source', limits.headerBytes),
-      userAgent: readText(userAgent, 'userAgent', limits.headerBytes),
-      count: readInteger(count, 'count'),
-    };
-    if (use.count > MAX_USES) throw new RollcallError('malformed_json', { what: 'count' });
-    return use;
-  });
-}
-
 /** More calls than a service can get between two reports, and low enough to keep sums exact. */
 const MAX_USES = 1_000_000_000;
 
-export interface KeptService {
-  readonly session: string | undefined;
-  readonly nonce: string | undefined;
-  readonly counters: JsonValue | undefined;
-  readonly log: LogPosition | undefined;
-  /** The access log was truncated during the running rotation. */
-  readonly wasTruncated: boolean;
-  /** A part of the log was gone before the agent could read it, during the running rotation. */
-  readonly wasLost: boolean;
-  /** The versions that connections of the proxy may rest on. */
-  readonly connected: readonly number[];
-  readonly pods: readonly KeptPod[];
+const longText = decode.text(limits.headerBytes);
+const shortText = decode.text(limits.userAgentCharacters);
+
+const reportedUse = decode.object({
+  version: decode.integer(),
+  /** Address of the caller. */
+  source: longText,
+  userAgent: longText,
+  count: decode.where(decode.integer(), (count) => count <= MAX_USES),
+});
+
+/** Reads the body of `POST /v1/usage`. Throws `malformed_json`. */
+export function parseUsage(body: Uint8Array): readonly ReturnType<typeof reportedUse>[] {
+  const uses = decode.field('uses', decode.anyList(limits.usesPerReport))(parseJson(body), 'usage');
+  return uses.map((use) => reportedUse(use, 'use'));
 }
+
+export type KeptService = ReturnType<typeof keptService>;
+const keptService = decode.object({
+  session: decode.optional(decode.map(decode.bytes(SESSION_BYTES), encodeBase64url)),
+  nonce: decode.optional(decode.map(decode.bytes(NONCE_BYTES), encodeBase64url)),
+  counters: decode.unchecked,
+  log: decode.optional(decode.object({ file: shortText, offset: decode.integer(0), mark: shortText })),
+  /** The access log was truncated during the running rotation. */
+  wasTruncated: decode.flag,
+  /** A part of the log was gone before the agent could read it, during the running rotation. */
+  wasLost: decode.flag,
+  /** The versions that may have authenticated the proxy's open connections. */
+  connected: decode.listOrEmpty(decode.integer(), limits.countedVersions),
+  pods: decode.listOrEmpty(decode.object({ key: longText, run: longText, until: decode.integer(0) }), MOST_PODS),
+});
 
 /** Parses the state that the previous run stored. Returns `undefined` if it is missing or unreadable. */
 export function readKeptService(kept: JsonValue | undefined, log: Log, service: string): KeptService | undefined {
   if (kept === undefined) return undefined;
   try {
-    const all = readObject(kept, 'service');
-    const place = readMember(all, 'log');
-    const session = readMember(all, 'session');
-    const nonce = readMember(all, 'nonce');
-    const connected = readArray(readMember(all, 'connected') ?? [], 'connected', limits.countedVersions);
-    return {
-      wasTruncated: readMember(all, 'wasTruncated') === true,
-      wasLost: readMember(all, 'wasLost') === true,
-      connected: connected.map((version) => readInteger(version, 'version')),
-      nonce: nonce === undefined ? undefined : encodeBase64url(readBytes(nonce, 'nonce', NONCE_BYTES)),
-      session: session === undefined ? undefined : encodeBase64url(readBytes(session, 'session', SESSION_BYTES)),
-      pods: readArray(readMember(all, 'pods') ?? [], 'pods', MOST_PODS).map(readPod),
-      counters: readMember(all, 'counters'),
-      log: place === undefined ? undefined : readPosition(place),
-    };
+    return keptService(kept, 'service');
   } catch (error) {
     log.warn('the agent cannot read the stored usage of a service and counts from zero; check the disk', {
       service,
@@ -149,22 +117,4 @@ export function readKeptService(kept: JsonValue | undefined, log: Log, service: 
     });
     return undefined;
   }
-}
-
-function readPod(value: JsonValue): KeptPod {
-  const { key, run, until } = readObject(value, 'pod');
-  return {
-    key: readText(key, 'key', limits.headerBytes),
-    run: readText(run, 'run', limits.headerBytes),
-    until: readInteger(until, 'until', 0),
-  };
-}
-
-function readPosition(value: JsonValue): LogPosition {
-  const { file, offset, mark } = readObject(value, 'log');
-  return {
-    file: readText(file, 'file', limits.userAgentCharacters),
-    offset: readInteger(offset, 'offset', 0),
-    mark: readText(mark, 'mark', limits.userAgentCharacters),
-  };
 }

@@ -4,7 +4,8 @@
  */
 
 import { type ErrorCode, errorTable, isRollcallError } from '@rollcall/core/errors';
-import { type JsonObject, type JsonValue, readArray, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import type {
@@ -236,21 +237,16 @@ function servicesOf(tokenFiles: readonly TokenFileConfig[]): readonly ServiceTok
   return tokenFiles.filter((one): one is ServiceTokenFile => one.service !== undefined);
 }
 
-interface Stored {
-  readonly isWhole: boolean;
-  readonly services: readonly JsonValue[];
-}
+type Stored = ReturnType<typeof storedServices>;
+const storedServices = decode.object({ isWhole: decode.flag, services: decode.anyList(limits.tokenFilesPerHost) });
 
 function readStored(kept: JsonValue | undefined): Stored {
-  if (kept === undefined) return { isWhole: false, services: [] };
-  const all = readObject(kept, 'services');
-  const services = readArray(readMember(all, 'services'), 'services', limits.tokenFilesPerHost);
-  return { isWhole: readMember(all, 'isWhole') === true, services };
+  return kept === undefined ? { isWhole: false, services: [] } : storedServices(kept, 'services');
 }
 
 function isOf(kept: JsonValue, { name, secret }: ServiceTokenFile): boolean {
-  const one = readObject(kept, 'service');
-  return readMember(one, 'name') === name && readMember(one, 'secret') === secret;
+  const one = decode.anyObject(kept, 'service');
+  return one['name'] === name && one['secret'] === secret;
 }
 
 /** Adds services to the status and the probe of the agent. */

@@ -1,7 +1,8 @@
 /** Asks the hub whether a credential belongs to a host. Only the hub knows which hosts are suspended or evicted. */
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
-import { parseJson, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Transport } from '@rollcall/core/ports';
 import { whoAmIRequest } from '../hub/hub-requests.ts';
@@ -32,7 +33,7 @@ export function createHostVerifier(
     const answer = await transport.request(whoAmIRequest(state(), host, authorization));
     if (answer.status === 401 || answer.status === 403) return false;
     if (answer.status !== 200) throw new RollcallError('unavailable', { status: answer.status });
-    return readMember(readObject(parseJson(answer.body), 'identity'), 'host') === host;
+    return decode.anyObject(parseJson(answer.body), 'identity')['host'] === host;
   };
 
   const remember = (key: string, isProven: boolean): boolean => {

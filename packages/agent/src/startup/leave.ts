@@ -2,7 +2,8 @@
 import { once } from 'node:events';
 import { utf8 } from '@rollcall/core/bytes';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { parseJson, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import type { Log } from '@rollcall/core/ports';
 import { routes } from '@rollcall/protocol';
 import { failureOf } from '../hub/failures.ts';
@@ -14,7 +15,7 @@ import type { AgentState } from '../state/agent-state.ts';
 import { encodeDurableState } from '../state/durable-state.ts';
 import { slotPath, systemCode, unwritable } from '../state/files-on-disk.ts';
 import type { StateDirectory } from '../state/load.ts';
-import { type Membership, parseMembership } from '../state/membership.ts';
+import { type Membership, poolMembership } from '../state/membership.ts';
 import { recordsPath } from '../token-files/token-file-record.ts';
 import { MACHINE_FILE } from './copied-state.ts';
 import { stateAfterLeaving, stateAfterStop } from './state-after-leaving.ts';
@@ -55,7 +56,7 @@ export async function sendLeave(
   // A hub without this route has no pools.
   if (answer.status !== 200)
     throw new RollcallError(answer.status === 404 ? 'pool_not_ephemeral' : failureOf('heartbeat', answer));
-  return parseMembership(readObject(parseJson(answer.body), 'answer')).membership;
+  return decode.field('membership', decode.optional(poolMembership))(parseJson(answer.body), 'answer');
 }
 
 export class Departure {

@@ -123,7 +123,7 @@ export interface AgentState {
     readonly sendPods?: boolean | undefined;
     /** The id of the scan for token copies that the hub requests. */
     readonly scan?: number;
-    readonly testLogins?: { readonly secrets: string[]; readonly withinMs: number };
+    readonly testLogins?: { readonly secrets: readonly string[]; readonly withinMs: number };
     readonly upgrade?: UpgradeOffer;
   };
   /** The hub has refused this host since it last accepted a heartbeat. */

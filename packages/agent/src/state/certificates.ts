@@ -1,16 +1,8 @@
 /** The certificates in the durable state. For each use: the current key and certificate, and any pending request. */
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { encodeBase64url, equalBytes } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
-import {
-  type JsonObject,
-  type JsonValue,
-  readArray,
-  readBytes,
-  readInteger,
-  readMember,
-  readObject,
-} from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { type CsrUse, parseCsrUse, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { parseCertificate } from '@rollcall/x509';
@@ -56,7 +48,7 @@ export function encodeCertificates(certificates: Certificates): JsonObject {
 }
 
 export function parseCertificates(value: JsonValue | undefined): Certificates {
-  const slots = Object.entries(readObject(value, 'certificates'));
+  const slots = Object.entries(decode.anyObject(value, 'certificates'));
   return new Map(slots.map(([use, slot]) => [parseCsrUse(use), parseCertificateSlot(slot)]));
 }
 
@@ -79,13 +71,7 @@ export function encodeCertificateSlot({ current, asked }: CertificateSlot): Json
 
 /** Throws on the first invalid field. Errors never include the field's value. */
 export function parseCertificateSlot(value: JsonValue | undefined): CertificateSlot {
-  const keys = readObject(value, 'certificate');
-  const current = readMember(keys, 'current');
-  const asked = readMember(keys, 'asked');
-  return {
-    ...(current === undefined ? {} : { current: parseCurrent(current) }),
-    ...(asked === undefined ? {} : { asked: parseAsked(asked) }),
-  };
+  return certificateSlot(value, 'certificate');
 }
 
 /** Pairs a certificate with its key. Reads the dates from the certificate, because stored copies could differ. */
@@ -95,48 +81,41 @@ export function toHeldCertificate(
   incarnation: number | null,
 ): HeldCertificate {
   const [leaf] = chain;
-  if (leaf === undefined) throw malformed('certificate.chain');
+  if (leaf === undefined) throw decode.malformed('certificate.chain');
   const { notBeforeMs, notAfterMs, spkiDer } = parseCertificate(leaf);
-  if (!equalBytes(spkiDer, publicKeyOf(privateKey))) throw malformed('certificate.privateKey');
+  if (!equalBytes(spkiDer, publicKeyOf(privateKey))) throw decode.malformed('certificate.privateKey');
   return { privateKey, chain, notBeforeMs, notAfterMs, incarnation };
 }
 
 const PRIVATE_KEY_MAX_BYTES = 1_024;
 
-function parseCurrent(value: JsonValue): HeldCertificate {
-  const current = readObject(value, 'certificate.current');
-  const incarnation = readMember(current, 'incarnation');
-  const chain = readArray(readMember(current, 'chain'), 'certificate.chain', limits.certificateChain).map((item) =>
-    readBytes(item, 'certificate.chain', { maxBytes: limits.certificateMaxBytes }),
-  );
-  return toHeldCertificate(
-    readPrivateKey(current),
-    chain,
-    incarnation === undefined ? null : readInteger(incarnation, 'certificate.incarnation'),
-  );
-}
+export const certificateDer: decode.Decoder<Uint8Array> = decode.bytes({ maxBytes: limits.certificateMaxBytes });
+export const certificateChain: decode.Decoder<readonly Uint8Array[]> = decode.list(
+  certificateDer,
+  limits.certificateChain,
+);
+export const requestDer: decode.Decoder<Uint8Array> = decode.bytes({ maxBytes: limits.certificateRequestMaxBytes });
 
-function parseAsked(value: JsonValue): PendingCertificate {
-  const asked = readObject(value, 'certificate.asked');
-  const privateKey = readPrivateKey(asked);
-  const csr = readBytes(readMember(asked, 'csr'), 'certificate.csr', { maxBytes: limits.certificateRequestMaxBytes });
-  return { privateKey, csr };
-}
-
-function readPrivateKey(value: JsonObject): CertificateKey {
-  const bytes = readBytes(readMember(value, 'privateKey'), 'certificate.privateKey', {
-    maxBytes: PRIVATE_KEY_MAX_BYTES,
-  });
+const certificateKey = decode.map(decode.bytes({ maxBytes: PRIVATE_KEY_MAX_BYTES }), (bytes): CertificateKey => {
   const key = new SecretBytes('certificate-private', bytes);
   try {
     publicKeyOf(key);
   } catch {
     // Keep OpenSSL's message about the key out of the error.
-    throw malformed('certificate.privateKey');
+    throw decode.malformed('certificate.privateKey');
   }
   return key;
-}
+});
 
-function malformed(what: string): RollcallError<'malformed_json'> {
-  return new RollcallError('malformed_json', { what });
-}
+const heldCertificate = decode.map(
+  decode.object(
+    { chain: certificateChain, privateKey: certificateKey, incarnation: decode.optional(decode.integer()) },
+    'certificate.',
+  ),
+  ({ privateKey, chain, incarnation = null }) => toHeldCertificate(privateKey, chain, incarnation),
+);
+const pendingCertificate = decode.object({ privateKey: certificateKey, csr: requestDer }, 'certificate.');
+const certificateSlot = decode.object(
+  { current: decode.optional(heldCertificate), asked: decode.optional(pendingCertificate) },
+  'certificate.',
+);

@@ -1,34 +1,16 @@
 /** What the host of a pool needs to return to it. */
 
-import { type JsonObject, readMember, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 
-const STAMP_CHARACTERS = 200;
-
-export type Membership = {
-  readonly pool: string;
+export type Membership = ReturnType<typeof poolMembership>;
+export const poolMembership = decode.object({
+  pool: parseSecretName,
   /** Signed by the hub, and opaque to the agent. */
-  readonly ticket: string;
+  ticket: decode.text(limits.statementMaxBytes),
   /** Tells the hub whether the ticket is current. */
-  readonly stamp?: string;
+  stamp: decode.optional(decode.text(200)),
   /** `stopped`: the host left when its agent stopped. `forgotten`: the hub has told it to join again. */
-  readonly away?: 'stopped' | 'forgotten';
-};
-
-/** Reads the field of a stored state or a response. */
-export function parseMembership(parent: JsonObject): { readonly membership?: Membership } {
-  const value = readMember(parent, 'membership');
-  if (value === undefined) return {};
-  const fields = readObject(value, 'membership');
-  const away = readMember(fields, 'away');
-  const stamp = readMember(fields, 'stamp');
-  return {
-    membership: {
-      pool: parseSecretName(readMember(fields, 'pool')),
-      ticket: readText(readMember(fields, 'ticket'), 'ticket', limits.statementMaxBytes),
-      ...(stamp !== undefined && { stamp: readText(stamp, 'stamp', STAMP_CHARACTERS) }),
-      ...((away === 'stopped' || away === 'forgotten') && { away }),
-    },
-  };
-}
+  away: decode.ifOneOf(['stopped', 'forgotten']),
+});

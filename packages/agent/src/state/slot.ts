@@ -5,7 +5,8 @@
 import { hash } from 'node:crypto';
 import { decodeUtf8, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { canonicalJson, type JsonValue, parseJson, readInteger, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { canonicalJson, type JsonValue, parseJson } from '@rollcall/core/json';
 
 const STATE_FORMAT = 1;
 
@@ -32,11 +33,10 @@ export function parseSlot(bytes: Uint8Array): Slot {
   if (bytes[DIGEST_CHARACTERS] !== 0x0a || digest !== hash('sha256', body, 'hex'))
     throw new RollcallError('state_torn');
   try {
-    const content = readObject(parseJson(body), 'slot');
-    const format = readInteger(readMember(content, 'format'), 'format');
+    const content = parseJson(body);
+    const format = decode.field('format', decode.integer())(content, 'slot');
     if (format !== STATE_FORMAT) throw new RollcallError('state_too_new', { format, known: STATE_FORMAT });
-    const counter = readInteger(readMember(content, 'counter'), 'counter');
-    return { counter, state: readObject(readMember(content, 'state'), 'state') };
+    return decode.object({ counter: decode.integer(), state: decode.anyObject })(content, 'slot');
   } catch (error) {
     throw isRollcallError(error, 'malformed_json') ? new RollcallError('state_torn', error.details) : error;
   }

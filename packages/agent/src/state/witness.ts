@@ -1,8 +1,8 @@
 /** The audit checkpoint and the alarm in the state on disk. */
 import { auditAlarms, parseSignedAuditCheckpoint, type Witness } from '@rollcall/core/audit';
 import { encodeBase64url } from '@rollcall/core/bytes';
-import { RollcallError } from '@rollcall/core/errors';
-import { type JsonObject, type JsonValue, readBytes, readInteger, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import type { JsonObject } from '@rollcall/core/json';
 
 const ROOT_BYTES = 32;
 
@@ -19,33 +19,21 @@ function toStored(wallMs: number): number {
   return Math.max(0, Math.floor(wallMs));
 }
 
-export function parseWitness(json: JsonValue): Witness {
-  const witness = readObject(json, 'audit');
-  const [kept, alarm, resetAtMs] = ['kept', 'alarm', 'resetAtMs'].map((name) => readMember(witness, name));
-  return {
-    ...(kept === undefined ? {} : { kept: parseKept(readObject(kept, 'audit.kept')) }),
-    ...(alarm === undefined ? {} : { alarm: parseAlarm(readObject(alarm, 'audit.alarm')) }),
-    ...(resetAtMs === undefined ? {} : { resetAtMs: readInteger(resetAtMs, 'audit.resetAtMs') }),
-  };
-}
+const signed = decode.optional(parseSignedAuditCheckpoint);
+const keptHead = decode.object(
+  { size: decode.integer(0), root: decode.bytes(ROOT_BYTES), seenAtMs: decode.integer(0), signed },
+  'audit.kept.',
+);
+const raisedAlarm = decode.object(
+  { reason: decode.oneOf(auditAlarms), atMs: decode.integer(0), shown: signed },
+  'audit.alarm.',
+);
 
-function parseKept(kept: JsonObject): NonNullable<Witness['kept']> {
-  const signed = readMember(kept, 'signed');
-  return {
-    size: readInteger(readMember(kept, 'size'), 'audit.kept.size', 0),
-    root: readBytes(readMember(kept, 'root'), 'audit.kept.root', ROOT_BYTES),
-    seenAtMs: readInteger(readMember(kept, 'seenAtMs'), 'audit.kept.seenAtMs', 0),
-    ...(signed === undefined ? {} : { signed: parseSignedAuditCheckpoint(signed) }),
-  };
-}
-
-function parseAlarm(alarm: JsonObject): NonNullable<Witness['alarm']> {
-  const reason = auditAlarms.find((known) => known === readMember(alarm, 'reason'));
-  if (reason === undefined) throw new RollcallError('malformed_json', { what: 'audit.alarm.reason' });
-  const shown = readMember(alarm, 'shown');
-  return {
-    reason,
-    atMs: readInteger(readMember(alarm, 'atMs'), 'audit.alarm.atMs', 0),
-    ...(shown === undefined ? {} : { shown: parseSignedAuditCheckpoint(shown) }),
-  };
-}
+export const storedWitness: decode.Decoder<Witness> = decode.object(
+  {
+    kept: decode.optional(keptHead),
+    alarm: decode.optional(raisedAlarm),
+    resetAtMs: decode.optional(decode.integer()),
+  },
+  'audit.',
+);

@@ -3,8 +3,9 @@
  * heartbeat that leaves after the question can answer it.
  */
 import { isRollcallError } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import type { RetiredToken } from '@rollcall/core/internal/stores';
-import { type JsonValue, readArray, readBytes, readInteger, readObject, readText } from '@rollcall/core/json';
+import type { JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
 import { isIdentity } from '@rollcall/protocol';
@@ -74,33 +75,30 @@ export function createStoreQuestions(): StoreQuestions {
   };
 }
 
+const retiredToken: decode.Decoder<RetiredToken> = decode.object({
+  version: decode.integer(),
+  length: decode.integer(),
+  digest: decode.text(64),
+  isField: decode.ifTrue,
+});
+
+const confirmation = decode.object({
+  isCurrent: decode.oneOf([true]),
+  target: decode.optional(decode.integer()),
+  key: decode.bytes(32),
+  retired: decode.list(retiredToken, limits.retiredTokens),
+});
+
 function readAnswer(json: unknown, secret: string): Omit<HubAnswer, 'held'> {
   try {
-    const answer = readArray((json ?? []) as JsonValue, 'stores', limits.storeQuestions)
-      .map((item) => readObject(item, 'stores'))
-      .find((item) => item['secret'] === secret);
+    const answers = decode.listOrEmpty(decode.anyObject, limits.storeQuestions)(json as JsonValue, 'stores');
+    const answer = answers.find((item) => item['secret'] === secret);
     // For a certificate, and with a hub of release 0.3.0, the heartbeat itself is the confirmation.
     if (answer === undefined) return { isCurrent: true };
-    const { isCurrent, target, key, retired } = answer;
-    if (isCurrent !== true) return { isCurrent: false };
-    const tokens = readArray(retired, 'retired', limits.retiredTokens).map(readRetired);
-    return {
-      isCurrent,
-      ...(target !== undefined && { target: readInteger(target, 'target') }),
-      retired: { key: readBytes(key, 'key', 32), tokens },
-    };
+    const { key, retired, ...confirmed } = confirmation(answer, 'stores');
+    return { ...confirmed, retired: { key, tokens: retired } };
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     return { isCurrent: false };
   }
-}
-
-function readRetired(json: JsonValue): RetiredToken {
-  const { version, length, digest, isField } = readObject(json, 'retired');
-  return {
-    version: readInteger(version, 'version'),
-    length: readInteger(length, 'length'),
-    digest: readText(digest, 'digest', 64),
-    ...(isField === true && { isField }),
-  };
 }

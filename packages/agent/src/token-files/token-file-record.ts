@@ -1,16 +1,8 @@
 /** Stores the records of all token files in one file in the state directory, which is replaced atomically. */
 import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import {
-  canonicalJson,
-  type JsonObject,
-  type JsonValue,
-  readArray,
-  readInteger,
-  readMember,
-  readObject,
-  readText,
-} from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { canonicalJson, type JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Files } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -37,13 +29,9 @@ export async function loadRecords(
 ): Promise<ReadonlyMap<string, TokenFileRecord>> {
   try {
     const json = await readTokenFileRecords(files, directory, FILE);
-    const value = readObject(json, 'tokenFiles');
-    if (readInteger(readMember(value, 'format'), 'format') !== FORMAT) throw new Error('unsupported format');
-    const records = [
-      ...readArray(readMember(value, 'former') ?? [], 'former', MAX_RECORDS),
-      ...readArray(readMember(value, 'tokenFiles'), 'tokenFiles', limits.tokenFilesPerHost),
-    ].map(parseRecord);
-    return new Map(records.map((record) => [record.path, record]));
+    if (decode.field('format', decode.integer())(json, 'tokenFiles') !== FORMAT) throw new Error('unsupported format');
+    const { former, tokenFiles } = storedRecords(json, 'tokenFiles');
+    return new Map([...former, ...tokenFiles].map((record) => [record.path, record]));
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return new Map();
     throw unusable(error);
@@ -121,43 +109,35 @@ function encodeRecord({ written, templates, isEmptied, ...rest }: TokenFileRecor
   };
 }
 
-function parseRecord(json: JsonValue): TokenFileRecord {
-  const value = readObject(json, 'tokenFile');
-  const written = readMember(value, 'written');
-  const templates = readMember(value, 'templates') ?? [];
-  return {
-    name: text(value, 'name'),
-    path: text(value, 'path'),
-    isReloadDue: readMember(value, 'isReloadDue') === true,
-    ...(readMember(value, 'isEmptied') === true ? { isEmptied: true } : {}),
-    templates: readArray(templates, 'templates', limits.tokenFilePathCharacters).map((name) =>
-      readText(name, 'templates', limits.tokenFilePathCharacters),
-    ),
-    ...(written === undefined ? {} : { written: parseWritten(readObject(written, 'written')) }),
-    ...(readMember(value, 'writing') === undefined ? {} : { writing: text(value, 'writing') }),
-  };
-}
+const text = decode.text(limits.tokenFilePathCharacters);
 
-function parseWritten(value: JsonObject): WrittenTokenFile {
-  const optional = (field: keyof WrittenTokenFile) =>
-    readMember(value, field) === undefined ? {} : { [field]: text(value, field) };
-  return {
-    epoch: readInteger(readMember(value, 'epoch'), 'epoch', 0),
-    revision: readInteger(readMember(value, 'revision'), 'revision', 0),
-    version: readInteger(readMember(value, 'version'), 'version'),
-    directory: text(value, 'directory'),
-    digest: text(value, 'digest'),
-    looks: text(value, 'looks'),
-    wanted: text(value, 'wanted'),
-    ...optional('former'),
-    ...optional('validDigest'),
-    ...optional('sameAs'),
-  };
-}
+const writtenTokenFile: decode.Decoder<WrittenTokenFile> = decode.object({
+  epoch: decode.integer(0),
+  revision: decode.integer(0),
+  version: decode.integer(),
+  directory: text,
+  digest: text,
+  looks: text,
+  wanted: text,
+  former: decode.optional(text),
+  validDigest: decode.optional(text),
+  sameAs: decode.optional(text),
+});
 
-function text(value: JsonObject, field: string): string {
-  return readText(readMember(value, field), field, limits.tokenFilePathCharacters);
-}
+const storedRecord: decode.Decoder<TokenFileRecord> = decode.object({
+  name: text,
+  path: text,
+  isReloadDue: decode.flag,
+  isEmptied: decode.ifTrue,
+  templates: decode.listOrEmpty(text, limits.tokenFilePathCharacters),
+  written: decode.optional(writtenTokenFile),
+  writing: decode.optional(text),
+});
+
+const storedRecords = decode.object({
+  former: decode.listOrEmpty(storedRecord, MAX_RECORDS),
+  tokenFiles: decode.list(storedRecord, limits.tokenFilesPerHost),
+});
 
 export interface RecordPorts {
   readonly files: TokenFileStorage;

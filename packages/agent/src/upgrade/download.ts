@@ -1,6 +1,7 @@
 /** Downloads a release from the hub. The hub is not trusted here: nothing is kept before the signature is verified. */
 import { RollcallError } from '@rollcall/core/errors';
-import { parseJson, readBytes, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, TransportAnswer } from '@rollcall/core/ports';
 import { parseManifest, type ReleaseManifest, type ReleaseName, verifyUpgrade } from '@rollcall/core/release';
@@ -20,12 +21,12 @@ export async function download(ports: DownloadPorts, version: string, pieces: Ui
     const offset = pieces.reduce((sum, piece) => sum + piece.length, 0);
     const answer = await ports.requestPiece(offset);
     if (answer.status !== 200) throw new RollcallError(failureOf('heartbeat', answer));
-    const body = readObject(parseJson(answer.body), 'piece');
-    const manifest = verifyUpgrade(parseManifest(readMember(body, 'manifest')), ports.keys, ports.running);
+    const body = decode.anyObject(parseJson(answer.body), 'piece');
+    const manifest = verifyUpgrade(parseManifest(body['manifest']), ports.keys, ports.running);
     if (manifest.version !== version) throw new RollcallError('release_invalid', { field: 'version' });
     await ports.assertRoom(manifest);
     if (offset >= manifest.packedBytes) return manifest;
-    const data = readBytes(readMember(body, 'data'), 'data', { maxBytes: limits.responseMaxBytes });
+    const data = decode.bytes({ maxBytes: limits.responseMaxBytes })(body['data'], 'data');
     pieces.push(data);
     if (offset + data.length >= manifest.packedBytes) return manifest;
     // Otherwise, a hub could keep the agent busy with tiny pieces.

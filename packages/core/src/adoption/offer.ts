@@ -1,6 +1,7 @@
 /** An agent offers the tokens of a Secret over the sealed channel, and writes to that Secret only with the hub's receipt. */
 import { joinNul } from '../bytes.ts';
-import { type JsonObject, readArray, readObject, readText } from '../json.ts';
+import * as decode from '../decode.ts';
+import type { JsonObject } from '../json.ts';
 import { limits } from '../limits.ts';
 import type { Random } from '../ports.ts';
 import { type OpeningKeys, openReply, openRequest, type SealingKeys, sealReply, sealRequest } from '../seal/channel.ts';
@@ -35,12 +36,15 @@ export function sealOffer(
 }
 
 /** `undefined` if the offer is forged, or is for another secret or store. Throws `malformed_json`. */
-export function openOffer({ secret, uri }: OfferedStore, offer: string, key: Uint8Array): string[] | undefined {
+export function openOffer(
+  { secret, uri }: OfferedStore,
+  offer: string,
+  key: Uint8Array,
+): readonly string[] | undefined {
   const json = openReply(joinNul(OFFER, secret, uri), offer, key);
   if (json === undefined) return undefined;
-  return readArray(readObject(json, 'offer')['tokens'], 'tokens', limits.acceptedVersions).map((token) =>
-    readText(token, 'token', limits.importedTokenMaxCharacters),
-  );
+  const tokens = decode.list(decode.text(limits.importedTokenMaxCharacters), limits.acceptedVersions);
+  return decode.field('tokens', tokens)(json, 'offer');
 }
 
 /** Each offer has a random nonce, so an old receipt is of no use. */

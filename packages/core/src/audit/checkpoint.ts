@@ -4,8 +4,9 @@
  */
 import { hash } from 'node:crypto';
 import { concatBytes, equalBytes, utf8 } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { type JsonObject, type JsonValue, readMember, readObject, readText } from '../json.ts';
+import type { JsonObject, JsonValue } from '../json.ts';
 import { verifyEd25519 } from '../keys/ed25519.ts';
 import { limits } from '../limits.ts';
 import { encodeRecord, type HubKey, type HubKeyRecord, parseRecord, verifyHubKeyRecord } from '../seal/hub-key.ts';
@@ -59,14 +60,14 @@ export function verifyAuditCheckpoint(json: JsonValue | undefined, trust: AuditT
   });
 }
 
+const signedCheckpoint = decode.object({
+  note: decode.text(limits.auditNoteCharacters),
+  hubKey: decode.map(parseRecord, (key) => encodeRecord(key.public, key.serial, key.rootSig)),
+});
+
 /** Checks only the syntax, and drops unknown members. */
 export function parseSignedAuditCheckpoint(json: JsonValue | undefined): SignedAuditCheckpoint {
-  const value = readObject(json, 'checkpoint');
-  const key = parseRecord(readMember(value, 'hubKey'));
-  return {
-    note: readText(readMember(value, 'note'), 'note', limits.auditNoteCharacters),
-    hubKey: encodeRecord(key.public, key.serial, key.rootSig),
-  };
+  return signedCheckpoint(json, 'checkpoint');
 }
 
 function encodeNote(text: string, origin: string, signature: Uint8Array): string {

@@ -1,8 +1,9 @@
 /** An export of the audit log: a header line with an audit checkpoint, then one line for each leaf of the tree. */
 
 import { encodeBase64url, equalBytes, utf8 } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { parseJson, readArray, readBytes, readInteger, readMember, readObject } from '../json.ts';
+import { parseJson } from '../json.ts';
 import { SHA256_BYTES } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 import { readLines } from '../text.ts';
@@ -156,16 +157,15 @@ class RecordReader {
   }
 }
 
+const exportHeader = decode.object({
+  subtrees: decode.list(decode.bytes(SHA256_BYTES), limits.auditProofHashes),
+  after: decode.integer(0),
+  checkpoint: decode.unchecked,
+});
+
 function parseHeader(line: Uint8Array) {
-  const header = readObject(parseJson(line), 'header');
-  const subtrees = readArray(readMember(header, 'subtrees'), 'subtrees', limits.auditProofHashes);
-  return {
-    signed: readMember(header, 'checkpoint'),
-    tree: new GrowingTree(
-      readInteger(readMember(header, 'after'), 'after', 0),
-      subtrees.map((item) => readBytes(item, 'subtrees', SHA256_BYTES)),
-    ),
-  };
+  const { checkpoint, after, subtrees } = exportHeader(parseJson(line), 'header');
+  return { signed: checkpoint, tree: new GrowingTree(after, subtrees) };
 }
 
 function invalid(reason: string): RollcallError {

@@ -3,8 +3,8 @@
  * root signs it, so the hub cannot make one.
  */
 import { encodeBase64url, joinNul } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { readBytes } from '../json.ts';
 import { ED25519_SIGNATURE_BYTES, verifyEd25519 } from '../keys/ed25519.ts';
 import { SHA256_BYTES } from '../keys/sha256.ts';
 import type { HubRoot } from '../seal/hub-key.ts';
@@ -26,7 +26,7 @@ export function parseTreeHead(text: string): TreeHead {
   const [, size, root] = /^([1-9]\d{0,14})\.([\w-]{43})$/.exec(text) ?? [];
   return withErrorCode('audit_reset_invalid', () => ({
     size: Number(size),
-    root: readBytes(root, 'root', SHA256_BYTES),
+    root: decode.bytes(SHA256_BYTES)(root, 'root'),
   }));
 }
 
@@ -41,7 +41,7 @@ export function verifyAuditReset(text: unknown, hubRoot: Uint8Array): AuditReset
   if (head === undefined) throw new RollcallError('audit_reset_invalid');
   const reset = { ...parseTreeHead(head), signedAtMs: Number(time) };
   return withErrorCode('audit_reset_invalid', () => {
-    verifyEd25519(hubRoot, signedBytes(reset), readBytes(signature, 'signature', ED25519_SIGNATURE_BYTES));
+    verifyEd25519(hubRoot, signedBytes(reset), decode.bytes(ED25519_SIGNATURE_BYTES)(signature, 'signature'));
     return reset;
   });
 }

@@ -1,6 +1,8 @@
 /** What a host concludes when it has asked the hub for an audit checkpoint. */
+
+import * as decode from '../decode.ts';
 import { isRollcallError } from '../errors.ts';
-import { type JsonValue, readArray, readBytes, readMember, readObject } from '../json.ts';
+import type { JsonValue } from '../json.ts';
 import { SHA256_BYTES } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 import {
@@ -34,16 +36,12 @@ export interface AuditAnswer {
 
 /** Never throws, because a damaged part must not cost the host the deliveries in the same response. */
 export function readAuditAnswer(json: JsonValue | undefined, trust: AuditTrust): AuditAnswer {
-  const member = (name: string) => readMember(readObject(json, 'audit'), name);
-  return {
-    checkpoint: ifValid(() => verifyAuditCheckpoint(member('checkpoint'), trust)),
-    proof: ifValid(() =>
-      readArray(member('proof'), 'proof', limits.auditProofHashes).map((item) =>
-        readBytes(item, 'proof', SHA256_BYTES),
-      ),
-    ),
-    reset: ifValid(() => verifyAuditReset(member('reset'), trust.hubRoot)),
-  };
+  const answer = decode.object({
+    checkpoint: decode.ifValid((signed) => verifyAuditCheckpoint(signed, trust)),
+    proof: decode.ifValid(decode.list(decode.bytes(SHA256_BYTES), limits.auditProofHashes)),
+    reset: decode.ifValid((signed) => verifyAuditReset(signed, trust.hubRoot)),
+  });
+  return decode.ifValid(answer)(json, 'audit') ?? {};
 }
 
 export function judgeAuditAnswer({ kept }: Witness, { checkpoint, proof }: AuditAnswer): AuditAlarm | 'consistent' {

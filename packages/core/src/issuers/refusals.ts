@@ -1,5 +1,7 @@
 /** Logins that the other system has refused. They are no uses, so they never hold up a rotation. */
-import { type JsonValue, readArray, readInteger, readObject, readText } from '../json.ts';
+
+import * as decode from '../decode.ts';
+import type { JsonValue } from '../json.ts';
 import { limits } from '../limits.ts';
 
 const REPORTED_REFUSALS = 10;
@@ -35,18 +37,17 @@ export function findNewRefusals(
   });
 }
 
-export function parseRefusals(json: JsonValue): IssuerRefusal[] {
-  return readArray(json, 'refusals', REPORTED_REFUSALS).map((refusal) => {
-    const { version, address, userAgent, isVersionValid, count, serial } = readObject(refusal, 'refusal');
-    return {
-      version: readInteger(version, 'version'),
-      address: readText(address, 'address', limits.userAgentCharacters),
-      userAgent: readText(userAgent, 'userAgent', limits.userAgentCharacters),
-      isVersionValid: isVersionValid === true,
-      count: readInteger(count, 'count', 1),
-      serial: readInteger(serial, 'serial'),
-    };
-  });
+const refusal = decode.object({
+  version: decode.integer(),
+  address: decode.text(limits.userAgentCharacters),
+  userAgent: decode.text(limits.userAgentCharacters),
+  isVersionValid: decode.flag,
+  count: decode.integer(),
+  serial: decode.integer(),
+});
+
+export function parseRefusals(json: JsonValue | undefined): readonly IssuerRefusal[] {
+  return decode.list(refusal, REPORTED_REFUSALS)(json, 'refusals');
 }
 
 function isSameCaller(a: IssuerRefusal, b: IssuerRefusal): boolean {

@@ -1,5 +1,7 @@
 /** What an issuer reports after it has worked on an order. It contains no times, so the host's clock decides nothing. */
-import { type JsonValue, readArray, readInteger, readObject, readText } from '../json.ts';
+
+import * as decode from '../decode.ts';
+import type { JsonValue } from '../json.ts';
 import { limits } from '../limits.ts';
 import { type IssuerRefusal, parseRefusals } from './refusals.ts';
 import { REPORTED_UNKNOWN, type UnknownCredential } from './unknown-credentials.ts';
@@ -75,82 +77,55 @@ export interface IssuerReport {
     | undefined;
 }
 
-/** Throws `malformed_json`. */
-export function parseIssuerReport(json: JsonValue): IssuerReport {
-  const { kind, ageMs, accepts, refuses, problem, usage, created, obstacle, unknown } = readObject(json, 'report');
-  const { warnings, waitsFor, original } = readObject(json, 'report');
-  return {
-    kind: readText(kind, 'kind', 16).replaceAll(/\W/g, ''),
-    ageMs: readInteger(ageMs, 'ageMs', 0),
-    accepts: parseVersions(accepts),
-    refuses: parseVersions(refuses),
-    problem: problem === undefined ? undefined : readText(problem, 'problem', limits.placeCharacters),
-    usage: usage === undefined ? undefined : parseUsage(usage),
-    created: created === undefined ? undefined : readText(created, 'created', limits.importedTokenMaxCharacters),
-    obstacle: obstacle === undefined ? undefined : readText(obstacle, 'obstacle', limits.placeCharacters),
-    unknown: unknown === undefined ? undefined : readArray(unknown, 'unknown', REPORTED_UNKNOWN).map(parseUnknown),
-    warnings: warnings === undefined ? undefined : parseWarnings(warnings),
-    waitsFor: waitsFor === undefined ? undefined : readText(waitsFor, 'waitsFor', limits.placeCharacters),
-    original: original === undefined ? undefined : parseOriginal(original),
-  };
-}
-
-function parseVersions(json: JsonValue | undefined): number[] {
-  return readArray(json, 'versions', 16).map((one) => readInteger(one, 'version'));
-}
-
-function parseWarnings(json: JsonValue): string[] {
-  return readArray(json, 'warnings', limits.issuerWarnings).map((one) =>
-    readText(one, 'warning', limits.issuerWarningCharacters),
-  );
-}
-
-function parseOriginal(json: JsonValue): IssuerReport['original'] {
-  const { login, returns, away, restores } = readObject(json, 'original');
-  return {
-    login: readText(login, 'login', limits.placeCharacters),
-    returns: returns === true,
-    away: parseVersions(away),
-    ...(restores === true && { restores }),
-  };
-}
-
-function parseUnknown(json: JsonValue): UnknownCredential {
-  const { name, isHeld, isRetiring } = readObject(json, 'unknown');
-  return {
-    name: readText(name, 'name', limits.userAgentCharacters),
-    isHeld: isHeld === true,
-    isRetiring: isRetiring === true,
-  };
-}
-
-function parseUsage(json: JsonValue): IssuerUsage {
-  const { session, delayMs, callers, gaps, refusals } = readObject(json, 'usage');
-  return {
-    session: readText(session, 'session', 64),
-    delayMs: Math.min(readInteger(delayMs, 'delayMs', 0), LONGEST_DELAY_MS),
-    callers: readArray(callers, 'callers', REPORTED_CALLERS).map((caller) => {
-      const { version, address, userAgent, serial, open, isLatest } = readObject(caller, 'caller');
-      return {
-        version: readInteger(version, 'version'),
-        address: readText(address, 'address', limits.userAgentCharacters),
-        userAgent: readText(userAgent, 'userAgent', limits.userAgentCharacters),
-        serial: readInteger(serial, 'serial'),
-        open: readInteger(open, 'open', 0),
-        isLatest: isLatest === true,
-      };
-    }),
-    ...(refusals !== undefined && { refusals: parseRefusals(refusals) }),
-    gaps: readArray(gaps, 'gaps', limits.gapsPerSource).map((gap) => {
-      const { code, place = '' } = readObject(gap, 'gap');
-      return {
-        // A gap of a newer agent is still a gap.
-        code: usageGapCodes.find((known) => known === code) ?? 'usage_unsupported',
-        place: readText(place, 'place', limits.placeCharacters),
-      };
-    }),
-  };
-}
-
 /** Ten years, which keeps every date valid. */
 const LONGEST_DELAY_MS = 315_360_000_000;
+
+const versions = decode.list(decode.integer(), 16);
+const name = decode.text(limits.userAgentCharacters);
+const sentence = decode.text(limits.placeCharacters);
+
+const caller: decode.Decoder<IssuerCaller> = decode.object({
+  version: decode.integer(),
+  address: name,
+  userAgent: name,
+  serial: decode.integer(),
+  open: decode.integer(0),
+  isLatest: decode.flag,
+});
+
+const gap: decode.Decoder<UsageGap> = decode.object({
+  // A gap of a newer agent is still a gap.
+  code: decode.map(decode.ifOneOf(usageGapCodes), (code) => code ?? 'usage_unsupported'),
+  place: decode.map(decode.optional(sentence), (place) => place ?? ''),
+});
+
+const usage: decode.Decoder<IssuerUsage> = decode.object({
+  session: decode.text(64),
+  delayMs: decode.map(decode.integer(0), (ms) => Math.min(ms, LONGEST_DELAY_MS)),
+  callers: decode.list(caller, REPORTED_CALLERS),
+  refusals: decode.optional(parseRefusals),
+  gaps: decode.list(gap, limits.gapsPerSource),
+});
+
+const unknownCredential = decode.object({ name, isHeld: decode.flag, isRetiring: decode.flag });
+const original = decode.object({ login: sentence, returns: decode.flag, away: versions, restores: decode.ifTrue });
+
+const report: decode.Decoder<IssuerReport> = decode.object({
+  kind: decode.map(decode.text(16), (kind) => kind.replaceAll(/\W/g, '')),
+  ageMs: decode.integer(0),
+  accepts: versions,
+  refuses: versions,
+  problem: decode.optional(sentence),
+  usage: decode.optional(usage),
+  created: decode.optional(decode.text(limits.importedTokenMaxCharacters)),
+  obstacle: decode.optional(sentence),
+  unknown: decode.optional(decode.list(unknownCredential, REPORTED_UNKNOWN)),
+  warnings: decode.optional(decode.list(decode.text(limits.issuerWarningCharacters), limits.issuerWarnings)),
+  waitsFor: decode.optional(sentence),
+  original: decode.optional(original),
+});
+
+/** Throws `malformed_json`. */
+export function parseIssuerReport(json: JsonValue): IssuerReport {
+  return report(json, 'report');
+}

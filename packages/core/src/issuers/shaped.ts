@@ -2,6 +2,7 @@
  * A version that remembers the shape in which it was imported. Its value records which member is the secret, so it opens
  * the same way whatever a later import would choose. Agents before 0.4 would take the whole value for a token.
  */
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { type LoginUrl, parseLoginUrl, type System, systems } from './login-url.ts';
@@ -62,7 +63,7 @@ export function shapedOf(value: string): Shaped | undefined {
 export function membersOf(json: string): Members {
   if (json.length > limits.importedTokenMaxCharacters) throw malformed('it is too long');
   const outer = Object.values(parseObject(json));
-  const values = outer.length === 1 && isObject(outer[0]) ? Object.values(outer[0]) : outer;
+  const values = outer.length === 1 && decode.isObject(outer[0]) ? Object.values(outer[0]) : outer;
   if (values.length > MOST_MEMBERS) throw malformed(`it has more than ${MOST_MEMBERS} fields`);
   if (values.some((one) => typeof one === 'object' && one !== null))
     throw malformed('a field cannot be a list or an object');
@@ -126,10 +127,6 @@ function parseObject(json: string): object {
   } catch {
     throw malformed('invalid JSON');
   }
-  if (!isObject(parsed)) throw malformed('it must be a string or an object');
+  if (!decode.isObject(parsed)) throw malformed('it must be a string or an object');
   return parsed;
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

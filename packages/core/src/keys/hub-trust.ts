@@ -4,18 +4,8 @@
  */
 
 import { encodeBase64url, utf8 } from '../bytes.ts';
-import { RollcallError } from '../errors.ts';
-import {
-  type JsonObject,
-  type JsonValue,
-  parseJson,
-  readArray,
-  readBytes,
-  readInteger,
-  readMember,
-  readObject,
-  readText,
-} from '../json.ts';
+import * as decode from '../decode.ts';
+import { type JsonObject, type JsonValue, parseJson } from '../json.ts';
 import { withHostPattern } from '../legacy/join-token.ts';
 import { limits } from '../limits.ts';
 import { decodeText } from '../text.ts';
@@ -54,6 +44,26 @@ export interface JoinToken extends HubRootFile {
 
 const FORMAT = 1;
 
+const hubTrust = decode.object({
+  v: decode.oneOf([FORMAT]),
+  // SPIFFE-ID §2.1
+  trustDomain: decode.matching(/^[a-z0-9._-]+$/, 255),
+  root: decode.map(decode.bytes(ED25519_KEY_BYTES), parseEd25519PublicKey),
+  spki: decode.nonEmpty(decode.list(decode.bytes(SHA256_BYTES), limits.hubAddresses)),
+  hubs: decode.nonEmpty(
+    decode.list(decode.where(decode.text(limits.hubAddressCharacters), isHubAddress), limits.hubAddresses),
+  ),
+  serial: decode.optional(decode.integer()),
+  // A later release may name a newer suite. It must not make this agent fall back to X25519.
+  suite: decode.optional(() => 'x-wing' as const),
+});
+
+const invitation = decode.object({
+  hosts: decode.map(decode.text(limits.hostPatternCharacters), parseHosts),
+  secret: decode.map(decode.bytes(JOIN_SECRET_BYTES), (bytes) => new SecretBytes('join-token', bytes)),
+  expiresAt: decode.map(decode.text(40), parseInstant),
+});
+
 export function encodeJoinToken(token: JoinToken): string {
   const value = {
     ...hubTrustJson(token),
@@ -69,18 +79,14 @@ export function encodeJoinToken(token: JoinToken): string {
 /** Throws `malformed_token`. The caller checks the expiry. */
 export function parseJoinToken(text: unknown): JoinToken {
   return withErrorCode('malformed_token', () => {
-    const value = withHostPattern(readObject(parseJson(parseToken('rce', text)), 'token'));
-    return {
-      ...parseHubTrust(value),
-      hosts: readHosts(readMember(value, 'hosts')),
-      secret: new SecretBytes('join-token', readBytes(readMember(value, 'secret'), 'secret', JOIN_SECRET_BYTES)),
-      expiresAtMs: parseInstant(readText(readMember(value, 'expiresAt'), 'expiresAt', 40)),
-    };
+    const value = withHostPattern(decode.anyObject(parseJson(parseToken('rce', text)), 'token'));
+    const trust = parseHubTrust(value);
+    const { hosts, secret, expiresAt } = invitation(value, 'token');
+    return { ...trust, hosts, secret, expiresAtMs: expiresAt };
   });
 }
 
-function readHosts(value: JsonValue | undefined): string {
-  const pattern = readText(value, 'hosts', limits.hostPatternCharacters);
+function parseHosts(pattern: string): string {
   if (!isPoolPattern(pattern)) expandHostPattern(pattern);
   return pattern;
 }
@@ -94,7 +100,7 @@ export function encodeHubRootFile(file: HubRootFile): string {
 /** Throws `malformed_file`. */
 export function parseHubRootFile(source: string | Uint8Array): HubRootFile {
   const text = decodeText(typeof source === 'string' ? utf8(source) : source);
-  return withErrorCode('malformed_file', () => parseHubTrust(readObject(parseJson(text ?? ''), 'file')));
+  return withErrorCode('malformed_file', () => parseHubTrust(parseJson(text ?? '')));
 }
 
 function hubTrustJson({ trustDomain, root, spki, hubs, serial, suite }: HubRootFile): JsonObject {
@@ -109,41 +115,13 @@ function hubTrustJson({ trustDomain, root, spki, hubs, serial, suite }: HubRootF
   };
 }
 
-function parseHubTrust(value: JsonObject): HubRootFile {
-  if (readInteger(readMember(value, 'v'), 'v') !== FORMAT) throw new RollcallError('malformed_json', { what: 'v' });
-  const serial = readMember(value, 'serial');
-  return {
-    trustDomain: readTrustDomain(readMember(value, 'trustDomain')),
-    root: parseEd25519PublicKey(readBytes(readMember(value, 'root'), 'root', ED25519_KEY_BYTES)),
-    spki: readNonEmptyArray(readMember(value, 'spki'), 'spki', (item) => readBytes(item, 'spki', SHA256_BYTES)),
-    hubs: readNonEmptyArray(readMember(value, 'hubs'), 'hubs', readHubAddress),
-    ...(serial === undefined ? {} : { serial: readInteger(serial, 'serial') }),
-    // A later release may name a newer suite. It must not make this agent fall back to X25519.
-    ...(readMember(value, 'suite') === undefined ? {} : { suite: 'x-wing' as const }),
-  };
+function parseHubTrust(value: JsonValue): HubRootFile {
+  const { v: _format, ...trust } = hubTrust(value, 'file');
+  return trust;
 }
 
-/** Refuses an empty list: without an address and a hash, no host could reach the hub. */
-function readNonEmptyArray<T>(value: JsonValue | undefined, what: string, read: (item: JsonValue) => T): T[] {
-  const items = readArray(value, what, limits.hubAddresses);
-  if (items.length === 0) throw new RollcallError('malformed_json', { what });
-  return items.map(read);
-}
-
-/** SPIFFE trust domain names: SPIFFE-ID §2.1. */
-const TRUST_DOMAIN = /^[a-z0-9._-]{1,255}$/;
-
-function readTrustDomain(value: JsonValue | undefined): string {
-  const text = readText(value, 'trustDomain', 255);
-  if (!TRUST_DOMAIN.test(text)) throw new RollcallError('malformed_json', { what: 'trustDomain' });
-  return text;
-}
-
-function readHubAddress(value: JsonValue): string {
-  const text = readText(value, 'hubs', limits.hubAddressCharacters);
+/** Addresses are extended with paths and shown to people, so they have no user, password, query or fragment. */
+function isHubAddress(text: string): boolean {
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  // Addresses are extended with paths and shown to people, so they have no user, password, query or fragment.
-  const isPlain = url !== undefined && url.username === '' && url.password === '' && !/[?#\s]/.test(text);
-  if (!isPlain || url.protocol !== 'https:') throw new RollcallError('malformed_json', { what: 'hubs' });
-  return text;
+  return url?.protocol === 'https:' && url.username === '' && url.password === '' && !/[?#\s]/.test(text);
 }

@@ -1,6 +1,5 @@
-/** The list of revoked certificates: what the hub puts on it, and what a host keeps of it. */
-import { RollcallError } from '../errors.ts';
-import { type JsonValue, readArray, readInteger, readMember, readObject, readText } from '../json.ts';
+import * as decode from '../decode.ts';
+import type { JsonValue } from '../json.ts';
 import { limits } from '../limits.ts';
 
 /** With this many, `crl.pem` stays below `limits.tokenFileMaxBytes`, and a response below half of its limit. */
@@ -109,31 +108,32 @@ export function mergeRevoked(held: readonly Revoked[], next: readonly Revoked[],
 /** The file `revoked` stays below `limits.tokenFileMaxBytes`. */
 const HELD_MAX = 7_000;
 
+const der = decode.text(limits.tokenFileMaxBytes);
+
+const listedIssuer: decode.Decoder<ListedIssuer> = decode.object({
+  certificate: der,
+  anchor: der,
+  crl: der,
+  jwtKey: decode.optional(der),
+  root: decode.optional(der),
+  lost: decode.ifOneOf(['in_use', 'replaced']),
+});
+
+const revokedEntry = decode.map(decode.anyList(3), ([serial, notAfterMs, isFinal]): Revoked => {
+  if (!isSerial(serial)) throw decode.malformed('revoked');
+  return [serial, decode.integer()(notAfterMs, 'revoked'), isFinal === true];
+});
+
+const revocationList = decode.object({
+  sequence: decode.integer(),
+  bundle: decode.text(64),
+  issuers: decode.list(listedIssuer, limits.trustBundleRoots),
+  revoked: decode.list(revokedEntry, HELD_MAX),
+});
+
 /** Throws `malformed_json`. */
 export function parseRevocationList(value: JsonValue | undefined): RevocationList {
-  const list = readObject(value, REVOCATIONS);
-  return {
-    sequence: readInteger(readMember(list, 'sequence'), 'sequence'),
-    bundle: readText(readMember(list, 'bundle'), 'bundle', 64),
-    issuers: readArray(readMember(list, 'issuers'), 'issuers', limits.trustBundleRoots).map((item) => {
-      const read = (name: string) =>
-        readText(readMember(readObject(item, 'issuers'), name), name, limits.tokenFileMaxBytes);
-      const { jwtKey, root, lost } = readObject(item, 'issuers');
-      return {
-        certificate: read('certificate'),
-        anchor: read('anchor'),
-        crl: read('crl'),
-        ...(jwtKey !== undefined && { jwtKey: read('jwtKey') }),
-        ...(root !== undefined && { root: read('root') }),
-        ...((lost === 'in_use' || lost === 'replaced') && { lost }),
-      };
-    }),
-    revoked: readArray(readMember(list, 'revoked'), 'revoked', HELD_MAX).map((item) => {
-      const [serial, notAfterMs, isFinal] = readArray(item, 'revoked', 3);
-      if (!isSerial(serial)) throw new RollcallError('malformed_json', { what: 'revoked' });
-      return [serial, readInteger(notAfterMs, 'revoked'), isFinal === true];
-    }),
-  };
+  return revocationList(value, REVOCATIONS);
 }
 
 export function isSerial(value: unknown): value is string {

@@ -1,5 +1,7 @@
 /** What a host says that it can offer, and how much of that the hub passes on. */
+
 import { utf8 } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
 
@@ -55,8 +57,8 @@ function parseMap<T>(value: unknown, field: string, isValid: (item: unknown) => 
 }
 
 function asObject(value: unknown, what: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${what} must be an object`);
-  return value as Record<string, unknown>;
+  if (!decode.isObject(value)) throw invalid(`${what} must be an object`);
+  return value;
 }
 
 function isAmount(value: unknown): value is number {

@@ -2,8 +2,9 @@
 
 import { hash } from 'node:crypto';
 import { concatBytes, decodeBase64url, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { isRollcallError, RollcallError } from '../errors.ts';
-import { type JsonValue, parseJson, readInteger, readMember, readObject } from '../json.ts';
+import { type JsonValue, parseJson } from '../json.ts';
 import {
   ED25519_KEY_BYTES,
   ed25519PublicKey,
@@ -93,26 +94,26 @@ export function isNewerVersion(version: string, than: string): boolean {
 
 /** Checks only the form. Version and platform are then safe to use in a file name. */
 export function parseManifest(value: JsonValue | undefined): ReleaseManifest {
-  const object = readObject(value, 'manifest');
-  const text = (field: string, form: RegExp) => {
-    const found = readMember(object, field);
-    if (typeof found !== 'string' || !form.test(found)) throw new RollcallError('release_invalid', { field });
-    return found;
+  const text =
+    (form: RegExp): decode.Decoder<string> =>
+    (found, field) => {
+      if (typeof found !== 'string' || !form.test(found)) throw new RollcallError('release_invalid', { field });
+      return found;
+    };
+  const size: decode.Decoder<number> = (found, field) => {
+    const bytes = decode.integer()(found, field);
+    if (bytes > limits.releaseMaxBytes) throw new RollcallError('release_invalid', { field });
+    return bytes;
   };
-  const size = (field: string) => {
-    const found = readInteger(readMember(object, field), field);
-    if (found > limits.releaseMaxBytes) throw new RollcallError('release_invalid', { field });
-    return found;
-  };
-  return {
-    version: text('version', VERSION),
-    platform: text('platform', PLATFORM),
-    bytes: size('bytes'),
-    sha256: text('sha256', SHA256),
-    packedBytes: size('packedBytes'),
-    packedSha256: text('packedSha256', SHA256),
-    signature: text('signature', /^[\w-]{86}$/),
-  };
+  return decode.object({
+    version: text(VERSION),
+    platform: text(PLATFORM),
+    bytes: size,
+    sha256: text(SHA256),
+    packedBytes: size,
+    packedSha256: text(SHA256),
+    signature: text(/^[\w-]{86}$/),
+  })(value, 'manifest');
 }
 
 export function releaseFileName({ version, platform }: ReleaseName): string {

@@ -1,16 +1,7 @@
 /** An assignment tells a host which versions of one secret to accept, and which one to send. */
 import { decodeUtf8, encodeBase64url, utf8 } from '../bytes.ts';
-import { RollcallError } from '../errors.ts';
-import {
-  type JsonObject,
-  type JsonValue,
-  readArray,
-  readBytes,
-  readInteger,
-  readMember,
-  readObject,
-  readText,
-} from '../json.ts';
+import * as decode from '../decode.ts';
+import type { JsonObject, JsonValue } from '../json.ts';
 import { ED25519_KEY_BYTES, parseEd25519PublicKey } from '../keys/ed25519.ts';
 import { parsePurpose, parseSecretName } from '../keys/names.ts';
 import { SecretBytes } from '../keys/secret-bytes.ts';
@@ -81,60 +72,55 @@ export function encodeAssignment(assignment: Assignment): JsonObject {
   return json;
 }
 
-/** Throws `malformed_json`, `malformed_secret_name`, `malformed_time` or `malformed_key`. */
-export function parseAssignment(json: JsonValue): Assignment {
-  const value = readObject(json, 'assignment');
-  const secret = parseSecretName(readMember(value, 'secret'));
-  const accept = readArray(readMember(value, 'accept'), 'accept', limits.acceptedVersions).map((item) =>
-    parseAccepted(secret, item),
-  );
-  const send = readInteger(readMember(value, 'send'), 'send', NOTHING);
-  const versions = accept.map(({ version }) => version);
-  if (new Set(versions).size !== versions.length) throw new RollcallError('malformed_json', { what: 'accept' });
-  // Only a removal may have an empty list: it must never mean that every version is accepted.
-  const isDropped = send === NOTHING && versions.length === 0 && secret !== 'master';
-  if (!isDropped && !versions.includes(send)) throw new RollcallError('malformed_json', { what: 'send' });
-  const refuse = parseRefused(secret, versions, readMember(value, 'refuse'));
-  const issuedAt = readText(readMember(value, 'issuedAt'), 'issuedAt', 40);
-  parseInstant(issuedAt);
-  return {
-    secret,
-    epoch: readInteger(readMember(value, 'epoch'), 'epoch'),
-    revision: readInteger(readMember(value, 'revision'), 'revision'),
-    accept,
-    send,
-    ...(refuse === undefined ? {} : { refuse }),
-    issuedAt,
-  };
-}
+const tokenValue = decode.map(
+  decode.nonEmpty(decode.text(limits.tokenTextMaxCharacters)),
+  (text) => new SecretBytes('token', utf8(text)),
+);
+const derivedKey = decode.map(decode.bytes(SHA256_BYTES), (bytes) => new SecretBytes('host-key', bytes));
+const ssoKey = decode.map(decode.bytes(ED25519_KEY_BYTES), parseEd25519PublicKey);
 
-/** A version that is listed twice, or both accepted and refused, is ambiguous, so the assignment is malformed. */
-function parseRefused(
-  secret: string,
-  accepted: readonly number[],
-  json: JsonValue | undefined,
-): readonly RefusedVersion[] | undefined {
-  if (json === undefined) return undefined;
-  const malformed = new RollcallError('malformed_json', { what: 'refuse' });
-  const items = readArray(json, 'refuse', limits.refusedVersions);
-  if (secret === 'master' || accepted.length === 0 || items.length === 0) throw malformed;
-  const known = new Set(accepted);
-  return items.map((item) => {
-    const refused = readObject(item, 'refuse');
-    const version = readInteger(readMember(refused, 'version'), 'version');
-    if (known.has(version)) throw malformed;
-    known.add(version);
-    return { version, value: parseTokenValue(readMember(refused, 'value')) };
+const masterValue: decode.Decoder<MasterValue> = decode.object({
+  incarnation: decode.integer(),
+  keys: decode.map(decode.anyObject, (byPurpose) => {
+    const keys = Object.entries(byPurpose);
+    if (keys.length === 0 || keys.length > limits.purposesPerMaster) throw decode.malformed('keys');
+    return Object.fromEntries(keys.map(([purpose, key]) => [parsePurpose(purpose), derivedKey(key, 'keys')]));
+  }),
+  sso: decode.optional(decode.list(ssoKey, limits.ssoKeysPerMaster)),
+});
+
+function assignmentOf(value: decode.Decoder<AssignmentValue>): decode.Decoder<Assignment> {
+  const version = decode.integer();
+  const refused = decode.list(decode.object({ version, value: tokenValue }), limits.refusedVersions);
+  return decode.object({
+    secret: parseSecretName,
+    epoch: decode.integer(),
+    revision: decode.integer(),
+    accept: decode.list(decode.object({ version, value }), limits.acceptedVersions),
+    send: decode.integer(NOTHING),
+    refuse: decode.optional(decode.nonEmpty(refused)),
+    issuedAt: decode.text(40),
   });
 }
 
-function parseAccepted(secret: string, json: JsonValue): AcceptedVersion {
-  const item = readObject(json, 'accept');
-  const value = readMember(item, 'value');
-  return {
-    version: readInteger(readMember(item, 'version'), 'version'),
-    value: secret === 'master' ? parseMasterValue(value) : parseTokenValue(value),
-  };
+/** Throws `malformed_json`, `malformed_secret_name`, `malformed_time` or `malformed_key`. */
+export function parseAssignment(json: JsonValue | undefined): Assignment {
+  const isMaster = decode.anyObject(json, 'assignment')['secret'] === 'master';
+  const assignment = assignmentOf(isMaster ? masterValue : tokenValue)(json, 'assignment');
+  const { accept, send, refuse, issuedAt } = assignment;
+  if (repeatsVersion(accept)) throw decode.malformed('accept');
+  // Only a removal may have an empty list: it must never mean that every version is accepted.
+  const isDropped = send === NOTHING && accept.length === 0 && !isMaster;
+  if (!isDropped && !accept.some(({ version }) => version === send)) throw decode.malformed('send');
+  // A version that is both accepted and refused would be ambiguous.
+  if (refuse !== undefined && (isMaster || isDropped || repeatsVersion([...accept, ...refuse])))
+    throw decode.malformed('refuse');
+  parseInstant(issuedAt);
+  return assignment;
+}
+
+function repeatsVersion(listed: readonly AcceptedVersion[]): boolean {
+  return new Set(listed.map(({ version }) => version)).size !== listed.length;
 }
 
 function encodeValue(value: AssignmentValue): JsonValue {
@@ -151,32 +137,4 @@ function encodeValue(value: AssignmentValue): JsonValue {
     ),
     ...(value.sso === undefined ? {} : { sso: value.sso.map(encodeBase64url) }),
   };
-}
-
-function parseTokenValue(json: JsonValue | undefined): SecretBytes<'token'> {
-  const text = readText(json, 'value', limits.tokenTextMaxCharacters);
-  if (text === '') throw new RollcallError('malformed_json', { what: 'value' });
-  return new SecretBytes('token', utf8(text));
-}
-
-function parseMasterValue(json: JsonValue | undefined): MasterValue {
-  const value = readObject(json, 'value');
-  const keys = Object.entries(readObject(readMember(value, 'keys'), 'keys'));
-  if (keys.length === 0 || keys.length > limits.purposesPerMaster)
-    throw new RollcallError('malformed_json', { what: 'keys' });
-  const sso = readMember(value, 'sso');
-  return {
-    incarnation: readInteger(readMember(value, 'incarnation'), 'incarnation'),
-    keys: Object.fromEntries(
-      keys.map(([purpose, key]) => [
-        parsePurpose(purpose),
-        new SecretBytes('host-key', readBytes(key, 'keys', SHA256_BYTES)),
-      ]),
-    ),
-    ...(sso === undefined ? {} : { sso: readArray(sso, 'sso', limits.ssoKeysPerMaster).map(parseSsoKey) }),
-  };
-}
-
-function parseSsoKey(json: JsonValue): Uint8Array {
-  return parseEd25519PublicKey(readBytes(json, 'sso', ED25519_KEY_BYTES));
 }

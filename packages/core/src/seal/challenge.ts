@@ -1,14 +1,15 @@
 /** Challenges: a host proves that it has the private half of its pinned key by decrypting a nonce. */
 import { timingSafeEqual } from 'node:crypto';
 import { concatBytes, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { type JsonObject, type JsonValue, readBytes, readMember, readObject } from '../json.ts';
+import type { JsonObject, JsonValue } from '../json.ts';
 import { type CsrUse, csrBinding, INSTANCE_BYTES } from '../keys/join-proof.ts';
 import { parseHostId, parsePurpose } from '../keys/names.ts';
 import { hmacSha256, sha256 } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 import { withErrorCode } from '../with-error-code.ts';
-import { rawFingerprint, readEnc } from './envelope.ts';
+import { encapsulatedKey, rawFingerprint } from './envelope.ts';
 import { type HostKeyPair, HostPublicKey, kems } from './host-key.ts';
 import { openBase, sealBase } from './hpke.ts';
 import { mlKemCiphertext } from './x-wing.ts';
@@ -81,7 +82,7 @@ export function answerChallenge(
   json: JsonValue,
   { host, hostKeys, subject }: { host: string; hostKeys: readonly HostKeyPair[]; subject: ChallengeSubject },
 ): { readonly id: Uint8Array; readonly answer: Uint8Array } {
-  const { id, purpose, enc, ct } = withErrorCode('challenge_malformed', () => parseChallenge(json));
+  const { id, purpose, enc, ct } = withErrorCode('challenge_malformed', () => sealedChallenge(json, 'challenge'));
   // The purpose comes from the host, not from the challenge, so that an attacker cannot obtain a proof for another
   // purpose.
   if (purpose !== subject.purpose) throw new RollcallError('challenge_unopenable', { what: 'purpose' });
@@ -149,12 +150,9 @@ function countedContext({ counter, attempt }: Counted): Uint8Array {
   return joinNul(String(counter), attempt);
 }
 
-function parseChallenge(json: JsonValue) {
-  const value = readObject(json, 'challenge');
-  return {
-    id: readBytes(readMember(value, 'id'), 'id', { maxBytes: limits.challengeIdMaxBytes }),
-    purpose: parsePurpose(readMember(value, 'purpose')),
-    enc: readEnc(value),
-    ct: readBytes(readMember(value, 'ct'), 'ct', SEALED_NONCE_BYTES),
-  };
-}
+const sealedChallenge = decode.object({
+  id: decode.bytes({ maxBytes: limits.challengeIdMaxBytes }),
+  purpose: parsePurpose,
+  enc: encapsulatedKey,
+  ct: decode.bytes(SEALED_NONCE_BYTES),
+});

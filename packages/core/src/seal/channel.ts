@@ -3,15 +3,15 @@
  * request also carries a reply key, so a reply under that key proves the host key, and only the hub can read it.
  */
 import { concatBytes, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { type JsonObject, type JsonValue, parseJson, readBytes, readText } from '../json.ts';
-import { ED25519_SIGNATURE_BYTES, verifyEd25519 } from '../keys/ed25519.ts';
+import { type JsonObject, type JsonValue, parseJson } from '../json.ts';
+import { verifyEd25519 } from '../keys/ed25519.ts';
 import { sha256 } from '../keys/sha256.ts';
-import { limits } from '../limits.ts';
 import type { Random } from '../ports.ts';
 import { withErrorCode } from '../with-error-code.ts';
 import { AEAD_KEY_BYTES, AEAD_NONCE_BYTES, decryptAes256Gcm, encryptAes256Gcm } from './aes-256-gcm.ts';
-import { type Envelope, type Framing, readEnc, type UnverifiedEnvelope } from './envelope.ts';
+import { type Envelope, type Framing, type SealedField, sealedFields, type UnverifiedEnvelope } from './envelope.ts';
 import type { HostKeyPair, HostPublicKey } from './host-key.ts';
 import { openBase, sealBase } from './hpke.ts';
 import { type HubKey, verifyHubKeyRecord } from './hub-key.ts';
@@ -30,8 +30,6 @@ export interface OpeningKeys {
   /** The highest serial of a hub key that the host has seen. */
   readonly hubKeySerial: number;
 }
-
-type SealedField = 'recipient' | 'enc' | 'ct' | 'hubKey' | 'sig';
 
 /** The label of the request's kind, then everything else that it is bound to. */
 type RequestBinding = readonly [label: string, ...parts: string[]];
@@ -86,14 +84,10 @@ export function sealRequest(
   return sealToHost(frameRequest(binding, keys.recipient.fingerprint), plaintext, keys);
 }
 
+const sealedRequest = decode.object(sealedFields);
+
 export function openRequest(binding: RequestBinding, sealed: JsonObject, own: OpeningKeys): KeyedRequest<JsonValue> {
-  const message = {
-    recipient: readText(sealed['recipient'], 'recipient', 64),
-    enc: readEnc(sealed),
-    ct: readBytes(sealed['ct'], 'ct', { maxBytes: limits.envelopeMaxBytes }),
-    hubKey: sealed['hubKey'] ?? null,
-    sig: readBytes(sealed['sig'], 'sig', ED25519_SIGNATURE_BYTES),
-  };
+  const message = sealedRequest(sealed, 'request');
   const { plaintext } = openFromHub(frameRequest(binding, message.recipient), message, own);
   return { body: parseJson(plaintext.subarray(AEAD_KEY_BYTES)), replyKey: plaintext.slice(0, AEAD_KEY_BYTES) };
 }

@@ -1,7 +1,7 @@
 /** The envelope of a delivery: its fields, the data that the encryption is bound to, and the signed data. */
 import { concatBytes, decodeHex, joinNul, utf8 } from '../bytes.ts';
-import { RollcallError } from '../errors.ts';
-import { type JsonObject, type JsonValue, readBytes, readInteger, readMember, readObject, readText } from '../json.ts';
+import * as decode from '../decode.ts';
+import type { JsonObject, JsonValue } from '../json.ts';
 import { ED25519_SIGNATURE_BYTES } from '../keys/ed25519.ts';
 import { parseHostId, parseSecretName } from '../keys/names.ts';
 import { sha256 } from '../keys/sha256.ts';
@@ -69,39 +69,44 @@ export function signedDelivery(aad: Uint8Array, enc: Uint8Array, ct: Uint8Array)
   return joinNul('rollcall/delivery-sig/v1', concatBytes(sha256(aad), enc, ct));
 }
 
+/** The `enc` of a delivery or a challenge, with the length of one of the suites. */
+export const encapsulatedKey: decode.Decoder<Uint8Array> = decode.where(
+  decode.bytes({ maxBytes: kems['x-wing'].encBytes }),
+  (enc) => Object.values(kems).some(({ encBytes }) => encBytes === enc.length),
+);
+
+/** The fields of every message that is sealed to a host. */
+export type SealedField = 'recipient' | 'enc' | 'ct' | 'hubKey' | 'sig';
+export const sealedFields: { readonly [Name in SealedField]: decode.Decoder<UnverifiedEnvelope[Name]> } = {
+  recipient: decode.text(64),
+  enc: encapsulatedKey,
+  ct: decode.bytes({ maxBytes: limits.envelopeMaxBytes }),
+  hubKey: decode.map(decode.unchecked, (record) => record ?? null),
+  sig: decode.bytes(ED25519_SIGNATURE_BYTES),
+};
+
+const deliveryEnvelope = decode.object({
+  v: decode.oneOf([1]),
+  host: parseHostId,
+  secret: parseSecretName,
+  epoch: decode.integer(),
+  revision: decode.integer(),
+  send: decode.integer(NOTHING),
+  ...sealedFields,
+});
+
 /** Throws the code of the malformed part. */
 export function parseEnvelope(json: JsonValue): UnverifiedEnvelope {
-  const value = readObject(json, 'envelope');
-  if (readInteger(readMember(value, 'v'), 'v') !== 1) throw new RollcallError('malformed_json', { what: 'v' });
-  const hubKey = readMember(value, 'hubKey');
-  parseRecord(hubKey);
-  const recipient = readText(readMember(value, 'recipient'), 'recipient', 64);
-  rawFingerprint(recipient);
-  const secret = parseSecretName(readMember(value, 'secret'));
-  return {
-    host: parseHostId(readMember(value, 'host')),
-    secret,
-    epoch: readInteger(readMember(value, 'epoch'), 'epoch'),
-    revision: readInteger(readMember(value, 'revision'), 'revision'),
-    send: readInteger(readMember(value, 'send'), 'send', secret === 'master' ? 1 : NOTHING),
-    recipient,
-    enc: readEnc(value),
-    ct: readBytes(readMember(value, 'ct'), 'ct', { maxBytes: limits.envelopeMaxBytes }),
-    hubKey: hubKey as JsonValue,
-    sig: readBytes(readMember(value, 'sig'), 'sig', ED25519_SIGNATURE_BYTES),
-  };
-}
-
-/** The encapsulated key of a delivery or a challenge, with the length of one of the suites. */
-export function readEnc(message: JsonObject): Uint8Array {
-  const enc = readBytes(readMember(message, 'enc'), 'enc', { maxBytes: kems['x-wing'].encBytes });
-  if (Object.values(kems).some(({ encBytes }) => encBytes === enc.length)) return enc;
-  throw new RollcallError('malformed_json', { what: 'enc' });
+  const { v: _format, ...envelope } = deliveryEnvelope(json, 'envelope');
+  parseRecord(envelope.hubKey);
+  rawFingerprint(envelope.recipient);
+  if (envelope.secret === 'master' && envelope.send === NOTHING) throw decode.malformed('send');
+  return envelope;
 }
 
 /** The 32 bytes of a fingerprint, as encrypted and signed data contain them. */
 export function rawFingerprint(text: string): Uint8Array {
   const bytes = decodeHex(text);
-  if (bytes?.length !== 32) throw new RollcallError('malformed_json', { what: 'fingerprint' });
+  if (bytes?.length !== 32) throw decode.malformed('fingerprint');
   return bytes;
 }

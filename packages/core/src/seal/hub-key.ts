@@ -4,8 +4,9 @@
  */
 import type { KeyObject } from 'node:crypto';
 import { encodeBase64url, equalBytes, joinNul } from '../bytes.ts';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { type JsonObject, type JsonValue, readBytes, readInteger, readMember, readObject, readText } from '../json.ts';
+import type { JsonObject, JsonValue } from '../json.ts';
 import {
   ED25519_KEY_BYTES,
   ED25519_SIGNATURE_BYTES,
@@ -41,6 +42,13 @@ interface UnverifiedHubKey {
   readonly serial: number;
   readonly rootSig: Uint8Array;
 }
+
+const unverifiedHubKey = decode.object({
+  public: decode.map(decode.bytes(ED25519_KEY_BYTES), parseEd25519PublicKey),
+  kid: decode.text(64),
+  serial: decode.integer(),
+  rootSig: decode.bytes(ED25519_SIGNATURE_BYTES),
+});
 
 /** The hub root key pair. Keep it off the hub's machine. */
 export class HubRoot {
@@ -123,16 +131,9 @@ export function verifyHubKeyRecord(record: JsonValue, root: Uint8Array, minSeria
 
 /** Checks only the syntax, not the signature; throws `malformed_json` or `malformed_key`. */
 export function parseRecord(record: JsonValue | undefined): UnverifiedHubKey {
-  const value = readObject(record, 'hubKey');
-  const publicKey = parseEd25519PublicKey(readBytes(readMember(value, 'public'), 'public', ED25519_KEY_BYTES));
-  const kid = readText(readMember(value, 'kid'), 'kid', 64);
-  if (kid !== sha256Hex(publicKey)) throw new RollcallError('malformed_key', { what: 'kid' });
-  return {
-    kid,
-    public: publicKey,
-    serial: readInteger(readMember(value, 'serial'), 'serial'),
-    rootSig: readBytes(readMember(value, 'rootSig'), 'rootSig', ED25519_SIGNATURE_BYTES),
-  };
+  const key = unverifiedHubKey(record, 'hubKey');
+  if (key.kid !== sha256Hex(key.public)) throw new RollcallError('malformed_key', { what: 'kid' });
+  return key;
 }
 
 export function encodeRecord(publicKey: Uint8Array, serial: number, rootSig: Uint8Array): HubKeyRecord {

@@ -1,7 +1,8 @@
 /** A list is too long for a statement, so the statement has its digest. Hosts keep both, for a hub that is restored. */
 import { hash } from 'node:crypto';
+import * as decode from '../decode.ts';
 import { RollcallError } from '../errors.ts';
-import { type JsonObject, type JsonValue, parseJson, readInteger, readMember, readObject, readText } from '../json.ts';
+import { type JsonObject, type JsonValue, parseJson } from '../json.ts';
 import { limits } from '../limits.ts';
 import type { HubKey } from './hub-key.ts';
 import { signStatement, verifyStatement } from './statement.ts';
@@ -28,19 +29,19 @@ export function signList(
   return JSON.stringify({ statement: signStatement({ kind, body, epoch, time, hubKey }), list });
 }
 
+const signedList = decode.object({ list: decode.text(limits.responseMaxBytes), statement: decode.unchecked });
+
 /** Throws like `verifyStatement`, or `malformed_json`. The caller checks the position. */
 export function verifyList(
   wanted: ListKind,
   json: JsonValue,
   trusted: { readonly hubRoot: Uint8Array; readonly highestSerial: number },
 ): VerifiedList {
-  const signed = readObject(json, wanted);
-  const text = readText(readMember(signed, 'list'), 'list', limits.responseMaxBytes);
-  const { kind, body, epoch, hubKeySerial, timeMs } = verifyStatement(readMember(signed, 'statement') ?? null, trusted);
-  if (kind !== wanted || readMember(body, 'sha256') !== hash('sha256', text, 'hex'))
-    throw new RollcallError('bad_signature');
-  const content = readObject(parseJson(text), wanted);
-  return { epoch, sequence: readInteger(readMember(content, 'sequence'), 'sequence'), hubKeySerial, timeMs, content };
+  const { list: text, statement = null } = signedList(json, wanted);
+  const { kind, body, epoch, hubKeySerial, timeMs } = verifyStatement(statement, trusted);
+  if (kind !== wanted || body['sha256'] !== hash('sha256', text, 'hex')) throw new RollcallError('bad_signature');
+  const content = decode.anyObject(parseJson(text), wanted);
+  return { epoch, sequence: decode.integer()(content['sequence'], 'sequence'), hubKeySerial, timeMs, content };
 }
 
 /** Positive if `a` is later. */

@@ -1,17 +1,8 @@
 /** Signed statements of the hub that are not secret: TLS keys, a host key to forget, the active version, the time. */
 
 import { encodeBase64url, joinNul, utf8 } from '../bytes.ts';
-import { RollcallError } from '../errors.ts';
-import {
-  canonicalJson,
-  type JsonObject,
-  type JsonValue,
-  readBytes,
-  readInteger,
-  readMember,
-  readObject,
-  readText,
-} from '../json.ts';
+import * as decode from '../decode.ts';
+import { canonicalJson, type JsonObject, type JsonValue } from '../json.ts';
 import { ED25519_SIGNATURE_BYTES, verifyEd25519 } from '../keys/ed25519.ts';
 import { parsePurpose } from '../keys/names.ts';
 import { SHA256_BYTES } from '../keys/sha256.ts';
@@ -45,9 +36,19 @@ export interface VerifiedStatement extends Statement {
   readonly hubKeySerial: number;
 }
 
+const statementFields = { kind: parsePurpose, body: decode.anyObject, epoch: decode.integer(), time: decode.text(40) };
+
+const signedStatement = decode.object({
+  v: decode.oneOf([1]),
+  hubKey: decode.anyObject,
+  ...statementFields,
+  sig: decode.bytes(ED25519_SIGNATURE_BYTES),
+});
+
 export function signStatement({ hubKey, ...statement }: Statement & { readonly hubKey: HubKey }): SignedStatement {
   if (!(hubKey instanceof HubKey)) throw new TypeError('signStatement: hubKey must be a hub key');
-  const { kind, epoch, time, body } = parseStatement({ ...statement });
+  const { kind, epoch, time, body } = decode.object(statementFields)({ ...statement }, 'statement');
+  parseInstant(time); // fail here, not at the agent
   return {
     v: 1,
     kind,
@@ -74,41 +75,20 @@ export function verifyStatement(
 }
 
 function parseSigned(json: JsonValue) {
-  const value = readObject(json, 'statement');
-  if (readInteger(readMember(value, 'v'), 'v') !== 1) throw new RollcallError('malformed_json', { what: 'v' });
-  const hubKey = readMember(value, 'hubKey') as JsonValue;
+  const { v: _format, hubKey, sig, ...statement } = signedStatement(json, 'statement');
   parseRecord(hubKey);
-  const statement = parseStatement(value);
-  return {
-    statement,
-    timeMs: parseInstant(statement.time),
-    hubKey,
-    sig: readBytes(readMember(value, 'sig'), 'sig', ED25519_SIGNATURE_BYTES),
-    message: signedBytes(statement),
-  };
-}
-
-function parseStatement(value: JsonObject): Statement {
-  const time = readText(readMember(value, 'time'), 'time', 40);
-  parseInstant(time);
-  return {
-    kind: parsePurpose(readMember(value, 'kind')),
-    body: readObject(readMember(value, 'body'), 'body'),
-    epoch: readInteger(readMember(value, 'epoch'), 'epoch'),
-    time,
-  };
+  return { statement, timeMs: parseInstant(statement.time), hubKey, sig, message: signedBytes(statement) };
 }
 
 /** "rollcall/statement/v1" 0 kind 0 canonical JSON of body, epoch and time. */
 function signedBytes({ kind, body, epoch, time }: Statement): Uint8Array {
   const json = utf8(canonicalJson({ body, epoch, time }));
-  if (json.length > limits.statementMaxBytes) throw new RollcallError('malformed_json', { what: 'size' });
+  if (json.length > limits.statementMaxBytes) throw decode.malformed('size');
   return joinNul('rollcall/statement/v1', kind, json);
 }
 
 /** The hashes in the body of a `tls-spki` statement: of the hub's current TLS key, and of its next one if it has one. */
-export function readTlsKeys(body: JsonObject): readonly Uint8Array[] {
-  const next = readMember(body, 'next') ?? null;
-  const current = readBytes(readMember(body, 'current'), 'current', SHA256_BYTES);
-  return next === null ? [current] : [current, readBytes(next, 'next', SHA256_BYTES)];
+export function readTlsKeys({ current, next = null }: JsonObject): readonly Uint8Array[] {
+  const spki = decode.bytes(SHA256_BYTES);
+  return [spki(current, 'current'), ...(next === null ? [] : [spki(next, 'next')])];
 }

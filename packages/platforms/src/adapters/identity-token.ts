@@ -1,5 +1,6 @@
 /** Asks the platform that this machine runs on for a JWT. Requests to metadata services never use a proxy. */
 
+import * as decode from '@rollcall/core/internal/decode';
 import { PlatformError } from '../secret-store.ts';
 import { serviceReason } from '../service-reason.ts';
 import { type Environment, endpointOf, kindOfStatus } from './call-api.ts';
@@ -76,10 +77,6 @@ export function fetchIdentityToken(
 }
 
 function readField(json: string, name: string): string {
-  try {
-    const value = (JSON.parse(json) as Record<string, unknown>)[name];
-    return typeof value === 'string' ? value : '';
-  } catch {
-    return '';
-  }
+  const value = decode.foreignObject(json)?.[name];
+  return typeof value === 'string' ? value : '';
 }

@@ -1,7 +1,8 @@
 /** How the agent of a cluster asks `rollcall run` in a pod for its callers. See docs/reference/services.md. */
 import { createHmac } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
-import { type JsonValue, parseJson, readArray, readInteger, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 
 /** Has the question in a request, and marks the wrapper's response. */
@@ -9,41 +10,46 @@ export const USES_HEADER = 'x-rollcall-uses';
 export const USES_PER_ANSWER = 1_000;
 export const SOURCE_CHARACTERS = 64;
 const MOST_VERSIONS = 64;
-const WORD_CHARACTERS = 64;
 
-export interface PodQuestion {
+const word = decode.text(64);
+const number = decode.integer(0);
+
+export type PodQuestion = ReturnType<typeof podQuestion>;
+const podQuestion = decode.object({
   /** From `proofOf`. One of them must belong to a token that the wrapper accepts. */
-  readonly proofs: readonly string[];
+  proofs: decode.list(word, MOST_VERSIONS),
   /** Lets the wrapper answer in versions, so that the holder of one token learns nothing about another. */
-  readonly versions: readonly { readonly version: number; readonly sha256: string }[];
+  versions: decode.list(decode.object({ version: number, sha256: word }), MOST_VERSIONS),
   /** The `run` and `until` of the previous answer; empty and 0 without one. */
-  readonly run: string;
-  readonly after: number;
+  run: word,
+  after: number,
   /** Pods take turns to restart their programs. */
-  readonly mayRestart: boolean;
-}
+  mayRestart: decode.flag,
+});
 
-export interface PodUse {
-  readonly version: number;
-  readonly source: string;
-  readonly userAgent: string;
-  readonly count: number;
-  /** Of the last of these requests. */
-  readonly ageMs: number;
-}
+export type PodUse = ReturnType<typeof podUse>;
+const podUse = decode.object({
+  version: number,
+  source: decode.text(SOURCE_CHARACTERS),
+  userAgent: decode.text(limits.userAgentCharacters),
+  count: decode.integer(),
+  /** The time since the last of these requests. */
+  ageMs: number,
+});
 
 /** Version 0 stands for a token that the question did not name. */
-export interface PodAnswer {
+export type PodAnswer = ReturnType<typeof podAnswer>;
+const podAnswer = decode.object({
   /** Changes when the wrapper starts again. */
-  readonly run: string;
-  readonly until: number;
-  readonly uses: readonly PodUse[];
-  readonly accepts: readonly number[];
+  run: word,
+  until: number,
+  uses: decode.list(podUse, USES_PER_ANSWER),
+  accepts: decode.list(number, MOST_VERSIONS),
   /** The version of the program; 0 while it starts. */
-  readonly holds: number;
-  /** The kinds of the wrapper's claims. Also `more` uses wait, some were `lost`, or these are the `last` before a stop. */
-  readonly flags: readonly string[];
-}
+  holds: number,
+  /** The kinds of the wrapper's claims, and `more` (further uses wait), `lost` (some were dropped) or `last` (it stops). */
+  flags: decode.list(word, MOST_VERSIONS),
+});
 
 export function proofOf(token: string): string {
   return createHmac('sha256', token).update('rollcall/uses/v1').digest('base64url');
@@ -51,47 +57,10 @@ export function proofOf(token: string): string {
 
 /** Throws `malformed_json`. */
 export function parseQuestion(text: string): PodQuestion {
-  const { proofs, versions, run, after, mayRestart } = readObject(parseJson(utf8(text)), 'question');
-  return {
-    proofs: readArray(proofs, 'proofs', MOST_VERSIONS).map(readWord),
-    versions: readArray(versions, 'versions', MOST_VERSIONS).map((item) => {
-      const { version, sha256 } = readObject(item, 'version');
-      return { version: readCount(version), sha256: readWord(sha256) };
-    }),
-    run: readWord(run),
-    after: readCount(after),
-    mayRestart: mayRestart === true,
-  };
+  return podQuestion(parseJson(utf8(text)), 'question');
 }
 
 /** Throws `malformed_json`. */
 export function parseAnswer(body: Uint8Array): PodAnswer {
-  const { run, until, uses, accepts, holds, flags } = readObject(parseJson(body), 'answer');
-  return {
-    run: readWord(run),
-    until: readCount(until),
-    uses: readArray(uses, 'uses', USES_PER_ANSWER).map(readUse),
-    accepts: readArray(accepts, 'accepts', MOST_VERSIONS).map(readCount),
-    holds: readCount(holds),
-    flags: readArray(flags, 'flags', MOST_VERSIONS).map(readWord),
-  };
-}
-
-function readUse(item: JsonValue): PodUse {
-  const { version, source, userAgent, count, ageMs } = readObject(item, 'use');
-  return {
-    version: readCount(version),
-    source: readText(source, 'source', SOURCE_CHARACTERS),
-    userAgent: readText(userAgent, 'userAgent', limits.userAgentCharacters),
-    count: readInteger(count, 'count'),
-    ageMs: readCount(ageMs),
-  };
-}
-
-function readWord(value: JsonValue | undefined): string {
-  return readText(value, 'word', WORD_CHARACTERS);
-}
-
-function readCount(value: JsonValue | undefined): number {
-  return readInteger(value, 'number', 0);
+  return podAnswer(parseJson(body), 'answer');
 }

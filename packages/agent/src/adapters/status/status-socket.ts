@@ -5,7 +5,8 @@ import { createServer, type IncomingMessage, type RequestListener, request, type
 import type { Server as NetServer } from 'node:net';
 import { dirname } from 'node:path';
 import { type ErrorCode, errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { type JsonValue, parseJson, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Log } from '@rollcall/core/ports';
 import { type Answer, exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
@@ -91,8 +92,7 @@ async function close(server: Server, path: string): Promise<void> {
 /** Queries the running agent. Throws `agent_not_running`, `file_unreadable` or `malformed_json`. */
 export async function askStatus(directory: string): Promise<AgentStatusAnswer> {
   const { json } = await ask(directory, routes.agentStatus);
-  readMember(readObject(json, 'status'), 'host');
-  return json as JsonValue & AgentStatusAnswer;
+  return decode.anyObject(json, 'status') as JsonValue & AgentStatusAnswer;
 }
 
 /** Throws the same errors as `askStatus`, or the error that the agent returned. */
@@ -118,10 +118,8 @@ export async function askProbe(directory: string, service?: string): Promise<Age
 
 async function callRoute(directory: string, route: Route): Promise<JsonValue> {
   const { status, json } = await ask(directory, route);
-  const answer = readObject(json, 'answer');
+  const { code, problems } = decode.anyObject(json, 'answer');
   if (status === 200) return json;
-  const code = readMember(answer, 'code');
-  const problems = readMember(answer, 'problems');
   // An older agent without this route returns a 404 with no error code.
   if (typeof code !== 'string' || !Object.hasOwn(errorTable, code))
     throw new RollcallError('hub_answer_unusable', { status });

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createZstdDecompress } from 'node:zlib';
 import { RollcallError } from '@rollcall/core/errors';
-import { parseJson, readMember, readObject, readText } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { parseManifest, type ReleaseManifest } from '@rollcall/core/release';
 import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
@@ -20,6 +21,11 @@ export interface UpgradeState {
   /** The id of a rollout whose trial has started and has not succeeded. */
   readonly tried?: string | undefined;
 }
+
+const upgradeState = decode.object({
+  current: decode.optional(parseManifest),
+  tried: decode.optional(decode.text(64)),
+});
 
 const MIN_RESERVE_BYTES = 4_194_304; // 4 MiB
 
@@ -36,12 +42,7 @@ export class UpgradeDirectory {
 
   async read(): Promise<UpgradeState> {
     try {
-      const state = readObject(parseJson(await systemFiles.read(this.#stateFile, limits.stateFileMaxBytes)), 'state');
-      const [current, tried] = [readMember(state, 'current'), readMember(state, 'tried')];
-      return {
-        current: current === undefined ? undefined : parseManifest(current),
-        tried: tried === undefined ? undefined : readText(tried, 'tried', 64),
-      };
+      return upgradeState(parseJson(await systemFiles.read(this.#stateFile, limits.stateFileMaxBytes)), 'state');
     } catch (error) {
       if (systemCode(error) === 'ENOENT') return {};
       throw unreadable(this.#stateFile, error);

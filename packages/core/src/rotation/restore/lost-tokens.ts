@@ -1,6 +1,7 @@
 /** A host that is ahead returns its tokens to the hub over the sealed channel, so that an operator can adopt them. */
 import { joinNul } from '../../bytes.ts';
-import { type JsonObject, readArray, readInteger, readObject, readText } from '../../json.ts';
+import * as decode from '../../decode.ts';
+import type { JsonObject } from '../../json.ts';
 import { limits } from '../../limits.ts';
 import type { Random } from '../../ports.ts';
 import {
@@ -46,19 +47,15 @@ export function sealHostTokens(held: Held, tokens: HostTokens, replyKey: Uint8Ar
   return sealReply(bindingOf(held), tokens, replyKey, random);
 }
 
+const hostToken = decode.object({ version: decode.integer(), token: decode.text(limits.importedTokenMaxCharacters) });
+const hostTokens = decode.object({ accept: decode.list(hostToken, limits.acceptedVersions), send: decode.integer() });
+
 /** `undefined` if the reply is forged, or belongs to another assignment. Throws `malformed_json`. */
 export function openHostTokens(held: Held, sealed: string, replyKey: Uint8Array): HostTokens | undefined {
   const json = openReply(bindingOf(held), sealed, replyKey);
   if (json === undefined) return undefined;
-  const { send, accept } = readObject(json, 'tokens');
-  const versions = readArray(accept, 'accept', limits.acceptedVersions).map((one) => {
-    const { version, token } = readObject(one, 'accept');
-    return {
-      version: readInteger(version, 'version'),
-      token: readText(token, 'token', limits.importedTokenMaxCharacters),
-    };
-  });
-  return { send: readInteger(send, 'send'), accept: versions.sort((a, b) => b.version - a.version) };
+  const { send, accept } = hostTokens(json, 'tokens');
+  return { send, accept: accept.toSorted((a, b) => b.version - a.version) };
 }
 
 /** The distinct replies, the most common first. This order gives no trust: `decideAdoption` judges each one. */

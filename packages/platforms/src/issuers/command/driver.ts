@@ -1,6 +1,8 @@
 /** An issuer that is a program: one JSON object on standard input, one on standard output (docs/reference/issuers.md). */
+
 import { hash } from 'node:crypto';
 import { commandInputOf, parseSuccessor } from '@rollcall/core/internal/credentials';
+import * as decode from '@rollcall/core/internal/decode';
 import { decodeText } from '@rollcall/core/text';
 import { readCommand, withoutOwnSettings } from '../../command.ts';
 import type { Ending, Issuer, ListedCredential } from '../../issuer.ts';
@@ -31,7 +33,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
     const { status, output } = await run(
       `${JSON.stringify({ action, secret, credential: commandInputOf(value), ...more })}\n`,
     );
-    const answer = parseAnswer(output);
+    const answer = decode.foreignObject(decodeText(output) ?? '');
     if (typeof answer?.['error'] === 'string') throw new Error(answer['error']);
     if (status !== 0) throw new Error(`the command ended with ${status}`);
     // The output may contain a credential, so no error quotes it.
@@ -95,13 +97,4 @@ function parseCredential(one: Answer | null): ListedCredential {
   if (typeof id !== 'string' || typeof isKnown !== 'boolean')
     throw new Error('each credential needs a string in "id", and "known": true or false');
   return { id, isKnown };
-}
-
-function parseAnswer(output: Uint8Array): Answer | undefined {
-  try {
-    const answer: unknown = JSON.parse(decodeText(output) ?? '');
-    return typeof answer === 'object' && answer !== null && !Array.isArray(answer) ? (answer as Answer) : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,4 +1,5 @@
 /** Finds logins in a server log with `log_connections`, in the formats `stderr` and `jsonlog`. */
+import * as decode from '@rollcall/core/internal/decode';
 
 export interface LoggedLogin {
   readonly user: string;
@@ -66,13 +67,11 @@ export function createLoginParser(): (line: string) => LoggedLogin | undefined {
 }
 
 function splitLine(line: string): { readonly message: string; readonly pid: number | undefined } {
-  if (line.startsWith('{"')) {
-    try {
-      const { message = '', pid } = JSON.parse(line) as { message?: string; pid?: number };
-      return { message, pid };
-    } catch {
-      // A torn line may still name a login.
-    }
+  // A torn JSON line may still name a login, so it is read as plain text.
+  const logged = line.startsWith('{"') ? decode.foreignObject(line) : undefined;
+  if (logged !== undefined) {
+    const { message = '', pid } = logged as { message?: string; pid?: number };
+    return { message, pid };
   }
   const [, decimal, hex = ''] = PID.exec(line) ?? [];
   return { message: line, pid: Number(decimal) || Number.parseInt(hex, 16) || undefined };
