@@ -37,7 +37,7 @@ import { inventoryReport } from './inventory.ts';
 import { issuerOrders, issuerReports } from './issuer-messages.ts';
 import { leaseGrant } from './leases.ts';
 import { podsReport } from './pods.ts';
-import { storeAnswers, storeQuestions } from './stores.ts';
+import { storeAnswers, storeQuestions } from './store-messages.ts';
 
 export * from './host-reports.ts';
 

@@ -2,8 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { nullable } from '../schema/nullable.ts';
-import { digest, hostId, name, sentence, word } from '../schema/text-kinds.ts';
-import { count } from './host-reports.ts';
+import { hostId, name, sentence, word } from '../schema/text-kinds.ts';
 
 export const storeReport = Type.Object({
   uri: sentence(limits.placeCharacters),
@@ -38,27 +37,3 @@ export function copyStoreReport({ uri, storeVersion, cause, sendOnly, site }: St
     ...(site && { site }),
   };
 }
-
-/** What an agent asks before it replaces a value that it did not leave in a store. */
-export const storeQuestions = Type.Array(name(), { maxItems: limits.storeQuestions });
-
-const retiredToken = Type.Object({
-  version: count(1),
-  length: count(1),
-  digest: word(),
-  isField: Type.Optional(Type.Literal(true)),
-});
-
-export const storeAnswers = Type.Array(
-  Type.Object({
-    secret: name(),
-    /** The host has its latest assignment, and no restore leaves doubt about it. Otherwise the other fields are absent. */
-    isCurrent: Type.Boolean(),
-    /** The version that a running rotation leads to. */
-    target: Type.Optional(count(1)),
-    /** The key of the digests in `retired`. */
-    key: Type.Optional(digest()),
-    retired: Type.Optional(Type.Array(retiredToken, { maxItems: limits.retiredTokens })),
-  }),
-  { maxItems: limits.storeQuestions },
-);
