@@ -27,6 +27,7 @@ export async function adopt({ fleet, hosts }: World, secret: string): Promise<vo
   expect(checks).toContainEqual(expect.objectContaining({ name: 'hosts_ahead', ok: false }));
   await fleet.waitUntil(`${secret} is adopted`, () => fleet.ask('POST', `${path}/adopt-from-hosts`, {}), {
     ...pace,
-    refusals: ['tokens_unconfirmed'],
+    // A host returns its tokens one heartbeat after it is listed as ahead. First none has done so, and then too few.
+    refusals: ['no_host_ahead', 'tokens_unconfirmed'],
   });
 }
