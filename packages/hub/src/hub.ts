@@ -37,9 +37,7 @@ import type { Pacing } from './operations/heartbeat/pacing.ts';
 import type { Callers } from './secrets/evidence/callers.ts';
 import type { EvidenceRecorder } from './secrets/evidence/evidence.ts';
 import type { HostReports } from './secrets/evidence/host-reports.ts';
-import type { RecentCallers } from './secrets/evidence/recent-callers.ts';
 import type { RefusedCallers } from './secrets/evidence/refused-callers.ts';
-import type { Rhythms } from './secrets/evidence/rhythms.ts';
 import type { AskVerifier, Probes } from './secrets/probes/probes.ts';
 import type { Samples } from './secrets/rotation/samples.ts';
 import type { HostScans } from './secrets/scans/host-scans.ts';
@@ -121,10 +119,8 @@ interface Subjects {
     readonly evidence: EvidenceRecorder;
     /** Callers that were refused because they still send a disabled version. */
     readonly refused: RefusedCallers;
-    /** Programs that have sent a shared token during its rotation. */
+    /** Which programs have sent which version of a shared token, and when. */
     readonly callers: Callers;
-    readonly recentCallers: RecentCallers;
-    readonly rhythms: Rhythms;
     /** The last reports of hosts about their listeners and token files. */
     readonly reports: HostReports;
     readonly restartTurns: RestartTurns;

@@ -95,7 +95,10 @@ export const rotations: Ledger = {
   old_version_used: wholeRotation,
   caller_unseen: atHub('caller_unseen: the caller gets the token of a host, and is unassigned after the rotation'),
   caller_not_switched: atHub('caller_not_switched: the job runs once with the current token'),
-  caller_ambiguous: checkYourself,
+  caller_ambiguous: testsIn(
+    'packages/hub/src/secrets/shared-tokens/judge-callers.test.ts',
+    false,
+  )('is settled once the search finds its copy gone'),
   callers_forgotten: checkYourself,
   period_missed: atHub('period_missed: the rehearsal is repeated'),
   pool_expiry_paused: testsIn(

@@ -1,5 +1,5 @@
 /** Tells the team of an adopted Secret which of its own workloads send a disabled version. */
-import { isLastingName } from '../rotation/callers/rhythm.ts';
+import { isLastingName } from '../rotation/callers/pod-names.ts';
 import { WORKLOAD_FIX } from '../wording/workloads.ts';
 import { splitUri } from './places.ts';
 import { NOTE_CHARACTERS, type Note } from './progress.ts';

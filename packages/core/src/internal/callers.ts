@@ -1,15 +1,7 @@
+export * from '../rotation/callers/history.ts';
 export * from '../rotation/callers/pod-directory.ts';
 export { PodNames } from '../rotation/callers/pod-names.ts';
-export {
-  LONGEST_PAUSE_MS,
-  lastCallMs,
-  type Rhythm,
-  rhythmOf,
-  rhythmRule,
-  type Timing,
-} from '../rotation/callers/rhythm.ts';
-export { PATIENT_WINDOWS } from '../rotation/callers/settle.ts';
-export { type CallerTerms, findUnsettled, isToBlame } from '../rotation/callers/unsettled.ts';
+export { OVER_A_MONTH_MS, type Timing } from '../rotation/callers/rhythm.ts';
+export * from '../rotation/callers/settle.ts';
 export * from '../rotation/evidence/caller-list.ts';
-export { programKey } from '../rotation/evidence/callers.ts';
 export { refusedCallerRule } from '../rotation/evidence/refused-callers.ts';

@@ -1,5 +1,6 @@
 /** Rotation: phases, assignments, evidence, blockers, batches and deadlines. */
 
+export * from '../legacy/callers.ts';
 export * from '../legacy/pacing.ts';
 export * from '../legacy/rotation.ts';
 export * from '../legacy/schedule.ts';
@@ -8,7 +9,6 @@ export {
   type Caller,
   callerKey,
   callersBehind,
-  callersNotSwitched,
   latestCallers,
   reporterOf,
   UNVERIFIED_PROBE,

@@ -22,6 +22,11 @@ const awaitedCaller = [
   'Nothing to do yet. The hub waits for its next run until {until}.',
 ] as const;
 
+const awaitedJob = [
+  'Both versions came from {program}, {version} last {at}.',
+  'Nothing to do if you have fixed that job. Two jobs can share an address and a name, so the hub waits until {until}.',
+] as const;
+
 /** A blocker as the hub sends it, with all affected hosts and programs. */
 export interface Problem extends Omit<Reason, 'code' | 'atMs' | 'untilMs'> {
   readonly code: string;
@@ -67,6 +72,7 @@ function fixInCluster({ code, place = '', until, address = '' }: Problem): strin
 
 function usualTemplatesOf({ code, names, problem = '', place, until }: Problem): readonly string[] {
   if (code === 'caller_not_switched' && until !== undefined) return awaitedCaller;
+  if (code === 'caller_ambiguous' && until !== undefined) return awaitedJob;
   if (Object.hasOwn(runRows, problem)) {
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
     return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];

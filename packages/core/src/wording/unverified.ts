@@ -39,7 +39,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
-    'This stays listed, so check each job at that address before you advance. For later rotations, give each its own User-Agent.',
+    'Find the job at that address with `rollcall secret scan SECRET`, and change it to `rollcall run --secret SECRET -- PROGRAM`. This clears by itself once its copy is gone, or its next run is overdue.',
   ],
   callers_forgotten: [
     'The hub’s list of callers was full or damaged, so it may lack one that has not switched.',

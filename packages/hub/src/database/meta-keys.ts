@@ -11,8 +11,10 @@ export const kindsOfSecret = [
   'accepted',
   /** The Kubernetes Secrets that may have it. This row can exist before the secret. */
   'adoption',
-  /** Its callers during a rotation. */
+  /** See `legacy/caller-lists.ts` for these three. */
   'callers',
+  'lost_callers',
+  'recent_callers',
   /** The evidence of hosts that have left their pools. */
   'departures',
   /** Stores and services that depend on it, and that no agent reports any more. */
@@ -22,17 +24,13 @@ export const kindsOfSecret = [
   /** Digests by which agents recognize its destroyed versions in a store. */
   'destroyed_tokens',
   'issuer',
-  /** Present if the callers of the running rotation are incomplete. */
-  'lost_callers',
   /** Versions below this number may have leaked in a period that a restore has lost. */
   'lost_history',
   'owners',
   'policy',
-  /** The last use by each caller. */
-  'recent_callers',
   /** How often hosts have returned to the old version in its newest rotation. */
   'returns',
-  /** When each caller has called, across rotations. */
+  /** The record of its callers. */
   'rhythms',
   /** When it is rotated. */
   'rotation_schedule',

@@ -43,9 +43,12 @@ export class WriteBehindMap<Value> extends Map<string, Value> {
     }
   }
 
-  /** Calls `write` for each changed key, and stops at the first failure. */
-  async flushEach(write: (value: Value, key: string) => Promise<void>): Promise<void> {
-    for (const key of [...this.#changed]) {
+  /** Calls `write` for each changed key that is due, and stops at the first failure. */
+  async flushEach(
+    write: (value: Value, key: string) => Promise<void>,
+    isDue = (_key: string): boolean => true,
+  ): Promise<void> {
+    for (const key of [...this.#changed].filter(isDue)) {
       const writeOne = () => write(this.get(key) as Value, key);
       await this.flush(writeOne, (other) => other === key);
     }

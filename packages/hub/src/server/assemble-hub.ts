@@ -47,9 +47,8 @@ import { createCallers } from '../secrets/evidence/callers.ts';
 import { createEvidenceRecorder } from '../secrets/evidence/evidence.ts';
 import { createHostReports } from '../secrets/evidence/host-reports.ts';
 import { noteRead, noteReport } from '../secrets/evidence/note-changes.ts';
-import { createRecentCallers } from '../secrets/evidence/recent-callers.ts';
 import { createRefusedCallers } from '../secrets/evidence/refused-callers.ts';
-import { createRhythms } from '../secrets/evidence/rhythms.ts';
+import { timingOf } from '../secrets/evidence/timing.ts';
 import { type AskVerifier, createProbes } from '../secrets/probes/probes.ts';
 import { Samples } from '../secrets/rotation/samples.ts';
 import { createHostScans } from '../secrets/scans/host-scans.ts';
@@ -194,9 +193,7 @@ export async function assembleHub(
     auditCheckpoints: new AuditCheckpoints({ ...shared, trust, trustDomain, hubKey: () => hub.hubKey }),
     counts: createCounts(),
     history: new History(),
-    callers: await createCallers({ ...shared, secrets, reports }),
-    recentCallers: createRecentCallers({ db, vault, clock, reports }),
-    rhythms: createRhythms({ db, vault, clock, reports }),
+    callers: await createCallers({ ...shared, secrets, reports, timingOf: (secret) => timingOf(hub, secret) }),
     evidence: await createEvidenceRecorder({ ...shared, random, isCopy: trust.problem !== null }),
     reports,
     refused: await createRefusedCallers({ ...shared, reports }),

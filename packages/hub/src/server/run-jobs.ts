@@ -72,12 +72,10 @@ export function runJobs(
     await hub.liveness.writeChanges();
     await hub.evidence.flush();
     await hub.refused.flush();
-    await hub.callers.flush();
+    await hub.callers.flushIfDue();
     await hub.scans.flush();
     if (clock.monotonic() - hub.clock.savedMonotonic >= HUB_TIME_STORED_MS) await hub.clock.save(hub.db);
     await hub.leases.expire();
-    await hub.recentCallers.flushIfDue();
-    await hub.rhythms.flushIfDue();
     await tendPools(hub);
     return LIVENESS_FLUSH_MS;
   });
@@ -180,8 +178,6 @@ export function runJobs(
       await hub.liveness.writeAll();
       await hub.refused.flush();
       await hub.callers.flush();
-      await hub.recentCallers.flush();
-      await hub.rhythms.flush();
       await hub.scans.flush();
       await hub.evidence.close();
     },

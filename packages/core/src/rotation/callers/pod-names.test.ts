@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
 import type { Rotation } from '../model/phases.ts';
+import { historyOf } from './history.ts';
 import { PodNames } from './pod-names.ts';
-import { findUnsettled, isToBlame } from './unsettled.ts';
+import { findUnsettled, isToBlame } from './settle.ts';
 
 const MINUTE = 60_000;
-const rotation = { from: 1, to: 2, phase: 'observe', phaseStartedAtMs: 10 * MINUTE } as Rotation;
+const rotation = { id: 'r', from: 1, to: 2, phase: 'observe', phaseStartedAtMs: 10 * MINUTE } as Rotation;
 
 it.each([
   ['job', 9, 'api', 'settled'],
@@ -41,7 +42,7 @@ it.each([
       version: 1,
       atMs: 20 * MINUTE,
     };
-    const verdicts = findUnsettled([pods.caller(call)], [], terms).map((one) =>
+    const verdicts = findUnsettled([historyOf(pods.caller(call), terms, rotation)], terms).map((one) =>
       isToBlame(one, terms) || one.untilMs === undefined ? 'blamed' : 'awaited',
     );
     expect(verdicts[0] ?? 'settled').toBe(expected);

@@ -3,8 +3,8 @@
  * callers both when it notes them and when it reads them. A second naming changes nothing.
  */
 import type { Caller } from '../evidence/callers.ts';
+import { type History, lastCallOf } from './history.ts';
 import type { PodAddress, PodDirectory } from './pod-directory.ts';
-import type { Rhythm } from './rhythm.ts';
 
 export interface ReportedDirectory {
   readonly directory: PodDirectory;
@@ -17,6 +17,11 @@ export interface ReportedDirectory {
 /** How much later than a call its verifier may date it. */
 export function datingLagMs(verifier: string): number {
   return verifier.startsWith('issuer:') ? 120_000 : 10_000;
+}
+
+/** Whether the address is the name of a Kubernetes workload that outlives its pods. Jobs and bare pods get new names. */
+export function isLastingName(address: string): boolean {
+  return /^[a-z0-9-]+\/(?:deployment|statefulset|daemonset|cronjob)\//.test(address);
 }
 
 /** Kubernetes rounds its times down to seconds, and the clocks of nodes differ. */
@@ -45,17 +50,21 @@ export class PodNames {
     return (names.size === 1 ? near[0]?.workload : undefined) ?? address;
   }
 
-  /** The pods of a workload stay apart, because each can have another version. The runs of a CronJob are one program. */
   caller<Use extends Pick<Caller, 'address' | 'atMs' | 'verifier' | 'pod'>>(use: Use): Use {
-    const address = this.of(use.address, use.atMs, use.verifier);
-    if (address === use.address) return use;
-    return { ...use, address, ...(!address.includes('/cronjob/') && { pod: use.address }) };
+    return withName(use, this.of(use.address, use.atMs, use.verifier));
   }
 
-  /** Splits the runs of an address among the workloads that had it. */
-  rhythms(rhythm: Rhythm): Rhythm[] {
-    const byName = Map.groupBy(rhythm.runs, ({ untilMs }) => this.of(rhythm.address, untilMs, rhythm.verifier));
-    return [...byName].map(([address, runs]) => ({ ...rhythm, address, runs }));
+  /** Splits the runs of each address among the workloads that had it. */
+  histories(all: readonly History[]): readonly History[] {
+    if (this.#sources.length === 0) return all;
+    return all.flatMap((history) => {
+      const nameAt = (atMs: number): string => this.of(history.address, atMs, history.verifier);
+      return [...Map.groupBy(history.runs, ({ untilMs }) => nameAt(untilMs))].map(([name, runs]) => {
+        const { verifier, version, atMs } = lastCallOf({ ...history, runs });
+        const reports = history.reports.map((one) => (nameAt(one.atMs) === name ? one : { verifier, version, atMs }));
+        return withName({ ...history, runs, reports }, name);
+      });
+    });
   }
 
   /** Whether this named call came from a job that started before `switchedMs`, and reads a Secret that Rollcall keeps. */
@@ -83,6 +92,12 @@ export class PodNames {
       .map(({ untilMs = Infinity }) => untilMs);
     return ends.includes(Infinity) ? undefined : Math.max(atMs, ...ends);
   }
+}
+
+/** The pods of a workload stay apart, because each can have another version. The runs of a CronJob are one program. */
+function withName<Use extends Pick<Caller, 'address' | 'pod'>>(use: Use, address: string): Use {
+  if (address === use.address) return use;
+  return { ...use, address, ...(!address.includes('/cronjob/') && { pod: use.address }) };
 }
 
 function podsAt(directory: PodDirectory, address: string): readonly PodAddress[] {

@@ -1,8 +1,6 @@
-/** When a caller has called, in bounded memory. Merging is repeatable, so replicas can add to one stored list. */
+/** What the times of calls show: how long a caller pauses, and which caller has taken over from which. */
 import { limits } from '../../limits.ts';
-import type { CallerRule } from '../evidence/caller-list.ts';
-import { type Caller, callerKey } from '../evidence/callers.ts';
-import { keepFairly } from '../evidence/keep-fairly.ts';
+import { reportLagMs } from '../evidence/callers.ts';
 
 /** Calls with one version, so close together that no quiet window fits between two of them. */
 export interface Run {
@@ -11,15 +9,10 @@ export interface Run {
   readonly untilMs: number;
   /** The longest time between two of the calls. */
   readonly pauseMs: number;
-}
-
-export interface Rhythm extends Pick<Caller, 'address' | 'userAgent' | 'host' | 'verifier'> {
-  /** The latest runs, ordered by their end. */
-  readonly runs: readonly Run[];
-  /** The result of `breakMs` at the latest call. */
-  readonly breakMs: number;
-  /** When its machine left its pool. */
-  readonly goneAtMs?: number | undefined;
+  /** The tag of the rotation that was running. */
+  readonly during?: string;
+  /** That rotation was retiring this version at the time. A rollback changes which version it retires. */
+  readonly wasRetiring?: boolean;
 }
 
 export interface Timing {
@@ -28,11 +21,13 @@ export interface Timing {
 }
 
 export const DAY_MS = 86_400_000;
-/** Covers a monthly job. After a longer pause, a caller counts as new. */
-export const LONGEST_PAUSE_MS: number = 35 * DAY_MS;
-const RUNS_KEPT = 12;
+export const OVER_A_WEEK_MS: number = 8 * DAY_MS;
+/** After a longer pause, a caller counts as new. */
+export const OVER_A_MONTH_MS: number = 35 * DAY_MS;
 /** Between rotations, an issuer looks every sixth heartbeat, and reports with a later one. */
 const ISSUER_INTERVALS = 8;
+/** Six minutes of the default quiet window. */
+const HANDOVERS_PER_WINDOW = 500;
 
 /** The pause that ends a run. The hub cannot see pauses that are shorter than the time between two reports. */
 export function breakMs(verifier: string, { quietWindowMs, heartbeatMs }: Timing): number {
@@ -40,18 +35,7 @@ export function breakMs(verifier: string, { quietWindowMs, heartbeatMs }: Timing
   return Math.max(quietWindowMs, intervals * heartbeatMs);
 }
 
-export function rhythmOf({ address, userAgent, host, verifier, version, atMs }: Caller, timing: Timing): Rhythm {
-  const runs = [{ version, fromMs: atMs, untilMs: atMs, pauseMs: 0 }];
-  return { address, userAgent, host, verifier, runs, breakMs: breakMs(verifier, timing) };
-}
-
-export function mergeRhythms(earlier: Rhythm, later: Rhythm): Rhythm {
-  const byVersion = Map.groupBy([...earlier.runs, ...later.runs], ({ version }) => version);
-  const runs = [...byVersion.values()].flatMap((same) => joinRuns(same, later.breakMs));
-  return { ...earlier, ...later, runs: runs.sort((a, b) => a.untilMs - b.untilMs).slice(-RUNS_KEPT) };
-}
-
-/** Ignores versions. A run from the time of a longer quiet window stays apart from later calls. */
+/** A joined run has the version with which it began. A run from the time of a longer quiet window stays apart from later calls. */
 export function joinRuns(runs: readonly Run[], longestMs: number): Run[] {
   const joined: Run[] = [];
   for (const run of runs.toSorted((a, b) => a.fromMs - b.fromMs)) {
@@ -67,34 +51,51 @@ export function joinRuns(runs: readonly Run[], longestMs: number): Run[] {
 export function longPauses(runs: readonly Run[], longestMs: number): number[] {
   return runs
     .flatMap((run, at) => [run.pauseMs, run.fromMs - (runs[at - 1]?.untilMs ?? run.fromMs)])
-    .filter((pauseMs) => pauseMs > longestMs && pauseMs <= Math.max(LONGEST_PAUSE_MS, 4 * longestMs));
+    .filter((pauseMs) => pauseMs > longestMs && pauseMs <= Math.max(OVER_A_MONTH_MS, 4 * longestMs));
 }
 
-/** The user agent without release numbers, which a deployment changes. */
-export function workloadOf({ userAgent, host }: Pick<Caller, 'userAgent' | 'host'>): string {
-  return `${host ?? ''}\n${userAgent.replaceAll(/\/v?\d\S*/g, '')}`;
+/** For pauses that may lie between two unrelated programs. One of several weeks counts in full only if it has recurred. */
+export function capSinglePauses(pauses: readonly number[]): number[] {
+  const recurs = (pauseMs: number): boolean =>
+    pauses.filter((other) => Math.abs(other - pauseMs) < pauseMs / 8).length > 1;
+  return pauses.map((pauseMs) => (recurs(pauseMs) ? pauseMs : Math.min(pauseMs, OVER_A_WEEK_MS)));
 }
 
-/** Whether the address is the name of a Kubernetes workload that outlives its pods. Jobs and bare pods get new names. */
-export function isLastingName(address: string): boolean {
-  return /^[a-z0-9-]+\/(?:deployment|statefulset|daemonset|cronjob)\//.test(address);
+/** How long a caller and its successor may both call. */
+export function overlapMs({ quietWindowMs, heartbeatMs }: Timing): number {
+  return Math.max(quietWindowMs / HANDOVERS_PER_WINDOW, limits.freshIntervals * heartbeatMs);
 }
 
-export function lastCallMs({ runs }: Rhythm): number {
-  return runs.at(-1)?.untilMs ?? 0;
+export interface Handover {
+  /** Began just as the run ended, as a restarted pod does under a new address. */
+  readonly successor: Run;
+  /** Since when the run and its predecessors have called. */
+  readonly sinceMs: number;
 }
 
-/** Rare jobs have half of the room, and workloads share each half. So the pods of a deployment displace no job. */
-export const rhythmRule: CallerRule<Rhythm> = {
-  keyOf: callerKey,
-  merge: mergeRhythms,
-  capacity: 2 * limits.callersPerSecret,
-  keep(all) {
-    if (all.length <= limits.callersPerSecret) return all;
-    const newestFirst = all.toSorted((a, b) => lastCallMs(b) - lastCallMs(a));
-    const isRare = (one: Rhythm): boolean => longPauses(joinRuns(one.runs, one.breakMs), one.breakMs).length > 0;
-    const rare = new Set(keepFairly(newestFirst.filter(isRare), limits.callersPerSecret / 2, workloadOf));
-    const others = newestFirst.filter((one) => !rare.has(one));
-    return [...rare, ...keepFairly(others, limits.callersPerSecret - rare.size, workloadOf)];
-  },
-};
+/** A run succeeds only one other, and the oldest chooses first. So a job that ends together with a pod does not get the pod's successor. */
+export function findHandovers(runs: readonly Run[], timing: Timing): ReadonlyMap<Run, Handover> {
+  const earlyMs = overlapMs(timing);
+  const lateMs = Math.max(earlyMs, reportLagMs(timing.heartbeatMs));
+  const free = new Set(runs.filter(({ fromMs, untilMs }) => untilMs > fromMs).sort((a, b) => a.fromMs - b.fromMs));
+  const successorOf = ({ fromMs, untilMs }: Run): Run | undefined => {
+    let nearest: Run | undefined;
+    for (const next of free) {
+      if (next.fromMs > untilMs + lateMs) break;
+      if (next.fromMs <= fromMs || next.fromMs < untilMs - earlyMs || next.untilMs <= untilMs) continue;
+      if (nearest === undefined || Math.abs(next.fromMs - untilMs) < Math.abs(nearest.fromMs - untilMs)) nearest = next;
+    }
+    return nearest;
+  };
+  const handovers = new Map<Run, Handover>();
+  for (const first of free) {
+    let run: Run | undefined = first;
+    while (run !== undefined) {
+      free.delete(run);
+      const successor = successorOf(run);
+      if (successor !== undefined) handovers.set(run, { successor, sinceMs: first.fromMs });
+      run = successor;
+    }
+  }
+  return handovers;
+}

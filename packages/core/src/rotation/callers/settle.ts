@@ -1,54 +1,246 @@
-/** The rule for when a caller of the retiring version is settled, and so holds no rotation. See docs/concepts/callers.md. */
-import { DAY_MS } from './rhythm.ts';
+/**
+ * When a caller of the old version is settled, and so stops holding a rotation. `judge` is the rule of
+ * docs/concepts/callers.md. Here, "old" is the version that the rotation retires, also in a rollback.
+ */
+import { type Caller, callerKey, isGenericName, reportLagMs, UNVERIFIED_PROBE } from '../evidence/callers.ts';
+import { retiringVersion, stayingVersion } from '../model/participant.ts';
+import type { Rotation } from '../model/phases.ts';
+import { type History, isListedIn, lastCallOf, tagOf, workloadOf } from './history.ts';
+import { datingLagMs, isLastingName, type PodNames } from './pod-names.ts';
+import {
+  breakMs,
+  capSinglePauses,
+  findHandovers,
+  type Handover,
+  joinRuns,
+  longPauses,
+  OVER_A_MONTH_MS,
+  OVER_A_WEEK_MS,
+  overlapMs,
+  type Run,
+  type Timing,
+} from './rhythm.ts';
 
-export interface CallerFacts {
-  /** What it has sent since its last use of the retiring version. `ambiguous`: the other version, but it may be two programs. */
-  readonly state: 'behind' | 'ambiguous' | 'switched';
-  /** A verifier has reported the retiring version from it during this rotation. Otherwise it is only remembered. */
-  readonly isListed: boolean;
-  /** It sent the retiring version after all hosts had switched. */
-  readonly isLate: boolean;
-  /** It sent the retiring version after the switch for longer than a quiet window, which shows that program's own rhythm. */
-  readonly isLateAgain: boolean;
-  /** It and those that it replaced have called for longer than a quiet window, without pausing for one. */
-  readonly isSteady: boolean;
-  /** The time in which a steady caller would have called twice. At most a quiet window. */
-  readonly missedMs: number;
-  /** Its longest pause beyond a quiet window, or 0. */
-  readonly periodMs: number;
-  /** Its machine has left its pool. */
-  readonly isGone: boolean;
-  /** Its name is the default of a tool. */
-  readonly isGeneric: boolean;
-  /** Another caller of its name sends the other version, and began just as it ended, at some time after, or before. */
-  readonly like: 'successor' | 'newer' | 'older' | null;
+export interface CallerTerms extends Timing {
+  readonly rotation: Rotation;
+  /** No person checks the rotation, so the hub also waits for callers that it last saw before the start. */
+  readonly isUnattended: boolean;
+  /** How late an issuer learns of a use. */
+  readonly delayMs: number;
+  readonly nowMs: number;
+  readonly pods?: PodNames;
+  /** When the agent on the caller's host last found that a file had lost its copy of the old version. */
+  readonly copyRemovedAtMs?: (caller: Caller) => number;
 }
 
+/** The callers with one name. */
+interface Workload {
+  /** The runs of each member, joined across versions. */
+  readonly runs: ReadonlyMap<History, readonly Run[]>;
+  /** The members whose last call had the new version. */
+  readonly switched: readonly History[];
+  readonly handovers: ReadonlyMap<Run, Handover>;
+  /** When no member called. A job that gets a new address for each run has no other rhythm. */
+  readonly pauses: readonly number[];
+}
+
+interface OldCaller {
+  readonly history: History;
+  readonly workload: Workload;
+  /** Its last call with the old version, and the joined run of that call. */
+  readonly call: Caller;
+  readonly run: Run;
+  /** Its runs with the old version after all hosts had switched. Only these show a fault. */
+  readonly late: readonly Run[];
+}
+
+/** The caller is settled after `silenceMs` without the old version. During `waitMs` of that, no person is needed. */
+interface Hold {
+  readonly silenceMs: number;
+  readonly waitMs: number;
+  readonly isAmbiguous?: boolean;
+}
+
+const waitFor = (silenceMs: number): Hold => ({ silenceMs, waitMs: silenceMs });
+const SETTLED = waitFor(0);
 /** With the default quiet window, this is a little over a week. */
 export const PATIENT_WINDOWS = 4;
-/** A shorter quiet window must not settle what may be a weekly job. */
-export const OVER_A_WEEK_MS: number = 8 * DAY_MS;
 
-/** The time in which a caller should have called again. It allows for one run that no verifier has reported. */
-export function dueWithinMs({ periodMs }: Pick<CallerFacts, 'periodMs'>, windowMs: number): number {
-  return Math.max(PATIENT_WINDOWS * windowMs, 2 * periodMs + windowMs);
+/** The callers that hold the rotation, newest first. Of the pods of a workload, only the newest is named. */
+export function findUnsettled(histories: readonly History[], terms: CallerTerms): Caller[] {
+  const unsettled = findOldCallers(histories, terms).flatMap((caller): Caller[] => {
+    const { silenceMs, waitMs, isAmbiguous } = judge(caller, terms);
+    const silentMs = Math.max(0, terms.nowMs - caller.call.atMs);
+    if (silentMs >= silenceMs) return [];
+    const wait = silentMs < waitMs && { untilMs: caller.call.atMs + waitMs };
+    return [{ ...caller.call, ...wait, ...(isAmbiguous && { isAmbiguous }) }];
+  });
+  const newestFirst = unsettled.sort((a, b) => b.atMs - a.atMs);
+  return [...Map.groupBy(newestFirst, callerKey).values()].flatMap((same) => same.slice(0, 1));
 }
 
-/** How long the caller must go without the retiring version to be settled. `Infinity`: silence proves nothing. */
-export function silenceToSettleMs(caller: CallerFacts, windowMs: number): number {
-  const { state, isLate, isSteady, isGeneric, periodMs, like } = caller;
-  const dueMs = dueWithinMs(caller, windowMs);
-  if (caller.isGone && periodMs === 0) return 0;
-  // The calls of a steady program can hide a job with the same name and address.
-  if (state === 'switched') return isLate && isSteady ? dueMs : 0;
-  if (state === 'ambiguous') return caller.isLateAgain || (periodMs > 0 && !isSteady) ? dueMs : Infinity;
+/** Whether the call needs a fix. Before the switch, the old version was the right one to send. */
+export function isToBlame(call: Caller, terms: CallerTerms): boolean {
+  if (isEarlierJob(call, terms)) return false;
+  if (call.verifier.startsWith('replica:')) return call.atMs >= terms.rotation.phaseStartedAtMs;
+  // A person who watches a window of seconds must see the caller before the window ends.
+  const lagMs = Math.min(reportLagMs(terms.heartbeatMs), terms.isUnattended ? Infinity : terms.quietWindowMs / 20);
+  return call.atMs > terms.rotation.phaseStartedAtMs + terms.delayMs + lagMs;
+}
 
-  const isSucceeded = like !== null && (like !== 'older' || !(isLate || isGeneric));
-  if (isSteady && isSucceeded) {
-    const isPlain = periodMs === 0 && (like === 'successor' || !isLate);
-    return isPlain ? caller.missedMs : dueMs;
+function judge(caller: OldCaller, terms: CallerTerms): Hold {
+  if (hasEnded(caller, terms)) return SETTLED;
+  if (hasSwitched(caller)) return waitForHiddenJob(caller, terms);
+  if (isReplaced(caller, terms)) return waitForReturn(caller, terms);
+
+  const { history, workload, late } = caller;
+  const shared = hasGenericName(caller) ? capSinglePauses(workload.pauses) : workload.pauses;
+  const dueMs = overdueMs([...pausesOf(caller, terms), ...shared], terms);
+  if (!isListedIn(terms.rotation, history)) return waitFor(dueMs);
+  // Only a call with the new version settles it. If it has done nothing wrong, its next run may bring that.
+  return { silenceMs: Infinity, waitMs: terms.isUnattended && late.length === 0 ? dueMs : 0 };
+}
+
+/** Whether an agent has reported the end of the caller's machine, job or pod. */
+function hasEnded(caller: OldCaller, terms: CallerTerms): boolean {
+  const { history, workload, call } = caller;
+  const hasLeft = lastCallOf(history).atMs <= (history.goneAtMs ?? -Infinity) + reportLagMs(terms.heartbeatMs);
+  // A job with a schedule runs again on the machine that replaces its own.
+  const pauses = [...pausesOf(caller, terms), ...(workload.switched.length === 0 ? workload.pauses : [])];
+  if (hasLeft && pauses.length === 0) return true;
+  if (isEarlierJob(call, terms) && !isLastingName(call.address)) return true;
+
+  // The next pod can have the same copy of the token, so the workload must also have sent the new version since.
+  const endMs = terms.pods?.endOf(call);
+  // A pod that sent both versions may have had two programs. Only a whole later run of a CronJob shows them all.
+  if (endMs === undefined || (hasSwitched(caller) && call.pod !== undefined)) return false;
+  const sinceMs = hasSwitched(caller) ? endMs + datingLagMs(call.verifier) : call.atMs;
+  return workload.switched.some((one) => one.address === call.address && lastCallOf(one).atMs >= sinceMs);
+}
+
+function hasSwitched({ history, call }: OldCaller): boolean {
+  return lastCallOf(history).version !== call.version;
+}
+
+/** Two programs can share an address and a name. So after a late call, the new version may have come from the other one. */
+function waitForHiddenJob(caller: OldCaller, terms: CallerTerms): Hold {
+  const { history, call, late } = caller;
+  const { rotation, quietWindowMs } = terms;
+  const lagMs = reportLagMs(terms.heartbeatMs);
+  const isFixed = (): boolean => call.atMs <= (terms.copyRemovedAtMs?.(call) ?? -Infinity) + lagMs;
+  if (late[0] === undefined || isFixed()) return SETTLED;
+
+  const pauses = [...pausesOf(caller, terms), ...longPauses(late, breakMs(call.verifier, terms))];
+  const dueMs = overdueMs(pauses, terms);
+  const withNew = history.runs.filter(
+    (run) => run.during === tagOf(rotation) && run.version !== call.version && !run.wasRetiring,
+  );
+  const hasGoneBack = withNew.some(({ fromMs }) => fromMs + lagMs < call.atMs);
+  const isGeneric = withNew.length > 0 && rotation.phase === 'observe' && isGenericName(call.userAgent);
+  if (!hasGoneBack && !isGeneric) return terms.isUnattended && isSteady(caller, terms) ? waitFor(dueMs) : SETTLED;
+
+  // Beside a steady program, only the late calls show the rhythm of the job.
+  const isLateAgain = call.atMs - Math.max(late[0].fromMs, switchedAtMs(terms)) > quietWindowMs;
+  const hasRhythm = isLateAgain || (isSteady(caller, terms) ? !hasGoneBack : pauses.length > 0);
+  const silenceMs = Math.max(dueMs, hasRhythm ? 0 : OVER_A_MONTH_MS);
+  // Like any forgotten job, this one asks for a fix during the quiet window after each run.
+  const needsFix = hasGoneBack && terms.nowMs < call.atMs + quietWindowMs;
+  return { silenceMs, waitMs: needsFix ? 0 : silenceMs, isAmbiguous: true };
+}
+
+/** Whether another caller of its name has sent the new version since. */
+function isReplaced(caller: OldCaller, terms: CallerTerms): boolean {
+  const { workload, call, run, late } = caller;
+  // An agent reports when such a pod ends. Until then, the pod must switch itself.
+  if (call.pod !== undefined && isLastingName(call.address)) return false;
+  // If it was late, or has the default name of a tool, a caller that ran beside it is probably another program.
+  const mustBeNew = (late.length > 0 || hasGenericName(caller)) && !workload.handovers.has(run);
+  const isNew = ({ runs }: History): boolean => runs.every(({ fromMs }) => fromMs >= run.untilMs - overlapMs(terms));
+  return workload.switched.some((other) => lastCallOf(other).atMs > run.untilMs && (!mustBeNew || isNew(other)));
+}
+
+/** A caller that seems replaced may instead be a job between two runs. */
+function waitForReturn(caller: OldCaller, terms: CallerTerms): Hold {
+  const { history, workload, run, late } = caller;
+  const [pauses, isLate] = [pausesOf(caller, terms), late.length > 0];
+  if (isSteady(caller, terms) && pauses.length === 0 && (!isLate || workload.handovers.has(run))) {
+    const twoCallsMs = 2 * run.pauseMs + reportLagMs(terms.heartbeatMs);
+    return waitFor(Math.min(terms.quietWindowMs, twoCallsMs));
   }
-  if (!caller.isListed) return dueMs;
-  // A pod that lived for an hour looks like a weekly job, until the week is over.
-  return isSucceeded && !(isLate && isGeneric) ? Math.max(dueMs, OVER_A_WEEK_MS) : Infinity;
+  // Pods reuse addresses, which looks like a pause.
+  const dueMs = overdueMs(isLate ? pauses : capSinglePauses(pauses), terms);
+  if (isSteady(caller, terms) || !isListedIn(terms.rotation, history)) return waitFor(dueMs);
+  // A pod that lived for an hour looks like a rare job, however short the quiet window is.
+  return isLate
+    ? waitFor(Math.max(dueMs, OVER_A_MONTH_MS))
+    : { silenceMs: Math.max(dueMs, OVER_A_WEEK_MS), waitMs: dueMs };
+}
+
+/** The time in which a caller should have called again. It allows for one run that no verifier has reported. */
+function overdueMs(pauses: readonly number[], { quietWindowMs }: Timing): number {
+  return Math.max(PATIENT_WINDOWS * quietWindowMs, 2 * Math.max(0, ...pauses) + quietWindowMs);
+}
+
+function pausesOf({ history, workload }: OldCaller, terms: Timing): number[] {
+  return longPauses(workload.runs.get(history) ?? [], breakMs(history.verifier, terms));
+}
+
+/** Whether it has called for longer than a quiet window without pausing for one, also across restarts under new addresses. */
+function isSteady({ history, workload, call, run }: OldCaller, terms: CallerTerms): boolean {
+  const isLong = (one: Run): boolean => {
+    const { successor, sinceMs = one.fromMs } = workload.handovers.get(one) ?? {};
+    const isRestartedWithNew = successor?.version === stayingVersion(terms.rotation);
+    const untilMs = isRestartedWithNew ? successor.untilMs : Math.min(one.untilMs, call.atMs);
+    return one.pauseMs <= breakMs(history.verifier, terms) && untilMs - sinceMs > terms.quietWindowMs;
+  };
+  // An outage of the hub or of a verifier splits a run, so the runs shortly before count too.
+  const earliestMs = run.fromMs - PATIENT_WINDOWS * terms.quietWindowMs;
+  return workload.runs.get(history)?.some((one) => one.untilMs >= earliestMs && isLong(one)) === true;
+}
+
+function hasGenericName({ call }: OldCaller): boolean {
+  return isGenericName(call.userAgent) && !isLastingName(call.address);
+}
+
+function isEarlierJob(call: Caller, { pods, rotation }: CallerTerms): boolean {
+  return pods?.isEarlierJob(call, rotation.phaseStartedAtMs) === true;
+}
+
+/** After this time, no correct call with the old version is reported any more. */
+function switchedAtMs({ rotation, delayMs, heartbeatMs }: CallerTerms): number {
+  return rotation.phaseStartedAtMs + delayMs + reportLagMs(heartbeatMs);
+}
+
+function findOldCallers(histories: readonly History[], terms: CallerTerms): OldCaller[] {
+  const version = retiringVersion(terms.rotation);
+  const toOldCaller = (history: History, workload: Workload): OldCaller[] => {
+    const old = history.runs.filter((run) => run.version === version);
+    const atMs = old.at(-1)?.untilMs;
+    if (atMs === undefined || !(terms.isUnattended || isListedIn(terms.rotation, history))) return [];
+    const call = { ...lastCallOf(history), version, atMs };
+    const run = workload.runs.get(history)?.findLast(({ fromMs }) => fromMs <= atMs) as Run;
+    const late = isEarlierJob(call, terms) ? [] : old.filter(({ untilMs }) => untilMs > switchedAtMs(terms));
+    return [{ history, workload, call, run, late }];
+  };
+  const callers = histories.filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
+  return [...Map.groupBy(callers, workloadOf).values()].flatMap((sameName) => {
+    const shared = describeWorkload(sameName, terms);
+    return [...Map.groupBy(sameName, ({ address }) => address)].flatMap(([address, members]) => {
+      // Only its own pods can replace a pod of a Kubernetes workload.
+      const workload = isLastingName(address) ? describeWorkload(members, terms) : shared;
+      return members.flatMap((history) => toOldCaller(history, workload));
+    });
+  });
+}
+
+function describeWorkload(members: readonly History[], terms: CallerTerms): Workload {
+  const runs = new Map(members.map((one) => [one, joinRuns(one.runs, breakMs(one.verifier, terms))]));
+  const all = [...runs.values()].flat();
+  const longestMs = Math.max(...members.map(({ verifier }) => breakMs(verifier, terms)));
+  return {
+    runs,
+    switched: members.filter((one) => lastCallOf(one).version === stayingVersion(terms.rotation)),
+    handovers: findHandovers(all, terms),
+    pauses: longPauses(joinRuns(all, longestMs), longestMs),
+  };
 }

@@ -1,7 +1,5 @@
 /** Which programs send which version of a shared token, as far as verifiers have seen them. */
 import { limits } from '../../limits.ts';
-import { retiringVersion } from '../model/participant.ts';
-import type { Rotation } from '../model/phases.ts';
 import type { SourceLimits, UseSource } from './evidence.ts';
 import { keepFairly } from './keep-fairly.ts';
 
@@ -32,11 +30,6 @@ export function callerKey({ host, address, userAgent }: Pick<Caller, 'host' | 'a
   return [host ?? '', address, userAgent].join('\n');
 }
 
-/** Also tells the pods of one workload apart. */
-export function programKey(caller: Caller): string {
-  return caller.pod === undefined ? callerKey(caller) : `${callerKey(caller)}\n${caller.pod}`;
-}
-
 /** Callers whose latest request used this version, newest first. Disabling it would lock them out. */
 export function callersBehind(
   callers: Iterable<Caller>,
@@ -63,27 +56,6 @@ export function reportLagMs(heartbeatMs: number): number {
 
 export function isGenericName(userAgent: string): boolean {
   return GENERIC_USER_AGENT.test(userAgent);
-}
-
-/**
- * The callers that may still need the retiring version. `uses` has the last use of each version by each caller, in the
- * order in which they happened.
- *
- * A later use of the other version usually shows that the caller has switched. It does not if the retiring version still
- * came after all hosts had switched, and either the versions alternated or the user agent is generic.
- */
-export function callersNotSwitched(uses: Iterable<Caller>, rotation: Rotation, heartbeatMs: number): Caller[] {
-  const retiring = retiringVersion(rotation);
-  const lagMs = reportLagMs(heartbeatMs);
-  return [...Map.groupBy(uses, programKey).values()].flatMap((same): Caller[] => {
-    const [old, latest] = [same.find(({ version }) => version === retiring), same.at(-1)];
-    if (old === undefined || latest === undefined) return [];
-    if (old === latest) return [old];
-    if (old.atMs <= rotation.phaseStartedAtMs + lagMs) return [];
-    const hasAlternated = old.atMs > (latest.sinceMs ?? latest.atMs) + lagMs;
-    const isGeneric = rotation.phase === 'observe' && isGenericName(old.userAgent);
-    return hasAlternated || isGeneric ? [{ ...old, isAmbiguous: true }] : [];
-  });
 }
 
 /**

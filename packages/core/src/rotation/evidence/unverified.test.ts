@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { callersNotSwitched } from '../../legacy/callers.ts';
 import { refusalOf } from '../../refusal.fixture.ts';
 import { caller, nothingSkipped, participant, replica, service, tokenRotation } from '../model/participant.fixture.ts';
 import type { Participant, TokenFileState } from '../model/participant.ts';
@@ -6,7 +7,7 @@ import type { Phase } from '../model/phases.ts';
 import { judgePhase } from '../model/verdict.ts';
 import { estimateDuration, findRoles, predictBlockers } from '../requirements/plan.ts';
 import { decideAccept } from './accept.ts';
-import { type Caller, callersNotSwitched } from './callers.ts';
+import type { Caller } from './callers.ts';
 import { findUnverified, predictStop, predictUnverified, type TokenEvidence, waitsForOperator } from './unverified.ts';
 
 const scan = { ...nothingSkipped, askedAtMs: 0, copies: [], more: 0, gaps: [] };

@@ -109,12 +109,12 @@ it('searches names and owners among the visible secrets', async () => {
 it('spreads slow plans over requests, and reaches every secret although the fleet keeps changing', async () => {
   for (let at = 0; at < 8; at += 1) await createSecret(hub, { name: `more-${at}`, usedBy: ['all'] }, operator);
   let spentMs = 0;
-  const of: TestHub['recentCallers']['of'] = (...args) => {
+  const of: TestHub['callers']['recent'] = (...args) => {
     spentMs += 250;
-    return hub.recentCallers.of(...args);
+    return hub.callers.recent(...args);
   };
   const clock = { ...hub.clock, monotonic: () => hub.clock.monotonic() + spentMs };
-  const slow = new SecretList({ ...hub, clock, recentCallers: { ...hub.recentCallers, of } });
+  const slow = new SecretList({ ...hub, clock, callers: { ...hub.callers, recent: of } });
   expect(countUnplanned(await slow.read({}))).toBe(10);
   expect(countUnplanned(await slow.read({}))).toBe(9);
   const renewed = new Set<string>();

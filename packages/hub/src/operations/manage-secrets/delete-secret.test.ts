@@ -92,9 +92,9 @@ describe('a secret', () => {
     await importToken(hub, ['caller:deploy']);
     const caller = { verifier: 'web-1/api', address: '10.0.4.7', userAgent: 'report/1', host: null, version: 1 };
     const record = async () => {
-      hub.recentCallers.note('fleet', { ...caller, atMs: hub.clock.now() });
-      await hub.recentCallers.flush();
-      return hub.recentCallers.of(hub.db, 'fleet');
+      hub.callers.note('fleet', { ...caller, atMs: hub.clock.now() });
+      await hub.callers.flush();
+      return hub.callers.recent(hub.db, 'fleet');
     };
     expect(await record()).toHaveLength(1);
     expect(await remove()).toBe('done');

@@ -57,8 +57,7 @@ export async function eraseSecret(
   const valid = found === 'unreadable' ? undefined : found;
   await hub.evidence.forget(tx, name);
   await hub.refused.forget(tx, name);
-  await hub.recentCallers.forget(tx, name);
-  hub.rhythms.forget(name);
+  hub.callers.forget(name);
   await hub.scans.forget(tx, name);
   for (const { id } of await listRotationsOf(tx, hub.vault, name)) await deleteRecordsOfRotation(tx, id);
   await deleteRotationsOf(tx, name);

@@ -33,7 +33,7 @@ import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import { showStores } from './show-stores.ts';
 
-type SecretHub = RevertedHub & GapHub & Pick<Hub, 'clock' | 'epoch' | 'trust' | 'recentCallers' | 'refused'>;
+type SecretHub = RevertedHub & GapHub & Pick<Hub, 'clock' | 'epoch' | 'trust' | 'callers' | 'refused'>;
 
 /** Includes reverted hosts, and the accepted and refused callers of a shared token. */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
@@ -44,7 +44,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
     ...(ending && { ending }),
   };
   if (!secretKind(name).keepsDisabledVersions) return row;
-  const recent = await hub.recentCallers.of(db, name);
+  const recent = await hub.callers.recent(db, name);
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
     ...row,

@@ -21,6 +21,7 @@ import { requestAuthority } from '../../keys/authority/authority-request.ts';
 import { signOffline } from '../../keys/authority/sign-offline.ts';
 import { signPending } from '../../keys/hub-keys/rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from '../../keys/hub-keys/rotate-hub-keys.ts';
+import { callersOfVersion } from '../../secrets/shared-tokens/judge-callers.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
 import { acceptTime, followTime } from '../restore/accept-time.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
@@ -158,10 +159,10 @@ describe('evidence', () => {
 
   it('merges the recent callers of all replicas', async () => {
     for (const [at, hub] of [a, b].entries()) {
-      hub.recentCallers.note('fleet', { ...use(hub, `192.0.2.${at}`), verifier: 'web-1/api', version: 1 });
-      await hub.recentCallers.flush();
+      hub.callers.note('fleet', { ...use(hub, `192.0.2.${at}`), verifier: 'web-1/api', version: 1 });
+      await hub.callers.flush();
     }
-    for (const hub of [a, b]) expect(await hub.recentCallers.of(hub.db, 'fleet')).toHaveLength(2);
+    for (const hub of [a, b]) expect(await hub.callers.recent(hub.db, 'fleet')).toHaveLength(2);
   });
 
   it('follows a caller that switches at another replica', async () => {
@@ -172,7 +173,7 @@ describe('evidence', () => {
     ] as const) {
       hub.callers.note('fleet', { ...use(hub), verifier: 'web-1', version });
       await runReplicas([a, b]);
-      for (const { callers } of [a, b]) expect(callers.behind('fleet', 1)).toHaveLength(behind);
+      for (const one of [a, b]) expect(await callersOfVersion(one, one.db, 'fleet', 1)).toHaveLength(behind);
     }
   });
 

@@ -224,7 +224,6 @@ export async function endRotation(
   actor: Actor,
   because: string,
 ): Promise<void> {
-  await hub.callers.forget(tx, running.secret);
   if (isRehearsal(running)) return endVersions(hub, tx, await supersede(hub, tx, running));
   const phase = send === running.from ? 'rolled_back' : 'done';
   const ended: Rotation = { ...running, phase, phaseStartedAtMs: hub.clock.now(), pausedBecause: null };

@@ -25,7 +25,6 @@ import { wouldMisread } from '../../legacy/old-readers.ts';
 import { assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { isHolder } from '../../secrets/assignments/hosts-ahead.ts';
 import { issueAssignments } from '../../secrets/assignments/issue-assignments.ts';
-import { timingOf } from '../../secrets/evidence/timing.ts';
 import { findIssuer, type IssuerRecord, writeIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { catchUp, refresh } from '../../transactions/refresh.ts';
 import { readOrderFacts, receiveValue } from './issued-value.ts';
@@ -161,7 +160,6 @@ function noteCallers(hub: Deps, secret: string, issuer: IssuerRecord, { usage, r
     const isRefused =
       open === 0 && usage?.delayMs === 0 && refuses.includes(version) && before?.refuses.includes(version);
     if (isRefused) hub.refused.note(secret, version, { ...use, count: 1 });
-    else hub.recentCallers.note(secret, { ...use, version });
-    if (!refuses.includes(version)) hub.rhythms.note(secret, { ...use, version }, timingOf(hub, secret));
+    else hub.callers.note(secret, { ...use, version });
   }
 }

@@ -111,7 +111,7 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   for (const who of unreported) blockers.push({ who, code: 'report_missing', sinceMs: nowMs });
   for (const who of ahead) blockers.push({ who, code: 'host_ahead', sinceMs: nowMs });
   const hosts = evidence.participants.filter((one) => one.sends && !isEvicted(one));
-  const uses = (await hub.recentCallers.of(hub.db, secret)).filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
+  const uses = (await hub.callers.recent(hub.db, secret)).filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
   const newest = [...Map.groupBy(uses, callerKey).values()].flatMap((same) => same.slice(0, 1));
   const { issuer } = evidence;
   const originalLogin = planLegs(issuer, hub.secrets.stateOf(secret).staying);

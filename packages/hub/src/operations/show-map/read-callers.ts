@@ -22,7 +22,7 @@ export async function readCallers(
 ): Promise<CallerFacts & { readonly isCut: boolean }> {
   const versions = hub.secrets.versions(secret);
   const staying = running ? stayingVersion(running) : versions.find(({ state }) => state === 'current')?.version;
-  const recent = await hub.recentCallers.of(hub.db, secret);
+  const recent = await hub.callers.recent(hub.db, secret);
   const { unsettled, hasLost } = await judgeCallers(hub, hub.db, running ?? null, issuer);
   const sessions = openSessions(issuer);
   const ofListeners = running === undefined ? [] : callersOfListeners(hub, running, listeners);

@@ -1,166 +1,151 @@
 /**
- * Tracks when each caller last sent each version during a rotation. This reveals callers that went idle without
+ * The record of a secret's callers: who has sent which version, and when. It reveals callers that went idle without
  * switching, which the quiet window alone would miss.
  */
-
-import { CallerList, type CallerRule, programKey } from '@rollcall/core/internal/callers';
-import { limits } from '@rollcall/core/limits';
 import {
-  type Caller,
-  callerKey,
-  callersBehind,
-  callersNotSwitched,
-  type Rotation,
-  retiringVersion,
-  type SourceLimits,
-} from '@rollcall/core/rotation';
+  type History,
+  historyOf,
+  historyRule,
+  isListedIn,
+  lastCallOf,
+  OVER_A_MONTH_MS,
+  recentCalls,
+  type Timing,
+} from '@rollcall/core/internal/callers';
+import { limits } from '@rollcall/core/limits';
+import type { Caller } from '@rollcall/core/rotation';
 import { networkOf } from '@rollcall/protocol';
+import type { HubClock } from '../../continuity/clock/hub-clock.ts';
 import type { SharedTables } from '../../continuity/replicas/updates.ts';
-import { deleteMeta, findMeta, writeMeta } from '../../database/meta.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
-import { WriteBehindMap } from '../../database/write-behind-map.ts';
+import { followEarlierLists, withReports } from '../../legacy/caller-lists.ts';
 import type { LiveSecrets } from '../versions/live-secrets.ts';
-import { listTokenNames } from '../versions/secrets.ts';
+import { isStoredToken } from '../versions/secrets.ts';
 import type { NamingPods } from './host-reports.ts';
+import { UnwrittenCallers } from './unwritten-callers.ts';
+
+export interface CallerRecord {
+  readonly histories: readonly History[];
+  /** When the record was last found damaged, and the id of the newest rotation then. */
+  readonly lostAtMs?: number | undefined;
+  readonly lostIn?: string | undefined;
+}
 
 export interface Callers {
-  /** Records that a verifier received the token from this caller. Does nothing outside a rotation. */
-  note(secret: string, caller: Caller): void;
-  /** Returns the callers whose last request used this version, newest first. */
-  behind(secret: string, version: number): readonly Caller[];
-  /** Like `behind`, with the callers that may be several programs. */
-  notSwitched(rotation: Rotation, heartbeatMs: number): readonly Caller[];
-  /** Whether the list was full or damaged during the running rotation. */
-  hasLost(secret: string): boolean;
-  /** Call when a rotation has ended. */
-  forget(tx: Tx, secret: string): Promise<void>;
-  /** Writes what has changed since the last call. */
+  /** Records that a verifier has accepted this call. Changes only memory. */
+  note(secret: string, call: Caller): void;
+  /** Lacks the calls that other replicas have not written yet. */
+  of(from: Db, secret: string): Promise<CallerRecord>;
+  /** The last calls at services and issuers, newest first. */
+  recent(from: Db, secret: string): Promise<readonly Caller[]>;
+  /** Marks the callers whose machine has left. */
+  markGone(tx: Tx, secret: string, isGone: (history: History) => boolean): Promise<void>;
+  /** Call when the secret is deleted. */
+  forget(secret: string): void;
+  /** Writes calls with a retiring version at once, and others less often, because a busy service always has new ones. */
+  flushIfDue(): Promise<void>;
   flush(): Promise<void>;
 }
 
-const callerLimits: SourceLimits = { most: limits.callersPerSecret, networkOf };
+interface Deps extends SharedTables, NamingPods {
+  readonly clock: Pick<HubClock, 'now' | 'monotonic'>;
+  readonly secrets: Pick<LiveSecrets, 'retiring' | 'rotation'>;
+  readonly timingOf: (secret: string) => Timing;
+}
 
-/** The stored time of an old use is at most this much too early. It decides whether a later switch is ambiguous. */
-const PERIOD_MS = 30_000;
-const periodOf = (atMs: number): number => Math.floor(atMs / PERIOD_MS);
+/** A crash loses at most this much, and never so much of a short window that a steady caller seems to pause. */
+export const CALLERS_FLUSH_MS = 60_000;
+const FLUSHES_PER_WINDOW = 8;
 
-const callerRecords = keyedRecord<readonly Caller[]>('callers');
+const records = keyedRecord<Omit<CallerRecord, 'histories'> & { readonly rhythms: readonly History[] }>('rhythms');
 
-/** One caller's last use of each version, with the latest first. */
-type Uses = readonly [Caller, ...Caller[]];
-const toUses = (use: Caller): Uses => [{ ...use, sinceMs: use.sinceMs ?? use.atMs }];
+export async function createCallers(deps: Deps): Promise<Callers> {
+  const { db, vault, clock, secrets, reports, timingOf } = deps;
+  const unwritten = new UnwrittenCallers<History>(
+    (secret) => historyRule(() => secrets.rotation(secret), networkOf),
+    (secret, histories) => reports.podNames(secret).histories(histories),
+  );
+  const dueAt = new Map<string, number>();
+  const earlier = await followEarlierLists(deps, (secret, histories) => unwritten.note(secret, ...histories));
 
-export async function createCallers(
-  deps: SharedTables & NamingPods & { readonly secrets: Pick<LiveSecrets, 'retiring'> },
-): Promise<Callers> {
-  const { db, vault, updates, secrets, reports } = deps;
-  const held = new WriteBehindMap<CallerList<Uses>>();
-  const lost = new Set<string>();
-
-  const usesOf = (secret: string) => (held.get(secret)?.values() ?? []).flatMap((uses) => uses.toReversed());
-  const latestOf = (secret: string) => (held.get(secret)?.values() ?? []).map(([latest]) => latest);
-
-  const ruleOf = (secret: string): CallerRule<Uses> => ({
-    keyOf: ([latest]) => programKey(latest),
-    merge(before, [use]) {
-      const same = before.find(({ version }) => version === use.version);
-      const sinceMs = Math.min(same?.sinceMs ?? use.atMs, use.sinceMs ?? use.atMs);
-      // Reports arrive out of order. A delayed one must not hide a later use.
-      const atMs = Math.max(use.atMs, same?.atMs ?? 0);
-      return [{ ...use, atMs, sinceMs }, ...before.filter((one) => one !== same)];
-    },
-    capacity: 2 * callerLimits.most,
-    keep(all) {
-      const behind = new Set(callersBehind(latestOf(secret), secrets.retiring(secret) ?? 0, callerLimits));
-      return all.filter(([latest]) => behind.has(latest));
-    },
-  });
-
-  const listOf = (secret: string, uses: readonly Caller[]): CallerList<Uses> => {
-    const pods = reports.podNames(secret);
-    const named = uses.map((use) => pods.caller(use)).sort((a, b) => a.atMs - b.atMs);
-    return new CallerList(ruleOf(secret), named.map(toUses).reverse());
+  const read = async (from: Db, secret: string): Promise<CallerRecord> => {
+    const found = (await awaitOrUnreadable(records.find(from, vault, secret))) ?? { rhythms: [] };
+    if (found === 'unreadable') return { histories: [], lostAtMs: clock.now(), lostIn: secrets.rotation(secret)?.id };
+    const { rhythms, ...loss } = found;
+    const nowMs = clock.now();
+    return { ...loss, ...earlier.lossOf(secret), histories: rhythms.map((one) => notAfter(nowMs, withReports(one))) };
   };
 
-  /** Names the callers that were reported before their pods. */
-  const nameLate = (secret: string): void => {
-    const pods = reports.podNames(secret);
-    if (pods.stamp !== '' && usesOf(secret).some((use) => pods.caller(use) !== use))
-      held.change(secret, listOf(secret, usesOf(secret)));
+  const write = (tx: Tx, secret: string, { histories, ...loss }: CallerRecord): Promise<void> =>
+    records.write(tx, vault, secret, { ...loss, rhythms: histories });
+
+  const keep = (secret: string, histories: readonly History[]): History[] => {
+    const [rotation, nowMs] = [secrets.rotation(secret), clock.now()];
+    return histories.filter((one) => {
+      if (isListedIn(rotation, one)) return true;
+      // The hub notes its own callers only during a rotation. One that supersedes another still waits for them.
+      if (one.reports.length === 0) return rotation === undefined || rotation.phase === 'planned';
+      // Outlasts the longest wait for a next run.
+      return nowMs - lastCallOf(one).atMs < 3 * Math.max(OVER_A_MONTH_MS, 4 * one.breakMs);
+    });
   };
 
-  /** Merges the stored callers with those in memory. The later use of each version counts. */
-  const read = async (from: Db, names?: readonly string[]): Promise<void> => {
-    for (const secret of names ?? (await listTokenNames(from))) {
-      const found = await awaitOrUnreadable(callerRecords.find(from, vault, secret));
-      if (found === undefined) {
-        held.delete(secret);
-        lost.delete(secret);
-        continue;
-      }
-      const mark = await awaitOrUnreadable(findMeta(from, vault, `lost_callers ${secret}`));
-      if (found === 'unreadable' || mark !== undefined) lost.add(secret);
-      if (found === 'unreadable') continue;
-      held.set(secret, listOf(secret, [...usesOf(secret), ...found]));
-      const versions = new Map(found.map((use) => [programKey(use), use.version]));
-      const isNewer = [...versions].some(([key, version]) => held.get(secret)?.get(key)?.[0].version !== version);
-      if (isNewer) held.change(secret);
-    }
+  const of: Callers['of'] = async (from, secret) => {
+    const stored = await read(from, secret);
+    return { ...stored, histories: keep(secret, unwritten.addTo(secret, stored.histories)) };
   };
-  await read(db);
-  updates.listen('callers', read);
+
+  const flush = (isDue?: (secret: string) => boolean): Promise<void> =>
+    unwritten.flush((secret, addTo) => {
+      dueAt.delete(secret);
+      return transact(db, async (tx) => {
+        // Another replica may have deleted the secret.
+        if (!(await isStoredToken(tx, secret))) return;
+        const stored = await read(tx, secret);
+        await write(tx, secret, { ...stored, histories: keep(secret, addTo(stored.histories)) });
+        await earlier.delete(tx, secret);
+      });
+    }, isDue);
 
   return {
-    note(secret, seen) {
-      const retiring = secrets.retiring(secret);
-      if (retiring === null) return;
-      const caller = reports.podNames(secret).caller(seen);
-      if (caller.pod !== undefined && held.get(secret)?.get(callerKey({ ...caller, address: caller.pod })))
-        nameLate(secret);
-      const key = programKey(caller);
-      const before = held.get(secret)?.get(key)?.[0];
-      // Ignore callers that never sent the retiring version.
-      if (before === undefined && caller.version !== retiring) return;
-      const isLater = caller.version === retiring && periodOf(caller.atMs) !== periodOf(before?.atMs ?? 0);
-      const list = held.get(secret) ?? new CallerList(ruleOf(secret));
-      if (list.note(toUses(caller), key).length > 0) lost.add(secret);
-      if (before?.version !== caller.version || isLater) held.change(secret, list);
+    of,
+    recent: async (from, secret) => recentCalls((await of(from, secret)).histories),
+    forget: (secret) => unwritten.forget(secret),
+    flush: () => flush(),
+    flushIfDue: () => flush((secret) => clock.monotonic() >= (dueAt.get(secret) ?? -Infinity)),
+
+    note(secret, call) {
+      const [timing, retiring] = [timingOf(secret), secrets.retiring(secret)];
+      // An issuer says itself which callers are behind, because the connections of one program can have both versions.
+      const rotation = call.verifier.startsWith('issuer:') ? undefined : secrets.rotation(secret);
+      unwritten.note(secret, historyOf(call, timing, rotation));
+      const usualMs = Math.min(
+        retiring === null ? CALLERS_FLUSH_MS : timing.heartbeatMs,
+        timing.quietWindowMs / FLUSHES_PER_WINDOW,
+      );
+      const atMs = clock.monotonic() + (call.version === retiring ? 0 : usualMs);
+      dueAt.set(secret, Math.min(atMs, dueAt.get(secret) ?? atMs));
     },
 
-    behind(secret, version) {
-      nameLate(secret);
-      return callersBehind(latestOf(secret), version, callerLimits);
+    async markGone(tx, secret, isGone) {
+      const record = await of(tx, secret);
+      if (!record.histories.some(isGone)) return;
+      const histories = record.histories.map((one) => (isGone(one) ? { ...one, goneAtMs: clock.now() } : one));
+      await write(tx, secret, { ...record, histories });
     },
+  };
+}
 
-    notSwitched(rotation, heartbeatMs) {
-      nameLate(rotation.secret);
-      const callers = callersNotSwitched(usesOf(rotation.secret), rotation, heartbeatMs);
-      return callersBehind(callers, retiringVersion(rotation), callerLimits);
-    },
-
-    hasLost: (secret) => lost.has(secret),
-
-    async forget(tx, secret) {
-      await callerRecords.delete(tx, secret);
-      await deleteMeta(tx, `lost_callers ${secret}`);
-      await updates.announce(tx, 'callers', [secret]);
-      held.delete(secret);
-      lost.delete(secret);
-    },
-
-    flush: () =>
-      held.flushEach((_callers, secret) =>
-        transact(db, async (tx) => {
-          // Another replica may have ended the rotation.
-          if (secrets.retiring(secret) === null) held.delete(secret);
-          if (!held.has(secret)) return;
-          if (lost.has(secret)) await writeMeta(tx, vault, `lost_callers ${secret}`, 'true');
-          await callerRecords.write(tx, vault, secret, usesOf(secret));
-          await updates.announce(tx, 'callers', [secret]);
-        }),
-      ),
+/** After the clock was set back, a call from the future would hide every later one. */
+function notAfter(nowMs: number, history: History): History {
+  if (lastCallOf(history).atMs <= nowMs + limits.freshMinMs) return history;
+  const past = (ms: number): number => Math.min(ms, nowMs - limits.freshMinMs);
+  return {
+    ...history,
+    runs: history.runs.map((run) => ({ ...run, fromMs: past(run.fromMs), untilMs: past(run.untilMs) })),
+    reports: history.reports.map((report) => ({ ...report, atMs: past(report.atMs) })),
   };
 }

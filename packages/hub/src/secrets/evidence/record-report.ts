@@ -294,7 +294,7 @@ function recordCallers(
   heartbeat: ReceivedHeartbeat,
 ): void {
   if (samples.length === 0) return;
-  const { callers, recentCallers, rhythms, secrets } = hub;
+  const { callers, secrets } = hub;
   const timing = timingOf(hub, secret);
   const [{ nowMs }, pods] = [heartbeat.time, hub.reports.podNames(secret)];
   // After an outage, one report has uses from before and after a switch. The host's clock tells only how far apart they are.
@@ -305,13 +305,10 @@ function recordCallers(
     const { address, userAgent, host, version } = sample;
     if (!secrets.accepts(secret).includes(version)) continue;
     const atMs = pods.stamp === '' ? nowMs - (newestMs - Date.parse(sample.at) || 0) : calledAtMs(sample.at, heartbeat);
-    const caller = {
+    callers.note(secret, {
       ...pods.caller({ address, userAgent, host, version, verifier, atMs }),
       atMs: Math.max(atMs, nowMs - maxAgeMs),
-    };
-    callers.note(secret, caller);
-    recentCallers.note(secret, caller);
-    rhythms.note(secret, caller, timing);
+    });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Tracks callers that were refused for sending a disabled version of a shared token. Changes are flushed at most once a
- * second, so that a flood of requests causes few writes.
+ * Tracks callers that were refused for sending a disabled version of a shared token. They are kept apart from the record in
+ * `callers.ts`, so that the holder of a dead token cannot displace evidence.
  */
 
 import { refusedCallerRule } from '@rollcall/core/internal/callers';
@@ -35,7 +35,7 @@ export async function createRefusedCallers(deps: SharedTables & NamingPods): Pro
   const { db, vault, updates } = deps;
   const held = new Map<string, List>();
   const unwritten = new UnwrittenCallers(
-    refusedCallerRule({ most: limits.refusedCallers, networkOf }),
+    () => refusedCallerRule({ most: limits.refusedCallers, networkOf }),
     (key, callers) => {
       const pods = deps.reports.podNames(held.get(key)?.secret ?? '');
       return callers.map((one) => ({ ...one, address: pods.of(one.address, one.lastMs, one.verifier) }));

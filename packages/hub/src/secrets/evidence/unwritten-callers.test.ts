@@ -19,7 +19,7 @@ it('returns every caller that an overflow drops, and keeps one that came again',
 });
 
 it('counts each use once, also during a write and after a failed one', async () => {
-  const unwritten = new UnwrittenCallers(rule);
+  const unwritten = new UnwrittenCallers(() => rule);
   let stored: readonly Entry[] = [['a', 100]];
   unwritten.note('api', ['a', 1]);
   const failed = unwritten.flush(() => Promise.reject(new Error('disk full')));

@@ -7,19 +7,19 @@ type AddTo<Entry> = (stored: readonly Entry[]) => readonly Entry[];
 type Rename<Entry> = (key: string, entries: readonly Entry[]) => readonly Entry[];
 
 export class UnwrittenCallers<Entry> {
-  readonly #rule: CallerRule<Entry>;
+  readonly #ruleOf: (key: string) => CallerRule<Entry>;
   readonly #rename: Rename<Entry>;
   readonly #added = new WriteBehindMap<CallerList<Entry>>();
   readonly #writing = new Map<string, readonly Entry[]>();
 
-  constructor(rule: CallerRule<Entry>, rename: Rename<Entry> = (_key, entries) => entries) {
+  constructor(ruleOf: (key: string) => CallerRule<Entry>, rename: Rename<Entry> = (_key, entries) => entries) {
     this.#rename = rename;
-    this.#rule = rule;
+    this.#ruleOf = ruleOf;
   }
 
-  note(key: string, entry: Entry): void {
-    const list = this.#added.get(key) ?? new CallerList(this.#rule);
-    for (const named of this.#rename(key, [entry])) list.note(named);
+  note(key: string, ...entries: readonly Entry[]): void {
+    const list = this.#added.get(key) ?? new CallerList(this.#ruleOf(key));
+    for (const named of this.#rename(key, entries)) list.note(named);
     this.#added.change(key, list);
   }
 
@@ -33,25 +33,27 @@ export class UnwrittenCallers<Entry> {
     this.#writing.delete(key);
   }
 
-  flush(write: (key: string, addTo: AddTo<Entry>) => Promise<void>): Promise<void> {
+  flush(write: (key: string, addTo: AddTo<Entry>) => Promise<void>, isDue?: (key: string) => boolean): Promise<void> {
     return this.#added.flushEach(async (list, key) => {
       const writing = list.newestFirst();
       this.#added.delete(key);
       this.#writing.set(key, writing);
       try {
-        await write(key, (stored) => new CallerList(this.#rule, this.#rename(key, [...writing, ...stored])).kept());
+        await write(key, (stored) =>
+          new CallerList(this.#ruleOf(key), this.#rename(key, [...writing, ...stored])).kept(),
+        );
       } catch (error) {
-        this.#added.change(key, new CallerList(this.#rule, this.#mergeWith(key, writing)));
+        this.#added.change(key, new CallerList(this.#ruleOf(key), this.#mergeWith(key, writing)));
         throw error;
       } finally {
         this.#writing.delete(key);
       }
-    });
+    }, isDue);
   }
 
   #mergeWith(key: string, older: readonly Entry[]): readonly Entry[] {
     return new CallerList(
-      this.#rule,
+      this.#ruleOf(key),
       this.#rename(key, [...(this.#added.get(key)?.newestFirst() ?? []), ...older]),
     ).kept();
   }

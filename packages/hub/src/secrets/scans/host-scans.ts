@@ -16,8 +16,10 @@ import { awaitOrUnreadable, openRow, readOrUnreadable, sealRow } from '../../dat
 import { WriteBehindMap } from '../../database/write-behind-map.ts';
 
 export interface StoredScan extends ScanReport {
-  /** The newest copies that only earlier searches have found, for the report of a rotation. */
-  readonly gone?: readonly (ScanReport['copies'][number] & { readonly askedAtMs: number })[] | undefined;
+  /** The newest copies that only earlier searches have found, with the last search that did. Only 0.4.0 left out `goneAtMs`. */
+  readonly gone?:
+    | readonly (ScanReport['copies'][number] & { readonly askedAtMs: number; readonly goneAtMs?: number })[]
+    | undefined;
 }
 
 export interface HostScans {
@@ -110,7 +112,10 @@ export async function createHostScans(
     },
     of: find,
     write: ({ id, incarnation }, report) =>
-      held.change(id, { incarnation, report: { ...report, gone: findGone(held.get(id)?.report, report) } }),
+      held.change(id, {
+        incarnation,
+        report: { ...report, gone: findGone(held.get(id)?.report, report, clock.now()) },
+      }),
     async forget(tx, secret) {
       await deleteMeta(tx, `scan ${secret}`);
       asked.delete(secret);
@@ -130,11 +135,14 @@ export async function createHostScans(
   };
 }
 
-function findGone(before: StoredScan | undefined, { copies }: ScanReport): StoredScan['gone'] {
+function findGone(before: StoredScan | undefined, { copies }: ScanReport, goneAtMs: number): StoredScan['gone'] {
   if (before === undefined) return undefined;
   const keyOf = ({ secret, version, place }: ScanReport['copies'][number]): string => `${secret} ${version} ${place}`;
   const present = new Set(copies.map(keyOf));
-  const earlier = [...before.copies.map((copy) => ({ ...copy, askedAtMs: before.id })), ...(before.gone ?? [])];
+  const earlier = [
+    ...before.copies.map((copy) => ({ ...copy, askedAtMs: before.id, goneAtMs })),
+    ...(before.gone ?? []),
+  ];
   const gone = earlier.filter((copy) => copy.innerOf === undefined && !present.has(keyOf(copy)));
   return gone.length === 0 ? undefined : gone.slice(0, limits.copiesPerHost);
 }

@@ -1,5 +1,5 @@
 /** Attributes a caller to the only host that sends its heartbeats from the caller's address. */
-import type { Caller } from '@rollcall/core/rotation';
+import { type Caller, type Rotation, reporterOf, retiringVersion } from '@rollcall/core/rotation';
 import type { Tx } from '../../database/schema.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Caches, Using } from '../../hub.ts';
@@ -14,13 +14,28 @@ export function withHosts(hub: Caches, callers: readonly Caller[]): readonly Cal
   });
 }
 
+/** For `CallerTerms`. A call from a loopback address came from the host of its verifier. */
+export function findRemovedCopies(hub: Using<'evidence'>, rotation: Rotation): (call: Caller) => number {
+  let hosts: ReturnType<typeof hostsByAddress> | undefined;
+  return (call) => {
+    hosts ??= hostsByAddress(hub);
+    const address = plain(call.address);
+    const host = hub.registry.get((LOOPBACK.has(address) ? reporterOf(call) : hosts.get(address)) ?? '');
+    const removed = ((host && hub.scans.of(host)?.gone) ?? []).filter(
+      ({ secret, version, pid }) =>
+        secret === rotation.secret && version === retiringVersion(rotation) && pid === undefined,
+    );
+    return Math.max(...removed.map(({ goneAtMs = -Infinity }) => goneAtMs));
+  };
+}
+
 /** Call in the transaction of an orderly leave. A caller that is older than the host only shares its address. */
 export async function markCallersGone(hub: Using<'evidence'>, tx: Tx, host: HostEntry): Promise<void> {
   if (!host.isBornInPool || host.address === null) return;
   const own = plain(host.address);
   let isAlone: boolean | undefined;
   for (const secret of await listTokensOf(tx, hub.vault, host.id)) {
-    await hub.rhythms.markGone(tx, secret, ({ address, runs }) => {
+    await hub.callers.markGone(tx, secret, ({ address, runs }) => {
       if (plain(address) !== own || runs.some(({ fromMs }) => fromMs < host.inPoolSince)) return false;
       isAlone ??= hostsByAddress(hub).get(own) === host.id;
       return isAlone;
@@ -28,14 +43,13 @@ export async function markCallersGone(hub: Using<'evidence'>, tx: Tx, host: Host
   }
 }
 
-/** Every machine has these addresses, and an empty one is unknown. */
-const SHARED: ReadonlySet<string> = new Set(['', '127.0.0.1', '::1']);
+const LOOPBACK: ReadonlySet<string> = new Set(['127.0.0.1', '::1']);
 
 function hostsByAddress({ registry }: Caches): ReadonlyMap<string, string | undefined> {
   const hosts = new Map<string, string | undefined>();
   for (const entry of registry.entries()) {
     const address = plain(entry.address ?? '');
-    if (!SHARED.has(address)) hosts.set(address, hosts.has(address) ? undefined : entry.id);
+    if (address !== '' && !LOOPBACK.has(address)) hosts.set(address, hosts.has(address) ? undefined : entry.id);
   }
   return hosts;
 }

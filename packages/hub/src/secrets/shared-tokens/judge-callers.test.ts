@@ -1,11 +1,13 @@
 /** What the hub remembers of callers, from the reports of a service to the status of a rotation. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { keyedRecord } from '../../database/records.ts';
 import { addWebPool, joinWith, leave } from '../../fleet/pools/pool.fixture.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, operator, type TestHub } from '../../hub.fixture.ts';
+import { scanHosts } from '../../operations/manage-secrets/scan-hosts.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
-import { stepRotations } from '../../operations/rotate/rotation.ts';
+import { rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
 import { changePolicy } from '../../operations/schedule/policies.ts';
 
@@ -41,8 +43,7 @@ async function rounds(times: number, callsOf: (sent: number) => readonly Call[] 
     const uses = counts.map((count, at) => ({ version: at + 1, count }));
     const usage = { secret: 'fleet', counter: api.instance, uses, samples };
     await api.heartbeat(hub, { body: { services: [{ name: 'api', secret: 'fleet', probe, usage }] } });
-    await hub.callers.flush();
-    await hub.rhythms.flushIfDue();
+    await hub.callers.flushIfDue();
     do await observeRotations(hub, new AbortController().signal);
     while (await stepRotations(hub));
   }
@@ -92,7 +93,7 @@ it('does not blame a job that ran before the switch, and names its host', async 
 
 it.each([
   [60_000, 'observe quiet_window'],
-  [1_000, 'observe quiet_window caller_ambiguous'],
+  [1_000, 'observe quiet_window awaited'],
 ])('dates two uses of a delayed report that are %i ms apart', async (apartMs, expected) => {
   await start();
   await rounds(WINDOW - 1);
@@ -117,22 +118,104 @@ it.each([
   expect(await status()).toBe(expected);
 });
 
-it('awaits a job that only the recent callers of an earlier release name', async () => {
-  const job = { address: '10.0.9.9', userAgent: 'report/1', host: null, verifier: 'api-1/api', version: 1 };
-  hub.recentCallers.note('fleet', { ...job, atMs: hub.clock.now() });
-  await hub.recentCallers.flush();
-  await start();
-  await rounds(2 * WINDOW, (version) => [['shop/1', '10.0.0.1', version]]);
-  expect(await status()).toBe('observe awaited');
+describe('a forgotten curl job beside a correct one', () => {
+  const correct = (version: number): Call[] => [['curl/8', '127.0.0.1', version]];
+  const runForgotten = (): Promise<void> => rounds(1, () => correct(1));
+
+  beforeEach(async () => {
+    api.copies = [{ secret: 'fleet', version: 1, place: '/etc/cron.d/report' }];
+    await start();
+    await rounds(2 * WINDOW, correct);
+    await runForgotten();
+    await rounds(1, correct);
+    expect(await status()).toMatch(/^observe .*caller_ambiguous$/);
+    api.copies = [];
+    await scanHosts(hub, 'fleet', operator);
+  });
+
+  it('is settled once the search finds its copy gone', async () => {
+    await rounds(2 * WINDOW, correct);
+    expect(await status()).toBe('done');
+  });
+
+  it('still holds the rotation if it calls after that', async () => {
+    await rounds(4, correct);
+    await runForgotten();
+    await rounds(6 * WINDOW, correct);
+    expect(await status()).toBe('observe awaited');
+  });
 });
 
-it('does not take a damaged history for an empty one', async () => {
-  await runJob(1);
-  await hub.rhythms.flush();
-  await hub.db.updateTable('meta').set({ value: '{}' }).where('key', '=', 'rhythms fleet').execute();
+it.each([
+  ['one program that returns slowly', [2, 2, 2, 2, 2, 1], 'reverting quiet_window'],
+  ['two programs', [1, 1, 1, 1, 2, 1], 'reverting quiet_window caller_ambiguous'],
+])('recognizes %s in a rollback', async (_name, versions, expected) => {
+  await changePolicy(hub, 'fleet', { set: { unattended: false } }, operator);
   await start();
-  await rounds(2 * WINDOW, (version) => [['shop/1', '10.0.0.1', version]]);
+  await rounds(WINDOW - 1, (version) => [['report/1', '10.0.9.9', version]]);
+  await rollBackRotation(hub, 'fleet', 'a program broke', operator);
+  for (const version of versions) await runJob(version);
+  expect(await status()).toBe(expected);
+});
+
+describe('after an upgrade from 0.4.0,', () => {
+  const job = { address: '10.0.9.9', userAgent: 'report/1', host: null, verifier: 'api-1/api' };
+  const calls = (atMs: number) => [{ ...job, version: 1, atMs }];
+  const rhythms = (ms: number) => ({
+    rhythms: [{ ...job, breakMs: 60_000, runs: [{ version: 1, fromMs: ms, untilMs: ms, pauseMs: 0 }] }],
+  });
+
+  it.each([
+    ['recent_callers', calls, ['observe awaited', 'done']],
+    ['rhythms', rhythms, ['observe awaited', 'done']],
+    ['callers', calls, ['observe awaited', 'observe caller_not_switched']],
+    ['lost_callers', () => true, ['observe callers_forgotten', 'observe callers_forgotten']],
+  ] as const)('the row %s still holds the rotation', async (kind, value, expected) => {
+    await start();
+    await keyedRecord(kind).write(hub.db, hub.vault, 'fleet', value(hub.clock.now()));
+    for (const state of expected) {
+      hub = await hub.restart();
+      await rounds(3 * WINDOW);
+      expect(await status()).toBe(state);
+    }
+    expect(await hub.db.selectFrom('meta').select('key').where('key', 'like', '%callers fleet').execute()).toEqual([]);
+  });
+});
+
+it.each([
+  ['before the rotation', 2, 'done'],
+  ['during the rotation', 0, 'observe callers_forgotten'],
+])('does not take a history for empty that it finds damaged %s', async (_name, before, expected) => {
+  const shop = (version: number): Call[] => [['shop/1', '10.0.0.1', version]];
+  await runJob(1);
+  await hub.callers.flush();
+  await hub.db.updateTable('meta').set({ value: '{}' }).where('key', '=', 'rhythms fleet').execute();
+  await rounds(before, shop);
+  await start();
+  await rounds(2 * WINDOW, shop);
   expect(await status()).toBe('observe callers_forgotten');
   await rounds(3 * WINDOW);
-  expect(await status()).toBe('done');
+  expect(await status()).toBe(expected);
+});
+
+it.each([
+  [2_000, false],
+  [7_000, true],
+])('with %i callers of the old version, reports a loss: %s', async (count, isLost) => {
+  await start();
+  await rounds(WINDOW - 1);
+  const call = { address: '10.0.0.1', host: null, verifier: 'api-1/api', version: 1, atMs: hub.clock.now() };
+  for (let n = 0; n < count; n += 1) hub.callers.note('fleet', { ...call, userAgent: `job-${n}` });
+  await hub.callers.flush();
+  expect((await status()).includes('callers_forgotten')).toBe(isLost);
+});
+
+it('lets no call from before the clock was set back hide a later one', async () => {
+  await start();
+  await rounds(WINDOW - 1);
+  const job = { address: '10.0.9.9', userAgent: 'report/1', host: null, verifier: 'api-1/api' };
+  hub.callers.note('fleet', { ...job, version: 2, atMs: hub.clock.now() + 86_400_000 });
+  await hub.callers.flush();
+  await runJob(1);
+  expect((await showRotation(hub, 'fleet')).callersBehind).toMatchObject([job]);
 });

@@ -1,21 +1,45 @@
 /** Judges the callers of services, of the hub and of an issuer by one rule. */
-import { type CallerTerms, findUnsettled, isToBlame, PATIENT_WINDOWS } from '@rollcall/core/internal/callers';
-import { type Caller, callerKey, isRunning, type Rotation } from '@rollcall/core/rotation';
+import {
+  CallerList,
+  type CallerTerms,
+  findUnsettled,
+  historyOf,
+  historyRule,
+  isListedIn,
+  isToBlame,
+  LISTED_CALLERS,
+  lastCallOf,
+  PATIENT_WINDOWS,
+} from '@rollcall/core/internal/callers';
+import { limits } from '@rollcall/core/limits';
+import {
+  type Caller,
+  callerKey,
+  callersBehind,
+  isRunning,
+  type Rotation,
+  retiringVersion,
+} from '@rollcall/core/rotation';
+import { networkOf } from '@rollcall/protocol';
 import type { Db } from '../../database/schema.ts';
 import type { Using } from '../../hub.ts';
 import { timingOf } from '../evidence/timing.ts';
 import type { IssuerRecord } from '../issuers/issuer-record.ts';
 import { policyOf } from '../policy/policy.ts';
-import { withHosts } from './caller-hosts.ts';
+import { findRemovedCopies, withHosts } from './caller-hosts.ts';
 import { observeIssuer } from './issuer-evidence.ts';
 
 export interface JudgedCallers {
   /** Callers that may still need the retiring version, newest first. */
   readonly unsettled: readonly Caller[];
-  /** Callers whose last request used the retiring version and needs no fix, by `callerKey`. */
+  /** Callers whose last request used the retiring version, by `callerKey`. */
+  readonly behind: ReadonlySet<string>;
+  /** Callers whose use of that version needs no fix. */
   readonly excused: ReadonlySet<string>;
   readonly hasLost: boolean;
 }
+
+const shown = { most: limits.callersPerSecret, networkOf };
 
 export async function judgeCallers(
   hub: Using<'evidence'>,
@@ -23,10 +47,10 @@ export async function judgeCallers(
   rotation: Rotation | null,
   issuer: IssuerRecord | undefined,
 ): Promise<JudgedCallers> {
-  if (rotation === null || !isRunning(rotation)) return { unsettled: [], excused: new Set(), hasLost: false };
+  if (rotation === null || !isRunning(rotation))
+    return { unsettled: [], behind: new Set(), excused: new Set(), hasLost: false };
   const { secret, phase } = rotation;
-  const isBeforeSwitch = phase === 'planned' || phase === 'accept';
-  const { rhythms, lostAtMs = -Infinity } = isBeforeSwitch ? { rhythms: [] } : await hub.rhythms.of(db, secret);
+  const { histories, lostAtMs = -Infinity, lostIn } = await hub.callers.of(db, secret);
   const { quietWindowMs, heartbeatMs } = timingOf(hub, secret);
   // After a leak, a wait for a job that may never return only helps the attacker. A rehearsal reports what it has seen.
   const isUnattended =
@@ -41,17 +65,36 @@ export async function judgeCallers(
     isUnattended,
     delayMs,
     pods: hub.reports.podNames(secret),
+    copyRemovedAtMs: findRemovedCopies(hub, rotation),
     nowMs: hub.clock.now(),
   };
-  const listed = [
-    ...hub.callers.notSwitched(rotation, heartbeatMs),
-    ...(issuer === undefined ? [] : observeIssuer(issuer, rotation).callersBehind),
-  ];
-  const unsettled = findUnsettled(listed, rhythms, terms);
-  const blamed = new Set(unsettled.filter((caller) => isToBlame(caller, terms)).map(callerKey));
+  const all = new CallerList(
+    historyRule(() => rotation, networkOf),
+    histories,
+  );
+  for (const call of issuer === undefined ? [] : observeIssuer(issuer, rotation).callersBehind)
+    all.note(historyOf(call, terms, rotation));
+  const unsettled = callersBehind(findUnsettled(all.values(), terms), retiringVersion(rotation), shown);
+  const blamed = new Set(unsettled.filter((call) => isToBlame(call, terms)).map(callerKey));
+  const listed = all.values().filter((one) => isListedIn(rotation, one));
+  const behind = callersBehind(listed.map(lastCallOf), retiringVersion(rotation), shown);
+  const isHistoryShort = isUnattended && terms.nowMs - lostAtMs < PATIENT_WINDOWS * quietWindowMs;
   return {
     unsettled: withHosts(hub, unsettled),
+    behind: new Set(behind.map(callerKey)),
     excused: new Set(listed.map(callerKey).filter((key) => !blamed.has(key))),
-    hasLost: hub.callers.hasLost(secret) || (isUnattended && terms.nowMs - lostAtMs < PATIENT_WINDOWS * quietWindowMs),
+    hasLost: listed.length > LISTED_CALLERS || lostIn === rotation.id || isHistoryShort,
   };
+}
+
+/** The callers that some rotation has listed, and whose last call had this version. Newest first. */
+export async function callersOfVersion(
+  hub: Using<'evidence'>,
+  db: Db,
+  secret: string,
+  version: number,
+): Promise<readonly Caller[]> {
+  const { histories } = await hub.callers.of(db, secret);
+  const listed = histories.filter(({ runs }) => runs.some(({ wasRetiring }) => wasRetiring));
+  return callersBehind(listed.map(lastCallOf), version, shown);
 }

@@ -48,7 +48,6 @@ async function rounds(times: number, calls: Record<string, number> = {}): Promis
     const usage = { secret: 'fleet', counter: api.instance, uses, samples };
     await api.heartbeat(hub, { body: { services: [{ name: 'api', secret: 'fleet', probe, usage }] } });
     await hub.callers.flush();
-    await hub.rhythms.flush();
     await cluster.heartbeat(hub, { body: { pods: { id: at, namespaces: ['shop'], pods } } });
     do await observeRotations(hub, new AbortController().signal);
     while (await stepRotations(hub));
@@ -87,7 +86,7 @@ it('holds a rotation for a CronJob whose address another workload gets, until a 
   await runJob('10.0.0.4', 2);
   await rounds(4);
   expect(await status()).toBe('done');
-  expect((await hub.recentCallers.of(hub.db, 'fleet')).map(({ address }) => address)).toEqual([JOB, WORKER]);
+  expect((await hub.callers.recent(hub.db, 'fleet')).map(({ address }) => address)).toEqual([JOB, WORKER]);
   await runJob('10.0.0.5', 1);
   expect(hub.refused.of('fleet', 1)).toMatchObject([{ address: JOB }]);
 });

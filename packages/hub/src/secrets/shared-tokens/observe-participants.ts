@@ -7,7 +7,6 @@ import { verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { staleAfterMs } from '@rollcall/core/liveness';
 import {
-  callerKey,
   isRunning,
   type Participant,
   type RegisteredHost,
@@ -40,6 +39,7 @@ export async function observeParticipants(
   secret: string,
   rotation: Rotation | null,
   onParticipant: (participant: Participant) => void,
+  callersBehind: ReadonlySet<string> = new Set(),
 ): Promise<void> {
   // After a restore, the trust record may reject the old version. Then no verifier has to accept it.
   const revoked = hub.secrets
@@ -54,8 +54,6 @@ export async function observeParticipants(
     ? readMembership(db, hub.vault, secret)
     : readMembershipOf(db, hub.vault, secret, hub.registry.entries()));
   const dismissed = await listDismissed(db, hub.vault, secret);
-  const behind = rotation === null ? [] : hub.callers.behind(secret, retiringVersion(rotation));
-  const callersBehind = new Set(behind.map(callerKey));
   const takesPart = (entry: HostEntry): boolean => members.has(entry.id) || assignmentOf(entry, secret) !== undefined;
   const visitHost = (host: RegisteredHost, entry: HostEntry): void => {
     const held = assignmentOf(entry, secret);

@@ -16,7 +16,7 @@ import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
-import { RECENT_CALLERS_FLUSH_MS } from '../evidence/recent-callers.ts';
+import { CALLERS_FLUSH_MS } from '../evidence/callers.ts';
 import { changeVerifiers, showVerifiers } from '../probes/change-verifiers.ts';
 import { findRotation } from '../rotation/rotations.ts';
 
@@ -300,13 +300,13 @@ describe('a service that is no longer reported', () => {
 
 describe('callers outside a rotation', () => {
   const recent = async () => (await showSecret(hub, hub.db, 'fleet')).recentCallers ?? [];
-  const stored = () => hub.db.selectFrom('meta').selectAll().where('key', '=', 'recent_callers fleet').execute();
+  const stored = () => hub.db.selectFrom('meta').selectAll().where('key', '=', 'rhythms fleet').execute();
   const sees = (...from: readonly string[]) => report(web, [api({ usage: usage({}, from) })]);
 
   it('are listed with their last use, also after a hub restart', async () => {
     expect(await recent()).toEqual([]);
     await sees('10.0.4.7', '10.0.4.8');
-    await hub.recentCallers.flush();
+    await hub.callers.flush();
     hub = await hub.restart();
     await hub.wall.advance(heartbeatMs);
     await sees('10.0.4.8');
@@ -331,7 +331,7 @@ describe('callers outside a rotation', () => {
       const invented = Array.from({ length: 10 }, (_, n) => `10.${round}.${n}.1`);
       await report(cron, [api({ usage: usage({}, invented) })]);
     }
-    await hub.recentCallers.flush();
+    await hub.callers.flush();
     const callers = await recent();
     expect(callers).toHaveLength(limits.recentCallers);
     expect(callers.filter(({ verifier }) => verifier === 'web-1/api')).toHaveLength(2);
@@ -340,13 +340,14 @@ describe('callers outside a rotation', () => {
   it('are written by a job, at most once in an interval', async () => {
     await sees('10.0.4.7');
     expect(await stored()).toEqual([]);
-    await hub.recentCallers.flushIfDue();
+    await hub.wall.advance(CALLERS_FLUSH_MS);
+    await hub.callers.flushIfDue();
     const first = await stored();
     await sees('10.0.4.8');
-    await hub.recentCallers.flushIfDue();
+    await hub.callers.flushIfDue();
     expect(await stored()).toEqual(first);
-    await hub.wall.advance(RECENT_CALLERS_FLUSH_MS);
-    await hub.recentCallers.flushIfDue();
+    await hub.wall.advance(CALLERS_FLUSH_MS);
+    await hub.callers.flushIfDue();
     expect(await stored()).not.toEqual(first);
   });
 });
@@ -410,7 +411,9 @@ describe('callers that have not switched', () => {
     await rounds(quiet, () => [api()]);
     await advanceRotation(hub, 'fleet', 'observe', operator);
     await rounds(3, () => [api()]);
-    expect([await phase(), await behind(), hub.callers.behind('fleet', 1)]).toEqual(['done', [], []]);
+    expect([await phase(), await behind()]).toEqual(['done', []]);
+    await start();
+    expect(await behind()).toEqual([]);
   });
 
   it('of one network cannot displace those of another, and their number is limited', async () => {
@@ -420,9 +423,9 @@ describe('callers that have not switched', () => {
     for (let n = 0; n < 5_000; n += 1) {
       hub.callers.note('fleet', { ...caller, address: '10.0.4.7', userAgent: `x${n}`, version: 1, atMs: 2 + n });
     }
-    const found = hub.callers.behind('fleet', 1);
+    const found = await behind();
     expect(found).toHaveLength(1_000);
-    expect(found.map(({ address }) => address)).toContain('192.0.2.7');
+    expect(found).toContain('192.0.2.7');
   });
 });
 

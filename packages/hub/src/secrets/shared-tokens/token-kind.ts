@@ -148,7 +148,6 @@ export const tokenKind: RotationKind<TokenView> = {
     if (rotation.phase === 'planned' && isRunning(after)) await endHandover(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);
     if (after.phase === 'done') await retirePassedServices(hub, tx, after);
-    if (!isRunning(after) || rotation.phase === 'planned') await hub.callers.forget(tx, after.secret);
     await issueAssignments(hub, tx, after.secret, assignableHostsOf(participants));
   },
 
@@ -203,10 +202,7 @@ async function shortenHandover(
 async function takeOver(hub: Using<'evidence'>, tx: Tx, running: Rotation, real: Rotation): Promise<Rotation> {
   await endVersions(hub, tx, await supersede(hub, tx, running));
   const enabledUntilMs = decideHandover(running, real, hub.settings.heartbeatMs);
-  if (enabledUntilMs === null) {
-    await hub.callers.forget(tx, real.secret);
-    return real;
-  }
+  if (enabledUntilMs === null) return real;
   for (const version of await listVersions(tx, hub.vault, real.secret)) {
     if (version.version === running.to) await writeVersion(tx, hub.vault, { ...version, enabledUntilMs });
   }

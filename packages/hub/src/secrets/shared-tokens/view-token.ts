@@ -25,7 +25,7 @@ import { listAcceptances } from '../rotation/acceptances.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { allowForTurnover, describeTurnover } from './departed-evidence.ts';
 import { callersAtIssuer, issuerBlockers, observeIssuer } from './issuer-evidence.ts';
-import { type JudgedCallers, judgeCallers } from './judge-callers.ts';
+import { callersOfVersion, type JudgedCallers, judgeCallers } from './judge-callers.ts';
 import { withNamedLogins, withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
 import { readStrictness } from './strictness.ts';
@@ -80,10 +80,10 @@ export async function readEvidence(
   const issuer = withNamedLogins(await findIssuer(hub, db, secret), pods);
   const ofIssuer = issuer && observeIssuer(issuer, rotation);
   const participants: Participant[] = ofIssuer === undefined ? [] : [ofIssuer.participant];
-  await observeParticipants(hub, db, secret, rotation, (participant) => participants.push(participant));
+  const { unsettled, behind, excused, hasLost } = await judgeCallers(hub, db, rotation, issuer);
+  await observeParticipants(hub, db, secret, rotation, (participant) => participants.push(participant), behind);
   const dependents = await listStoresAndOrphans(hub, db, secret);
   const hasOrphans = dependents.some(({ health }) => health === 'orphaned');
-  const { unsettled, excused, hasLost } = await judgeCallers(hub, db, rotation, issuer);
   const { quietWindowMs } = timingOf(hub, secret);
   return {
     participants: participants.map((one) => judgeLostPods(withNamedSources(one, pods), rotation, quietWindowMs)),
@@ -111,7 +111,7 @@ async function blockersOfHandover(
   // Once the version of the superseded rotation is refused, waiting for its callers no longer helps them.
   if (outgoing === undefined) return [];
   const callers = [
-    ...hub.callers.behind(rotation.secret, outgoing.version),
+    ...(await callersOfVersion(hub, db, rotation.secret, outgoing.version)),
     ...(issuer === undefined ? [] : callersAtIssuer(issuer, outgoing.version)),
   ];
   return [...blockersOf(hub, rotation, participants), ...findHandoverBlockers(rotation, callers, clock)];

@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../limits.ts';
 import { CallerList } from '../evidence/caller-list.ts';
-import { type Caller, callerKey, callersNotSwitched } from '../evidence/callers.ts';
 import type { Rotation } from '../model/phases.ts';
-import { DAY_MS, type Rhythm, rhythmOf, rhythmRule, type Timing } from './rhythm.ts';
-import { type CallerTerms, findUnsettled, isToBlame } from './unsettled.ts';
+import { type History, historyOf, historyRule, lastCallOf } from './history.ts';
+import { DAY_MS, type Timing } from './rhythm.ts';
+import { type CallerTerms, findUnsettled, isToBlame } from './settle.ts';
 
 /** Times are in quiet windows. The rotation starts at `START`, and all hosts have switched at 0. */
 const START = -0.5;
@@ -70,15 +70,18 @@ function weekly(name: string, times: readonly number[], burst: number, version?:
 
 const toMs = ({ timing: { quietWindowMs } }: World, at: number): number => Math.round((1_000 + at) * quietWindowMs);
 
+const inWindows = ({ timing: { quietWindowMs } }: World, days: number): number => (days * DAY_MS) / quietWindowMs;
+
 function termsOf(world: World, now: number): CallerTerms {
-  const rotation = { from: 1, to: 2, phase: 'observe', phaseStartedAtMs: toMs(world, 0) } as Rotation;
+  const rotation = { id: 'r', from: 1, to: 2, phase: 'observe', phaseStartedAtMs: toMs(world, 0) } as Rotation;
   return { ...world.timing, rotation, isUnattended: world.isUnattended ?? true, delayMs: 0, nowMs: toMs(world, now) };
 }
 
-function record(world: World, history: readonly Call[], now: number): { listed: Caller[]; rhythms: readonly Rhythm[] } {
+function record(world: World, history: readonly Call[], now: number): readonly History[] {
   const { outage: [from, length] = [0, 0], crashAt = -99, replicas = 1 } = world;
-  const lists = Array.from({ length: replicas }, () => new CallerList(rhythmRule));
-  const uses = new Map<string, Caller>();
+  const { rotation } = termsOf(world, now);
+  const rule = historyRule(() => rotation, String);
+  const lists = Array.from({ length: replicas }, () => new CallerList(rule));
   for (const [n, { at, ...call }] of history
     .filter((one) => one.at <= now)
     .sort((a, b) => a.at - b.at)
@@ -86,27 +89,19 @@ function record(world: World, history: readonly Call[], now: number): { listed: 
     const atMs = toMs(world, at > from && at < from + length ? from + length : at);
     const use = { ...call, atMs, host: null, verifier: 'a/api' };
     const lostMs = toMs(world, crashAt) - atMs;
-    if (lostMs < 0 || lostMs > Math.min(60_000, world.timing.quietWindowMs / 8))
-      lists[Math.floor(n / 3) % replicas]?.note(rhythmOf(use, world.timing));
-    if (at < START) continue;
-    const key = `${callerKey(use)} ${use.version}`;
-    const sinceMs = uses.get(key)?.sinceMs ?? atMs;
-    uses.delete(key);
-    uses.set(key, { ...use, sinceMs });
+    const isWrittenAtOnce = at >= START && call.version === 1;
+    if (isWrittenAtOnce || lostMs < 0 || lostMs > Math.min(60_000, world.timing.quietWindowMs / 8))
+      lists[Math.floor(n / 3) % replicas]?.note(historyOf(use, world.timing, at < START ? undefined : rotation));
   }
-  return {
-    listed: callersNotSwitched(uses.values(), termsOf(world, now).rotation, world.timing.heartbeatMs),
-    rhythms: new CallerList(
-      rhythmRule,
-      lists.flatMap((list) => list.newestFirst()),
-    ).kept(),
-  };
+  return new CallerList(
+    rule,
+    lists.flatMap((list) => list.newestFirst()),
+  ).kept();
 }
 
 /** `ADDRESS waits` or `ADDRESS asks` for each caller that holds the rotation. */
 function holders(world: World, history: readonly Call[], now: number): string[] {
-  const { listed, rhythms } = record(world, history, now);
-  return findUnsettled(listed, rhythms, termsOf(world, now)).map(
+  return findUnsettled(record(world, history, now), termsOf(world, now)).map(
     ({ address, untilMs }) => `${address} ${untilMs === undefined ? 'asks' : 'waits'}`,
   );
 }
@@ -136,12 +131,49 @@ describe('no false alarm:', () => {
     );
   });
 
+  it('a pod that the hub met just before the switch is settled by its successor, unless that one stops', () => {
+    fc.assert(
+      fc.property(timing, names, (one, name) => {
+        const restarted = (until: number): Call[] => [
+          ...calls(job, name, [-0.1, 0, 0.05]),
+          ...calls('b', name, [0.001, until, 0.05]),
+        ];
+        expect([1, 0.2].map((until) => holders({ timing: one }, restarted(until), 1))).toEqual([[], [`${job} waits`]]);
+      }),
+      options,
+    );
+  });
+
+  it('a job that was fixed needs no person, whatever its name, address and neighbors', () => {
+    const input = fc.record({
+      world: fc.record({ timing, isUnattended: fc.boolean() }),
+      name: names,
+      every: fc.constantFrom(0.1, 0.48, WEEK),
+      fixedAt: between(0.6, 4),
+      place: fc.constantFrom('alone', 'beside a steady caller', 'at a new address'),
+    });
+    fc.assert(
+      fc.property(input, ({ world, name, every, fixedAt, place }) => {
+        const history = [
+          ...calls(job, name, [-8, fixedAt, every], 1),
+          ...calls(place === 'at a new address' ? 'b' : job, name, [fixedAt + 0.1, 20, every]),
+          ...(place === 'beside a steady caller' ? calls(job, name, [-8, 20, 0.2]) : []),
+        ];
+        expect(holders(world, history, fixedAt)).toEqual([`${job} asks`]);
+        for (const after of [1.01, 3, 5, 12])
+          expect(holders(world, history, fixedAt + after)).not.toContain(`${job} asks`);
+        expect(holders(world, history, fixedAt + inWindows(world, 36))).toEqual([]);
+      }),
+      options,
+    );
+  });
+
   it('a correct job just before the switch is awaited without blame, until its next run', () => {
     fc.assert(
       fc.property(worlds, names, between(START, 0), bursts, (world, name, at, burst) => {
         const history = weekly(name, [at, at + WEEK], burst);
         expect(holders(world, history, 2)).toEqual([`${job} waits`]);
-        expect(record(world, history, 2).listed.map((one) => isToBlame(one, termsOf(world, 2)))).toEqual([false]);
+        expect(record(world, history, 2).map((one) => isToBlame(lastCallOf(one), termsOf(world, 2)))).toEqual([false]);
         expect(holders(world, history, at + WEEK)).toEqual([]);
       }),
       options,
@@ -196,9 +228,15 @@ describe('a forgotten weekly job', () => {
     fc.assert(
       fc.property(worlds, names, between(0.8, 1), (world, name, at) => {
         const steady = calls(job, name, [-8, 20, 0.2]);
-        expect(holders(world, [...steady, ...weekly(name, [at], 0, 1)], 20)).toEqual([`${job} asks`]);
+        const once = [...steady, ...weekly(name, [at], 0, 1)];
+        const times = [at + 0.9, at + inWindows(world, 34), at + inWindows(world, 36)];
+        expect(times.map((now) => holders(world, once, now))).toEqual([[`${job} asks`], [`${job} waits`], []]);
         const twice = [...steady, ...weekly(name, [at, at + WEEK], 0, 1)];
-        expect([3, 4].map((weeks) => holders(world, twice, at + weeks * WEEK))).toEqual([[`${job} asks`], []]);
+        expect([1.2, 3, 4].map((weeks) => holders(world, twice, at + weeks * WEEK))).toEqual([
+          [`${job} asks`],
+          [`${job} waits`],
+          [],
+        ]);
       }),
       options,
     );
@@ -265,16 +303,17 @@ describe('with the default window,', () => {
   });
 
   it('settles nothing without rhythms, or with those of a longer window', () => {
-    const { listed, rhythms } = record(world, pods('shop', 1), 1);
+    const rhythms = record(world, pods('shop', 1), 1);
     const terms = termsOf(world, 1);
-    expect(findUnsettled(listed, rhythms, terms)).toEqual([]);
-    expect(findUnsettled(listed, [], terms)).toHaveLength(1);
-    expect(findUnsettled(listed, rhythms, { ...terms, quietWindowMs: 3_600_000 })).toHaveLength(1);
+    expect(findUnsettled(rhythms, terms)).toEqual([]);
+    const lastCalls = rhythms.map((one) => historyOf(lastCallOf(one), terms, terms.rotation));
+    expect(findUnsettled(lastCalls, terms)).toHaveLength(1);
+    expect(findUnsettled(rhythms, { ...terms, quietWindowMs: 3_600_000 })).toHaveLength(1);
   });
 
   it('keeps a rare job among thousands of pods, in bounded room', () => {
     const churn = Array.from({ length: 3_000 }, (_, n) => weekly('shop', [-0.9], 0, 1, `pod-${n}`)).flat();
-    const { rhythms } = record(world, [...calls(job, 'shop', [-1 - 50 * WEEK, -1, WEEK]), ...churn], 0);
+    const rhythms = record(world, [...calls(job, 'shop', [-1 - 50 * WEEK, -1, WEEK]), ...churn], 0);
     expect(rhythms).toHaveLength(limits.callersPerSecret);
     expect(rhythms.find(({ address }) => address === job)?.runs).toHaveLength(12);
   });
@@ -283,6 +322,6 @@ describe('with the default window,', () => {
 it('does not take a weekly job for a pod because the window is short', () => {
   const world = { timing: { quietWindowMs: 3_600_000, heartbeatMs: 10_000 } };
   const history = [...pods('shop', 1), ...weekly('shop', [-0.1], 0.1)];
-  const after = (days: number): string[] => holders(world, history, (days * DAY_MS) / world.timing.quietWindowMs);
+  const after = (days: number): string[] => holders(world, history, inWindows(world, days));
   expect([after(7), after(9)]).toEqual([[`${job} asks`], []]);
 });

@@ -1,0 +1,121 @@
+/** All that the hub remembers of one caller, in bounded memory. Merging is repeatable, so replicas can add to one stored list. */
+import { limits } from '../../limits.ts';
+import type { CallerRule } from '../evidence/caller-list.ts';
+import { type Caller, callerKey, latestCallers, reporterOf } from '../evidence/callers.ts';
+import { keepFairly } from '../evidence/keep-fairly.ts';
+import { retiringVersion } from '../model/participant.ts';
+import { isRunning, type Rotation } from '../model/phases.ts';
+import { breakMs, joinRuns, longPauses, type Run, type Timing } from './rhythm.ts';
+
+/** `verifier` has seen the last call. */
+export interface History extends Pick<Caller, 'address' | 'userAgent' | 'host' | 'pod' | 'verifier'> {
+  /** The latest runs, ordered by their end. Never empty. */
+  readonly runs: readonly Run[];
+  /** The result of `breakMs` at the last call. */
+  readonly breakMs: number;
+  /** The last calls that two different hosts have reported, newest first. Empty if it calls only the hub. */
+  readonly reports: readonly Pick<Caller, 'verifier' | 'version' | 'atMs'>[];
+  /** When its machine left its pool. */
+  readonly goneAtMs?: number | undefined;
+}
+
+/** A rotation with more listed callers may have lost some. */
+export const LISTED_CALLERS: number = 2 * limits.callersPerSecret;
+const RUNS_KEPT = 12;
+
+/** The history of one call. `rotation`: the newest rotation of the secret. */
+export function historyOf(call: Caller, timing: Timing, rotation?: Rotation): History {
+  const { address, userAgent, host, pod, verifier, version, atMs, sinceMs = atMs } = call;
+  const during = rotation !== undefined &&
+    isRunning(rotation) && { during: tagOf(rotation), wasRetiring: version === retiringVersion(rotation) };
+  return {
+    address,
+    userAgent,
+    host,
+    ...(pod !== undefined && { pod }),
+    verifier,
+    runs: [...new Set([sinceMs, atMs])].map((ms) => ({ version, fromMs: ms, untilMs: ms, pauseMs: 0, ...during })),
+    breakMs: breakMs(verifier, timing),
+    reports: verifier.startsWith('replica:') ? [] : [{ verifier, version, atMs }],
+  };
+}
+
+/** Marks the runs of a rotation. Calls while it was only planned do not count in its later phases. */
+export function tagOf({ id, phase }: Rotation): string {
+  return phase === 'planned' ? `${id} planned` : id;
+}
+
+/** Whether the caller has sent the retiring version during this rotation. */
+export function isListedIn(rotation: Rotation | undefined, { runs }: History): boolean {
+  if (rotation === undefined || !isRunning(rotation)) return false;
+  return runs.some(({ during, wasRetiring }) => wasRetiring && during === tagOf(rotation));
+}
+
+export function lastCallOf({ address, userAgent, host, pod, verifier, runs }: History): Caller {
+  const { version, untilMs: atMs } = runs.at(-1) as Run;
+  return { address, userAgent, host, ...(pod !== undefined && { pod }), verifier, version, atMs };
+}
+
+/** The last calls at services and issuers, newest first. */
+export function recentCalls(histories: readonly History[]): readonly Caller[] {
+  const calls = histories.flatMap((history) => history.reports.map((one) => ({ ...lastCallOf(history), ...one })));
+  return latestCallers(calls, limits.recentCallers);
+}
+
+/** The user agent without release numbers, which a deployment changes. */
+export function workloadOf({ userAgent, host }: Pick<Caller, 'userAgent' | 'host'>): string {
+  return `${host ?? ''}\n${userAgent.replaceAll(/\/v?\d\S*/g, '')}`;
+}
+
+export function historyRule(
+  rotationOf: () => Rotation | undefined,
+  networkOf: (address: string) => string,
+): CallerRule<History> {
+  return {
+    keyOf: historyKey,
+    merge: mergeHistories,
+    capacity: 3 * LISTED_CALLERS,
+    keep: (all) => (all.length <= limits.callersPerSecret ? all : keepHistories(all, rotationOf(), networkOf)),
+  };
+}
+
+/** The pods of a workload share its name as their address, but each can have another version. */
+export function historyKey(caller: History | Caller): string {
+  return `${callerKey(caller)}\n${caller.pod ?? ''}`;
+}
+
+/** Of two calls with the same time, the one in `later` counts as the last. */
+function mergeHistories(earlier: History, later: History): History {
+  const kindOf = ({ version, during, wasRetiring }: Run): string => `${version} ${during} ${wasRetiring}`;
+  const all = [...earlier.runs, ...later.runs].sort((a, b) => a.untilMs - b.untilMs);
+  const kinds = [...Map.groupBy(all.toReversed(), kindOf).values()].reverse();
+  const runs = kinds.flatMap((same) => joinRuns(same, later.breakMs)).sort((a, b) => a.untilMs - b.untilMs);
+  const lastRetiring = runs.findLast(({ wasRetiring }) => wasRetiring);
+  const reports = [...later.reports, ...earlier.reports].sort((a, b) => b.atMs - a.atMs);
+  return {
+    ...(all.at(-1) === later.runs.at(-1) ? { ...earlier, ...later } : { ...later, ...earlier }),
+    runs: runs.filter((run, at) => at >= runs.length - RUNS_KEPT || run === lastRetiring),
+    reports: [...Map.groupBy(reports, reporterOf).values()].flatMap((same) => same.slice(0, 1)).slice(0, 2),
+  };
+}
+
+/** Each kind of caller has its own room, so that neither a flood of names nor the pods of a deployment displace a job. */
+function keepHistories(
+  all: readonly History[],
+  rotation: Rotation | undefined,
+  networkOf: (address: string) => string,
+): readonly History[] {
+  const newestFirst = all.toSorted((a, b) => lastCallOf(b).atMs - lastCallOf(a).atMs);
+  const recent = new Set(recentCalls(all).map(historyKey));
+  const rare = newestFirst.filter((one) => longPauses(joinRuns(one.runs, one.breakMs), one.breakMs).length > 0);
+  const kept = new Set([
+    ...newestFirst.filter((one) => recent.has(historyKey(one))),
+    ...keepFairly(rare, limits.callersPerSecret / 2, workloadOf),
+  ]);
+  const others = newestFirst.filter((one) => !kept.has(one));
+  for (const one of keepFairly(others, limits.callersPerSecret - kept.size, workloadOf)) kept.add(one);
+  // More than `LISTED_CALLERS` stay, so that their number shows the loss.
+  const listed = newestFirst.filter((one) => isListedIn(rotation, one));
+  for (const one of keepFairly(listed, 1.25 * LISTED_CALLERS, ({ address }) => networkOf(address))) kept.add(one);
+  return [...kept];
+}
