@@ -1,10 +1,13 @@
-/** What people should know about rotations now. It is read from the stored state, so a crash loses no event. */
+/**
+ * Lists the situations that people should know about now. They are read from the stored state, so a crash loses none.
+ * `announce.ts` decides when a notice becomes an event.
+ */
 
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } from '@rollcall/core/internal/causes';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
-import { type Attention, findAttention, isRehearsal, isRunning } from '@rollcall/core/rotation';
+import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
 import { countOf } from '@rollcall/core/wording';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { toTime } from '../../http/to-time.ts';
@@ -21,10 +24,11 @@ import { findRotation } from '../../secrets/rotation/rotations.ts';
 import { listIssuerStates } from '../health/issuer-states.ts';
 import { nameSymptoms } from './name-symptoms.ts';
 
+/** Has a `key`, `causes` or both, by which later rounds recognize a situation that was already announced. */
 export interface Notice {
   /** The same as long as the situation lasts. */
   readonly key?: string;
-  /** For an unattended secret. Notices that share a cause become one event. */
+  /** Faults that get time to heal. Notices that share a cause become one event. */
   readonly causes?: readonly Cause[];
   readonly type:
     | 'rotation.needs_operator'
@@ -80,103 +84,119 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
   ];
 }
 
+/** `hasWayBack`: this is the first leg of a database rotation, and the second leg has started. */
 async function describeRotation(hub: Deps, id: string, hasWayBack: boolean): Promise<Notice[]> {
   const rotation = await findRotation(hub.db, hub.vault, id);
   if (rotation === undefined || isRehearsal(rotation)) return [];
-  const { secret, phase, from, to } = rotation;
-  const data = { secret, rotation: id, phase, from, to };
-  const title = `The rotation of ${secret}${isWayBack(rotation) ? ' back to its original login' : ''}`;
-  const next = `See \`rollcall rotation status ${id}\`.`;
-  const notices: Notice[] = [];
-  const hosts = await readCutOff(hub, hub.db, rotation);
-  if (hosts.length > 0) {
-    notices.push({
-      key: `${id} cut_off`,
-      type: 'rotation.caller_refused',
-      text: `${title} reached its deadline and cut off ${toNames(hosts)}. ${next}`,
-      data: {
-        ...data,
-        version: from,
-        count: hosts.length,
-        callers: hosts.slice(0, LISTED_ITEMS).map((host) => ({ host })),
-      },
-    });
-  }
-  // After a leak, people wait for the end of the first leg.
-  if (hasWayBack && rotation.reason !== 'leak') return notices;
-  if (!isRunning(rotation)) {
-    const text = phase === 'done' ? `${title} is done.` : `${title} was rolled back.`;
-    return [...notices, { key: `${id} ended`, type: 'rotation.ended', text, data }];
-  }
-  const issuer = await awaitOrUnreadable(findIssuer(hub, hub.db, secret));
-  const issuerHost = issuer === 'unreadable' ? undefined : issuer?.host;
-  const needs = await readRecent(hub, rotation, {
-    name: 'needs',
-    kind: kindOf(secret),
-    summarize: (view) => listNeeds(hub, view, issuerHost).filter((need) => !isOnlyFailedRestart(hub, secret, need)),
-  });
-  for (const { reason, items, situation = situations[reason], ...identity } of needs) {
-    const names = items.length === 0 ? '' : `: ${toNames(nameSymptoms(items))}`;
-    // Receivers recognize a missing value by this first item, whatever the cause.
-    const lacksValue = issuerHost !== undefined && awaitsValue(rotation);
-    const all: readonly Symptom[] = lacksValue ? [{ who: issuerHost, code: 'issuer_pending' }, ...items] : items;
-    const listed = all
-      .slice(0, LISTED_ITEMS)
-      .map(({ who, code, tokenFile, address, userAgent }) => ({ who, code, tokenFile, address, userAgent }));
-    notices.push({
-      ...identity,
-      type: 'rotation.needs_operator',
-      text: `${title}, in phase ${phase}, ${situation}${names}. ${[next, describeEarlierDeadline(rotation) ?? []].flat().join(' ')}`,
-      data: { ...data, reason, count: all.length, items: listed },
-    });
-  }
-  return notices;
+  const cutOff = describeCutOff(rotation, await readCutOff(hub, hub.db, rotation));
+  // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
+  if (hasWayBack && rotation.reason !== 'leak') return cutOff;
+  return [...cutOff, ...(isRunning(rotation) ? await describeNeeds(hub, rotation) : [describeEnd(rotation)])];
 }
 
+function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] {
+  if (hosts.length === 0) return [];
+  const text = `${titleOf(rotation)} reached its deadline and cut off ${toNames(hosts)}. ${seeStatus(rotation)}`;
+  const callers = hosts.slice(0, LISTED_ITEMS).map((host) => ({ host }));
+  const data = { ...dataOf(rotation), version: rotation.from, count: hosts.length, callers };
+  return [{ key: `${rotation.id} cut_off`, type: 'rotation.caller_refused', text, data }];
+}
+
+function describeEnd(rotation: Rotation): Notice {
+  const text = `${titleOf(rotation)} ${rotation.phase === 'done' ? 'is done' : 'was rolled back'}.`;
+  return { key: `${rotation.id} ended`, type: 'rotation.ended', text, data: dataOf(rotation) };
+}
+
+/** One reason why a running rotation needs a person. */
 interface Need extends Pick<Notice, 'key' | 'causes' | 'mayClear' | 'waitsFor'> {
   readonly reason: Attention['reason'];
   readonly items: readonly Symptom[];
+  /** Replaces the usual words for the reason. */
   readonly situation?: string;
 }
 
-/** A failed restart has its own notice, however many rotations it blocks. */
-function isOnlyFailedRestart(hub: Deps, secret: string, { reason, items }: Need): boolean {
-  return reason === 'blocked' && items.every((item) => hub.restartTurns.hasFailedAt(secret, item));
+async function describeNeeds(hub: Deps, rotation: Rotation): Promise<Notice[]> {
+  const { secret } = rotation;
+  const issuer = await awaitOrUnreadable(findIssuer(hub, hub.db, secret));
+  const issuerHost = issuer === 'unreadable' ? undefined : issuer?.host;
+  // A failed restart has its own notice, however many rotations it blocks.
+  const isFailedRestart = ({ reason, items }: Need): boolean =>
+    reason === 'blocked' && items.every((item) => hub.restartTurns.hasFailedAt(secret, item));
+  const needs = await readRecent(hub, rotation, {
+    name: 'needs',
+    kind: kindOf(secret),
+    summarize: (view) => listNeeds(hub, view, issuerHost).filter((need) => !isFailedRestart(need)),
+  });
+  return needs.map((need) => describeNeed(rotation, need, issuerHost));
 }
 
 function listNeeds(hub: Deps, view: ObservedRotation, issuerHost: string | undefined): Need[] {
-  const { id, secret, phase, pausedBecause } = view.rotation;
+  const { secret, pausedBecause } = view.rotation;
   const attention = findAttention(view, kindOf(secret).continuesAutomatically(view));
-  if (canWait(hub, secret) && pausedBecause === null && attention?.reason !== 'ready') {
-    const times = {
+  const canHeal = pausedBecause === null && attention?.reason !== 'ready';
+  if (canHeal && givesTimeToHeal(hub, secret)) {
+    return findHoldups(view, {
       nowMs: hub.clock.now(),
       heartbeatMs: hub.settings.heartbeatMs,
       quietWindowMs: quietWindowOf(hub, secret),
-    };
-    return findHoldups(view, { ...times, issuerHost, needsDecision: attention?.reason === 'unverified' });
+      issuerHost,
+      needsDecision: attention?.reason === 'unverified',
+    });
   }
-  if (attention === null) return [];
-  const { reason, items } = attention;
-  const need = { reason, items, waitsFor: items.map(({ who }) => who) };
-  if (pausedBecause === null || !('refusedBy' in pausedBecause))
-    return [{ ...need, key: `${id} ${phase} ${reason}`, mayClear: reason !== 'ready' }];
-  // Requests may have been refused, so this does not wait.
-  const situation = 'has returned its hosts to the old version, and continues when the new one is accepted by';
-  return [
-    {
-      ...need,
-      situation,
-      key: `${id} returned ${pausedBecause.refusedBy?.split('/').at(-1)}`,
-      causes: items.flatMap((item) => causesOf(item, Infinity)),
-    },
-  ];
+  return attention === null ? [] : [toUrgentNeed(view.rotation, attention)];
 }
 
-/** Whether faults get time to heal. Otherwise a person waits for the rotation, or a deadline is coming. */
-function canWait(hub: Deps, secret: string): boolean {
+/** Only the faults of an unattended secret get time to heal, and not after a leak or before a deadline. */
+function givesTimeToHeal(hub: Deps, secret: string): boolean {
   const run = hub.secrets.rotation(secret);
   const isUrgent = run !== undefined && isRunning(run) && (run.reason === 'leak' || run.terms.deadlineMs !== null);
   return policyOf(hub, secret).unattended === true && !isUrgent;
+}
+
+function toUrgentNeed({ id, phase, pausedBecause }: Rotation, { reason, items }: Attention): Need {
+  const need = { reason, items, waitsFor: items.map(({ who }) => who) };
+  const hasReturnedHosts = pausedBecause !== null && 'refusedBy' in pausedBecause;
+  if (!hasReturnedHosts) return { ...need, key: `${id} ${phase} ${reason}`, mayClear: reason !== 'ready' };
+  // Requests may have failed, so this lacks `mayClear`. The causes keep the same fault from being announced again.
+  const service = pausedBecause.refusedBy?.split('/').at(-1);
+  return {
+    ...need,
+    key: `${id} returned ${service}`,
+    causes: items.flatMap((item) => causesOf(item, Infinity)),
+    situation: 'has returned its hosts to the old version, and continues when the new one is accepted by',
+  };
+}
+
+function describeNeed(rotation: Rotation, need: Need, issuerHost: string | undefined): Notice {
+  const { reason, items, situation = situations[reason], ...identity } = need;
+  const names = items.length === 0 ? '' : `: ${toNames(nameSymptoms(items))}`;
+  const advice = [seeStatus(rotation), describeEarlierDeadline(rotation)].filter(Boolean).join(' ');
+  // Receivers expect `issuer_pending` as the first item while the issuer has not created the new version.
+  const lacksValue = issuerHost !== undefined && awaitsValue(rotation);
+  const all: readonly Symptom[] = lacksValue ? [{ who: issuerHost, code: 'issuer_pending' }, ...items] : items;
+  const listed = all
+    .slice(0, LISTED_ITEMS)
+    .map(({ who, code, tokenFile, address, userAgent }) => ({ who, code, tokenFile, address, userAgent }));
+  return {
+    ...identity,
+    type: 'rotation.needs_operator',
+    text: `${titleOf(rotation)}, in phase ${rotation.phase}, ${situation}${names}. ${advice}`,
+    data: { ...dataOf(rotation), reason, count: all.length, items: listed },
+  };
+}
+
+function titleOf(rotation: Rotation): string {
+  return `The rotation of ${rotation.secret}${isWayBack(rotation) ? ' back to its original login' : ''}`;
+}
+
+function seeStatus({ id }: Rotation): string {
+  return `See \`rollcall rotation status ${id}\`.`;
+}
+
+type RotationData = Pick<Rotation, 'secret' | 'phase' | 'from' | 'to'> & { readonly rotation: string };
+
+function dataOf({ secret, id, phase, from, to }: Rotation): RotationData {
+  return { secret, rotation: id, phase, from, to };
 }
 
 async function describeRefused({ db, refused, clock }: Deps): Promise<Notice[]> {
@@ -197,11 +217,10 @@ async function describeRefused({ db, refused, clock }: Deps): Promise<Notice[]> 
   });
 }
 
-/** Leaves out a delay that only follows from a fault in `others`. */
+/** Schedules that are overdue, unless one of the `others` will announce the fault that delays them. */
 async function describeOverdue(hub: Deps, others: readonly Notice[]): Promise<Notice[]> {
-  const explained = new Set(
-    others.filter(({ causes }) => causes?.some(({ afterMs }) => afterMs < Infinity)).map(({ data }) => data['secret']),
-  );
+  const willBeAnnounced = ({ causes = [] }: Notice): boolean => causes.some(({ afterMs }) => afterMs < Infinity);
+  const explained = new Set(others.filter(willBeAnnounced).map(({ data }) => data['secret']));
   const late = (await listRotationRows(hub)).filter(({ secret, overdue, problem }) => {
     const isConsequence = problem === 'rotation_running' || problem?.startsWith('issuer_') === true;
     return overdue && problem !== null && !(isConsequence && explained.has(secret));
@@ -222,15 +241,8 @@ async function describeCompromises(hub: Deps): Promise<Notice[]> {
     const items = open.slice(0, LISTED_ITEMS).map(({ id, kind }) => ({ who: id, code: kind }));
     const state = open.some(({ kind }) => kind === 'report') ? 'may be' : 'was';
     const text = `The host ${toNames([host])} ${state} compromised. A person must still handle ${toNames(open.map(({ id }) => id))}. See \`rollcall host compromised ${host} --dry-run\`.`;
-    return [
-      {
-        key: `${host} compromised ${reportedAt}`,
-        type: 'host.compromised',
-        text,
-        data: { host, count: open.length, items },
-        mayClear: true,
-      },
-    ];
+    const data = { host, count: open.length, items };
+    return [{ key: `${host} compromised ${reportedAt}`, type: 'host.compromised', text, data, mayClear: true }];
   });
 }
 
@@ -240,28 +252,30 @@ const issuerSituations = {
   unknown_credentials: 'has working credentials that the hub does not know',
 } as const;
 
-/** Leaves out the issuer's own words, which could contain markup. */
 async function describeIssuers(hub: Deps): Promise<Notice[]> {
-  return [...(await listIssuerStates(hub))].flatMap(([secret, { host: who = 'hub', fault, unknownCredentials }]) => {
+  const notices: Notice[] = [];
+  for (const [secret, { host = 'hub', fault, unknownCredentials }] of await listIssuerStates(hub)) {
     // A rotation that waits for its value already announces the fault as its blocker.
     const isAnnounced = awaitsValue(hub.secrets.rotation(secret));
-    const codes = [isAnnounced ? null : fault, unknownCredentials ? ('unknown_credentials' as const) : null];
-    const identify = (code: string): Pick<Notice, 'key' | 'causes'> =>
-      canWait(hub, secret)
-        ? { causes: causesOf({ who, code }, HEALING_HEARTBEATS * hub.settings.heartbeatMs) }
-        : { key: `${secret} ${code}` };
-    return codes
-      .filter((code) => code !== null)
-      .map(
-        (code): Notice => ({
-          ...identify(code),
-          type: 'rotation.needs_operator',
-          text: `The issuer of ${secret} ${issuerSituations[code]}: ${toNames([who])}. See \`rollcall secret show ${secret}\`.`,
-          data: { secret, reason: 'blocked', count: 1, items: [{ who, code }] },
-          mayClear: true,
-        }),
-      );
-  });
+    if (fault !== null && !isAnnounced) notices.push(describeIssuer(hub, secret, host, fault));
+    if (unknownCredentials) notices.push(describeIssuer(hub, secret, host, 'unknown_credentials'));
+  }
+  return notices;
+}
+
+/** Leaves out the issuer's own words, which could contain markup. */
+function describeIssuer(hub: Deps, secret: string, who: string, code: keyof typeof issuerSituations): Notice {
+  const healingMs = HEALING_HEARTBEATS * hub.settings.heartbeatMs;
+  const identity: Pick<Notice, 'key' | 'causes'> = givesTimeToHeal(hub, secret)
+    ? { causes: causesOf({ who, code }, healingMs) }
+    : { key: `${secret} ${code}` };
+  return {
+    ...identity,
+    type: 'rotation.needs_operator',
+    text: `The issuer of ${secret} ${issuerSituations[code]}: ${toNames([who])}. See \`rollcall secret show ${secret}\`.`,
+    data: { secret, reason: 'blocked', count: 1, items: [{ who, code }] },
+    mayClear: true,
+  };
 }
 
 /** Hosts choose some of these names. A code span without special characters cannot become a link or a mention. */
