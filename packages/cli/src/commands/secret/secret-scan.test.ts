@@ -74,10 +74,10 @@ describe('rollcall secret scan', () => {
     expect((await scan(answer([{ copies: [job] }]))).stdout).toContain('dismiss fleet HOST:PID ');
   });
 
-  it.each<readonly [string, ScanAnswer, number, string]>([
-    ['nothing is found', answer([{}, {}]), 0, ''],
-    ['only the new version is found', answer([{ copies: [updated] }]), 0, ''],
-    ['a copy is dismissed', answer([{ copies: [{ ...cron, dismissed: 'old' }] }]), 0, ''],
+  it.each<readonly [string, ScanAnswer, number, string | undefined]>([
+    ['nothing is found', answer([{}, {}]), 0, undefined],
+    ['only the new version is found', answer([{ copies: [updated] }]), 0, undefined],
+    ['a copy is dismissed', answer([{ copies: [{ ...cron, dismissed: 'old' }] }]), 0, undefined],
     ['the old version is found', answer([{ copies: [cron] }]), 3, 'copies_found'],
     ['a copy is found before the first rotation', answer([{ copies: [updated] }], null), 3, 'copies_found'],
     ['there are more copies', answer([{ more: 1 }]), 3, 'copies_found'],
@@ -87,12 +87,17 @@ describe('rollcall secret scan', () => {
     ['a host was never asked', answer([{ searchedAt: null }]), 3, 'scan_incomplete'],
     ['a search timed out', answer([{ isComplete: false }]), 3, 'scan_incomplete'],
     ['a path is unreadable', answer([{ unread: 1, skipped: [root] }]), 3, 'scan_incomplete'],
-    ['an unreadable path is dismissed', answer([{ unread: 1, skipped: [{ ...root, dismissed: 'empty' }] }]), 0, ''],
-    ['a file is too large', answer([{ unread: 1, skipped: [image] }]), 0, ''],
+    [
+      'an unreadable path is dismissed',
+      answer([{ unread: 1, skipped: [{ ...root, dismissed: 'empty' }] }]),
+      0,
+      undefined,
+    ],
+    ['a file is too large', answer([{ unread: 1, skipped: [image] }]), 0, undefined],
   ])('sets the exit code if %s', async (_what, found, exit, code) => {
     const run = await scan(found, '--json');
     expect(run.exit).toBe(exit);
-    expect(JSON.stringify(run.json)).toContain(code);
+    expect((run.json as { error?: { code: string } }).error?.code).toBe(code);
   });
 
   it('says how many hosts were not searched because they do not have the token, and exits 0', async () => {
