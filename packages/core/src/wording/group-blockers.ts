@@ -1,4 +1,4 @@
-/** Groups blockers by cause and place. The unusual group comes first, because what every host has is seldom forgotten. */
+/** Groups blockers by cause and place. The rarest group comes first, because operators are most likely to overlook it. */
 import { needsFix } from '../rotation/model/verdict.ts';
 import { isServiceName, type Problem } from './problems.ts';
 

@@ -77,7 +77,7 @@ export function findHoldups(
   ].filter(({ items }) => items.length > 0);
 }
 
-/** A wrong answer is news even if its service already has another fault. */
+/** A wrong answer to a probe gets its own cause, so it is announced even if the service already has another fault. */
 export function causesOf(symptom: Symptom, afterMs: number, issuerHost?: string): Cause[] {
   const { who, code, address, userAgent } = symptom;
   // The next run of a job can have another address, and reach another service.

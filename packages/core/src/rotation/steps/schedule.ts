@@ -74,7 +74,7 @@ export function judgeSchedule(
   return { state, step, startMs, unfinished, isOverdue: isStalled || startsLate };
 }
 
-/** A run counts for all the times before it, whoever started it. */
+/** Any run, scheduled or manual, satisfies every scheduled time before it. */
 function countRun(state: ScheduleState, run: Rotation, { nowMs, nextAfter, isPeriod }: ScheduleClock): ScheduleState {
   const { startedAtMs, from } = run;
   // Nobody wants the same run again right after its rollback, which is also how each rehearsal ends.

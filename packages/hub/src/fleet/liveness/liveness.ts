@@ -35,7 +35,7 @@ type SealedRow = LivenessTable & { mac: Uint8Array };
 
 export class SharedLiveness {
   readonly #deps: Deps;
-  /** All hosts of a witness share one object, so its failure needs no pass over them and no write. */
+  /** The other replicas that receive heartbeats. The hosts of each share one object, so marking it as lost updates them all. */
   readonly #witnesses = new Map<string, { -readonly [Field in keyof Witness]: Witness[Field] }>();
 
   private constructor(deps: Deps) {

@@ -7,9 +7,9 @@ export interface StoredLiveness {
   dirty: boolean;
   /** Unless the host is `dirty`, the row is correct until then. Whole monotonic seconds, which V8 stores inline. */
   settledUntilSeconds: number;
-  /** The other replica that the row names. */
+  /** The other replica that receives the host's heartbeats, according to the row. Unrelated to audit witnesses. */
   witness: Witness | null;
-  /** The row names this replica. */
+  /** The row says that this replica receives the host's heartbeats. */
   isWitnessedHere: boolean;
   /** `null` if the row is unknown or unusable. */
   stored: Summary | null;

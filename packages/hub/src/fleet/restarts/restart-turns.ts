@@ -163,7 +163,7 @@ export class RestartTurns {
     return { granted, added: local.filter(({ id, hasTurn }) => hasTurn && !this.hasTurn(entry.id, id)), ended };
   }
 
-  /** Whether it may begin a restart. One that has begun goes on without this, but newer versions can cause another. */
+  /** Whether a new restart may begin. A running restart needs no permission, but a newer version can cause another one. */
   #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
     // A turn ends with the current assignment, so a host that cannot store it would keep the turn.
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;

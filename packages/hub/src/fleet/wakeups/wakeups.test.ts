@@ -16,6 +16,12 @@ function setUp(size = 1) {
   const clock = { nowMs: 0, monotonic: () => clock.nowMs };
   const nudgeRotation = vi.fn<() => void>();
   const wakeups = new Wakeups({ clock, secrets: { catchUp: async () => undefined }, nudgeRotation });
+  let news = 0;
+  wakeups.watch(() => news);
+  const wakeAll = (): void => {
+    news += 1;
+    wakeups.check();
+  };
   const connect = (id: string) => {
     const entry = createEntry(id);
     entry.status = 'active';
@@ -32,7 +38,7 @@ function setUp(size = 1) {
     await wakeups.send();
     return hosts.reduce((sum, { socket }) => sum + socket.written.length / WAKEUP.length, 0);
   };
-  return { clock, wakeups, host, hosts, sent, nudgeRotation };
+  return { clock, wakeups, wakeAll, host, hosts, sent, nudgeRotation };
 }
 
 it('wakes a host whose instructions change, once for each heartbeat', async () => {
@@ -50,9 +56,9 @@ it('wakes a host whose instructions change, once for each heartbeat', async () =
 });
 
 it('writes nothing to an agent that does not ask for wake-ups', async () => {
-  const { wakeups, host, sent } = setUp(2);
+  const { wakeAll, host, sent } = setUp(2);
   host.beat({ [WAKE_HEADER]: undefined });
-  wakeups.wakeAll();
+  wakeAll();
   expect([await sent(), host.socket.written]).toEqual([1, '']);
 });
 
@@ -68,8 +74,8 @@ it('keeps only the connection of the last heartbeat, until it closes', async () 
 });
 
 it('wakes more hosts as earlier ones respond, or stay silent for too long', async () => {
-  const { clock, wakeups, hosts, sent } = setUp(3 * WAKE_WINDOW);
-  wakeups.wakeAll();
+  const { clock, wakeups, wakeAll, hosts, sent } = setUp(3 * WAKE_WINDOW);
+  wakeAll();
   expect([await sent(), await sent()]).toEqual([WAKE_WINDOW, WAKE_WINDOW]);
   wakeups.onDue = vi.fn<() => void>();
   for (const { beat } of hosts.slice(0, WAKE_WINDOW / 2)) beat();
@@ -80,13 +86,13 @@ it('wakes more hosts as earlier ones respond, or stay silent for too long', asyn
 });
 
 it('postpones frequent fleet-wide changes, but not the change of one host', async () => {
-  const { clock, wakeups, hosts, sent } = setUp(FLEET_WAKEUPS.perSecond);
+  const { clock, wakeups, wakeAll, hosts, sent } = setUp(FLEET_WAKEUPS.perSecond);
   for (let woken = 0; woken <= FLEET_WAKEUPS.burst; woken += hosts.length) {
-    wakeups.wakeAll();
+    wakeAll();
     expect(wakeups.hasBacklog).toBe(true);
     for (const { beat } of hosts) beat();
   }
-  wakeups.wakeAll();
+  wakeAll();
   wakeups.wake('a');
   expect(await sent()).toBe(1);
   clock.nowMs += 1_000;

@@ -55,7 +55,6 @@ export class Wakeups {
   /** Oldest first. */
   readonly #awaited = new Set<Connection>();
   readonly #watched: { readonly read: () => unknown; readonly select: SelectHosts; seen: unknown }[] = [];
-  #calls = 0;
   #fleetFreeAtMs = NEVER;
   #nudgeAtMs: number | undefined;
   /** Called when `send` has work before the time that it returned. */
@@ -63,7 +62,6 @@ export class Wakeups {
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.watch(() => this.#calls);
   }
 
   /** Whether hosts wait for room in the window. */
@@ -111,11 +109,6 @@ export class Wakeups {
     connection.isWoken = true;
     this.#queued.add(connection);
     if (this.#queued.size === 1) this.onDue();
-  }
-
-  wakeAll(): void {
-    this.#calls += 1;
-    this.check();
   }
 
   /** Wakes hosts when the result of `read` changes. `read` runs after every round of every job, so keep it cheap. */

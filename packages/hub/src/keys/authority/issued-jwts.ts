@@ -17,7 +17,7 @@ interface Unfetched {
 type JwtHub = Pick<Basics, 'vault' | 'clock' | 'epoch'>;
 
 const jwtsIssued = hubRecord<true>('jwts_issued');
-/** Absent for good if 0.4.0 has issued JWTs. It waited for all verifiers, so they may rely on that in any way. */
+/** Stays absent if release 0.4.0 has issued JWTs. Its rotations always waited for verifiers, which may depend on that wait. */
 const keyFetches = hubRecord<Unfetched | 'fetched'>('jwt_key_fetches');
 
 /** A damaged row counts as present. */

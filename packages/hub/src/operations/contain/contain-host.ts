@@ -1,4 +1,4 @@
-/** `host compromised`. One transaction closes the ways in and stores the list, from which the rotations follow. */
+/** `host compromised`. One transaction bans the host, revokes its ways to join, and stores the list of what to rotate. */
 
 import { RollcallError } from '@rollcall/core/errors';
 import {

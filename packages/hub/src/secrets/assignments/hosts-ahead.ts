@@ -127,7 +127,7 @@ export function gapOf(
   return isUnknown ? 'unreported' : null;
 }
 
-/** The holders whose word counts. A host that has joined or rejoined since the restore, and still waits for the token, knows nothing. */
+/** The hosts that can report versions which a restore has lost. Leaves out those that have joined since, and still wait for the token. */
 export async function listWitnesses(hub: AheadHub, secret: string): Promise<HostTrust[]> {
   const holders: HostTrust[] = [];
   let lostEpoch: number | undefined;

@@ -21,7 +21,7 @@ type HeldVersions = NonNullable<KeyProofBody['held']>[number];
 const SEARCH_KEPT_MS = 1_000;
 const searches = new WeakMap<
   WithholdingHub,
-  Map<string, { readonly atMs: number; readonly witness: HostEntry | undefined }>
+  Map<string, { readonly atMs: number; readonly hostAhead: HostEntry | undefined }>
 >();
 
 /** `held`: the revision that the host reports. */
@@ -73,24 +73,24 @@ function hasDeadline(running: Rotation | null): boolean {
 }
 
 function mayBeOutdated(hub: WithholdingHub, secret: string): boolean {
-  const bySecret = searches.get(hub) ?? new Map<string, { atMs: number; witness: HostEntry | undefined }>();
+  const bySecret = searches.get(hub) ?? new Map<string, { atMs: number; hostAhead: HostEntry | undefined }>();
   searches.set(hub, bySecret);
   const [last, atMs] = [bySecret.get(secret), hub.clock.monotonic()];
   if (last !== undefined && atMs - last.atMs < SEARCH_KEPT_MS) {
-    if (last.witness === undefined) return false;
-    if (gapOf(hub, last.witness, secret) !== null) return true;
+    if (last.hostAhead === undefined) return false;
+    if (gapOf(hub, last.hostAhead, secret) !== null) return true;
   }
-  const witness = findWitness(hub, secret);
-  bySecret.set(secret, { atMs, witness });
-  if (witness !== undefined && last?.witness === undefined)
+  const hostAhead = findHostAhead(hub, secret);
+  bySecret.set(secret, { atMs, hostAhead });
+  if (hostAhead !== undefined && last?.hostAhead === undefined)
     hub.log.warn('the hub withholds a token, because hosts may have a later one; run `rollcall secret show NAME`', {
       secret,
     });
-  return witness !== undefined;
+  return hostAhead !== undefined;
 }
 
 /** A host that is ahead, unless most hosts contradict it. Just after the restore, also a silent one if none has reported. */
-function findWitness(hub: WithholdingHub, secret: string): HostEntry | undefined {
+function findHostAhead(hub: WithholdingHub, secret: string): HostEntry | undefined {
   const running = runningOf(hub, secret);
   if (hasDeadline(running) && hub.trust.problem === null) return undefined;
   const holders = hub.registry.cached().filter((entry) => isHolder(entry, secret));

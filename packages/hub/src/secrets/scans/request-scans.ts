@@ -56,7 +56,7 @@ function findRecheck(
     const receivedAtMs = Math.floor(wanted?.ackedAt ?? 0);
     if (lackedToken && receivedAtMs > last.id) return receivedAtMs;
     const metOutage = last.skipped.some(({ place }) => place.endsWith(' (unreachable)'));
-    // A path may be unreadable for good, so those pauses double.
+    // A path may never become readable, so the pause doubles with each such search.
     const backoffMs = lackedToken ? 0 : (last.id - scanDueMs(rotation, last.id)) / (hasCopy || metOutage ? 8 : 1);
     const heartbeats = metOutage ? OUTAGE_RECHECK_HEARTBEATS : RECHECK_HEARTBEATS;
     const pauseMs = Math.max(heartbeats * hub.settings.heartbeatMs, backoffMs);
