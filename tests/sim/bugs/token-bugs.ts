@@ -30,8 +30,8 @@ export const tokenBugs: readonly Bug[] = [
     name: 'verifiers-go-back-first',
     description: 'a rollback takes the new version from verifiers before callers have switched back',
     file: 'core/dist/rotation/steps/advance.js',
-    from: 'const back = canRollBack ? rollbackPhase(rotation) : null;',
-    to: "const way = canRollBack ? rollbackPhase(rotation) : null; const back = way === 'reverting' && BUG() ? 'withdrawing' : way;",
+    from: 'const back = findRollbackPhase(rotation);',
+    to: "const way = findRollbackPhase(rotation); const back = way === 'reverting' && BUG() ? 'withdrawing' : way;",
     breaks: 'containment',
   },
   {

@@ -2,9 +2,10 @@
 
 import { describePolicy } from '@rollcall/core/internal/plan-wording';
 import { AUTHORITY, isRehearsal } from '@rollcall/core/rotation';
-import { formatClock, judgePhase, printable } from '@rollcall/core/wording';
+import { formatClock, printable } from '@rollcall/core/wording';
 import type { PlanAnswer, RotationStatus } from '@rollcall/protocol';
 import type { PolicyAnswer } from '@rollcall/protocol/internal/policy';
+import { outlookOf } from '../legacy/old-hubs.ts';
 import { formatFields, type View, wrap } from './page.ts';
 import { formatNextStep, formatUnverified, formatWarnings } from './verdict.ts';
 
@@ -24,7 +25,7 @@ export function formatUnattendedHint(secret: string): string[] {
 
 /** For a running rotation: what its policy makes it wait for, or else the operator's next step. */
 export function formatOutlook(status: RotationStatus, view: View): string[] {
-  const { rotation, blockers, advancesAutomatically, policy = {} } = status;
+  const { rotation, advancesAutomatically, policy = {} } = status;
   const [secret, phase] = [printable(rotation.secret), printable(rotation.phase)];
   if (policy.isUnreadable) return ['The policy of this secret is damaged. See:', `  rollcall secret policy ${secret}`];
   if (policy.heldUntil !== undefined) {
@@ -39,11 +40,9 @@ export function formatOutlook(status: RotationStatus, view: View): string[] {
   }
   const step = formatNextStep(status, view);
   if (policy.unattended || rotation.terms === undefined || secret === AUTHORITY || isRehearsal(rotation)) return step;
-  const isReady =
-    blockers.length === 0 && rotation.pausedBecause === null && judgePhase(status).unverified.length === 0;
   const wouldHelp =
     rotation.terms.auto === 'all'
-      ? isReady && advancesAutomatically === false
+      ? outlookOf(status) === 'ready' && advancesAutomatically === false
       : policy.isScheduled && rotation.terms.auto !== 'off' && ['accept', 'switch', 'observe'].includes(phase);
   return wouldHelp ? [...step, ...formatUnattendedHint(secret)] : step;
 }

@@ -14,6 +14,7 @@ import {
   printable,
 } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
+import { unverifiedOf } from '../legacy/old-hubs.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer, formatIssuerNotes, isRefusedAtIssuer } from './issuer.ts';
@@ -24,7 +25,7 @@ import { formatOutlook } from './policy.ts';
 import { formatRefusedCallers } from './refused-callers.ts';
 import { formatUnassigned } from './scan.ts';
 import { type Cell, formatTable } from './table.ts';
-import { type Detail, formatVerdict, unverifiedOf } from './verdict.ts';
+import { type Detail, formatVerdict } from './verdict.ts';
 
 /** The phases of a rotation in order, without those of a rollback. */
 export const phaseOrder: readonly Phase[] = phasesFrom('planned');

@@ -1,7 +1,6 @@
 /** What an operator must do about a phase: one entry for each cause, and one line for all that needs only time. */
 import { groupBlockers } from '@rollcall/core/internal/group-blockers';
 import { lastingScope } from '@rollcall/core/internal/risks';
-import { isRehearsal } from '@rollcall/core/rotation';
 import { describeWaiting, formatInstant, judgePhase, printable } from '@rollcall/core/wording';
 import type {
   BlockerRow,
@@ -10,17 +9,11 @@ import type {
   StartRotationAnswer,
   UnverifiedRow,
 } from '@rollcall/protocol';
+import { lenienceOf, outlookOf } from '../legacy/old-hubs.ts';
 import { formatCopies } from './copies.ts';
 import { firstOf, formatNames, indented, type View, wrap } from './page.ts';
 import { formatProblems } from './problems.ts';
 import type { Cell } from './table.ts';
-
-/** An older hub knows only one kind of unverified item, and has a separate list for it. */
-export function unverifiedOf({ rotation, unverified, callersBehind }: RotationStatus): UnverifiedRow[] {
-  if (unverified !== undefined || rotation.phase !== 'observe') return unverified ?? [];
-  const item = { code: 'caller_not_switched', version: rotation.from, since: rotation.startedAt };
-  return callersBehind.map(({ verifier: who, address, userAgent, at }) => ({ ...item, who, address, userAgent, at }));
-}
 
 export interface Detail {
   readonly isVerbose?: boolean;
@@ -148,14 +141,8 @@ export function formatWarnings(items: readonly UnverifiedRow[] | undefined, secr
 }
 
 /** For the status of a hub. */
-export function formatWarnOnly({ lenient, unverifiedWarns }: HubStatusAnswer, { style }: View): Cell[] {
-  if (lenient !== undefined) return lenient.map((text) => ({ text, paint: style.warn }));
-  // A hub from before 0.5 names only these.
-  if (unverifiedWarns === undefined) return [];
-  const { secrets } = unverifiedWarns;
-  const scope = secrets === undefined ? 'all secrets' : `the secrets from before 0.3.0: ${formatNames(secrets)}`;
-  const text = `Unverified items only warn for ${scope}. To make them stop rotations, set \`unverified: stop\` on the hub.`;
-  return [{ text, paint: style.warn }];
+export function formatWarnOnly(status: HubStatusAnswer, { style }: View): Cell[] {
+  return lenienceOf(status).map((text) => ({ text, paint: style.warn }));
 }
 
 interface Decision {
@@ -194,11 +181,12 @@ export function formatStop({ willStop }: StartRotationAnswer, { width }: View): 
 
 /** For a running rotation. The command gets a separate, unwrapped line so that it can be copied. */
 export function formatNextStep(status: RotationStatus, { style, width, nowMs }: View): string[] {
-  const { rotation, blockers, advancesAutomatically } = status;
-  if (blockers.length > 0 || rotation.pausedBecause !== null) return [];
-  if (isRehearsal(rotation) || advancesAutomatically === true) return [style.good('The hub continues by itself.')];
+  const { rotation, advancesAutomatically } = status;
+  const outlook = outlookOf(status);
+  if (outlook === 'automatic') return [style.good('The hub continues by itself.')];
+  const isOpen = outlook === 'unverified' || outlook === 'publishing';
+  if (!isOpen && outlook !== 'ready') return [];
   const keyKnownAt = status.unverified?.find(({ code }) => code === 'jwt_key_recent')?.until;
-  const isOpen = keyKnownAt !== undefined || judgePhase(status).unverified.length > 0;
   const next = rotation.terms?.auto === 'off' ? 'Wait' : 'The hub waits';
   const isHeldBack = !isOpen && advancesAutomatically === false && rotation.terms?.auto === 'all';
   return [

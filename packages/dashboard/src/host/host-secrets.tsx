@@ -36,7 +36,7 @@ export function HostSecrets({ answer }: { readonly answer: ShowHostAnswer }): JS
 }
 
 function showDelivery(
-  { secret, wanted, acked }: Assignment,
+  { secret, isApplied }: Assignment,
   { refused, tokenFileProblems = [], unconfirmed = [] }: ShowHostAnswer,
 ): JSX.Element {
   const reason = refused.find((refusal) => refusal.secret === secret)?.reason;
@@ -45,7 +45,6 @@ function showDelivery(
     return <Badge tone="warn">{attentions.token_file_problem.label}</Badge>;
   const disabled = unconfirmed.flatMap((row) => (row.secret === secret ? row.version : []));
   if (disabled.length > 0) return <Badge tone="warn">May still accept {nameVersions(disabled)}</Badge>;
-  const isApplied = acked?.epoch === wanted.epoch && acked.revision === wanted.revision;
   return (
     <Badge tone={isApplied ? 'good' : 'busy'} isPlain>
       {isApplied ? 'Applied' : 'Not applied yet'}

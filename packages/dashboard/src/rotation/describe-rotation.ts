@@ -72,21 +72,23 @@ export function nextStepOf(rotation: RotationRow): Step | undefined {
   return steps[steps.findIndex(({ phase }) => phase === rotation.phase) + 1];
 }
 
+const outlooks: Readonly<Record<NonNullable<RotationStatus['outlook']>, readonly [Tone, string]>> = {
+  paused: ['warn', 'Paused'],
+  blocked: ['warn', 'Blocked'],
+  held: ['neutral', 'Outside allowed hours'],
+  waiting: ['busy', 'In progress'],
+  automatic: ['busy', 'In progress'],
+  unverified: ['warn', 'Unverified'],
+  publishing: ['busy', 'Publishing the JWT key'],
+  ready: ['good', 'Ready to continue'],
+};
+
 export function stateOf(status: RotationStatus): readonly [Tone, string] {
-  const { rotation, blockers, cutOff, unconfirmed } = status;
-  const { verdict, unverified } = judgePhase(status);
+  const { rotation, outlook = 'waiting', cutOff, unconfirmed } = status;
   if (cutOff.length > 0) return ['bad', `${counted(cutOff.length, 'host')} missed the deadline`];
-  if (!isRunning(rotation) && unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
-  if (!isRunning(rotation) && unverified.length > 0) return ['warn', 'Ended, but unverified'];
-  if (!isRunning(rotation) && status.innerTokens?.some(({ isRetired }) => isRetired))
-    return ['warn', 'Ended, but an inner token remains'];
-  if (!isRunning(rotation)) return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
-  if (rotation.pausedBecause !== null) return ['warn', 'Paused'];
-  if (verdict === 'blocked') return ['warn', 'Blocked'];
-  if (verdict === 'unverified' && unverified.length > 0) return ['warn', 'Unverified'];
-  if (status.unverified?.some(({ code }) => code === 'jwt_key_recent')) return ['busy', 'Publishing the JWT key'];
-  if (status.policy?.heldUntil !== undefined) return ['neutral', 'Outside allowed hours'];
-  if (blockers.length === 0 && status.advancesAutomatically !== true && nextStepOf(rotation) !== undefined)
-    return ['good', 'Ready to continue'];
-  return ['busy', 'In progress'];
+  if (isRunning(rotation)) return outlooks[outlook];
+  if (unconfirmed !== undefined) return ['bad', 'Not confirmed by all hosts'];
+  if (judgePhase(status).unverified.length > 0) return ['warn', 'Ended, but unverified'];
+  if (status.innerTokens?.some(({ isRetired }) => isRetired)) return ['warn', 'Ended, but an inner token remains'];
+  return rotation.phase === 'done' ? ['good', 'Done'] : ['neutral', 'Rolled back'];
 }

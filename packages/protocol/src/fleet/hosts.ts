@@ -152,6 +152,8 @@ const assignmentRow = Type.Object({
   secret: name(),
   wanted: position,
   acked: nullable(position),
+  /** The host has confirmed the wanted revision. */
+  isApplied: Type.Optional(Type.Boolean()),
   accept: Type.Array(count(1)),
   send: count(1),
 });

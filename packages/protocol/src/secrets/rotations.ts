@@ -169,6 +169,24 @@ export const rotationStatus = Type.Object({
   verdict: Type.Optional(
     Type.Union([Type.Literal('proven'), Type.Literal('waiting'), Type.Literal('blocked'), Type.Literal('unverified')]),
   ),
+  /**
+   * What happens next. Absent once the rotation has ended. `held` waits for the allowed hours, and `publishing` for verifiers
+   * to fetch a JWT key. The hub ends an `automatic` phase, and an operator one that is `ready` or `unverified`.
+   */
+  outlook: Type.Optional(
+    Type.Union([
+      Type.Literal('paused'),
+      Type.Literal('blocked'),
+      Type.Literal('held'),
+      Type.Literal('waiting'),
+      Type.Literal('automatic'),
+      Type.Literal('unverified'),
+      Type.Literal('publishing'),
+      Type.Literal('ready'),
+    ]),
+  ),
+  /** What the state of the rotation allows, whatever the operator's role. Absent once the rotation has ended. */
+  actions: Type.Optional(Type.Object({ advance: Type.Boolean(), pause: Type.Boolean(), rollBack: Type.Boolean() })),
   /** Shared tokens only: token files without a probe, which are assumed to only send. */
   assumedSenders: Type.Optional(Type.Array(sentence(200))),
   /** Nothing blocks the phase, and the hub is about to start the next one without an operator. */

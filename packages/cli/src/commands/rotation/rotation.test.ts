@@ -143,6 +143,11 @@ describe('rollcall rotation status', () => {
     expect(stdout.includes('waits for you, or for a deadline')).toBe(explains);
   });
 
+  it('shows the outlook of the hub, whatever the other fields suggest', async () => {
+    const answers = { showRotation: { ...unblocked, outlook: 'automatic' as const } };
+    expect((await transcript(['rotation', 'status', 'master'], { answers })).stdout).toContain('continues by itself');
+  });
+
   it('shows the next step for unblocked and paused rotations, and none for finished ones', async () => {
     expect(
       (await transcript(['rotation', 'status', 'master'], { answers: { showRotation: unblocked } })).stdout,

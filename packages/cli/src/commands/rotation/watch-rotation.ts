@@ -7,6 +7,7 @@ import { encodeTime } from '@rollcall/core/time';
 import { formatClock, judgePhase } from '@rollcall/core/wording';
 import type { BlockerRow, RotationStatus } from '@rollcall/protocol';
 import { createCopyList } from '../../legacy/old-copies.ts';
+import { outlookOf } from '../../legacy/old-hubs.ts';
 import { createLiveBlock } from '../../output/live-block.ts';
 import { formatOutlook } from '../../output/policy.ts';
 import {
@@ -145,7 +146,7 @@ function createPlainDisplay(context: Context): Display {
       const sooner = formatEarlierDeadline(status.rotation, view);
       if (sooner.join() !== soonerBefore) await advise(sooner);
       soonerBefore = sooner.join();
-      const needsOperator = !isEnded(phase) && !isRehearsal(status.rotation) && status.advancesAutomatically !== true;
+      const needsOperator = !isEnded(phase) && !isRehearsal(status.rotation) && outlookOf(status) !== 'automatic';
       const step = needsOperator ? formatOutlook(status, view) : [];
       if (step.join() !== stepBefore) await advise(step);
       stepBefore = step.join();

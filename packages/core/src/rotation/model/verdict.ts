@@ -7,6 +7,8 @@ export type Verdict = 'proven' | 'waiting' | 'blocked' | 'unverified';
 interface Coded {
   readonly code: string;
   readonly problem?: string;
+  /** The hub's judgment, in a row of its response. */
+  readonly verdict?: string;
 }
 
 export interface Judgment<B, U> {
@@ -36,8 +38,29 @@ export function judgePhase<B extends Coded, U extends Coded & { readonly accepte
   };
 }
 
-/** A reported error needs a fix, and so does a code from a newer hub. */
-export function needsFix({ code, problem }: Coded): boolean {
+/** What happens next in a running rotation. The schema of `RotationStatus` describes each value. */
+export type Outlook = 'paused' | 'blocked' | 'held' | 'waiting' | 'automatic' | 'unverified' | 'publishing' | 'ready';
+
+export function findOutlook(status: {
+  readonly rotation: { readonly reason: string; readonly pausedBecause: object | null };
+  readonly blockers: readonly Coded[];
+  readonly unverified?: readonly (Coded & { readonly accepted?: unknown })[] | undefined;
+  readonly advancesAutomatically?: boolean;
+  readonly policy?: { readonly heldUntil?: string };
+}): Outlook {
+  const { verdict, unverified, accepted } = judgePhase(status);
+  if (status.rotation.pausedBecause !== null) return 'paused';
+  if (verdict === 'blocked') return 'blocked';
+  if (status.policy?.heldUntil !== undefined) return 'held';
+  if (verdict === 'waiting') return 'waiting';
+  if (status.advancesAutomatically === true || status.rotation.reason === 'rehearsal') return 'automatic';
+  if (unverified.length > 0) return 'unverified';
+  return accepted.some(({ code }) => code === 'jwt_key_recent') ? 'publishing' : 'ready';
+}
+
+/** Repeats the hub's judgment if there is one. Otherwise a reported error needs a fix, and so does an unknown code. */
+export function needsFix({ code, problem, verdict }: Coded): boolean {
+  if (verdict !== undefined) return verdict !== 'waiting';
   return !clearsByItself.has(code) || (problem !== undefined && !inProgress.has(problem));
 }
 

@@ -4,7 +4,7 @@ import { sweepRegistry } from '../master-key/sweep.ts';
 import type { Blocker } from '../model/blocker.ts';
 import { isRunning, type Phase, phases } from '../model/phases.ts';
 import { masterVersions, now, registeredHost, rotationIn } from '../model/registry.fixture.ts';
-import { decideAdvance, decideExclude, decideRollback } from './advance.ts';
+import { decideAdvance, decideExclude, decideRollback, listActions } from './advance.ts';
 
 const offline: Blocker = { who: 'agent-1', code: 'host_offline', sinceMs: 0 };
 
@@ -107,4 +107,30 @@ it.each([
   ['reverting', 'observe', 'rotation_moved_on'],
 ] as const)('in %s, advancing from %s is %s', (phase, expected, code) => {
   expect(refusalOf(() => decideAdvance(rotationIn(phase), [], expected, now))).toBe(code);
+});
+
+describe('the actions that an operator is offered', () => {
+  const token = rotationIn('switch', { secret: 'api' });
+
+  it.each([
+    ['a token', token],
+    ['the master key', rotationIn('switch')],
+    ['a pause', { ...token, pausedBecause: { reason: 'lunch' } }],
+    ['a rehearsal', { ...token, reason: 'rehearsal' }],
+    ['a deadline', { ...token, terms: { ...token.terms, deadlineMs: now } }],
+    ['a missing value', { ...token, phase: 'planned', lacksValue: true }],
+    ['the disable phase', { ...token, phase: 'disable' }],
+  ] as const)('match the decisions for %s', (_, rotation) => {
+    for (const blockers of [[], [offline]]) {
+      expect(listActions(rotation, blockers, false)).toMatchObject({
+        advance: refusalOf(() => decideAdvance(rotation, blockers, rotation.phase, now)) === 'accepted',
+        rollBack: refusalOf(() => decideRollback(rotation, now)) === 'accepted',
+      });
+    }
+  });
+
+  it('include no rollback to a revoked version', () => {
+    expect(listActions(token, [], false)).toEqual({ advance: true, pause: true, rollBack: true });
+    expect(listActions(token, [], true)).toEqual({ advance: true, pause: true, rollBack: false });
+  });
 });

@@ -9,7 +9,7 @@ import { coverExclude } from '../model/exclude.ts';
 import type { Participant } from '../model/participant.ts';
 import { isRunning, type Phase, phases, type Rotation, type RotationReason } from '../model/phases.ts';
 import { secretKind } from '../model/secret-kind.ts';
-import { assertReal } from './rehearsal.ts';
+import { assertReal, isRehearsal } from './rehearsal.ts';
 
 /**
  * Whether the phase ends without an operator. `disable` cannot be rolled back, so it only starts automatically with
@@ -59,11 +59,29 @@ export function decideAdvance(
  * Starts a rollback, even while the rotation is paused. The master key cannot be rolled back: rotate it again instead.
  */
 export function decideRollback(rotation: Rotation, nowMs: number): Rotation {
-  // With a deadline there is no rollback either, because the old version will be refused then.
-  const canRollBack = secretKind(rotation.secret).canRollBack && rotation.terms.deadlineMs === null;
-  const back = canRollBack ? rollbackPhase(rotation) : null;
+  const back = findRollbackPhase(rotation);
   if (back === null) throw new RollcallError('no_rollback', { phase: rotation.phase });
   return { ...rotation, phase: back, phaseStartedAtMs: nowMs, pausedBecause: null };
+}
+
+function findRollbackPhase(rotation: Rotation): Phase | null {
+  // With a deadline there is no rollback either, because the old version will be refused then.
+  const canRollBack = secretKind(rotation.secret).canRollBack && rotation.terms.deadlineMs === null;
+  return canRollBack ? rollbackPhase(rotation) : null;
+}
+
+/** What to offer an operator for a running rotation. */
+export function listActions(
+  rotation: Rotation,
+  blockers: readonly Blocker[],
+  isOldRevoked: boolean,
+): Record<'advance' | 'pause' | 'rollBack', boolean> {
+  const isOperable = rotation.pausedBecause === null && !isRehearsal(rotation);
+  return {
+    advance: isOperable && blockers.length === 0,
+    pause: isOperable,
+    rollBack: findRollbackPhase(rotation) !== null && (rotation.lacksValue === true || !isOldRevoked),
+  };
 }
 
 /**

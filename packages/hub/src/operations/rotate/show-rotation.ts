@@ -1,6 +1,7 @@
 /** Shows operators a rotation: its progress, its blockers, and who still uses the old version. */
 
 import { createGrouping, type Grouping } from '@rollcall/core/internal/group-blockers';
+import { findOutlook, listActions } from '@rollcall/core/internal/outlook';
 import { limits } from '@rollcall/core/limits';
 import {
   type Blocker,
@@ -41,7 +42,7 @@ export async function showRotation(
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
   const toRow = (one: Blocker): BlockerRow => toJudgedRow(withStores(hub, rotation.secret, one));
-  return {
+  const status: RotationStatus = {
     rotation: toRotationRow(view.rotation),
     blockers: await listRows(hub, view.blockers, perKind, toRow),
     unverified: await listRows(hub, view.unverified ?? [], perKind, toUnverifiedRow),
@@ -51,7 +52,6 @@ export async function showRotation(
         unverified: await listGroups(hub, view.unverified ?? [], perKind, toUnverifiedRow),
       },
     }),
-    ...(isRunning(view.rotation) && { verdict: judgePhase(view).verdict }),
     ...(assumedSenders && { assumedSenders: assumedSenders.slice(0, perKind) }),
     advancesAutomatically: isRunning(view.rotation) && kind.continuesAutomatically(view),
     ...(await showRunPolicy(hub, view)),
@@ -67,6 +67,13 @@ export async function showRotation(
     ...(hub.secrets.refused(rotation.secret).includes(rotation.from) && { oldRevoked: true }),
     cutOff: await readCutOffOfLegs(hub, view.rotation),
     wouldCutOff: [...hostsDeadlineWouldCutOff(view, hub.clock.now())],
+  };
+  if (!isRunning(view.rotation)) return status;
+  return {
+    ...status,
+    verdict: judgePhase(view).verdict,
+    outlook: findOutlook(status),
+    actions: listActions(view.rotation, view.blockers, status.oldRevoked === true),
   };
 }
 

@@ -136,7 +136,12 @@ function isProven({ revision, ackedRevision }: AssignmentRecord): boolean {
 }
 
 function toAssignmentRow(assignment: AssignmentRecord) {
-  return { ...toPositions(assignment), accept: [...assignment.accept], send: assignment.send };
+  return {
+    ...toPositions(assignment),
+    isApplied: isProven(assignment),
+    accept: [...assignment.accept],
+    send: assignment.send,
+  };
 }
 
 function toPositions({ secret, epoch, revision, ackedRevision }: AssignmentRecord) {
