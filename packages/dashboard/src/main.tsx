@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { windowBrowser } from './adapters/window-browser.ts';
-import { App } from './app/app.tsx';
+import { App } from './app/shell.tsx';
 import { applyStoredTheme } from './app/top-bar.tsx';
 import './styles/index.css';
 

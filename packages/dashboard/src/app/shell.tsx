@@ -1,5 +1,7 @@
-import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { ActionHost } from '../actions/action-host.tsx';
 import { AuditPage } from '../audit/audit-page.tsx';
+import type { Browser } from '../browser.ts';
 import { CalendarPage } from '../calendar/calendar-page.tsx';
 import { FleetPage } from '../fleet/fleet-page.tsx';
 import { HostPage } from '../host/host-page.tsx';
@@ -11,12 +13,15 @@ import { RotationPage } from '../rotation/rotation-page.tsx';
 import { RotationsPage } from '../rotation/rotations-page.tsx';
 import { SecretPage } from '../secret/secret-page.tsx';
 import { SecretsPage } from '../secrets/secrets-page.tsx';
+import { SignInPage } from '../sign-in/sign-in-page.tsx';
+import { useSignIn } from '../sign-in/use-sign-in.ts';
 import { formatUtc } from '../ui/format.ts';
 import { Notice } from '../ui/notice.tsx';
 import { Page } from '../ui/page.tsx';
 import { Prose } from '../ui/prose.tsx';
 import { type Address, links, useAddress } from './address.ts';
-import { useLostAtMs } from './live.tsx';
+import { Live, useLostAtMs } from './live.tsx';
+import { ServicesContext } from './services.ts';
 import { TopBar } from './top-bar.tsx';
 
 export function Shell({ onSignOut }: { readonly onSignOut: () => Promise<void> }) {
@@ -83,5 +88,25 @@ function LostConnection() {
         />
       </Notice>
     </div>
+  );
+}
+
+export function App({ browser }: { readonly browser: Browser }) {
+  const { hub, state, signOut } = useSignIn(browser);
+  const services = useMemo(
+    () => (state.kind === 'signed-in' ? { browser, hub, session: state.session, changes: new EventTarget() } : null),
+    [browser, hub, state],
+  );
+
+  if (state.kind === 'checking') return null;
+  if (state.kind === 'signed-out') return <SignInPage hub={hub} problem={state.problem} />;
+  return (
+    <ServicesContext.Provider value={services}>
+      <Live>
+        <ActionHost>
+          <Shell onSignOut={signOut} />
+        </ActionHost>
+      </Live>
+    </ServicesContext.Provider>
   );
 }

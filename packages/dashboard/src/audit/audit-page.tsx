@@ -1,12 +1,20 @@
 import type { AuditQuery } from '@rollcall/protocol';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { useQuery } from '../api/use-query.ts';
-import { type Filters, links } from '../app/address.ts';
+import { type Filters, links, setFilters } from '../app/address.ts';
 import { Loaded } from '../ui/loaded.tsx';
 import { Page } from '../ui/page.tsx';
+import { Select } from '../ui/select.tsx';
 import { AuditExport } from './audit-export.tsx';
-import { AuditFilters } from './audit-filters.tsx';
 import { AuditTable } from './audit-table.tsx';
+
+const textFields = [
+  ['action', 'Action', 'Action, such as pin'],
+  ['target', 'Target', 'Host or secret'],
+  ['actor', 'Actor', 'Actor'],
+] as const;
+
+const outcomes = { '': 'Any outcome', done: 'Done', refused: 'Refused' };
 
 const PAGE_RECORDS = 50;
 
@@ -57,4 +65,40 @@ export function AuditPage({ filters }: { readonly filters: Filters }) {
 /** The hub rejects an unknown outcome in a link. */
 function toAuditQuery({ action = '', target = '', actor = '', outcome = '' }: Filters): AuditQuery {
   return { action, target, actor, outcome: outcome as NonNullable<AuditQuery['outcome']> };
+}
+
+/** The hub matches whole values, so the filters apply on Enter and not with each key. */
+function AuditFilters({ filters }: { readonly filters: Filters }) {
+  const [draft, setDraft] = useState(filters);
+  useLayoutEffect(() => setDraft(filters), [JSON.stringify(filters)]);
+  return (
+    <form
+      class="row"
+      aria-label="Filters"
+      onSubmit={(event) => {
+        event.preventDefault();
+        setFilters(draft);
+      }}
+    >
+      {textFields.map(([name, label, placeholder]) => (
+        <input
+          key={name}
+          type="search"
+          aria-label={label}
+          placeholder={placeholder}
+          value={draft[name] ?? ''}
+          onInput={({ currentTarget }) => setDraft({ ...draft, [name]: currentTarget.value })}
+        />
+      ))}
+      <Select
+        label="Outcome"
+        value={draft['outcome']}
+        options={outcomes}
+        onChange={(outcome) => setFilters({ ...draft, outcome })}
+      />
+      <button type="submit" class="button">
+        Filter
+      </button>
+    </form>
+  );
 }

@@ -1,13 +1,16 @@
 /** The charts. Each is a card that fetches its own data. Load this module on demand. */
 import { describeUsageGap } from '@rollcall/core/wording';
 import type { HistoryAnswer, RotationStatus } from '@rollcall/protocol';
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { type Query, useQuery } from '../api/use-query.ts';
 import { useNowMs } from '../app/live.tsx';
+import { Card } from '../ui/card.tsx';
 import { Select } from '../ui/select.tsx';
 import { formatDuration, formatTime } from './axes.ts';
-import { ChartCard, type ChartContent } from './chart-card.tsx';
-import { authMethodData, certificateData, heartbeatData, oldVersionData } from './chart-data.ts';
+import { authMethodData, type ChartData, certificateData, heartbeatData, oldVersionData } from './chart-data.ts';
+import { Plot, ValueTable } from './plot.tsx';
+
 import './charts.css';
 
 export function HeartbeatChart() {
@@ -94,4 +97,47 @@ function contentOf<Data>({ data, error }: Query<Data>, describe: (data: Data) =>
   if (data !== undefined) return describe(data);
   if (error === undefined) return { body: { empty: '', detail: 'Loading…' }, caption: '' };
   return { body: { empty: 'Cannot load this chart', detail: error.message }, caption: '' };
+}
+
+interface ChartContent {
+  /** The data, or the text of an empty state. */
+  readonly body: ChartData | { readonly empty: string; readonly detail: string };
+  /** What the data covers. */
+  readonly caption: string;
+}
+
+interface Props extends ChartContent {
+  readonly title: string;
+  readonly control?: ComponentChildren;
+}
+
+function ChartCard({ title, control, body, caption }: Props) {
+  const [isTable, setIsTable] = useState(false);
+  const View = isTable ? ValueTable : Plot;
+  return (
+    <Card title={title} aside={control && <div class="chart-range">{control}</div>}>
+      <div class="chart">
+        {'empty' in body ? (
+          <div class="chart-empty">
+            <strong>{body.empty}</strong>
+            <p>{body.detail}</p>
+          </div>
+        ) : (
+          <View title={title} data={body} />
+        )}
+        <div class="chart-foot">
+          <p>{caption}</p>
+          {'series' in body && (
+            <button
+              type="button"
+              aria-label={`${title}: show ${isTable ? 'chart' : 'table'}`}
+              onClick={() => setIsTable(!isTable)}
+            >
+              Show {isTable ? 'chart' : 'table'}
+            </button>
+          )}
+        </div>
+      </div>
+    </Card>
+  );
 }

@@ -1,9 +1,9 @@
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { describeVerdict, formatClock } from '@rollcall/core/wording';
-import type { RotationStatus } from '@rollcall/protocol';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { ActionButton } from '../actions/action-button.tsx';
 import { Prose, Untrusted } from '../ui/prose.tsx';
-import { nextStepOf, type Step } from './describe-rotation.ts';
+import { isRunning, nextStepOf, type Step } from './describe-rotation.ts';
 import { advance, pause, resume, rollBack } from './rotation-actions.tsx';
 
 /** Says whether the phase can end, next to the button that ends it. */
@@ -54,5 +54,14 @@ export function Interventions({ status }: { readonly status: RotationStatus }) {
       {actions?.pause && <ActionButton action={pause(rotation)} />}
       {actions?.rollBack && <ActionButton action={rollBack(status)} />}
     </>
+  );
+}
+
+export function ReportHint({ rotation }: { readonly rotation: RotationRow }) {
+  if (isRunning(rotation) || rotation.reason === 'rehearsal') return null;
+  return (
+    <p class="card-foot muted">
+      <Prose text={`For an auditor: \`rollcall rotation report ${rotation.id} > report.html\``} />
+    </p>
   );
 }

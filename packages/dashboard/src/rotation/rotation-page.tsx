@@ -15,10 +15,9 @@ import { isRunning, kindOf, newOf, oldOf, stateOf, titleOf } from './describe-ro
 import { fewBlockers, groupsOf } from './group-blockers.ts';
 import { Issuers } from './issuers.tsx';
 import { LeftBehind } from './left-behind.tsx';
-import { Interventions, NextStep } from './next-step.tsx';
+import { Interventions, NextStep, ReportHint } from './next-step.tsx';
 import { OldVersionUsers } from './old-version-users.tsx';
 import { RefusedCallers } from './refused-callers.tsx';
-import { ReportHint } from './report-hint.tsx';
 import { Timeline } from './timeline.tsx';
 
 const LISTED_BLOCKERS = 25;

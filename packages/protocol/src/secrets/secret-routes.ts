@@ -1,12 +1,14 @@
 /** Operator routes for secrets and their versions, merged into `routes`. */
 
-import { Type } from 'typebox';
+import { limits } from '@rollcall/core/limits';
+import { type Static, Type } from 'typebox';
+import { dependentRow } from '../fleet/dependent-row.ts';
 import { listOwnersAnswer, ownersBody } from '../fleet/owners.ts';
 import { count } from '../heartbeat/host-reports.ts';
 import { setIssuerBody } from '../heartbeat/issuer-messages.ts';
 import { revocation } from '../schema/revocation.ts';
 import { get, nothing, post } from '../schema/route.ts';
-import { retireDependentsAnswer, retireDependentsBody } from './dependents.ts';
+import { sentence } from '../schema/text-kinds.ts';
 import { mapAnswer } from './map.ts';
 import { acceptBody, planAnswer, planQuery } from './plan.ts';
 import { policyAnswer, policyBody } from './policy.ts';
@@ -38,6 +40,16 @@ const adoptFromHostsBody = Type.Object({
 });
 
 const adoptFromHostsAnswer = Type.Object({ ...adoptTokensAnswer.properties, send: count(1) });
+
+/** Retires dependents of a secret. */
+const retireDependentsBody = Type.Object({
+  /** `HOST/NAME`, the URI of a store, `issuer`, or `pool:POOL` for the services of that pool. */
+  dependents: Type.Array(sentence(limits.placeCharacters), { minItems: 1, maxItems: 100 }),
+  reason: sentence(200),
+});
+export type RetireDependentsBody = Static<typeof retireDependentsBody>;
+
+const retireDependentsAnswer = Type.Object({ retired: Type.Array(dependentRow) });
 
 export const secretRoutes = {
   listSecrets: get('operator', '/v1/secrets', 'viewer', 'List secrets and their versions', listSecretsAnswer),
