@@ -141,7 +141,7 @@ function waitForHiddenJob(caller: OldCaller, terms: CallerTerms): Hold {
 
   // Beside a steady program, only the late calls show the rhythm of the job.
   const isLateAgain = call.atMs - Math.max(late[0].fromMs, switchedAtMs(terms)) > quietWindowMs;
-  const hasRhythm = isLateAgain || (isSteady(caller, terms) ? !hasGoneBack : pauses.length > 0);
+  const hasRhythm = isSteady(caller, terms) ? !hasGoneBack || (terms.isUnattended && isLateAgain) : pauses.length > 0;
   const silenceMs = Math.max(dueMs, hasRhythm ? 0 : OVER_A_MONTH_MS);
   // Like any forgotten job, this one asks for a fix during the quiet window after each run.
   const needsFix = hasGoneBack && terms.nowMs < call.atMs + quietWindowMs;
