@@ -98,7 +98,7 @@ export const rotations: Ledger = {
   caller_ambiguous: testsIn(
     'packages/hub/src/secrets/shared-tokens/judge-callers.test.ts',
     false,
-  )('is settled once the search finds its copy gone'),
+  )('is settled once its copy is gone and its next run is overdue'),
   callers_forgotten: checkYourself,
   period_missed: atHub('period_missed: the rehearsal is repeated'),
   pool_expiry_paused: testsIn(

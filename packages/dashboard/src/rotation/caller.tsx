@@ -10,7 +10,7 @@ export interface Source {
   readonly verifier?: string;
 }
 
-const LISTED_CALLERS = 8;
+const MAX_CALLERS_BEHIND = 8;
 
 export function keyOfCaller({ host, address, userAgent, verifier }: Source): string {
   return JSON.stringify([host, address, userAgent, verifier]);
@@ -31,12 +31,12 @@ export function Caller({ caller: { host, proven = false, userAgent } }: { readon
 export function CallerList({ callers }: { readonly callers: readonly Source[] }) {
   return (
     <ul>
-      {callers.slice(0, LISTED_CALLERS).map((caller) => (
+      {callers.slice(0, MAX_CALLERS_BEHIND).map((caller) => (
         <li key={keyOfCaller(caller)}>
           <Caller caller={caller} /> at <Untrusted text={caller.address} />
         </li>
       ))}
-      {callers.length > LISTED_CALLERS && <li>and {callers.length - LISTED_CALLERS} more</li>}
+      {callers.length > MAX_CALLERS_BEHIND && <li>and {callers.length - MAX_CALLERS_BEHIND} more</li>}
     </ul>
   );
 }

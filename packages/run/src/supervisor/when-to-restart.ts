@@ -9,7 +9,7 @@ export function isRestartDue(state: SupervisorState, nowMs: number): boolean {
 }
 
 export function mayRestart(state: SupervisorState, { agent, hasTurn }: Answer): boolean {
-  const isOverdue = !areAccepted(state, state.run.tokens);
+  const hasDeadToken = !areAccepted(state, state.run.tokens);
   // Only the hub's turn interrupts a slow start, unless its version has ended.
   const isReady = state.step.name !== 'starting';
   switch (agent) {
@@ -17,19 +17,19 @@ export function mayRestart(state: SupervisorState, { agent, hasTurn }: Answer): 
     case 'none':
       return hasTurn;
     case 'earlier':
-      return isReady || isOverdue;
+      return isReady || hasDeadToken;
     case 'cluster':
-      return (isReady && hasTurn) || isOverdue;
+      return (isReady && hasTurn) || hasDeadToken;
   }
 }
 
-/** Only the end of its own version cuts a restart short, because the next instance relies on its proof. */
+/** A restart must finish before the next begins, because other instances rely on its proof. A dead token cannot wait for that. */
 function isFree(state: SupervisorState): boolean {
   const { settings, step, purpose, stop, standby, leaving } = state;
   if (!settings.restarts || (stop ?? standby ?? leaving) !== undefined) return false;
-  const isOverdue = !areAccepted(state, state.run.tokens);
-  if (step.name === 'proving') return purpose === 'first' || isOverdue;
-  return step.name === 'running' || (step.name === 'starting' && (step.isSilent || isOverdue));
+  const hasDeadToken = !areAccepted(state, state.run.tokens);
+  if (step.name === 'proving') return purpose === 'first' || hasDeadToken;
+  return step.name === 'running' || (step.name === 'starting' && (step.isSilent || hasDeadToken));
 }
 
 function isOutdated(state: SupervisorState): boolean {

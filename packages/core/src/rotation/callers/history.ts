@@ -19,8 +19,8 @@ export interface History extends Pick<Caller, 'address' | 'userAgent' | 'host' |
   readonly goneAtMs?: number | undefined;
 }
 
-/** A rotation with more listed callers may have lost some. */
-export const LISTED_CALLERS: number = 2 * limits.callersPerSecret;
+/** If more callers than this were behind in one rotation, the hub reports `callers_forgotten`. */
+export const MAX_CALLERS_BEHIND: number = 2 * limits.callersPerSecret;
 const RUNS_KEPT = 12;
 
 /** The history of one call. `rotation`: the newest rotation of the secret. */
@@ -46,7 +46,7 @@ export function tagOf({ id, phase }: Rotation): string {
 }
 
 /** Whether the caller has sent the retiring version during this rotation. */
-export function isListedIn(rotation: Rotation | undefined, { runs }: History): boolean {
+export function wasBehindIn(rotation: Rotation | undefined, { runs }: History): boolean {
   if (rotation === undefined || !isRunning(rotation)) return false;
   return runs.some(({ during, wasRetiring }) => wasRetiring && during === tagOf(rotation));
 }
@@ -74,7 +74,7 @@ export function historyRule(
   return {
     keyOf: historyKey,
     merge: mergeHistories,
-    capacity: 3 * LISTED_CALLERS,
+    capacity: 3 * MAX_CALLERS_BEHIND,
     keep: (all) => (all.length <= limits.callersPerSecret ? all : keepHistories(all, rotationOf(), networkOf)),
   };
 }
@@ -114,8 +114,8 @@ function keepHistories(
   ]);
   const others = newestFirst.filter((one) => !kept.has(one));
   for (const one of keepFairly(others, limits.callersPerSecret - kept.size, workloadOf)) kept.add(one);
-  // More than `LISTED_CALLERS` stay, so that their number shows the loss.
-  const listed = newestFirst.filter((one) => isListedIn(rotation, one));
-  for (const one of keepFairly(listed, 1.25 * LISTED_CALLERS, ({ address }) => networkOf(address))) kept.add(one);
+  // The room is above the limit. So a record that has dropped such a caller is over the limit, and needs no flag.
+  const behind = newestFirst.filter((one) => wasBehindIn(rotation, one));
+  for (const one of keepFairly(behind, 1.25 * MAX_CALLERS_BEHIND, ({ address }) => networkOf(address))) kept.add(one);
   return [...kept];
 }

@@ -144,7 +144,7 @@ describe('no false alarm:', () => {
     );
   });
 
-  it('a job that was fixed needs no person, whatever its name, address and neighbors', () => {
+  it('a job that was fixed needs no person, if it keeps its address or has a name of its own', () => {
     const input = fc.record({
       world: fc.record({ timing, isUnattended: fc.boolean() }),
       name: names,
@@ -154,6 +154,7 @@ describe('no false alarm:', () => {
     });
     fc.assert(
       fc.property(input, ({ world, name, every, fixedAt, place }) => {
+        fc.pre(place !== 'at a new address' || name === 'shop/1.0');
         const history = [
           ...calls(job, name, [-8, fixedAt, every], 1),
           ...calls(place === 'at a new address' ? 'b' : job, name, [fixedAt + 0.1, 20, every]),
@@ -277,6 +278,21 @@ describe('with the default window,', () => {
       [waits, waits],
     ],
     ['one of two programs with the name of a driver', [...stops('psql'), ...stays('psql')], [waits, asks]],
+    [
+      'a late curl that ends as another begins',
+      [...weekly('curl/8', [0.2], 0.01, 1), ...calls('b', 'curl/8', [0.201, 20, 0.2])],
+      [asks, asks],
+    ],
+    [
+      'a late curl before the next run of a daily one',
+      [...stops('curl/8'), ...weekly('curl/8', [0.2], 0, 1), ...calls(job, 'curl/8', [0.4, 20, 0.4])],
+      [waits, waits],
+    ],
+    [
+      'a fixed job that moves to an address that it had before',
+      [...weekly('ci', [-WEEK], 0, 1, 'b'), ...weekly('ci', [0.2], 0, 1), ...weekly('ci', [0.4], 0, 2, 'b')],
+      [waits, ''],
+    ],
     ['a monthly job', weekly('report', [-20, -5], 0), [waits, waits]],
     ['a job that rests at weekends', [...weekly('shop', [-WEEK, 0], 1.9), ...stays('shop')], [waits, '']],
     [

@@ -5,7 +5,7 @@
 import { type Caller, callerKey, isGenericName, reportLagMs, UNVERIFIED_PROBE } from '../evidence/callers.ts';
 import { retiringVersion, stayingVersion } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
-import { type History, isListedIn, lastCallOf, tagOf, workloadOf } from './history.ts';
+import { type History, lastCallOf, tagOf, wasBehindIn, workloadOf } from './history.ts';
 import { datingLagMs, isLastingName, type PodNames } from './pod-names.ts';
 import {
   breakMs,
@@ -54,14 +54,15 @@ interface OldCaller {
   readonly late: readonly Run[];
 }
 
-/** The caller is settled after `silenceMs` without the old version. During `waitMs` of that, no person is needed. */
+/** Both times count from the last call with the old version. */
 interface Hold {
-  readonly silenceMs: number;
-  readonly waitMs: number;
+  readonly settlesAfterMs: number;
+  /** Until then, the status says that the hub only waits. After that, it asks a person. */
+  readonly asksAfterMs: number;
   readonly isAmbiguous?: boolean;
 }
 
-const waitFor = (silenceMs: number): Hold => ({ silenceMs, waitMs: silenceMs });
+const waitFor = (settlesAfterMs: number): Hold => ({ settlesAfterMs, asksAfterMs: settlesAfterMs });
 const SETTLED = waitFor(0);
 /** With the default quiet window, this is a little over a week. */
 export const PATIENT_WINDOWS = 4;
@@ -69,10 +70,10 @@ export const PATIENT_WINDOWS = 4;
 /** The callers that hold the rotation, newest first. Of the pods of a workload, only the newest is named. */
 export function findUnsettled(histories: readonly History[], terms: CallerTerms): Caller[] {
   const unsettled = findOldCallers(histories, terms).flatMap((caller): Caller[] => {
-    const { silenceMs, waitMs, isAmbiguous } = judge(caller, terms);
+    const { settlesAfterMs, asksAfterMs, isAmbiguous } = judge(caller, terms);
     const silentMs = Math.max(0, terms.nowMs - caller.call.atMs);
-    if (silentMs >= silenceMs) return [];
-    const wait = silentMs < waitMs && { untilMs: caller.call.atMs + waitMs };
+    if (silentMs >= settlesAfterMs) return [];
+    const wait = silentMs < asksAfterMs && { untilMs: caller.call.atMs + asksAfterMs };
     return [{ ...caller.call, ...wait, ...(isAmbiguous && { isAmbiguous }) }];
   });
   const newestFirst = unsettled.sort((a, b) => b.atMs - a.atMs);
@@ -96,9 +97,9 @@ function judge(caller: OldCaller, terms: CallerTerms): Hold {
   const { history, workload, late } = caller;
   const shared = hasGenericName(caller) ? capSinglePauses(workload.pauses) : workload.pauses;
   const dueMs = overdueMs([...pausesOf(caller, terms), ...shared], terms);
-  if (!isListedIn(terms.rotation, history)) return waitFor(dueMs);
+  if (!wasBehindIn(terms.rotation, history)) return waitFor(dueMs);
   // Only a call with the new version settles it. If it has done nothing wrong, its next run may bring that.
-  return { silenceMs: Infinity, waitMs: terms.isUnattended && late.length === 0 ? dueMs : 0 };
+  return { settlesAfterMs: Infinity, asksAfterMs: terms.isUnattended && late.length === 0 ? dueMs : 0 };
 }
 
 /** Whether an agent has reported the end of the caller's machine, job or pod. */
@@ -125,38 +126,51 @@ function hasSwitched({ history, call }: OldCaller): boolean {
 /** Two programs can share an address and a name. So after a late call, the new version may have come from the other one. */
 function waitForHiddenJob(caller: OldCaller, terms: CallerTerms): Hold {
   const { history, call, late } = caller;
-  const { rotation, quietWindowMs } = terms;
+  const { rotation, quietWindowMs, isUnattended } = terms;
+  if (late[0] === undefined) return SETTLED;
   const lagMs = reportLagMs(terms.heartbeatMs);
-  const isFixed = (): boolean => call.atMs <= (terms.copyRemovedAtMs?.(call) ?? -Infinity) + lagMs;
-  if (late[0] === undefined || isFixed()) return SETTLED;
-
-  const pauses = [...pausesOf(caller, terms), ...longPauses(late, breakMs(call.verifier, terms))];
-  const dueMs = overdueMs(pauses, terms);
   const withNew = history.runs.filter(
     (run) => run.during === tagOf(rotation) && run.version !== call.version && !run.wasRetiring,
   );
-  const hasGoneBack = withNew.some(({ fromMs }) => fromMs + lagMs < call.atMs);
+  const hasAlternated = withNew.some(({ fromMs }) => fromMs + lagMs < call.atMs);
   const isGeneric = withNew.length > 0 && rotation.phase === 'observe' && isGenericName(call.userAgent);
-  if (!hasGoneBack && !isGeneric) return terms.isUnattended && isSteady(caller, terms) ? waitFor(dueMs) : SETTLED;
+  const isAmbiguous = hasAlternated || isGeneric;
+  if (!isAmbiguous && !(isUnattended && isSteady(caller, terms))) return SETTLED;
 
-  // Beside a steady program, only the late calls show the rhythm of the job.
+  // Alternating versions prove a second program, and the removed copy may have been an unrelated one.
+  const isCopyRemoved = call.atMs <= (terms.copyRemovedAtMs?.(call) ?? -Infinity) + lagMs;
+  if (isCopyRemoved && !hasAlternated) return SETTLED;
+  const pauses = [...pausesOf(caller, terms), ...longPauses(late, breakMs(call.verifier, terms))];
+  const dueMs = overdueMs(pauses, terms);
+  if (!isAmbiguous) return waitFor(dueMs);
+
+  // A job is taken for a monthly one until its calls show its rhythm. Beside a steady program, only its late calls do.
   const isLateAgain = call.atMs - Math.max(late[0].fromMs, switchedAtMs(terms)) > quietWindowMs;
-  const hasRhythm = isSteady(caller, terms) ? !hasGoneBack || (terms.isUnattended && isLateAgain) : pauses.length > 0;
-  const silenceMs = Math.max(dueMs, hasRhythm ? 0 : OVER_A_MONTH_MS);
+  const isRhythmKnown = isSteady(caller, terms) ? isLateAgain : pauses.length > 0;
+  // Where a person attends, that person can end the longer wait for a proven second program.
+  const isDueEnough = isCopyRemoved || (isRhythmKnown && (isUnattended || !hasAlternated));
+  const settlesAfterMs = isDueEnough ? dueMs : Math.max(dueMs, OVER_A_MONTH_MS);
   // Like any forgotten job, this one asks for a fix during the quiet window after each run.
-  const needsFix = hasGoneBack && terms.nowMs < call.atMs + quietWindowMs;
-  return { silenceMs, waitMs: needsFix ? 0 : silenceMs, isAmbiguous: true };
+  const needsFix = hasAlternated && terms.nowMs < call.atMs + quietWindowMs;
+  return { settlesAfterMs, asksAfterMs: needsFix ? 0 : settlesAfterMs, isAmbiguous };
 }
 
-/** Whether another caller of its name has sent the new version since. */
+/** Whether another caller of its name has sent the new version since, and can be the same program. */
 function isReplaced(caller: OldCaller, terms: CallerTerms): boolean {
-  const { workload, call, run, late } = caller;
+  const { history, workload, call, run, late } = caller;
   // An agent reports when such a pod ends. Until then, the pod must switch itself.
   if (call.pod !== undefined && isLastingName(call.address)) return false;
-  // If it was late, or has the default name of a tool, a caller that ran beside it is probably another program.
-  const mustBeNew = (late.length > 0 || hasGenericName(caller)) && !workload.handovers.has(run);
-  const isNew = ({ runs }: History): boolean => runs.every(({ fromMs }) => fromMs >= run.untilMs - overlapMs(terms));
-  return workload.switched.some((other) => lastCallOf(other).atMs > run.untilMs && (!mustBeNew || isNew(other)));
+  // The hub does not know the rhythm of a program that calls only the hub.
+  if (history.reports.length === 0) return false;
+  const [isLate, isGeneric] = [late.length > 0, hasGenericName(caller)];
+  // A `curl` elsewhere says nothing about a forgotten job.
+  if (isLate && isGeneric && !isSteady(caller, terms)) return false;
+  // With either doubt, a caller that ran beside this one is probably another program.
+  const earliestMs = (isLate || isGeneric) && !workload.handovers.has(run) ? run.untilMs - overlapMs(terms) : -Infinity;
+  return workload.switched.some((other) => {
+    const last = workload.runs.get(other)?.at(-1);
+    return last !== undefined && last.fromMs >= earliestMs && last.untilMs > run.untilMs;
+  });
 }
 
 /** A caller that seems replaced may instead be a job between two runs. */
@@ -168,12 +182,11 @@ function waitForReturn(caller: OldCaller, terms: CallerTerms): Hold {
     return waitFor(Math.min(terms.quietWindowMs, twoCallsMs));
   }
   // Pods reuse addresses, which looks like a pause.
-  const dueMs = overdueMs(isLate ? pauses : capSinglePauses(pauses), terms);
-  if (isSteady(caller, terms) || !isListedIn(terms.rotation, history)) return waitFor(dueMs);
-  // A pod that lived for an hour looks like a rare job, however short the quiet window is.
-  return isLate
-    ? waitFor(Math.max(dueMs, OVER_A_MONTH_MS))
-    : { silenceMs: Math.max(dueMs, OVER_A_WEEK_MS), waitMs: dueMs };
+  const dueMs = overdueMs(capSinglePauses(pauses), terms);
+  if (isSteady(caller, terms) || !wasBehindIn(terms.rotation, history)) return waitFor(dueMs);
+  // A pod that lived for an hour looks like a weekly job. A person learns of that long wait, unless already told to fix it.
+  const settlesAfterMs = Math.max(dueMs, OVER_A_WEEK_MS);
+  return { settlesAfterMs, asksAfterMs: isLate ? settlesAfterMs : dueMs };
 }
 
 /** The time in which a caller should have called again. It allows for one run that no verifier has reported. */
@@ -186,11 +199,11 @@ function pausesOf({ history, workload }: OldCaller, terms: Timing): number[] {
 }
 
 /** Whether it has called for longer than a quiet window without pausing for one, also across restarts under new addresses. */
-function isSteady({ history, workload, call, run }: OldCaller, terms: CallerTerms): boolean {
+function isSteady({ history, workload, call, run, late }: OldCaller, terms: CallerTerms): boolean {
   const isLong = (one: Run): boolean => {
     const { successor, sinceMs = one.fromMs } = workload.handovers.get(one) ?? {};
-    const isRestartedWithNew = successor?.version === stayingVersion(terms.rotation);
-    const untilMs = isRestartedWithNew ? successor.untilMs : Math.min(one.untilMs, call.atMs);
+    const isRestartedAtSwitch = late.length === 0 && successor?.version === stayingVersion(terms.rotation);
+    const untilMs = isRestartedAtSwitch ? successor.untilMs : Math.min(one.untilMs, call.atMs);
     return one.pauseMs <= breakMs(history.verifier, terms) && untilMs - sinceMs > terms.quietWindowMs;
   };
   // An outage of the hub or of a verifier splits a run, so the runs shortly before count too.
@@ -216,7 +229,7 @@ function findOldCallers(histories: readonly History[], terms: CallerTerms): OldC
   const toOldCaller = (history: History, workload: Workload): OldCaller[] => {
     const old = history.runs.filter((run) => run.version === version);
     const atMs = old.at(-1)?.untilMs;
-    if (atMs === undefined || !(terms.isUnattended || isListedIn(terms.rotation, history))) return [];
+    if (atMs === undefined || !(terms.isUnattended || wasBehindIn(terms.rotation, history))) return [];
     const call = { ...lastCallOf(history), version, atMs };
     const run = workload.runs.get(history)?.findLast(({ fromMs }) => fromMs <= atMs) as Run;
     const late = isEarlierJob(call, terms) ? [] : old.filter(({ untilMs }) => untilMs > switchedAtMs(terms));

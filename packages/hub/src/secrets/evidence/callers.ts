@@ -4,13 +4,14 @@
  */
 import {
   type History,
+  historyKey,
   historyOf,
   historyRule,
-  isListedIn,
   lastCallOf,
   OVER_A_MONTH_MS,
   recentCalls,
   type Timing,
+  wasBehindIn,
 } from '@rollcall/core/internal/callers';
 import { limits } from '@rollcall/core/limits';
 import type { Caller } from '@rollcall/core/rotation';
@@ -45,7 +46,7 @@ export interface Callers {
   markGone(tx: Tx, secret: string, isGone: (history: History) => boolean): Promise<void>;
   /** Call when the secret is deleted. */
   forget(secret: string): void;
-  /** Writes calls with a retiring version at once, and others less often, because a busy service always has new ones. */
+  /** Writes a caller of a retiring version at once, and other calls less often, because a busy service always has new ones. */
   flushIfDue(): Promise<void>;
   flush(): Promise<void>;
 }
@@ -71,6 +72,15 @@ export async function createCallers(deps: Deps): Promise<Callers> {
   const dueAt = new Map<string, number>();
   const earlier = await followEarlierLists(deps, (secret, histories) => unwritten.note(secret, ...histories));
 
+  let known = { untilMs: -Infinity, keys: new Set<string>() };
+  const isNews = (secret: string, call: Caller): boolean => {
+    if (clock.monotonic() >= known.untilMs) known = { untilMs: clock.monotonic() + CALLERS_FLUSH_MS, keys: new Set() };
+    const key = `${secret}\n${call.version}\n${historyKey(call)}`;
+    if (known.keys.has(key)) return false;
+    if (known.keys.size < limits.callersPerSecret) known.keys.add(key);
+    return true;
+  };
+
   const read = async (from: Db, secret: string): Promise<CallerRecord> => {
     const found = (await awaitOrUnreadable(records.find(from, vault, secret))) ?? { rhythms: [] };
     if (found === 'unreadable') return { histories: [], lostAtMs: clock.now(), lostIn: secrets.rotation(secret)?.id };
@@ -85,7 +95,7 @@ export async function createCallers(deps: Deps): Promise<Callers> {
   const keep = (secret: string, histories: readonly History[]): History[] => {
     const [rotation, nowMs] = [secrets.rotation(secret), clock.now()];
     return histories.filter((one) => {
-      if (isListedIn(rotation, one)) return true;
+      if (wasBehindIn(rotation, one)) return true;
       // The hub notes its own callers only during a rotation. One that supersedes another still waits for them.
       if (one.reports.length === 0) return rotation === undefined || rotation.phase === 'planned';
       // Outlasts the longest wait for a next run.
@@ -126,7 +136,7 @@ export async function createCallers(deps: Deps): Promise<Callers> {
         retiring === null ? CALLERS_FLUSH_MS : timing.heartbeatMs,
         timing.quietWindowMs / FLUSHES_PER_WINDOW,
       );
-      const atMs = clock.monotonic() + (call.version === retiring ? 0 : usualMs);
+      const atMs = clock.monotonic() + (call.version === retiring && isNews(secret, call) ? 0 : usualMs);
       dueAt.set(secret, Math.min(atMs, dueAt.get(secret) ?? atMs));
     },
 

@@ -16,7 +16,7 @@ import { awaitOrUnreadable, openRow, readOrUnreadable, sealRow } from '../../dat
 import { WriteBehindMap } from '../../database/write-behind-map.ts';
 
 export interface StoredScan extends ScanReport {
-  /** The newest copies that only earlier searches have found, with the last search that did. Only 0.4.0 left out `goneAtMs`. */
+  /** The newest copies that only earlier searches have found, with the last search that did. `goneAtMs` needs a complete search. */
   readonly gone?:
     | readonly (ScanReport['copies'][number] & { readonly askedAtMs: number; readonly goneAtMs?: number })[]
     | undefined;
@@ -135,12 +135,17 @@ export async function createHostScans(
   };
 }
 
-function findGone(before: StoredScan | undefined, { copies }: ScanReport, goneAtMs: number): StoredScan['gone'] {
+function findGone(
+  before: StoredScan | undefined,
+  { copies, isComplete, more }: ScanReport,
+  nowMs: number,
+): StoredScan['gone'] {
   if (before === undefined) return undefined;
   const keyOf = ({ secret, version, place }: ScanReport['copies'][number]): string => `${secret} ${version} ${place}`;
+  const removal = isComplete && more === 0 && { goneAtMs: nowMs };
   const present = new Set(copies.map(keyOf));
   const earlier = [
-    ...before.copies.map((copy) => ({ ...copy, askedAtMs: before.id, goneAtMs })),
+    ...before.copies.map((copy) => ({ ...copy, askedAtMs: before.id, ...removal })),
     ...(before.gone ?? []),
   ];
   const gone = earlier.filter((copy) => copy.innerOf === undefined && !present.has(keyOf(copy)));

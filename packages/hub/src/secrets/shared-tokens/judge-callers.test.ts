@@ -118,6 +118,19 @@ it.each([
   expect(await status()).toBe(expected);
 });
 
+it.each([
+  ['/etc/cron.d/report', 'done'],
+  [undefined, 'observe awaited'],
+])('after the fix of a curl job whose copy the search found in %s, the rotation is: %s', async (place, expected) => {
+  api.copies = place === undefined ? [] : [{ secret: 'fleet', version: 1, place }];
+  await start();
+  await rounds(2 * WINDOW - 4, () => [['curl/8', '192.0.2.1', 1]]);
+  api.copies = [];
+  await scanHosts(hub, 'fleet', operator);
+  await rounds(2 * WINDOW, () => [['curl/8', '192.0.2.1', 2]]);
+  expect(await status()).toBe(expected);
+});
+
 describe('a forgotten curl job beside a correct one', () => {
   const correct = (version: number): Call[] => [['curl/8', '127.0.0.1', version]];
   const runForgotten = (): Promise<void> => rounds(1, () => correct(1));
@@ -133,7 +146,9 @@ describe('a forgotten curl job beside a correct one', () => {
     await scanHosts(hub, 'fleet', operator);
   });
 
-  it('is settled once the search finds its copy gone', async () => {
+  it('is settled once its copy is gone and its next run is overdue', async () => {
+    await rounds(3 * WINDOW, correct);
+    expect(await status()).toBe('observe awaited');
     await rounds(2 * WINDOW, correct);
     expect(await status()).toBe('done');
   });

@@ -5,11 +5,11 @@ import {
   findUnsettled,
   historyOf,
   historyRule,
-  isListedIn,
   isToBlame,
-  LISTED_CALLERS,
   lastCallOf,
+  MAX_CALLERS_BEHIND,
   PATIENT_WINDOWS,
+  wasBehindIn,
 } from '@rollcall/core/internal/callers';
 import { limits } from '@rollcall/core/limits';
 import {
@@ -76,18 +76,18 @@ export async function judgeCallers(
     all.note(historyOf(call, terms, rotation));
   const unsettled = callersBehind(findUnsettled(all.values(), terms), retiringVersion(rotation), shown);
   const blamed = new Set(unsettled.filter((call) => isToBlame(call, terms)).map(callerKey));
-  const listed = all.values().filter((one) => isListedIn(rotation, one));
-  const behind = callersBehind(listed.map(lastCallOf), retiringVersion(rotation), shown);
+  const seen = all.values().filter((one) => wasBehindIn(rotation, one));
+  const behind = callersBehind(seen.map(lastCallOf), retiringVersion(rotation), shown);
   const isHistoryShort = isUnattended && terms.nowMs - lostAtMs < PATIENT_WINDOWS * quietWindowMs;
   return {
     unsettled: withHosts(hub, unsettled),
     behind: new Set(behind.map(callerKey)),
-    excused: new Set(listed.map(callerKey).filter((key) => !blamed.has(key))),
-    hasLost: listed.length > LISTED_CALLERS || lostIn === rotation.id || isHistoryShort,
+    excused: new Set(seen.map(callerKey).filter((key) => !blamed.has(key))),
+    hasLost: seen.length > MAX_CALLERS_BEHIND || lostIn === rotation.id || isHistoryShort,
   };
 }
 
-/** The callers that some rotation has listed, and whose last call had this version. Newest first. */
+/** The callers that were behind in some rotation, and whose last call had this version. Newest first. */
 export async function callersOfVersion(
   hub: Using<'evidence'>,
   db: Db,
@@ -95,6 +95,6 @@ export async function callersOfVersion(
   version: number,
 ): Promise<readonly Caller[]> {
   const { histories } = await hub.callers.of(db, secret);
-  const listed = histories.filter(({ runs }) => runs.some(({ wasRetiring }) => wasRetiring));
-  return callersBehind(listed.map(lastCallOf), version, shown);
+  const seen = histories.filter(({ runs }) => runs.some(({ wasRetiring }) => wasRetiring));
+  return callersBehind(seen.map(lastCallOf), version, shown);
 }
