@@ -7,7 +7,8 @@ import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyPlan, Token } from '../../plan.ts';
 import { isListening } from './backend.ts';
-import { type Target, TokenProxy } from './proxy.ts';
+import type { Target } from './call.ts';
+import { TokenProxy } from './proxy.ts';
 
 const both = {
   accept: [
@@ -241,6 +242,18 @@ it.each(['', 'Content-Length: 0\r\n'])('returns only the caller’s token in lin
   await gets(/Location: \/wait\?key=old\r\n.*old, $/s);
   waiting[0]?.end('xt%2B1, next');
   await gets(/^(?!.*Content-Length).*\r\n\r\nold, old, next$/s);
+});
+
+it('returns only the caller’s token after it has sent a request again', async () => {
+  const { send, serve, stop, waiting, seen } = await start({ queryParameter: 'key' });
+  const { gets } = send(head('GET /wait?key=new'));
+  await expect.poll(() => waiting.length, WAIT).toBe(1);
+  await stop(10);
+  waiting[0]?.destroy();
+  serve('next');
+  await expect.poll(() => seen[1]?.url, WAIT).toBe('/wait?key=next');
+  waiting[1]?.writeHead(308, { Location: '/wait?key=next' }).end();
+  await gets('Location: /wait?key=new\r\n');
 });
 
 it.each([

@@ -6,8 +6,9 @@ import { judgeAnswers, type ProgramAnswers } from '../../proxy/program-answers.t
 import type { UseLog } from '../../proxy/use-log.ts';
 import { warn } from '../system/log.ts';
 import { askBackend, inspectBackend } from './backend.ts';
+import type { Target } from './call.ts';
 import type { Backend, Front, Readiness } from './front.ts';
-import { type Target, TokenProxy } from './proxy.ts';
+import { TokenProxy } from './proxy.ts';
 
 interface Earlier {
   readonly token: Token;
