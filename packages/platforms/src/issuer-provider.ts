@@ -9,7 +9,7 @@ import type { OwnRefusals } from './own-refusals.ts';
 import type { Environment } from './proxy-choice.ts';
 import type { ItemOf, ItemTable, SettingProblem } from './settings.ts';
 
-/** Its capabilities are the optional members of the `Issuer` that it opens. */
+/** A provider's capabilities are the optional members of the `Issuer` that it opens. */
 export interface IssuerProvider<Table extends ItemTable = ItemTable> {
   readonly settings: Table;
   /** The name of the row in `settings` that chooses this provider. */

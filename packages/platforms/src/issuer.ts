@@ -95,7 +95,7 @@ export interface Use {
   readonly address: string;
   readonly userAgent: string;
   readonly open?: number;
-  /** Set if this is no use: how many logins with the user of this version were refused. Never the issuer's own tests. */
+  /** Set for refusals, which are not uses: how many logins with the user of this version were refused. Never the issuer's own tests. */
   readonly refused?: number;
   /** The source names no program, and a host's test of a login would look the same. */
   readonly mayBeTest?: boolean;

@@ -14,7 +14,7 @@ export interface SecretUse {
   readonly way: 'variable' | 'subPath' | 'mount';
   /** Otherwise, the kubelet waits while the Secret is missing. */
   readonly isOptional?: boolean | undefined;
-  /** It then also waits while the key is missing. */
+  /** A pod that names a key also waits while the key is missing. */
   readonly namesKey?: boolean;
 }
 

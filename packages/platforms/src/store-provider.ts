@@ -39,7 +39,7 @@ export interface StoreProvider<
 }
 
 export interface StoreCapabilities {
-  /** It can hold one value without a key. */
+  /** The store can hold one value without a key. */
   readonly wholeValue: boolean;
   /** Like a directory, it gets all files, also for verifiers and identities, and loses them with the secret. */
   readonly servesVerifiers: boolean;

@@ -18,7 +18,7 @@ export interface JwtClaims {
   readonly iat: number;
   readonly exp: number;
   readonly rollcall_host: string;
-  /** Of the host's certificate for the same identity. Revoking that certificate revokes the JWT. */
+  /** The serial of the host's certificate for the same identity. Revoking that certificate revokes the JWT. */
   readonly rollcall_serial: string;
 }
 

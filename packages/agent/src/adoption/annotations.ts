@@ -31,7 +31,7 @@ export type Layout = Required<Pick<NonNullable<TokenFileConfig['store']>, 'conte
 
 export interface Adoption {
   readonly uri: string;
-  /** Of the last Secret under that name that had the annotations. */
+  /** The uid of the last Secret with this name that had the annotations. */
   readonly uid: string;
   /** `stampOf` that Secret. Empty once a manifest without the annotations has replaced it. */
   readonly stamp: string;

@@ -81,7 +81,7 @@ export function watchServedCertificates({ clock, state, tokenFiles, sockets, rea
   return joinReports(wakingReport(changed), plainReport(take));
 }
 
-/** Any certificate of the identity from this issuer counts, so that a renewal is no fault. */
+/** Any certificate of the identity from this issuer counts, so that a renewal is not reported as a problem. */
 function judgeServed(served: Served, id: string, issuer: Uint8Array): Finding {
   // The hub refuses a whole heartbeat with an invalid text.
   if ('cause' in served)

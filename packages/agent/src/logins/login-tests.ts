@@ -18,7 +18,7 @@ export interface LoginTestPorts {
   readonly random: Random;
   readonly log: Pick<Log, 'info' | 'warn'>;
   readonly tryLogin: TryLogin;
-  /** Of the secrets that have an issuer, and a token file on this host. */
+  /** The assignments of the secrets that have both an issuer and a token file on this host. */
   readonly assignments: () => readonly Assignment[];
 }
 

@@ -17,7 +17,7 @@ type GapCode =
 
 export interface Coverage {
   addPath(path: string): void;
-  /** An operator has chosen to search fewer processes, so this is no gap. */
+  /** An operator has chosen to search fewer processes, so the others do not count as a gap. */
   narrowProcesses(scope: 'none' | 'tree'): void;
   count(kind: 'files' | 'processes'): void;
   skip(place: string, reason: SkipReason): void;

@@ -37,7 +37,7 @@ export function createAccessLog(
   const place = path.slice(-limits.placeCharacters);
   let isUnreadable = false;
   let isBehind = false;
-  /** Of the last line; `undefined` until the first malformed one. */
+  /** Whether the last line was malformed; `undefined` until the first malformed one. */
   let isMalformed: boolean | undefined;
   let wasTruncated = before?.wasTruncated === true;
   let wasLost = before?.wasLost === true;
@@ -150,7 +150,7 @@ export function isProxyNotice(line: string): boolean {
   return (notice.test(line) && !line.includes('"version"')) || ALL_SITES in (decode.foreignObject(line) ?? {});
 }
 
-/** A line that is no piece of a request line for the agent. */
+/** Whether the line is from the site's own logging, and not a fragment of a line in the agent's format. */
 function isOfSite(line: string): boolean {
   return !/\[debug\] rollcall|"(?:rollcallService|version|forwardedFor)"/.test(line);
 }

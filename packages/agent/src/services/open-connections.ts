@@ -36,7 +36,7 @@ export interface OpenConnections {
    */
   update(list: ConnectionList, versions: readonly number[]): readonly number[];
   remotePorts(): ReadonlySet<number>;
-  /** The versions that any connection may rest on. */
+  /** The versions that may have authenticated any open connection. */
   versions(): readonly number[];
   /** Names at most `room` addresses, and adds up the rest. */
   gaps(version: number, room: number): readonly CoverageGap[];
@@ -57,10 +57,10 @@ interface Tracked extends Endpoint {
 
 /** A connection in only one list is an ordinary request. The kernel can also omit a socket from one list while others change. */
 const LISTS = 2;
-/** Requests beyond this are not remembered, so their connections may rest on any version. */
+/** Requests beyond this are not remembered, so their connections may have used any version. */
 const MAX_TRACKED = 100_000;
 
-/** Connections that are open already may rest on `before`. With `isCertain`, they cannot have begun with another version. */
+/** Connections that are open already may have used `before`. With `isCertain`, they cannot have begun with another version. */
 export function createOpenConnections(port: number, before: readonly number[], isCertain: boolean): OpenConnections {
   const tracked = new Map<string, Tracked>();
   let isFirst = true;

@@ -87,7 +87,7 @@ export function createProxyService(
       if (present.has(id)) continue;
       wrappers.delete(id);
       isStopped = wrapper.isStopped === true;
-      // Its last callers are lost, so the quiet window must start again.
+      // The wrapper's last callers are lost, so the quiet window must start again.
       if (!isStopped) counters.restart();
     }
     for (const id of present) if (!wrappers.has(id)) wrappers.set(id, { atMs: clock.monotonic() });

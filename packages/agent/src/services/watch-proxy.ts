@@ -1,4 +1,4 @@
-/** Watches the connections of a proxy from the start of a rotation until none can rest on a retired version. */
+/** Watches the connections of a proxy from the start of a rotation until none remains that may have used a retired version. */
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
 import type { CoverageGap } from '@rollcall/protocol';
@@ -18,9 +18,9 @@ export interface ProxyWatch {
   /** Lists the connections if that is due. `isProven`: a probe shows that the proxy accepts only the held versions. */
   look(isProven: boolean): Promise<void>;
   gaps(): readonly CoverageGap[];
-  /** Whether a connection may rest on a version that is no longer accepted. */
+  /** Whether an open connection may have used a version that is no longer accepted. */
   hasRetired(): boolean;
-  /** The versions that connections may rest on, for the next run of the agent. */
+  /** The versions that open connections may have used, for the next run of the agent. */
   encode(): readonly number[];
 }
 

@@ -91,7 +91,7 @@ export class Departure {
     await this.#leaving?.catch(() => undefined);
   }
 
-  /** Repeating it has no effect. After an error, the agent goes on as before. */
+  /** A second call has no effect. After an error, the agent continues as before. */
   readonly leave = (): Promise<{ host: string }> => {
     this.#leaving ??= this.#leave().catch((error: unknown) => {
       this.#leaving = undefined;

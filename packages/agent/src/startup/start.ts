@@ -119,7 +119,7 @@ export function namesOtherHost(state: DurableState, given: Given): boolean {
   return contradictionOf(state, given) !== undefined || (joinsByJwt(given) && given.pool !== state.membership?.pool);
 }
 
-/** A pool token stays in the image, and operators replace it there. So a new one is no request to rejoin. */
+/** A pool token stays in the image, and operators replace it there. So a new token does not mean that the host should rejoin. */
 export function withoutSpentPoolToken(state: DurableState | undefined, given: Given): Given {
   const { joining, ...rest } = given;
   return joining !== undefined && isPoolPattern(joining.token.hosts) && state?.assignments.has('master') ? rest : given;

@@ -9,7 +9,7 @@ import type { StorePorts } from './store-ports.ts';
 
 /** Longer than the longest pause between two attempts. */
 const ANSWER_VALID_MS = 90_000;
-/** How long a missing answer is no problem yet. */
+/** How long the agent waits for the hub's answer before it reports a problem. */
 const PATIENCE_MS = 15_000;
 const ASK_AGAIN_MS = 20_000;
 

@@ -78,7 +78,7 @@ export function afterWrite(
   });
 }
 
-/** Whether every change brings back an earlier value, and comes from a writer that is no agent. */
+/** Whether every change brings back an earlier value, and comes from a writer other than an agent. */
 export function isUndone(config: Config, record: StoreRecord, found: StoredSecret | undefined): boolean {
   if (found?.byAgents === undefined || record.histories === undefined) return false;
   const { entries, byAgents } = found;

@@ -1,7 +1,7 @@
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { OpenedStore, StorePorts } from './store-ports.ts';
 
-/** Gives `rollcall doctor` the very clients that write the stores, with their logins and what they know of consumers. */
+/** Gives `rollcall doctor` the same clients that write the stores, with their logins and what they know of consumers. */
 export function openOnce(open: StorePorts['openStore']): StorePorts['openStore'] {
   const opened = new WeakMap<TokenFileConfig, OpenedStore>();
   return async (config) => {

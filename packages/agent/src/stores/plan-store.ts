@@ -43,7 +43,7 @@ export interface Circumstances {
   readonly isConfirmed: boolean;
   readonly nowMs: number;
   readonly advice?: Advice | undefined;
-  /** A writer that is no agent has replaced the current value with an earlier one, so this agent is not behind. */
+  /** A writer other than an agent has replaced the current value with an earlier one, so this agent is not behind. */
   readonly isUndone?: boolean;
 }
 
@@ -59,7 +59,7 @@ export function planStore(
   const present = presentEntries(wanted, found);
   if ([...present.values(), found.get(WHOLE_VALUE)].some((value) => isHandOver(textOf(value))))
     return onceConfirmed('write');
-  // The first write for an assignment is no repair, and a failed repair counts only once.
+  // The first write for an assignment does not count as a repair, and a failed repair counts only once.
   const isFirst = record.stamp !== wanted.stamp;
   const repair = recentRepairs(record, nowMs).length < repairsPerHour(record) ? 'repair' : 'exhausted';
   const write = isFirst || record.unfinished?.over === nameOf(stored) ? 'write' : repair;

@@ -42,9 +42,9 @@ export interface StoreRecord {
 }
 
 export interface OwnContent {
-  /** Of the agent's own entries. */
+  /** The digest of the agent's own entries. */
   readonly digest: string;
-  /** Of the token to send. A certificate has none. */
+  /** The digest of the token to send. A certificate has none. */
   readonly tokenDigest?: string | undefined;
   readonly epoch: number;
 }
@@ -52,7 +52,7 @@ export interface OwnContent {
 /** A version in the store in which the agent has seen one of its tokens. */
 export interface StoreVersion {
   readonly storeVersion: string;
-  /** Of all entries. A store that was deleted and created again reuses its version numbers. */
+  /** The digest of all entries. A store that was deleted and created again reuses its version numbers. */
   readonly digest: string;
   readonly tokenDigest: string;
   /** The last epoch in which an assignment named the token. */

@@ -31,7 +31,7 @@ export interface Destination<Config = TokenFileConfig> {
 }
 
 export interface Holding {
-  /** Of every secret, because a place may hold the token of one that it is no longer configured for. */
+  /** Includes all secrets, because a destination may still hold a token from an earlier configuration. */
   readonly assignments: ReadonlyMap<string, Assignment>;
   readonly identity?: HeldIdentity;
   /** The hub has confirmed the assignments. Until then, a newer version in the store stays. */

@@ -22,7 +22,7 @@ import { isCurrent } from './is-current.ts';
 import { valueDigest } from './value-digest.ts';
 
 export interface ReportedState extends TokenFileState {
-  /** It has a probe, but that does not reach every program that may check the token. */
+  /** The token file has a probe, but the probe does not reach every program that may check the token. */
   readonly hasUnprobedReaders?: boolean;
 }
 

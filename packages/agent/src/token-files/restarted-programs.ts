@@ -6,7 +6,7 @@ import type { AgentState } from '../state/agent-state.ts';
 import { isReloadDue, isReloading, type Memory } from './token-file-memory.ts';
 
 export interface Program {
-  /** Its unit or command. Stays on this host, because arguments may contain secrets. */
+  /** The program's unit or command. It stays on this host, because arguments may contain secrets. */
   readonly key: string;
   /** What the hub calls it. */
   readonly id: string;

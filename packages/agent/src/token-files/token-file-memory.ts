@@ -25,7 +25,7 @@ export interface Memory {
   stamp?: string | undefined;
   /** Whether its assignment or identity has changed since the last attempt. */
   hasNews?: boolean;
-  /** Its loop is working on it, so `status` may be outdated. */
+  /** The agent is updating this token file, so `status` may be outdated. */
   isUpdating?: boolean;
   /** The state of its program that the hub was last told of. */
   programState?: string | undefined;

@@ -5,7 +5,7 @@ import { ALL_HOSTS, POOL_PREFIX } from '../keys/participant.ts';
 /** The content of `chart.json`. */
 export interface Chart {
   readonly namespace: string;
-  /** Of the hub's StatefulSet and ConfigMap. */
+  /** The name of the hub's StatefulSet and ConfigMap. */
   readonly name: string;
   readonly kekSecret: string;
   readonly createsKek: boolean;

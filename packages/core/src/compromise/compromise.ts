@@ -3,7 +3,7 @@ import type { Rotation } from '../rotation/model/phases.ts';
 
 export interface Compromise {
   readonly host: string;
-  /** Of the banned row. A higher one belongs to a machine that an operator has let in since. */
+  /** The incarnation that was banned. A higher one belongs to a machine that an operator has let in since. */
   readonly incarnation: number;
   readonly reportedAtMs: number;
   /** From when the intruder may have had the host. */
@@ -100,7 +100,7 @@ export interface SecretFacts {
   /** Ended versions that a host, or the system of an issuer, may still accept. */
   readonly unconfirmed: readonly number[];
   readonly running?: Rotation | undefined;
-  /** Its issuer is on a host that the hub accepts. */
+  /** Set if the secret's issuer is on a host that the hub accepts. */
   readonly issuerHost?: string | undefined;
 }
 

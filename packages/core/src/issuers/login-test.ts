@@ -10,7 +10,7 @@ export const LOGIN_TEST = 'rollcall-login-test';
 const TLS_MODES = ['off', 'preferred', 'required', 'verified'] as const;
 type TlsMode = (typeof TLS_MODES)[number];
 
-/** It has no parameters, because those come from the hub and can name files. */
+/** A target has no connection parameters, because those come from the hub and can name files. */
 export interface LoginTarget extends Omit<Login, 'parameters' | 'port'> {
   readonly system: Database;
   readonly port: number;

@@ -1,4 +1,4 @@
-/** Logins that the other system has refused. They are no uses, so they never hold up a rotation. */
+/** Logins that the other system has refused. They do not count as uses, so they never hold up a rotation. */
 
 import * as decode from '../decode.ts';
 import type { JsonValue } from '../json.ts';

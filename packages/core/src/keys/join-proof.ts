@@ -9,7 +9,7 @@ import { hmacSha256, SHA256_BYTES, sha256 } from './sha256.ts';
 
 export const JOIN_SECRET_BYTES = 32;
 export const INSTANCE_BYTES = 16;
-/** Of X-Wing, and of X25519. */
+/** The sizes of an X-Wing and an X25519 key. */
 export const HOST_PUBLIC_KEY_BYTES: readonly number[] = [1_216, 32];
 
 /** What the certificate is for: calling the hub, the host's listener, its programs as callers, or a service identity. */

@@ -13,7 +13,7 @@ export interface Expiry {
   readonly silent: readonly string[];
   /** While `isPaused`, only those that were `replaced`. */
   readonly expired: readonly string[];
-  /** They fell silent at once, but newer hosts have long taken their place. */
+  /** Hosts that went silent together, and that newer hosts replaced long ago. */
   readonly replaced?: readonly string[];
   /** Much of the pool fell silent at once, which may be a partition. */
   readonly isPaused: boolean;

@@ -109,7 +109,7 @@ function stateOf({ status, banned }: HostRow): Lockout['state'] {
 export interface RestoredHost {
   /** A host that has departed from its pool counts as active, because it may return. */
   readonly row: HostRow | undefined;
-  /** It has joined a pool by itself, so no operator has chosen to let it in. */
+  /** The host has joined a pool by itself, so no operator has chosen to let it in. */
   readonly isSelfJoined: boolean;
   /** By an operator, since the restore. */
   readonly wasResumed: boolean;

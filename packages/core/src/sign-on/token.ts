@@ -21,7 +21,7 @@ export interface SignOnGrant extends Target {
 }
 
 export interface SignOnKey {
-  /** Of the master key. */
+  /** The version of the master key. */
   readonly version: number;
   readonly publicKey: Uint8Array;
 }

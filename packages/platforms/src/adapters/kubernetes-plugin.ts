@@ -16,7 +16,7 @@ export interface Plugin {
   readonly command: string;
   readonly args?: readonly string[] | null;
   readonly env?: readonly { readonly name: string; readonly value: string }[] | null;
-  /** Of the kubeconfig. */
+  /** The directory of the kubeconfig. */
   readonly directory: string;
   readonly cluster: object;
 }

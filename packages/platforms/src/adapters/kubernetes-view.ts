@@ -30,7 +30,7 @@ type Viewed = keyof ViewedObjects;
 export interface ObjectChange<T> {
   readonly object: T;
   readonly isDeleted: boolean;
-  /** It has just happened. Otherwise, a list has revealed it. */
+  /** A watch has just reported the change. If false, a later list has revealed it. */
   readonly isLive: boolean;
 }
 

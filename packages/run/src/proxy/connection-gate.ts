@@ -11,7 +11,7 @@ export interface Link extends Waiter {
 }
 
 export interface Wait {
-  /** It may shrink meanwhile. */
+  /** The timeout may shrink during the drain. */
   timeoutMs(): number;
   /** Whether the program has connections that it has not accepted yet. */
   hasBacklog(): boolean;

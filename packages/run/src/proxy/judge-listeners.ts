@@ -1,7 +1,7 @@
 /** Decides what the listeners on the port of `--to` say about the program. */
 export interface PortListener {
   readonly address: string;
-  /** Its user is root, or that of the wrapper or the program. */
+  /** The socket belongs to root, or to the user of the wrapper or the program. */
   readonly isOwn: boolean;
 }
 

@@ -5,7 +5,7 @@ import * as decode from '@rollcall/core/internal/decode';
 import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 
-/** Has the question in a request, and marks the wrapper's response. */
+/** This header carries the agent's question, and marks the wrapper's response. */
 export const USES_HEADER = 'x-rollcall-uses';
 export const USES_PER_ANSWER = 1_000;
 export const SOURCE_CHARACTERS = 64;

@@ -7,7 +7,7 @@ export interface ProgramAnswers {
   readonly readyStatus: number;
   readonly routes: Map<string, { passed: number; unauthorized: number; forbidden: number }>;
   hasPassed: boolean;
-  /** It has refused a request, and accepted the same one with the token of its previous run. */
+  /** The program has refused a request, and accepted the same one with the token of its previous run. */
   hasKeptToken?: boolean;
 }
 

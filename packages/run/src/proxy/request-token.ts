@@ -14,7 +14,7 @@ export interface ReadRequest {
   userAgent: string;
   forwardedFor: string;
   hasBody: boolean;
-  /** It has neither `Expect`, nor chunks that could end with trailers. */
+  /** The request has neither `Expect`, nor chunks that could end with trailers. */
   isPlain: boolean;
 }
 

@@ -11,7 +11,7 @@ import { openSystemIssuer } from './system-issuers.ts';
 
 export interface IssuerTest {
   readonly cases: readonly CaseResult[];
-  /** Has the test credentials that still exist, one on each line. */
+  /** This file lists the test credentials that still exist, one on each line. */
   readonly leftInFile?: string;
 }
 

@@ -18,7 +18,7 @@ const TABLE_DENIED = 1142;
 const MOST_ADDRESSES = 2_000;
 const LOSSES = ['Performance_schema_accounts_lost', 'Performance_schema_thread_instances_lost'];
 
-/** Returns why the server's counters are no evidence, if they are not. Other users are included to reveal resets. */
+/** Returns a reason if the server's counters cannot serve as evidence. Other users are included to reveal resets. */
 export async function readLogins(session: Session, logins: readonly string[]): Promise<LoginReading | string> {
   const variables = await show(session, 'variables', ['performance_schema', 'userstat', 'hostname', 'server_id']);
   const detailed =

@@ -17,7 +17,7 @@ export function createFileLog(ports: IssuerContext, path: string): LogSource {
   let follower: LogFollower | undefined;
   let onLogin = (_login: LoggedLogin): void => undefined;
 
-  /** Reads to the end of the log, and further until `isDone`. Returns why the log is no evidence, if it is not. */
+  /** Reads to the end of the log, and further until `isDone`. Returns a reason if the log cannot serve as evidence. */
   const read = async (cursor: UsageCursor, isDone: () => boolean): Promise<string | undefined> => {
     const miss = () => void Object.assign(cursor, { hasMissed: true });
     follower ??= ports.followLog({

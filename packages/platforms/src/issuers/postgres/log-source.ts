@@ -17,7 +17,7 @@ export interface PostgresCursor extends UsageCursor {
 
 export interface LogCoverage {
   readonly delayMs: number;
-  /** Why the log is no evidence. */
+  /** Why the log cannot serve as evidence. */
   readonly cause?: string | undefined;
 }
 

@@ -69,7 +69,7 @@ export function createPgBouncer(
     const targets = new Map(
       rows.map((row) => [row.name, formatServerAddress({ host: row.host ?? '', port: row.port })]),
     );
-    // It may also serve other clusters, whose roles have the same names.
+    // The pooler may also serve other clusters, whose roles have the same names.
     const ours = [...targets.values()].filter((target) => target === targets.get(dbname) || servers.includes(target));
     const isOurs = ({ database }: PoolSocket): boolean =>
       database !== 'pgbouncer' && (ours.length === 0 || ours.includes(targets.get(database) ?? ''));

@@ -95,7 +95,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     return value;
   };
 
-  /** Rolls back the very statements of a rotation. Servers may audit them, so they run again only after roles have changed. */
+  /** Runs a rotation's statements and rolls them back. Servers may audit them, so they run again only after roles have changed. */
   let passedWith: string | undefined;
   const check = async (current: string, course: Course = {}): Promise<void> => {
     const step = stepOf(current, course);

@@ -9,7 +9,7 @@ export interface Session extends LoggedLogin {
   readonly pid: number;
   /** `null` without `pg_read_all_stats`. */
   readonly idleMs: number | null;
-  /** It has run a statement since the last look, or the issuer cannot tell. */
+  /** The session has run a statement since the last look, or the issuer cannot tell. */
   readonly hasWorked: boolean;
 }
 

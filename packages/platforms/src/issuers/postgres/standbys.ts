@@ -20,7 +20,7 @@ export interface Follower {
 export interface Listed {
   readonly server: Server;
   readonly isIgnored: boolean;
-  /** It was promoted, or belongs to another cluster. */
+  /** The server was promoted, or belongs to another cluster. */
   readonly isWritable: boolean;
   /** Why it did not answer. */
   readonly failure: string | undefined;

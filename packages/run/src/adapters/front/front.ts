@@ -6,7 +6,7 @@ import type { UseLog } from '../../proxy/use-log.ts';
 /** One process of the program. */
 export interface Backend {
   readonly to: Address;
-  /** Of the first secret. */
+  /** The token of the program's first secret. */
   readonly token: Token;
   readonly isWayBack: boolean;
 }
@@ -34,7 +34,7 @@ export interface Front {
   awaitEnd(backend: Backend, timeoutMs: () => number): Promise<void>;
   /** Ends what would keep the process from stopping. If it has the traffic, new connections are held. */
   disconnect(backend: Backend): void;
-  /** In a pod, serves on while callers move to others. */
+  /** In a pod, keeps serving while callers move to other pods. */
   linger?(): Promise<void>;
   /** Closes the port when the program closes its own. */
   followStop(): Promise<void>;

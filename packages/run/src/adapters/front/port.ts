@@ -17,7 +17,7 @@ export async function openPort(server: Server, { fd, ...address }: PortPlan['lis
   server.on('error', () => undefined);
 }
 
-/** Closes the port when the program closes its own, so that load balancers fail over. Some programs serve on at first. */
+/** Closes the port when the program closes its own, so that load balancers fail over. Some programs keep serving for a while. */
 export async function closeAfter(server: Server | undefined, to: Address | undefined): Promise<void> {
   for (let ms = STOP_LOOK_MS; to !== undefined && server?.listening && (await isListening(to)); ms += 1)
     await sleep(ms);

@@ -20,7 +20,7 @@ export class TcpFront implements Front {
   readonly #clock = createSystemClock();
   readonly #gate: ConnectionGate<TcpLink>;
   readonly #server: Server;
-  /** Has the traffic. */
+  /** The process that gets new connections. */
   #backend: Backend | undefined;
   #address: AddressInfo | undefined;
   #isStopping = false;
