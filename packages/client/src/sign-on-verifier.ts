@@ -2,8 +2,7 @@ import { load } from './adapters/load-file.ts';
 import { systemClock, wallClockMs } from './adapters/system-clock.ts';
 import { failure } from './client-error.ts';
 import type { SignOn } from './messages.ts';
-import { LEEWAY_MS, parseSignOnKeys, verifySignOnToken } from './sign-on-token.ts';
-import { UsedSignOns } from './used-sign-ons.ts';
+import { LEEWAY_MS, parseSignOnKeys, type SignOnClaims, verifySignOnToken } from './sign-on-token.ts';
 
 /** The resolution of the uptime on Linux. */
 const UPTIME_STEP_MS = 10;
@@ -42,5 +41,26 @@ export class SignOnVerifier {
       : this.#used.markUsed(claims, nowMs, startedAtMs);
     if (!isFirstUse) throw failure('sign_on_used', 'The sign-on token was already used.');
     return { user, id, ...(resource !== undefined && { resource }) };
+  }
+}
+
+/** The sign-on tokens that this process has accepted. It refuses those that are older than its memory. */
+class UsedSignOns {
+  readonly #used = new Map<string, SignOnClaims>();
+  /** The latest `iat` of a forgotten token, which would be valid again if the clock were set back. */
+  #forgottenUntil = 0;
+
+  /** Returns whether this is the token's first use. Throws if an earlier process may have accepted it. */
+  markUsed(claims: SignOnClaims, nowMs: number, startedAtMs: number): boolean {
+    for (const { jti, iat, exp } of this.#used.values()) {
+      if (nowMs < exp * 1_000 + LEEWAY_MS) break;
+      this.#used.delete(jti);
+      this.#forgottenUntil = Math.max(this.#forgottenUntil, iat);
+    }
+    if (claims.iat < Math.floor(startedAtMs / 1_000))
+      throw failure('sign_on_expired', 'The sign-on token was issued before this verifier started.');
+    if (claims.iat <= this.#forgottenUntil || this.#used.has(claims.jti)) return false;
+    this.#used.set(claims.jti, claims);
+    return true;
   }
 }

@@ -10,7 +10,7 @@ import type { PinState } from '@rollcall/protocol';
 import type { StatedTime } from '../clock/clock.ts';
 import { bundleRoots } from '../identities/trust-bundle.ts';
 import { certificateChain } from '../state/certificates.ts';
-import { poolMembership } from '../state/membership.ts';
+import { poolMembership } from '../state/durable-state.ts';
 
 const deliveries = decode.anyList(limits.deliveriesPerAnswer);
 const statements = decode.anyList(limits.statementsPerAnswer);

@@ -1,5 +1,6 @@
 /** Holds the inventory that a local program reported, and adds it to heartbeats. It is not stored on the host. */
 import { hash } from 'node:crypto';
+import { POD_ATTRIBUTE, parseContainer } from '@rollcall/core/internal/chart';
 import { canonicalJson } from '@rollcall/core/json';
 import { type Inventory, parseInventory } from '@rollcall/core/liveness';
 import type { Clock } from '@rollcall/core/ports';
@@ -56,4 +57,17 @@ export function createInventory(
       news: wakeup.wait,
     },
   };
+}
+
+/**
+ * Tells the hub in which container the agent runs, so that hints can name it.
+ * With a host path, a program on the node may report the inventory, which a restart must not replace.
+ */
+export function reportOwnPod(
+  inventory: HeldInventory,
+  environment: Readonly<Record<string, string | undefined>>,
+): void {
+  const { ROLLCALL_AGENT_POD: pod, ROLLCALL_POD_VOLUMES: hasOwnVolumes } = environment;
+  if (hasOwnVolumes === 'true' && parseContainer(pod))
+    inventory.set({ capacity: {}, attributes: { [POD_ATTRIBUTE]: pod } });
 }

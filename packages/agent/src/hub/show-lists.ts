@@ -1,8 +1,12 @@
-/** Keeps the hub's signed lists, and shows them when a restored hub asks. */
+/** Keeps the hub's signed lists, and shows them and the certificates when a restored hub asks. */
+
+import { encodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
 import { comparePositions, type ListKind, listKinds, verifyList } from '@rollcall/core/internal/signed-lists';
 import type { JsonValue } from '@rollcall/core/json';
 import type { HeartbeatBody } from '@rollcall/protocol';
+import type { ShownCertificates } from '../state/agent-state.ts';
+import type { Certificates } from '../state/certificates.ts';
 import type { DurableState } from '../state/durable-state.ts';
 
 /** Returns the same state unless a list is valid and newer. */
@@ -46,4 +50,12 @@ export function reportLists(
     if (asked?.includes(kind)) shownLists[kind] = held.json;
   }
   return { lists, ...(asked && { shownLists }) };
+}
+
+/** Answers a restored hub that asks for the certificates of this host's programs. */
+export function showCertificates(certificates: Certificates): ShownCertificates {
+  return [...certificates].flatMap(([use, { current }]) => {
+    const leaf = current?.chain[0];
+    return use === 'client' || leaf === undefined ? [] : [{ use, certificate: encodeBase64url(leaf) }];
+  });
 }

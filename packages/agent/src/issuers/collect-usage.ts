@@ -3,10 +3,16 @@
 import { encodeHex } from '@rollcall/core/bytes';
 import { CallerList, type CallerRule } from '@rollcall/core/internal/callers';
 import { addRefusal } from '@rollcall/core/internal/issuer-refusals';
-import { type IssuerCaller, type IssuerOrder, type IssuerUsage, REPORTED_CALLERS } from '@rollcall/core/issuers';
+import { isNamedTest, versionUnderTest } from '@rollcall/core/internal/login-test';
+import {
+  hasEnded,
+  type IssuerCaller,
+  type IssuerOrder,
+  type IssuerUsage,
+  REPORTED_CALLERS,
+} from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import type { Random } from '@rollcall/core/ports';
-import { isHostTest, noteUsesRead } from './host-tests.ts';
 import type { Issuer, Use } from './issuer.ts';
 import type { Journal } from './journal.ts';
 
@@ -122,4 +128,22 @@ function keyOf({ address, userAgent }: Pick<Use, 'address' | 'userAgent'>): stri
 
 function newestFirst(a: Seen, b: Seen): number {
   return b.serial - a.serial;
+}
+
+/** The phase in which an issuer last read all uses. Unknown after a restart. */
+const lastPhases = new WeakMap<Journal, string | null>();
+
+/** Tells the logins with which hosts test a new version from those of callers. */
+function isHostTest(use: Use, order: IssuerOrder, journal: Journal): boolean {
+  if (isNamedTest(use, order)) return true;
+  if (use.mayBeTest !== true) return false;
+  const tested = versionUnderTest(order, (lastPhases.get(journal) ?? 'accept') === 'accept');
+  if (tested === undefined) return false;
+  // A host that cannot log in is refused with the old version too.
+  const isValid = order.versions.some((one) => one.version === use.version && !hasEnded(one));
+  return use.version === tested || (isValid && (use.refused ?? 0) > 0);
+}
+
+function noteUsesRead({ phase }: IssuerOrder, journal: Journal): void {
+  lastPhases.set(journal, phase);
 }

@@ -15,8 +15,7 @@ import { hubAddress, knownHubs, withProvenAddress } from '../hub/hub-addresses.t
 import { parseHeartbeatAnswer, parseJoinAnswer, parseTrustBundle } from '../hub/hub-answers.ts';
 import { isJoiningByJwt } from '../hub/join-by-jwt.ts';
 import { renewLease } from '../hub/lease.ts';
-import { showCertificates } from '../hub/show-certificates.ts';
-import { keepLists } from '../hub/show-lists.ts';
+import { keepLists, showCertificates } from '../hub/show-lists.ts';
 import { witnessAudit } from '../hub/witness-audit.ts';
 import {
   acceptCertificate,

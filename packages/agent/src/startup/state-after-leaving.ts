@@ -2,8 +2,7 @@
 
 import { pendingJwtJoin } from '../hub/join-by-jwt.ts';
 import type { AgentState } from '../state/agent-state.ts';
-import type { DurableState } from '../state/durable-state.ts';
-import type { Membership } from '../state/membership.ts';
+import type { DurableState, Membership } from '../state/durable-state.ts';
 
 /** Keeps what the host needs to return, and nothing that another host accepts. */
 export function stateAfterStop({ durable }: AgentState, membership: Membership): DurableState {

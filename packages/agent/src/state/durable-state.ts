@@ -11,8 +11,19 @@ import { parseHostId, parseRevocationList, parseSecretName, type RevocationList 
 import { limits } from '@rollcall/core/limits';
 import { type Assignment, encodeAssignment, HostKeyPair, isHostKeySuite, parseAssignment } from '@rollcall/core/seal';
 import { certificateDer, encodeCertificates, parseCertificates, requestDer } from './certificates.ts';
-import { poolMembership } from './membership.ts';
 import { encodeWitness, storedWitness } from './witness.ts';
+
+/** What the host of a pool needs to return to it. */
+export type Membership = ReturnType<typeof poolMembership>;
+export const poolMembership = decode.object({
+  pool: parseSecretName,
+  /** Signed by the hub, and opaque to the agent. */
+  ticket: decode.text(limits.statementMaxBytes),
+  /** Tells the hub whether the ticket is current. */
+  stamp: decode.optional(decode.text(200)),
+  /** `stopped`: the host left when its agent stopped. `forgotten`: the hub has told it to join again. */
+  away: decode.ifOneOf(['stopped', 'forgotten']),
+});
 
 const keyBytes = decode.bytes(32);
 const nonceBytes = decode.bytes(16);

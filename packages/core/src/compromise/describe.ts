@@ -4,7 +4,7 @@ import { encodeTime } from '../time.ts';
 import { formatSpan } from '../wording/age.ts';
 import { countOf } from '../wording/phrases.ts';
 import { type Compromise, type Facts, type Item, idOf, type SecretItem } from './compromise.ts';
-import { explainLostCertificates, REPLACE_ROOT } from './lost-certificates.ts';
+import { explainLostCertificates, REPLACE_ROOT } from './describe-revocations.ts';
 import { decideSecretStep } from './next-step.ts';
 
 export interface ItemWords {

@@ -1,6 +1,7 @@
 /** The rules for a fleet file that neither its schema nor a hub is needed for. */
+
+import { isPoolPattern } from '../keys/host-pattern.ts';
 import { parseVerifierUrl } from '../keys/participant.ts';
-import { isPoolPattern } from '../keys/pool-pattern.ts';
 import { limits } from '../limits.ts';
 import { findPolicyProblems } from '../policy/policy.ts';
 import { findRiskProblem } from '../rotation/evidence/risks.ts';

@@ -1,5 +1,5 @@
 export * from '../compromise/compromise.ts';
 export * from '../compromise/describe.ts';
-export * from '../compromise/lost-certificates.ts';
+export { explainLostCertificates, REPLACE_ROOT } from '../compromise/describe-revocations.ts';
 export * from '../compromise/next-step.ts';
 export * from '../compromise/plan.ts';

@@ -1,7 +1,7 @@
 /** Names many hosts in a few characters: `web-[1-40]`, `db-[01-12],cache-1`. */
 import { RollcallError } from '../errors.ts';
 import { limits } from '../limits.ts';
-import { parseHostId } from './names.ts';
+import { isHostId, parseHostId, withoutRootDot } from './names.ts';
 
 const RANGE = /\[(\d{1,9})-(\d{1,9})\]/;
 
@@ -32,4 +32,21 @@ export function expandHostPattern(pattern: unknown): readonly string[] {
     throw new RollcallError('malformed_host_pattern', {}, { cause });
   }
   return [...hosts];
+}
+
+const POOL_PATTERN = /^(?:[A-Za-z0-9][A-Za-z0-9._-]*)?\*$/;
+
+/** Names the hosts of a pool, whose ids are not known in advance: a prefix followed by `*`, such as `web-*`. */
+export function isPoolPattern(text: string): boolean {
+  return text.length <= limits.hostIdCharacters && POOL_PATTERN.test(text);
+}
+
+export function matchesPoolPattern(pattern: string, host: string): boolean {
+  return isHostId(host) && host.toLowerCase().startsWith(pattern.slice(0, -1).toLowerCase());
+}
+
+/** The host id of a machine: its hostname, with the pattern's prefix in front unless it already starts with that. */
+export function hostInPool(pattern: string, hostname: string): string {
+  const name = withoutRootDot(hostname);
+  return matchesPoolPattern(pattern, name) ? name : pattern.slice(0, -1) + name;
 }

@@ -13,7 +13,7 @@ export {
 } from './derivation.ts';
 export { ed25519PublicKey } from './ed25519.ts';
 export { type EnvVariable, isEnvFile, parseEnvFile, readEnvVariables } from './env-file.ts';
-export { expandHostPattern } from './host-pattern.ts';
+export { expandHostPattern, hostInPool, isPoolPattern, matchesPoolPattern } from './host-pattern.ts';
 export {
   encodeHubRootFile,
   encodeJoinToken,
@@ -43,7 +43,6 @@ export {
   VERIFIER_PREFIX,
   verifierId,
 } from './participant.ts';
-export { hostInPool, isPoolPattern, matchesPoolPattern } from './pool-pattern.ts';
 export * from './revocation-list.ts';
 export { SecretBytes } from './secret-bytes.ts';
 export { parseMasterFile, parseTokenFile } from './secret-files.ts';

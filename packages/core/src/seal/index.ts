@@ -8,6 +8,7 @@ export {
   type AssignmentValue,
   type MasterValue,
   NOTHING,
+  narrowAssignment,
   parseAssignment,
   type RefusedVersion,
 } from './assignment.ts';
@@ -44,7 +45,6 @@ export {
   type VerifiedHubKey,
   verifyHubKeyRecord,
 } from './hub-key.ts';
-export { narrowAssignment } from './narrow-assignment.ts';
 export type { DeliveryContext, OpenedDelivery } from './open-delivery.ts';
 export type { SealDeliveryInput } from './seal-delivery.ts';
 export {

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import { SecretBytes } from '../keys/secret-bytes.ts';
-import { type Assignment, NOTHING } from './assignment.ts';
-import { narrowAssignment } from './narrow-assignment.ts';
+import { type Assignment, NOTHING, narrowAssignment } from './assignment.ts';
 
 const entries = (versions: readonly number[]) =>
   versions.map((version) => ({ version, value: new SecretBytes('token', Uint8Array.of(version)) }));

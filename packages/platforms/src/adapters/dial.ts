@@ -2,7 +2,14 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
+import {
+  type ConnectionOptions,
+  connect as connectTls,
+  createSecureContext,
+  getCACertificates,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls';
 import {
   chooseProxy,
   type Endpoint,
@@ -12,7 +19,6 @@ import {
   isProxyOnly,
 } from '../proxy-choice.ts';
 import { noteProxyFallback } from './proxy-fallback.ts';
-import { withSystemRoots } from './system-roots.ts';
 
 /** If the proxy has not answered after this time, a direct attempt starts beside it. */
 const PROXY_HEAD_START_MS = 2_000;
@@ -177,4 +183,25 @@ async function askProxy(proxy: HttpProxy, target: Endpoint, signal: AbortSignal)
   }
   socket.destroy();
   throw new HopError('proxy', formatEndpoint(proxy), code);
+}
+
+/** Node ignores these if it also gets a `secureContext`. */
+const CONTEXT_OPTIONS = ['cert', 'pfx', 'crl', 'ciphers', 'ecdhCurve', 'minVersion', 'maxVersion'] as const;
+
+let loaded: { readonly defaults: readonly string[]; readonly ca: string[]; context?: SecureContext } | undefined;
+
+/**
+ * The CAs for outside servers: Node's own, those of `NODE_EXTRA_CA_CERTS`, and the machine's trust store.
+ * Leaves a connection alone if it has its own CA, or if the caller verifies the peer, as between hub and hosts. The roots
+ * take several megabytes, so the first connection that needs them loads them.
+ */
+function withSystemRoots(tls: ConnectionOptions): ConnectionOptions {
+  if (tls.ca || tls.secureContext || tls.rejectUnauthorized === false) return tls;
+  // Node returns the same array until a program calls `setDefaultCACertificates`.
+  const defaults = getCACertificates('default');
+  if (loaded?.defaults !== defaults)
+    loaded = { defaults, ca: [...new Set([...defaults, ...getCACertificates('system')])] };
+  if (CONTEXT_OPTIONS.some((name) => tls[name] !== undefined)) return { ...tls, ca: loaded.ca };
+  loaded.context ??= createSecureContext({ ca: loaded.ca });
+  return { ...tls, secureContext: loaded.context };
 }

@@ -6,13 +6,12 @@ import type { Log } from '@rollcall/core/ports';
 import { pathOf } from '@rollcall/platforms/adapters/kubernetes';
 import type { Secret } from '@rollcall/platforms/internal/kubernetes-objects';
 import { type NamespaceView, viewOf } from '@rollcall/platforms/internal/kubernetes-view';
-import { isPlatformError } from '@rollcall/platforms/secret-store';
+import { isPlatformError, PlatformError, type SecretStore } from '@rollcall/platforms/secret-store';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { readAdoptions, writeAdoptions } from '../../adoption/adoption-record.ts';
 import { createAdoptions, type HasServer } from '../../adoption/adoptions.ts';
 import type { AdoptionPorts } from '../../adoption/annotated-secret.ts';
 import { annotationsOf, toAnnotations, toTokenFile } from '../../adoption/annotations.ts';
-import { confineStore } from '../../adoption/confine-store.ts';
 import { describeRepair, describeStore } from '../../adoption/notes.ts';
 import { hasGuessedKeys, hasUnprobedServer } from '../../adoption/unprobed-servers.ts';
 import type { ReportsPort } from '../../reports/reports.ts';
@@ -170,4 +169,17 @@ async function findServers(view: NamespaceView, secrets: readonly Secret[], sign
   if (!secrets.some(hasGuessedKeys)) return () => false;
   const [pods, slices] = await Promise.all([view.list('pods', signal), view.list('endpointslices', signal)]);
   return (secret, keys) => hasUnprobedServer(secret, keys, pods, slices);
+}
+
+/** An adopted Secret stays its team's: the agent never creates it, and removes no key that the annotations have dropped. */
+function confineStore(store: SecretStore, keys: readonly string[]): SecretStore {
+  return {
+    ...store,
+    async read(...args) {
+      const found = await store.read(...args);
+      if (found === undefined)
+        throw new PlatformError('refused', 'the Secret was deleted; create it again, or take it out of adopt_from');
+      return { ...found, entries: new Map([...found.entries].filter(([key]) => keys.includes(key))) };
+    },
+  };
 }

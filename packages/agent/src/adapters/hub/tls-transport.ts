@@ -4,7 +4,9 @@
  * an impostor never receives any part of a request.
  */
 import { hash } from 'node:crypto';
+import type { ClientRequest } from 'node:http';
 import { Agent, type AgentOptions, request as httpsRequest } from 'node:https';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { errorTable, isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -19,11 +21,10 @@ import type {
   TransportRequest,
 } from '@rollcall/core/ports';
 import { exchange, readAnswer } from '@rollcall/platforms/internal/exchange';
-import { describeHopFailure } from '@rollcall/protocol';
+import { describeHopFailure, REPORT_HEADER } from '@rollcall/protocol';
 import { dialHub, HopError, type HubDialOptions } from '@rollcall/protocol/adapters/dial-hub';
 import { judgeHubCertificate, judgeHubSpki, presentedChain } from '@rollcall/x509';
 import { toPemPair } from './certificate-key.ts';
-import { sendBody } from './send-body.ts';
 import { WakeableSocket } from './wakeable-socket.ts';
 
 /** Connections are replaced after this time, because certificates are only checked when a connection opens. */
@@ -216,4 +217,25 @@ function translate(error: unknown): RollcallError {
   // llhttp reports these codes for invalid HTTP and oversized headers.
   if (cause.startsWith('HPE_')) return new RollcallError('hub_answer_unusable', { reason: cause }, { cause: error });
   return new RollcallError('hub_unreachable', { cause }, { cause: error });
+}
+
+/** The digest that the hub confirmed on each connection. A hub without the cache confirms none. */
+const confirmed = new WeakMap<Socket, unknown>();
+
+/** Sends the body of a request, or only its digest if the hub has cached that report for the connection. */
+function sendBody(sent: ClientRequest, { body, report }: TransportRequest): void {
+  if (report === undefined) {
+    sent.end(body);
+    return;
+  }
+  const { digest, seq, sentAt } = report;
+  sent.once('socket', (socket) => {
+    const isUnchanged = confirmed.get(socket) === digest;
+    sent.once('response', ({ statusCode, headers }) => {
+      if (statusCode !== 200) confirmed.delete(socket);
+      else if (!isUnchanged) confirmed.set(socket, headers[REPORT_HEADER]);
+    });
+    if (isUnchanged) sent.setHeader(REPORT_HEADER, `${digest} ${seq} ${sentAt}`).setHeader('content-length', 0).end();
+    else sent.setHeader(REPORT_HEADER, digest).end(body);
+  });
 }

@@ -6,7 +6,7 @@ import { systemRandom as random } from '@rollcall/protocol/adapters/random';
 import type { Issuer, OwnRefusals } from '../../issuers/issuer.ts';
 import { type IssuerPorts, type Issuers, runIssuers } from '../../issuers/run-issuers.ts';
 import { createLogFollower } from '../../services/follow-log.ts';
-import { datedLogFiles } from '../logs/dated-logs.ts';
+import { datedLogFiles } from '../logs/log-files.ts';
 import { readInputFile } from '../system/read-input-file.ts';
 import { runSafeCommand } from '../system/system-processes.ts';
 

@@ -1,7 +1,7 @@
 /** Access logs and their rotated files. */
 
 import { constants } from 'node:fs';
-import { type FileHandle, open, readdir, readlink, realpath, stat as statPath } from 'node:fs/promises';
+import { type FileHandle, glob, open, readdir, readlink, realpath, stat, stat as statPath } from 'node:fs/promises';
 import { basename, dirname, extname, join, resolve } from 'node:path';
 import { limits } from '@rollcall/core/limits';
 import { findUnsafePath } from '@rollcall/protocol/adapters/safe-paths';
@@ -96,4 +96,22 @@ function isRotated(name: string, log: string): boolean {
   const stem = log.slice(0, log.length - extension.length);
   const stamp = name.slice(stem.length + 1, name.length - extension.length);
   return name === `${stem}-${stamp}${extension}` && /^\d{4}-\d\d-\d\dT[\d.-]+[a-z]*$/.test(stamp);
+}
+
+/** The follower opens this many dated logs. If it is further behind, it reports a gap. */
+const NEWEST_FILES = 100;
+
+/** Logs whose writer starts a file with a new name, like PostgreSQL's collector. A path with `*` stands for the newest. */
+export const datedLogFiles: LogFiles = {
+  async open(path) {
+    const newest = path.includes('*') ? (await oldestFirst(path)).at(-1) : path;
+    return newest === undefined ? undefined : systemLogFiles.open(newest);
+  },
+  rotated: async (path) =>
+    path.includes('*') ? (await oldestFirst(path)).slice(-NEWEST_FILES, -1) : systemLogFiles.rotated(path),
+};
+
+async function oldestFirst(pattern: string): Promise<string[]> {
+  const files = await Array.fromAsync(glob(pattern), async (path) => ({ path, changedMs: (await stat(path)).mtimeMs }));
+  return files.sort((a, b) => a.changedMs - b.changedMs || (a.path < b.path ? -1 : 1)).map(({ path }) => path);
 }

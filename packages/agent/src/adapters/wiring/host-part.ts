@@ -2,11 +2,10 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import { type ListenAddress, version } from '@rollcall/protocol';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
-import { createInventory } from '../../hub/inventory.ts';
+import { createInventory, reportOwnPod } from '../../hub/inventory.ts';
 import { watchLease } from '../../hub/lease.ts';
 import { createClockSync } from '../../loop/sync-clock.ts';
 import { joinReports } from '../../reports/reports.ts';
-import { reportOwnPod } from '../../startup/own-pod.ts';
 import { keepCounters, takeKeptCounters } from '../../state/kept-counters.ts';
 import { createHostListener } from '../listener/host-listener.ts';
 import { systemProcesses } from '../system/system-processes.ts';

@@ -11,8 +11,8 @@ import { createReload, type LiveOptions, type Reload } from '../../startup/reloa
 import type { AgentState } from '../../state/agent-state.ts';
 import type { TokenFileState } from '../../state/token-file-state.ts';
 import { createStoreQuestions } from '../../stores/ask-hub.ts';
-import { openOnce } from '../../stores/open-once.ts';
 import { createDestinations } from '../../stores/run-destinations.ts';
+import { openOnce } from '../../stores/store-ports.ts';
 import { isStateConfirmed } from '../../token-files/is-current.ts';
 import type { SystemAdoptions } from '../adoption/system-adoptions.ts';
 import { tryLoginInProcess } from '../logins/login-process.ts';

@@ -1,9 +1,18 @@
+import { addressedLoginOf, type Login } from '@rollcall/core/internal/credentials';
 import { logins, passwordFile, replicas } from '../../database-settings.ts';
 import { ignoreReplicas } from '../../ignore-replicas.ts';
-import type { IssuerProvider } from '../../issuer-provider.ts';
+import type { CredentialFormat, IssuerProvider } from '../../issuer-provider.ts';
 import { text } from '../../settings.ts';
-import { format } from './format.ts';
 import { parseServerUrl } from './server-url.ts';
+
+/** A login of MySQL or MariaDB. Their clients have no variable for the user, so programs get the URL. */
+const format: CredentialFormat<Login> = {
+  read: (value) => addressedLoginOf(value, 'mysql'),
+  fileNames: [],
+  filesOf: () => ({}),
+  urlVariable: 'DATABASE_URL',
+  variablesOf: () => ({}),
+};
 
 const LONGEST_NAME = 32;
 

@@ -1,6 +1,15 @@
-import type { IssuerProvider } from '../../issuer-provider.ts';
-import { format } from './format.ts';
+import { addressedLoginOf, type Login } from '@rollcall/core/internal/credentials';
+import type { CredentialFormat, IssuerProvider } from '../../issuer-provider.ts';
 import { issuerUserOf, serversOf, settings, usersOf } from './settings.ts';
+
+/** A login of Redis or Valkey. Their clients have no variable for the user, so programs get the URL. */
+const format: CredentialFormat<Login> = {
+  read: (value) => addressedLoginOf(value, 'redis'),
+  fileNames: [],
+  filesOf: () => ({}),
+  urlVariable: 'REDIS_URL',
+  variablesOf: () => ({}),
+};
 
 const RIGHTS =
   '+acl|setuser +acl|list +acl|log +acl|dryrun +acl|save +config|get +config|rewrite +client|list +client|kill +cluster|nodes +info +multi +exec';
