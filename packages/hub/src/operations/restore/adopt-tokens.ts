@@ -23,7 +23,7 @@ import { findRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import type { Tx } from '../../database/schema.ts';
 import { transact } from '../../database/transaction.ts';
 import type { Basics, Hub, Using } from '../../hub.ts';
-import { listWitnesses, reportsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
+import { listInformedHolders, reportsAhead, reserveLostNumbers } from '../../secrets/assignments/hosts-ahead.ts';
 import { digestsOf } from '../../secrets/assignments/value-digests.ts';
 import type { VersionDigest } from '../../secrets/evidence/host-reports.ts';
 import { supersede } from '../../secrets/rehearsals/step-rehearsal.ts';
@@ -185,7 +185,7 @@ async function listHolders(
   returned: Returned,
 ): Promise<TokenHolder[]> {
   const holders: TokenHolder[] = [];
-  await inSlices(hub.clock, await listWitnesses(hub, secret), (entry) => {
+  await inSlices(hub.clock, await listInformedHolders(hub, secret), (entry) => {
     const { id, incarnation } = entry;
     const tokens = returned.get(id);
     if (tokens !== undefined) {

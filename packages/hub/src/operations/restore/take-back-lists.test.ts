@@ -15,7 +15,7 @@ import { signOffline } from '../../keys/authority/sign-offline.ts';
 import { certify, leafOf, newRequest, proofBody } from '../../keys/certificates/certificate.fixture.ts';
 import { signPending } from '../../keys/hub-keys/rotate-hub-keys.fixture.ts';
 import { activateHubKeys, createHubKeys } from '../../keys/hub-keys/rotate-hub-keys.ts';
-import { listWitnesses } from '../../secrets/assignments/hosts-ahead.ts';
+import { listInformedHolders } from '../../secrets/assignments/hosts-ahead.ts';
 import { containHost } from '../contain/contain-host.ts';
 import { describeRequest, listOpenCompromises } from '../contain/show-compromises.ts';
 import { addOperator, removeOperator } from '../manage-access/manage-operators.ts';
@@ -211,7 +211,7 @@ it('gives a new host no token while the others are silent or ahead, until most a
   expect(await hasTokenAfter(0)).toBe(false);
   await a.heartbeat(hub, { body: { held: { fleet: { epoch: 1, revision: 9 } } } });
   expect(await hasTokenAfter(HOSTS_RETURN_MS)).toBe(false);
-  expect((await listWitnesses(hub, 'fleet')).map(({ id }) => id)).toEqual(['a', 'b', 'c']);
+  expect((await listInformedHolders(hub, 'fleet')).map(({ id }) => id)).toEqual(['a', 'b', 'c']);
   for (const host of [b, c]) await host.heartbeat(hub);
   expect(await hasTokenAfter(1_000)).toBe(true);
 });

@@ -128,7 +128,7 @@ export function gapOf(
 }
 
 /** The hosts that can report versions which a restore has lost. Leaves out those that have joined since, and still wait for the token. */
-export async function listWitnesses(hub: AheadHub, secret: string): Promise<HostTrust[]> {
+export async function listInformedHolders(hub: AheadHub, secret: string): Promise<HostTrust[]> {
   const holders: HostTrust[] = [];
   let lostEpoch: number | undefined;
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
@@ -145,7 +145,7 @@ export async function listWitnesses(hub: AheadHub, secret: string): Promise<Host
 
 /** Counts only backed claims, or the master key alone would make a majority. */
 export async function isMajorityAhead(hub: AheadHub, secret: string): Promise<boolean> {
-  const holders = await listWitnesses(hub, secret);
+  const holders = await listInformedHolders(hub, secret);
   let ahead = 0;
   await inSlices(hub.clock, holders, (entry) => {
     if (reportsAhead(hub, entry).some((report) => report.secret === secret && isBacked(report))) ahead += 1;
