@@ -179,11 +179,14 @@ export function formatStop({ willStop }: StartRotationAnswer, { width }: View): 
   return notices.flatMap((notice) => (notice ? wrap(printable(notice), width) : []));
 }
 
+const AWAITING = 'These callers need only time. `rollcall rotation advance` would skip that wait, without proof.';
+
 /** For a running rotation. The command gets a separate, unwrapped line so that it can be copied. */
 export function formatNextStep(status: RotationStatus, { style, width, nowMs }: View): string[] {
   const { rotation, advancesAutomatically } = status;
   const outlook = outlookOf(status);
   if (outlook === 'automatic') return [style.good('The hub continues by itself.')];
+  if (outlook === 'awaiting') return wrap(AWAITING, width);
   const isOpen = outlook === 'unverified' || outlook === 'publishing';
   if (!isOpen && outlook !== 'ready') return [];
   const keyKnownAt = status.unverified?.find(({ code }) => code === 'jwt_key_recent')?.until;

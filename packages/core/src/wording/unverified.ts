@@ -39,7 +39,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
-    'Find the job at that address with `rollcall secret scan SECRET`, and change it to `rollcall run --secret SECRET -- PROGRAM`. This clears by itself once {version} has stayed away for long enough.',
+    'Unless you have just fixed it, find the job with `rollcall secret scan SECRET`, and change it to `rollcall run --secret SECRET -- PROGRAM`. After a quiet window without {version}, the status says when this clears.',
   ],
   callers_forgotten: [
     'The hub’s list of callers was full or damaged, so it may lack one that has not switched.',

@@ -78,6 +78,7 @@ const outlooks: Readonly<Record<NonNullable<RotationStatus['outlook']>, readonly
   held: ['neutral', 'Outside allowed hours'],
   waiting: ['busy', 'In progress'],
   automatic: ['busy', 'In progress'],
+  awaiting: ['busy', 'Waiting for callers'],
   unverified: ['warn', 'Unverified'],
   publishing: ['busy', 'Publishing the JWT key'],
   ready: ['good', 'Ready to continue'],

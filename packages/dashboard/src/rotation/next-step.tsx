@@ -35,6 +35,7 @@ function describe(status: RotationStatus): string {
   const heldUntil = status.policy?.heldUntil;
   if (heldUntil !== undefined) return `The hub waits for the allowed hours, until ${formatClock(heldUntil)}.`;
   if (outlook === 'waiting') return `The ${phase} phase is waiting. Its blockers normally clear by themselves.`;
+  if (outlook === 'awaiting') return `The ${phase} phase is waiting for callers, which need only time.`;
   if (outlook === 'automatic') return 'The hub continues by itself.';
   return `The ${phase} phase ${describeVerdict(status)}.`;
 }

@@ -170,8 +170,8 @@ export const rotationStatus = Type.Object({
     Type.Union([Type.Literal('proven'), Type.Literal('waiting'), Type.Literal('blocked'), Type.Literal('unverified')]),
   ),
   /**
-   * What happens next. Absent once the rotation has ended. `held` waits for the allowed hours, and `publishing` for verifiers
-   * to fetch a JWT key. The hub ends an `automatic` phase, and an operator one that is `ready` or `unverified`.
+   * What happens next. Absent once the rotation has ended. `held` waits for the allowed hours, `awaiting` for callers to settle,
+   * and `publishing` for verifiers to fetch a JWT key. The hub ends an `automatic` phase, and an operator one that is `ready` or `unverified`.
    */
   outlook: Type.Optional(
     Type.Union([
@@ -180,6 +180,7 @@ export const rotationStatus = Type.Object({
       Type.Literal('held'),
       Type.Literal('waiting'),
       Type.Literal('automatic'),
+      Type.Literal('awaiting'),
       Type.Literal('unverified'),
       Type.Literal('publishing'),
       Type.Literal('ready'),

@@ -134,17 +134,13 @@ function waitForHiddenJob(caller: OldCaller, terms: CallerTerms): Hold {
   );
   const hasAlternated = withNew.some(({ fromMs }) => fromMs + lagMs < call.atMs);
   const isGeneric = withNew.length > 0 && rotation.phase === 'observe' && isGenericName(call.userAgent);
-  const isAmbiguous = hasAlternated || isGeneric;
-  if (!isAmbiguous && !(isUnattended && isSteady(caller, terms))) return SETTLED;
-
-  // Alternating versions prove a second program, and the removed copy may have been an unrelated one.
-  const isCopyRemoved = call.atMs <= (terms.copyRemovedAtMs?.(call) ?? -Infinity) + lagMs;
-  if (isCopyRemoved && !hasAlternated) return SETTLED;
   const pauses = [...pausesOf(caller, terms), ...longPauses(late, breakMs(call.verifier, terms))];
   const dueMs = overdueMs(pauses, terms);
-  if (!isAmbiguous) return waitFor(dueMs);
+  if (!hasAlternated && !isGeneric) return isUnattended && isSteady(caller, terms) ? waitFor(dueMs) : SETTLED;
 
-  // A job is taken for a monthly one until its calls show its rhythm. Beside a steady program, only its late calls do.
+  // A removed copy shows that a job was fixed. It settles nothing by itself, because another job may have a copy too.
+  const isCopyRemoved = call.atMs <= (terms.copyRemovedAtMs?.(call) ?? -Infinity) + lagMs;
+  // Otherwise, a job is taken for a monthly one until its calls show its rhythm. Beside a steady program, only its late calls do.
   const isLateAgain = call.atMs - Math.max(late[0].fromMs, switchedAtMs(terms)) > quietWindowMs;
   const isRhythmKnown = isSteady(caller, terms) ? isLateAgain : pauses.length > 0;
   // Where a person attends, that person can end the longer wait for a proven second program.
@@ -152,7 +148,7 @@ function waitForHiddenJob(caller: OldCaller, terms: CallerTerms): Hold {
   const settlesAfterMs = isDueEnough ? dueMs : Math.max(dueMs, OVER_A_MONTH_MS);
   // Like any forgotten job, this one asks for a fix during the quiet window after each run.
   const needsFix = hasAlternated && terms.nowMs < call.atMs + quietWindowMs;
-  return { settlesAfterMs, asksAfterMs: needsFix ? 0 : settlesAfterMs, isAmbiguous };
+  return { settlesAfterMs, asksAfterMs: needsFix ? 0 : settlesAfterMs, isAmbiguous: true };
 }
 
 /** Whether another caller of its name has sent the new version since, and can be the same program. */

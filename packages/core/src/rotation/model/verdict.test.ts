@@ -13,6 +13,8 @@ it.each([
   ['automatic', { advancesAutomatically: true, unverified: [{ code: 'no_service' }] }],
   ['automatic', { rotation: { ...rotation, reason: 'rehearsal' } }],
   ['unverified', { unverified: [{ code: 'no_service' }] }],
+  ['awaiting', { unverified: [{ code: 'caller_ambiguous', until: 'later' }] }],
+  ['unverified', { unverified: [{ code: 'caller_ambiguous', until: 'later' }, { code: 'caller_not_switched' }] }],
   ['publishing', { unverified: [{ code: 'jwt_key_recent', accepted: {} }] }],
   ['ready', { unverified: [{ code: 'no_service', accepted: {} }] }],
 ])('has the outlook %s with %j', (outlook, facts) => {

@@ -39,12 +39,21 @@ export function judgePhase<B extends Coded, U extends Coded & { readonly accepte
 }
 
 /** What happens next in a running rotation. The schema of `RotationStatus` describes each value. */
-export type Outlook = 'paused' | 'blocked' | 'held' | 'waiting' | 'automatic' | 'unverified' | 'publishing' | 'ready';
+export type Outlook =
+  | 'paused'
+  | 'blocked'
+  | 'held'
+  | 'waiting'
+  | 'automatic'
+  | 'awaiting'
+  | 'unverified'
+  | 'publishing'
+  | 'ready';
 
 export function findOutlook(status: {
   readonly rotation: { readonly reason: string; readonly pausedBecause: object | null };
   readonly blockers: readonly Coded[];
-  readonly unverified?: readonly (Coded & { readonly accepted?: unknown })[] | undefined;
+  readonly unverified?: readonly (Coded & { readonly accepted?: unknown; readonly until?: string })[] | undefined;
   readonly advancesAutomatically?: boolean;
   readonly policy?: { readonly heldUntil?: string };
 }): Outlook {
@@ -54,7 +63,8 @@ export function findOutlook(status: {
   if (status.policy?.heldUntil !== undefined) return 'held';
   if (verdict === 'waiting') return 'waiting';
   if (status.advancesAutomatically === true || status.rotation.reason === 'rehearsal') return 'automatic';
-  if (unverified.length > 0) return 'unverified';
+  if (unverified.some(({ code, until }) => !code.startsWith('caller_') || until === undefined)) return 'unverified';
+  if (unverified.length > 0) return 'awaiting';
   return accepted.some(({ code }) => code === 'jwt_key_recent') ? 'publishing' : 'ready';
 }
 

@@ -87,7 +87,7 @@ async function listRows<T extends Unverified, Row extends { unlisted?: number }>
   const rows: Row[] = [];
   const kinds = new Map<string, { listed: number; last: Row }>();
   await inSlices(clock, blockers, (blocker) => {
-    const key = `${blocker.code} ${blocker.version} ${blocker.problem} ${blocker.accepted?.atMs}`;
+    const key = `${blocker.code} ${blocker.version} ${blocker.problem} ${blocker.accepted?.atMs} ${blocker.untilMs === undefined}`;
     const kind = kinds.get(key);
     if (kind !== undefined && kind.listed >= perKind) {
       kind.last.unlisted = (kind.last.unlisted ?? 0) + 1;

@@ -128,6 +128,9 @@ it.each([
   api.copies = [];
   await scanHosts(hub, 'fleet', operator);
   await rounds(2 * WINDOW, () => [['curl/8', '192.0.2.1', 2]]);
+  // A second job with an unsearched copy has until it is overdue to show itself.
+  expect((await showRotation(hub, 'fleet')).outlook).toBe('awaiting');
+  await rounds(3 * WINDOW, () => [['curl/8', '192.0.2.1', 2]]);
   expect(await status()).toBe(expected);
 });
 
