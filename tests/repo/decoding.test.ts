@@ -2,8 +2,6 @@ import { expect, it } from 'vitest';
 import { isShipped, repositoryFiles } from './source-tree.ts';
 
 const DECODER = /^packages\/core\/src\/(?:decode|json)\.ts$/;
-/** These check most of their input against the schemas of `protocol`. */
-const WITH_SCHEMAS = /^packages\/(?:cli|hub)\//;
 const IMPORTS_READER = /import \{[^}]*\bread[A-Z][^}]*\} from '[^']*\/json(?:\.ts)?'/;
 const DEFINES_OBJECT_TEST = /\b(?:function|const) is(?:Object|Record)\b/;
 
@@ -12,9 +10,7 @@ function decodesByHand(text: string): boolean {
 }
 
 it('reads the fields of JSON with core/decode.ts', () => {
-  const sources = repositoryFiles().filter(
-    ({ path }) => isShipped(path) && !DECODER.test(path) && !WITH_SCHEMAS.test(path),
-  );
+  const sources = repositoryFiles().filter(({ path }) => isShipped(path) && !DECODER.test(path));
   expect(sources.filter(({ text }) => decodesByHand(text)).map(({ path }) => path)).toEqual([]);
 });
 

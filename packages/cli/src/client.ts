@@ -1,5 +1,6 @@
 /** A typed client for the operator API, over the hub's Unix socket or TLS. */
 import { type ErrorCode, type ErrorDetails, errorTable, RollcallError } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import { type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
@@ -114,7 +115,7 @@ function parseAnswer({ status, body }: SocketAnswer, changes: boolean): JsonValu
 /** The hub is trusted, so this checks only for missing fields, which indicate a version mismatch. */
 function checkedAnswer<R extends Route>(route: R, json: JsonValue): AnswerOf<R> {
   const required = (route.answer as { readonly required?: readonly string[] }).required ?? [];
-  const missing = isRecord(json) ? required.filter((field) => !(field in json)) : ['object'];
+  const missing = decode.isObject(json) ? required.filter((field) => !(field in json)) : ['object'];
   if (missing.length > 0) throw new RollcallError('hub_answer_unusable', { missing });
   return json as AnswerOf<R>;
 }
@@ -123,7 +124,7 @@ function checkedAnswer<R extends Route>(route: R, json: JsonValue): AnswerOf<R> 
 function refusal(status: number, json: JsonValue): RollcallError {
   // A failed authentication has no details (the uniform refusal guarantee).
   if (status === 401) return new RollcallError('operator_refused');
-  if (!isRecord(json) || typeof json['code'] !== 'string') return new RollcallError('hub_refused', { status });
+  if (!decode.isObject(json) || typeof json['code'] !== 'string') return new RollcallError('hub_refused', { status });
   const problem = json as unknown as Problem;
   const known = Object.hasOwn(errorTable, problem.code);
   return new RollcallError(known ? (problem.code as ErrorCode) : 'hub_refused', plainDetails(problem.details), {
@@ -143,17 +144,13 @@ export function remoteRefusal(error: RollcallError): Problem | undefined {
 }
 
 function plainDetails(details: unknown): ErrorDetails {
-  const entries = Object.entries(isRecord(details) ? details : {}).filter(([, value]) => isPlain(value));
+  const entries = Object.entries(decode.isObject(details) ? details : {}).filter(([, value]) => isPlain(value));
   return Object.fromEntries(entries) as ErrorDetails;
 }
 
 function isPlain(value: unknown): boolean {
   if (Array.isArray(value)) return value.every((item) => typeof item === 'string');
   return value === null || ['string', 'number', 'boolean'].includes(typeof value);
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** Restricts the text to visible ASCII, which is safe in a header and in the hub's log. */

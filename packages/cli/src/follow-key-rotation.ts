@@ -1,7 +1,8 @@
 /** Lets an operator with an outdated hub-root file connect after the hub's TLS key was rotated. */
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError } from '@rollcall/core/errors';
-import { parseJson, readArray, readMember, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import type { HubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { readTlsKeys, verifyStatement } from '@rollcall/core/seal';
@@ -52,8 +53,8 @@ async function fetchNewerKeys(io: Io, url: URL, { root, serial = 1 }: HubRootFil
       signal: deadline.signal,
     })
     .finally(cancel);
-  const statements = readMember(readObject(parseJson(body), 'answer'), 'statements');
-  const found = readArray(statements, 'statements', limits.statementsPerAnswer)
+  const statements = decode.field('statements', decode.anyList(limits.statementsPerAnswer))(parseJson(body), 'answer');
+  const found = statements
     .map((json) => verifyStatement(json, { hubRoot: root, highestSerial: serial + 1 }))
     .find(({ kind }) => kind === 'tls-spki');
   return found === undefined ? undefined : readTlsKeys(found.body);

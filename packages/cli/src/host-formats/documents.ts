@@ -1,5 +1,6 @@
 /** JSON and YAML: a list of host ids or of objects, or the groups of an Ansible inventory. */
 import { isRollcallError } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import { parseJson } from '@rollcall/core/json';
 import { parseYamlData } from '@rollcall/protocol';
 import { findColumns, type HostList, invalidHostFile } from './host-list.ts';
@@ -30,14 +31,14 @@ export function readYaml(text: string, list: HostList): void {
 }
 
 function readDocument(document: unknown, list: HostList): void {
-  const entries = isMapping(document) ? document['hosts'] : document;
+  const entries = decode.isObject(document) ? document['hosts'] : document;
   if (Array.isArray(entries)) for (const [at, entry] of entries.entries()) readEntry(entry, `entry ${at + 1}`, list);
-  else if (isMapping(document) && Object.values(document).some(isMapping)) readGroups(document, list);
+  else if (decode.isObject(document) && Object.values(document).some(decode.isObject)) readGroups(document, list);
   else list.problem('the file', 'expected a list of hosts or an Ansible inventory');
 }
 
 function readEntry(entry: unknown, place: string, list: HostList): void {
-  const fields = isMapping(entry) ? entry : { host: entry };
+  const fields = decode.isObject(entry) ? entry : { host: entry };
   const columns = findColumns(Object.keys(fields));
   if (columns === undefined || columns.hasDuplicate) {
     list.problem(place, 'expected one field host');
@@ -57,9 +58,9 @@ function readGroups(document: Mapping, list: HostList): void {
   const levels = new Set([document]);
   for (const groups of levels) {
     for (const [name, group] of Object.entries(groups)) {
-      if (!isMapping(group) || name === '_meta') continue;
+      if (!decode.isObject(group) || name === '_meta') continue;
       readGroup(group, `group ${name.slice(0, 40)}`, list);
-      if (isMapping(group['children'])) levels.add(group['children']);
+      if (decode.isObject(group['children'])) levels.add(group['children']);
     }
   }
 }
@@ -69,11 +70,7 @@ function readGroup(group: Mapping, place: string, list: HostList): void {
     list.problem(place, 'expected only hosts, children and vars');
   }
   const { hosts } = group;
-  for (const host of isMapping(hosts) ? Object.keys(hosts) : [hosts ?? []].flat()) {
+  for (const host of decode.isObject(hosts) ? Object.keys(hosts) : [hosts ?? []].flat()) {
     list.addPattern(place, typeof host === 'string' ? host : '');
   }
-}
-
-function isMapping(value: unknown): value is Mapping {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -1,8 +1,9 @@
 /** Audit records, written in the transaction of the change that they record. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import type { PhaseEvidence } from '@rollcall/core/internal/phase-evidence';
-import { parseJson, readObject } from '@rollcall/core/json';
+import { parseJson } from '@rollcall/core/json';
 import type { AuditRecord } from '@rollcall/protocol';
 import { inBatches } from '../database/batches.ts';
 import type { Db, Tx } from '../database/schema.ts';
@@ -158,7 +159,7 @@ export async function listAudit(
 /** Records have no MAC, so the text is untrusted. */
 function readDetails({ seq, details }: { readonly seq: number; readonly details: string }): Record<string, unknown> {
   try {
-    return { ...readObject(parseJson(details), 'details') };
+    return { ...decode.anyObject(parseJson(details), 'details') };
   } catch (cause) {
     throw new RollcallError('store_unreadable', { table: 'audit', row: String(seq) }, { cause });
   }

@@ -12,6 +12,7 @@ import {
 } from '@rollcall/core/audit';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import * as decode from '@rollcall/core/internal/decode';
 import {
   describeLeg,
   parseReport,
@@ -19,7 +20,7 @@ import {
   type VerifiedReport,
   verifyReport,
 } from '@rollcall/core/internal/report';
-import { parseJson, readMember, readObject } from '@rollcall/core/json';
+import { parseJson } from '@rollcall/core/json';
 import { parseHostId, parseHubRootFile } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { countOf, printable } from '@rollcall/core/wording';
@@ -187,18 +188,15 @@ async function readTrust(context: Context): Promise<AuditTrust> {
 async function readHostStatus(context: Context, file: string, trust: AuditTrust): Promise<HostStatus> {
   const text = await readPlainText(context, file, limits.configFileMaxBytes);
   try {
-    const status = readObject(parseJson(text), 'status');
-    const audit = readObject(readMember(status, 'audit'), 'audit');
-    const checkedAt = readMember(audit, 'checkedAt');
-    const skewMs = readMember(status, 'skewMs');
-    const alarm = readObject(readMember(audit, 'alarm') ?? {}, 'alarm');
+    const { host, skewMs, audit } = decode.anyObject(parseJson(text), 'status');
+    const { checkpoint: signed, checkedAt, alarm } = decode.anyObject(audit, 'audit');
     return {
       // A host may have been offline since before a rotation of the hub's keys.
-      ...verifyAuditCheckpoint(readMember(audit, 'checkpoint'), { ...trust, hubKeySerial: 0 }),
-      host: parseHostId(readMember(status, 'host')),
+      ...verifyAuditCheckpoint(signed, { ...trust, hubKeySerial: 0 }),
+      host: parseHostId(host),
       // Records are dated by the hub's clock.
       checkedAtMs: typeof checkedAt === 'string' ? Date.parse(checkedAt) - Number(skewMs ?? 0) : undefined,
-      alarm: auditAlarms.find((reason) => reason === readMember(alarm, 'reason')),
+      alarm: decode.field('reason', decode.ifOneOf(auditAlarms))(alarm ?? {}, 'alarm'),
     };
   } catch (cause) {
     const hint =

@@ -2,7 +2,8 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { Compromise, Join, WayIn } from '@rollcall/core/internal/compromise';
-import { parseJson, readObject } from '@rollcall/core/json';
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
 import { expandHostPattern, matchesPoolPattern } from '@rollcall/core/keys';
 import { inBatches } from '../../database/batches.ts';
 import type { Db, JoinTokensTable } from '../../database/schema.ts';
@@ -31,7 +32,12 @@ export async function listRecorded(db: Db, action: string, targets?: readonly st
   const found: Recorded[] = [];
   for (const query of targets === undefined ? [all] : inBatches(targets).map((ids) => all.where('target', 'in', ids))) {
     for (const { target, at, actor_auth_method: method, details } of await query.execute())
-      found.push({ target, atMs: at, method, details: orElse(() => readObject(parseJson(details), 'details'), {}) });
+      found.push({
+        target,
+        atMs: at,
+        method,
+        details: orElse(() => decode.anyObject(parseJson(details), 'details'), {}),
+      });
   }
   return found;
 }
