@@ -28,6 +28,8 @@ export interface TrustRecord extends RecordedCredentials {
   readonly lowestIncarnations: ReadonlyMap<string, number>;
   /** Hosts whose lowest incarnation comes from a suspension alone, so that an operator may still resume them. */
   readonly suspended: ReadonlySet<string>;
+  /** Evicted hosts that may not rejoin. Absent until the first ban. */
+  readonly banned?: readonly string[];
   /** Operator tokens by their keyed digest, and the tokens and rules of pools by their id. `revoked` is final. */
   readonly operatorTokens: ReadonlyMap<string, 'valid' | 'revoked'>;
   /** Dashboard links and sessions that have not expired. They are never part of a report, because a restore ends all. */
@@ -92,6 +94,7 @@ interface RecordedHost {
   readonly id: string;
   readonly status: HostStatus | 'removed';
   readonly incarnation: number;
+  readonly banned?: number;
 }
 
 export const emptyTrustRecord: TrustRecord = {
@@ -136,13 +139,15 @@ const facts: Record<TrustFactKind, Fact> = {
     observe: (record, { hosts }) =>
       raiseIncarnations(
         record,
-        hosts.map((host) => [host.id, lowestIncarnation(host), host.status === 'suspended']),
+        hosts.map((host) => [host.id, lowestIncarnation(host), host.status === 'suspended', host.banned === 1]),
       ),
-    merge: (record, { lowestIncarnations, suspended }) =>
-      raiseIncarnations(
+    merge: (record, other) => {
+      const banned = new Set([...(record.banned ?? []), ...(other.banned ?? [])]);
+      return raiseIncarnations(
         record,
-        [...lowestIncarnations].map(([id, lowest]) => [id, lowest, suspended.has(id)]),
-      ),
+        [...other.lowestIncarnations].map(([id, lowest]) => [id, lowest, other.suspended.has(id), banned.has(id)]),
+      );
+    },
   },
   operators: {
     // A token is revoked once it has left the database.
@@ -210,18 +215,25 @@ export function mergeRejections(record: TrustRecord, other: TrustRecord): TrustR
 
 function raiseIncarnations(
   record: TrustRecord,
-  hosts: readonly (readonly [id: string, lowest: number, isSuspended: boolean])[],
+  hosts: readonly (readonly [id: string, lowest: number, isSuspended: boolean, isBanned: boolean])[],
 ): Partial<TrustRecord> {
   const lowestIncarnations = new Map(record.lowestIncarnations);
   const suspended = new Set(record.suspended);
-  for (const [id, lowest, isSuspended] of hosts) {
+  const banned = new Set(record.banned);
+  for (const [id, lowest, isSuspended, isBanned] of hosts) {
     const before = lowestIncarnations.get(id) ?? 1;
     if (lowest > before) lowestIncarnations.set(id, lowest);
     // An eviction after a suspension has the same lowest incarnation. An older row must not turn it back.
     if (isSuspended && lowest > before) suspended.add(id);
     if (!isSuspended && lowest >= before) suspended.delete(id);
+    if (isBanned && lowest >= before) banned.add(id);
+    if (!isBanned && !isSuspended && lowest >= before) banned.delete(id);
   }
-  return { lowestIncarnations, suspended };
+  return {
+    lowestIncarnations,
+    suspended,
+    ...((record.banned !== undefined || banned.size > 0) && { banned: [...banned] }),
+  };
 }
 
 function laterEpoch(a: Pick<TrustRecord, 'epoch'>, b: Pick<TrustRecord, 'epoch'>): Pick<TrustRecord, 'epoch'> {
@@ -283,10 +295,11 @@ export function isOutdatedHost(record: TrustRecord, host: RecordedHost): boolean
 /** What brings a host of a restored database in line with the record; `null`: nothing. */
 export function decideRestoredHost(
   record: TrustRecord,
-  { id, status, incarnation }: RecordedHost,
+  { id, status, incarnation, banned }: RecordedHost,
 ): 'suspend' | 'evict' | null {
   const lowest = record.lowestIncarnations.get(id) ?? 1;
-  if (status === 'evicted' || incarnation >= lowest) return null;
+  if (incarnation >= lowest) return null;
+  if (status === 'evicted') return banned === 0 && record.banned?.includes(id) ? 'evict' : null;
   if (!record.suspended.has(id) || lowest !== incarnation + 1) return 'evict';
   if (status === 'suspended') return null;
   return status === 'active' ? 'suspend' : 'evict';

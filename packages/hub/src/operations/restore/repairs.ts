@@ -49,8 +49,8 @@ const repairs: Record<
 > = {
   async hosts(hub, registry) {
     const { record, lowestIncarnation } = hub.trust;
-    const hosts = registry.flatMap(({ id, status, incarnation }) => {
-      const action = decideRestoredHost(record, { id, status, incarnation });
+    const hosts = registry.flatMap(({ id, status, incarnation, banned }) => {
+      const action = decideRestoredHost(record, { id, status, incarnation, banned });
       if (action === null) return [];
       return [{ host: id, status, incarnation, lowestIncarnation: lowestIncarnation(id), action }];
     });
@@ -59,7 +59,7 @@ const repairs: Record<
     return {
       shown: { hosts },
       async beforeEpoch(actor) {
-        for (const host of evicted) await repeatEnd(hub, host, 'evict', actor);
+        for (const host of evicted) await repeatEnd(hub, host, record.banned?.includes(host) ? 'ban' : 'evict', actor);
         for (const host of suspended) await suspendHost(hub, host, actor);
       },
       withEpoch: async () => ({ evicted, suspended }),

@@ -20,7 +20,7 @@ import { containHost } from '../contain/contain-host.ts';
 import { describeRequest, listOpenCompromises } from '../contain/show-compromises.ts';
 import { addOperator, removeOperator } from '../manage-access/manage-operators.ts';
 import { evictHost, removeHost } from '../manage-hosts/end-host.ts';
-import { resumeHost, suspendHost } from '../manage-hosts/suspend-host.ts';
+import { resumeHost, suspendHost, unbanHost } from '../manage-hosts/suspend-host.ts';
 import { issuePoolToken } from '../manage-pools/issue-pool-token.ts';
 import { importToken } from '../rotate/rotation.fixture.ts';
 import { startRotation } from '../rotate/rotation.ts';
@@ -95,6 +95,19 @@ it.each([false, true])('takes back a ban and its certificate; trust record: %s',
   expect(await codeOf(beat(b))).toBe('unauthenticated');
   expect(isInCrl(await beat(c, {}, await hub.replica('other')), serial)).toBe(true);
 });
+
+it.each([false, true])(
+  'repeats a ban from the trust record alone, unless it was lifted; evicted in the backup: %s',
+  async (wasEvicted) => {
+    if (wasEvicted) for (const id of ['b', 'c']) await evictHost(hub, id, false, operator);
+    backUp();
+    for (const id of ['b', 'c']) await evictHost(hub, id, true, operator);
+    await unbanHost(hub, 'c', operator);
+    await restore({ keepsRecord: true });
+    expect(await findHost(hub.db, hub.vault, 'b')).toMatchObject({ status: 'evicted', banned: 1 });
+    expect(await findHost(hub.db, hub.vault, 'c')).toMatchObject({ status: 'evicted', banned: 0 });
+  },
+);
 
 it('ignores a changed list, and accepts the signed one', async () => {
   await removeHost(hub, 'b', operator);
