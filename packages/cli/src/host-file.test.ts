@@ -1,7 +1,8 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type HostInFile, parseHostFile } from './commands/fleet/host-import.ts';
+import { parseHostFile } from './commands/fleet/host-import.ts';
+import type { HostInFile } from './host-formats/host-list.ts';
 
 function parse(text: string): HostInFile[] {
   return parseHostFile(new TextEncoder().encode(text));
