@@ -73,7 +73,14 @@ const toMs = ({ timing: { quietWindowMs } }: World, at: number): number => Math.
 const inWindows = ({ timing: { quietWindowMs } }: World, days: number): number => (days * DAY_MS) / quietWindowMs;
 
 function termsOf(world: World, now: number): CallerTerms {
-  const rotation = { id: 'r', from: 1, to: 2, phase: 'observe', phaseStartedAtMs: toMs(world, 0) } as Rotation;
+  const rotation = {
+    id: 'r',
+    terms: { deadlineMs: null },
+    from: 1,
+    to: 2,
+    phase: 'observe',
+    phaseStartedAtMs: toMs(world, 0),
+  } as Rotation;
   return { ...world.timing, rotation, isUnattended: world.isUnattended ?? true, delayMs: 0, nowMs: toMs(world, now) };
 }
 
@@ -311,6 +318,19 @@ describe('with the default window,', () => {
     ],
   ])('judges %s after one window and after five', (_name, history, expected) => {
     expect([1.3, 5].map((now) => holders(world, history, now).join())).toEqual(expected);
+  });
+
+  it.each([
+    ['planned', null, false],
+    ['planned', toMs(world, 3), true],
+    ['leak', null, true],
+  ])('asks about a fixed curl job for the reason %s and the deadline %s: %s', (reason, deadlineMs, isAsked) => {
+    const histories = record(world, [...weekly('curl/8', [0.2], 0, 1), ...weekly('curl/8', [0.4], 0)], 2);
+    const terms = termsOf({ ...world, isUnattended: false }, 2);
+    const rotation = { ...terms.rotation, reason, terms: { deadlineMs } } as Rotation;
+    expect(findUnsettled(histories, { ...terms, rotation }).map(({ untilMs }) => untilMs === undefined)).toEqual([
+      isAsked,
+    ]);
   });
 
   it('holds an attended rotation only for callers that it has seen', () => {

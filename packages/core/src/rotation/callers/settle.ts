@@ -69,11 +69,13 @@ export const PATIENT_WINDOWS = 4;
 
 /** The callers that hold the rotation, newest first. Of the pods of a workload, only the newest is named. */
 export function findUnsettled(histories: readonly History[], terms: CallerTerms): Caller[] {
+  // A wait calls no person. But after a leak it helps the intruder, and a deadline may cut it short.
+  const mayWait = terms.isUnattended || (terms.rotation.reason !== 'leak' && terms.rotation.terms.deadlineMs === null);
   const unsettled = findOldCallers(histories, terms).flatMap((caller): Caller[] => {
     const { settlesAfterMs, asksAfterMs, isAmbiguous } = judge(caller, terms);
     const silentMs = Math.max(0, terms.nowMs - caller.call.atMs);
     if (silentMs >= settlesAfterMs) return [];
-    const wait = silentMs < asksAfterMs && { untilMs: caller.call.atMs + asksAfterMs };
+    const wait = mayWait && silentMs < asksAfterMs && { untilMs: caller.call.atMs + asksAfterMs };
     return [{ ...caller.call, ...wait, ...(isAmbiguous && { isAmbiguous }) }];
   });
   const newestFirst = unsettled.sort((a, b) => b.atMs - a.atMs);
