@@ -9,6 +9,9 @@ import {
 
 const kindLabels: Readonly<Record<CredentialKind, string>> = {
   shared_token: 'Shared token',
+  signing_key: 'Signing key',
+  encryption_key: 'Encryption key',
+  fixed: 'Fixed',
   issued: 'Issued',
   issued_by_hand: 'Issued by hand',
   master_key: 'Master key',

@@ -94,6 +94,8 @@ export interface Knowledge {
 }
 
 export interface SecretFacts {
+  /** The secret encrypts, so its rotation ends only when the data is re-encrypted. */
+  readonly hasNoDeadline?: boolean;
   readonly highest: number;
   /** The versions that have not ended. */
   readonly valid: readonly number[];

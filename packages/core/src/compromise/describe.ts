@@ -134,11 +134,18 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
     default: {
       if (refusal === 'issuer_value_missing')
         return open('Only you can create the new version.', `Then run ${start(' --value-file FILE')}`);
+      if (refusal === 'secret_fixed')
+        return open(
+          'The intruder may have this fixed value, which Rollcall never rotates.',
+          `Change it in its programs, and import it anew. Or declare another use, and the hub rotates it: \`rollcall secret declare ${name} --use sent\``,
+        );
       if (refusal !== undefined)
         return open(
           `The rotation cannot start: ${errorTable[refusal as ErrorCode]?.text ?? refusal}`,
           `The hub keeps trying. For details, run ${start()}`,
         );
+      if (facts.secrets.get(name)?.hasNoDeadline)
+        return { state: 'running', text: 'A new rotation re-encrypts the data, and then ends the old version.' };
       const which = step.kind === 'start' ? 'A new rotation' : 'The running rotation';
       return { state: 'running', text: `${which} ends the old version within ${formatSpan(step.inMs)}.${another}` };
     }

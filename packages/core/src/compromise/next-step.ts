@@ -18,7 +18,7 @@ export type SecretStep =
 const MARGIN_MS = 5_000;
 
 export function decideSecretStep(compromise: Compromise, item: SecretItem, facts: Facts): SecretStep {
-  const { running, highest = 0, valid = [] } = facts.secrets.get(item.name) ?? {};
+  const { running, highest = 0, valid = [], hasNoDeadline } = facts.secrets.get(item.name) ?? {};
   if (valid.every((version) => version > item.upTo)) return { kind: 'unconfirmed' };
   const items = compromise.items.filter((other) => isOpen(other) && comesBefore(other, item.name));
   if (items.length > 0) return { kind: 'wait', items };
@@ -31,6 +31,7 @@ export function decideSecretStep(compromise: Compromise, item: SecretItem, facts
     // Starting again and again would create credentials in another system without end.
     return item.wasStarted === true ? { kind: 'canceled' } : start;
   }
+  if (hasNoDeadline) return { kind: 'rotating', deadlineMs: null, isLast: running.to > item.upTo };
   // After a planned rotation, an operator could enable the leaked token again.
   const isLast = running.to > item.upTo && (isMaster || running.reason === 'leak');
   if (!isLast && (isMaster || running.lacksValue || isSuperseded(running, 'leak'))) return start;

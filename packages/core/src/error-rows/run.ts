@@ -14,6 +14,7 @@ export const runRows = {
   run_tls_unusable: [400, 2, 'Rollcall cannot load the certificate and key.', 'Check that both files are readable PEM, and that they belong together.'],
   run_process_running: [409, 3, 'A process of `rollcall run` still has the previous version.', 'Wait until the job ends. Restart a daemon, and add --restart to its command so that Rollcall does that next time.', 'retry'],
   run_version_retired: [409, 3, 'A process of `rollcall run` has a version that is no longer accepted.', 'Stop or restart that process.'],
+  run_version_missing: [409, 3, 'This host does not accept that version of the secret.', 'Enable it on the hub, and try again: `rollcall secret enable SECRET --version N --for 1h`.'],
   run_restart_failed: [409, 3, 'A program did not start with the current version.', 'See the program\'s log, and fix the cause, or raise --start-timeout. If the previous version still works, Rollcall uses it and retries later. Restart the service to retry now.'],
   run_token_refused: [409, 3, 'A program refuses the token that it was started with.', 'Name the variable that it reads with `--secret VARIABLE=NAME`, check that it reads no other copy of the token, and restart the service.'],
   run_backend_exposed: [409, 3, 'A program listens beyond loopback, so callers can bypass `rollcall run` unseen.', 'Let the program listen only on 127.0.0.1, and restart the service.'],

@@ -42,7 +42,8 @@ export interface PhaseContext {
   readonly departed: Group;
   /** Of the whole fleet. */
   readonly activeHosts: readonly string[];
-  readonly quietWindowMs: number;
+  /** `null` for a key, which has no callers. */
+  readonly quietWindowMs: number | null;
 }
 
 const MAX_CALLERS = 20;
@@ -62,7 +63,7 @@ export function summarizePhase(view: PhaseView, { departed, activeHosts, quietWi
     items: bounded(listItems(view)),
     refusals: participants && isProbed ? bounded(listRefusals(view)) : null,
     search: participants && isSearched ? summarizeSearch(rotation, participants, activeHosts) : null,
-    usage: participants && isSearched ? summarizeUsage(participants, quietWindowMs) : null,
+    usage: participants && isSearched && quietWindowMs !== null ? summarizeUsage(participants, quietWindowMs) : null,
     evicted: groupOf(participants?.filter((one) => one.kind === 'host' && isEvicted(one)).map(({ id }) => id) ?? []),
     departed,
   };

@@ -3,7 +3,7 @@
  * that byte is its content. So it needs no write access and no running agent, and the kernel ends it with its last holder.
  */
 const kinds = [
-  /** The process has this version. The program and its children inherit the lock. */
+  /** The process has this version, or these two: see `holding.ts`. The program and its children inherit the lock. */
   'holds',
   /** This wrapper will restart the program to which it gave this version. */
   'restarts',
@@ -29,6 +29,10 @@ const kinds = [
   'turn',
   /** From the agent: it has seen how the program `id` ended. */
   'noted',
+  /** The program `id` can re-encrypt. `version` is the last order, and `detail` the state of that. */
+  'reencrypts',
+  /** From the agent: the program `id` may re-encrypt now. `version` is the order. */
+  'order',
 ] as const;
 
 export interface Claim {

@@ -1,4 +1,5 @@
 /** An assignment tells a host which versions of one secret to accept, and which one to send. */
+
 import { decodeUtf8, encodeBase64url, utf8 } from '../bytes.ts';
 import * as decode from '../decode.ts';
 import type { JsonObject, JsonValue } from '../json.ts';
@@ -8,6 +9,7 @@ import { SecretBytes } from '../keys/secret-bytes.ts';
 import { SHA256_BYTES } from '../keys/sha256.ts';
 import { limits } from '../limits.ts';
 import { parseInstant } from '../time.ts';
+import { formatKeyList, type KeyList, parseKeyList } from '../uses/key-list.ts';
 
 /** The value of the secret `master`: the keys that were derived for this host and incarnation. */
 export interface MasterValue {
@@ -42,6 +44,9 @@ export interface Assignment {
   readonly send: number;
   /** Disabled versions. The host refuses them, recognizes their callers, and tests its own listener with them. */
   readonly refuse?: readonly RefusedVersion[];
+  /** The secret signs or encrypts. `list` says how its programs get the other accepted version. */
+  readonly isKey?: true;
+  readonly list?: KeyList;
   /** RFC 3339 in UTC. Informational: no decision depends on the host's clock. */
   readonly issuedAt: string;
 }
@@ -66,6 +71,8 @@ export function encodeAssignment(assignment: Assignment): JsonObject {
     ...(refuse.length === 0
       ? {}
       : { refuse: refuse.map(({ version, value }) => ({ version, value: encodeValue(value) })) }),
+    ...(assignment.isKey && { isKey: true }),
+    ...(assignment.list && { list: formatKeyList(assignment.list) }),
     issuedAt: assignment.issuedAt,
   };
   parseAssignment(json); // fail here, not when it is read
@@ -99,6 +106,8 @@ function assignmentOf(value: decode.Decoder<AssignmentValue>): decode.Decoder<As
     accept: decode.list(decode.object({ version, value }), limits.acceptedVersions),
     send: decode.integer(NOTHING),
     refuse: decode.optional(decode.nonEmpty(refused)),
+    isKey: decode.ifTrue,
+    list: decode.optional(decode.map(decode.text(100), parseKeyList)),
     issuedAt: decode.text(40),
   });
 }

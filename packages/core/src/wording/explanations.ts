@@ -126,6 +126,32 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'See the fix for each copy, or how to dismiss an unused one: `rollcall secret scan SECRET`. Repeat that after each change.',
   ],
 
+  delivery_unconfirmed: ['The host has not confirmed yet that it has the new version.', wait],
+  signatures_valid: [
+    'Signatures of {version} have not reached the end of their lifetime.',
+    'Wait. Once every program has switched, the phase can end at {until}.',
+  ],
+  reencryption_missing: [
+    'Data may still need {version}, and no program can re-encrypt it.',
+    'Add `--reencrypt COMMAND --verify COMMAND` to the `rollcall run` of the program that has the data, and restart it.',
+  ],
+  reencryption_stopped: [
+    'The service {place} is not running, so it cannot re-encrypt its data.',
+    'Start it. If its data on this host is gone, continue without it: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
+  ],
+  reencryption_pending: [
+    'The service {place} has not re-encrypted its data yet.',
+    'Wait: programs do that one after another, once all have switched.',
+  ],
+  reencryption_failed: [
+    'The command of `--reencrypt` failed for the service {place}. Programs keep both keys.',
+    'Read the log of that service, and fix the cause. Rollcall retries after a minute, then less often. Restart the service to retry now.',
+  ],
+  old_key_needed: [
+    'The service {place} has re-encrypted its data, but `--verify` fails without {version}. Programs keep both keys.',
+    'Read the log of that service, and make `--reencrypt` cover the remaining data. Rollcall retries after a minute, then less often. Restart the service to retry now.',
+  ],
+
   issuer_gone: [
     'The host of the issuer is evicted, suspended or no longer registered.',
     'List the secret under `issuers` on another host, restart that agent, and run `rollcall secret issuer SECRET NEW_HOST`. A running rotation then continues.',

@@ -58,12 +58,16 @@ export function describePlan(
 ): (readonly [label: string, text: string])[] {
   const { destroys = [], services, listeners, senders, assumedSenders, callers } = plan;
   const list = (names: readonly string[]): string => formatNames(names.map(nameOf));
-  const fields = [
+  const isHeld = plan.kind === 'signing_key' || plan.kind === 'encryption_key' || plan.kind === 'fixed';
+  const roles = [
     ['checked by', list(isOfAgents(plan) ? listeners : services) || 'no service that Rollcall knows'],
     ['', isOfAgents(plan) ? '' : `Rollcall’s own listeners: ${list(listeners)}`],
     ['sent by', list(senders) || 'no host or caller'],
     ['', assumedSenders.length === 0 ? '' : `assumed to only send: ${list(assumedSenders)}`],
     ['callers seen', formatNames(callers.map(({ userAgent, address }) => `${userAgent || 'a program'} at ${address}`))],
+  ] as const;
+  const fields = [
+    ...(isHeld ? ([['held by', list(senders) || 'no host']] as const) : roles),
     ...(plan.restarts ?? []).map((one, at) => [at === 0 ? 'restarts' : '', describeRestart(one)] as const),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
@@ -118,8 +122,14 @@ function describeStart(plan: Plan): string {
   return kind === 'auth_method' ? `run \`${startOf(plan)}\`` : '';
 }
 
-function describeDuration({ secret, duration: { batch, largestBatch = batch, switchMs, observeMs } }: Plan): string {
-  const window = secret === 'master' ? 'grace period' : 'quiet window';
+function describeDuration({
+  secret,
+  kind,
+  duration: { batch, largestBatch = batch, switchMs, observeMs },
+}: Plan): string {
+  if (kind === 'fixed') return '';
+  const window =
+    secret === 'master' ? 'grace period' : kind === 'signing_key' ? 'signatures’ lifetime' : 'quiet window';
   // In days, the default of 50 hours would be rounded down.
   const span =
     observeMs > DAY_MS && observeMs % DAY_MS !== 0
@@ -127,7 +137,8 @@ function describeDuration({ secret, duration: { batch, largestBatch = batch, swi
       : formatSpan(observeMs);
   const pace =
     largestBatch > batch ? `batches grow to ${countOf(largestBatch, 'host')}` : `${countOf(batch, 'host')} at a time`;
-  return `about ${formatSpan(Math.max(switchMs, 1_000))} to switch (${pace}), then the ${window} of ${span}`;
+  const wait = kind === 'encryption_key' ? 'the time to re-encrypt the data' : `the ${window} of ${span}`;
+  return `about ${formatSpan(Math.max(switchMs, 1_000))} to switch (${pace}), then ${wait}`;
 }
 
 const DAY_MS = 86_400_000;

@@ -7,6 +7,9 @@ import { databases } from './issuer.ts';
 
 const kinds: Readonly<Record<string, string>> = {
   shared_token: 'shared token',
+  signing_key: 'signing key',
+  encryption_key: 'encryption key',
+  fixed: 'fixed value',
   issued: 'from an issuer',
   issued_by_hand: 'issued by hand',
   master_key: 'master key',

@@ -17,6 +17,18 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',
     'Add `probe_url` or `probe_command` to its entry in `token_files`, and run `rollcall agent reload` on its host. Or check it yourself before each phase ends. For an adopted Kubernetes Secret, set `rollcall/probe`, or `rollcall/send` if the unprobed pods only send the token.',
   ],
+  no_program: [
+    'No program gets this key from Rollcall, so none would learn its new version.',
+    'Start each program that uses the key with `rollcall run --secret SECRET --restart -- PROGRAM`.',
+  ],
+  list_missing: [
+    'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',
+    'Name the variable in which they expect further keys: `rollcall secret declare SECRET --list VARIABLE=comma`. For templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',
+  ],
+  reencryption_unproven: [
+    'The `--verify` of the service {place} also succeeds with the wrong key, so it proves nothing.',
+    'Make it decrypt all data with only the keys in its variables, and restart the service. Without any data, this is harmless.',
+  ],
   certificate_unprobed: [
     'Nothing checks which certificate this program serves.',
     'Add `probe_url: https://ADDRESS:PORT` to its entry in `token_files`, and run `rollcall agent reload` on its host. If it is only a client, or uses the Workload API, check it yourself.',

@@ -15,6 +15,8 @@ export const kindsOfSecret = [
   'callers',
   'lost_callers',
   'recent_callers',
+  /** Its use and its format. */
+  'declaration',
   /** The evidence of hosts that have left their pools. */
   'departures',
   /** Stores and services that depend on it, and that no agent reports any more. */
@@ -24,6 +26,8 @@ export const kindsOfSecret = [
   /** Digests by which agents recognize its destroyed versions in a store. */
   'destroyed_tokens',
   'issuer',
+  /** For a key: since when nothing writes with its retiring version, and who may re-encrypt. */
+  'key_ending',
   /** Versions below this number may have leaked in a period that a restore has lost. */
   'lost_history',
   'owners',

@@ -255,6 +255,8 @@ export const heartbeatAnswer = Type.Object({
   urgentRestart: Type.Optional(Type.Array(name())),
   /** The ids of the programs that may restart now. Absent before 0.5. */
   turns: Type.Optional(Type.Array(name())),
+  /** The programs that may re-encrypt the data of a key now. Their reports repeat `order`. */
+  reencrypt: Type.Optional(Type.Array(Type.Object({ secret: name(), program: name(), order: count(1) }))),
   /** Answers `wantsVariables`. A secret that was not imported from a variable has none. */
   variables: Type.Optional(Type.Array(Type.Object({ secret: name(), variable: Type.Optional(word()) }))),
   /** The version that the operator wants this host to run, if it runs another one. */

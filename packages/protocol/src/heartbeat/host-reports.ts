@@ -100,6 +100,8 @@ export const programReport = Type.Object({
   restartMs: Type.Optional(count()),
   /** How it failed or ended, such as `exited with status 1`. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
+  /** Present if it has the commands to re-encrypt: its last order, and `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`. */
+  reencryption: Type.Optional(Type.Object({ order: count(), state: word() })),
 });
 export type ProgramReport = Static<typeof programReport>;
 
@@ -122,6 +124,8 @@ export const tokenFileReport = Type.Object({
   problem: Type.Optional(word()),
   /** The configuration shows that a program checks tokens with this file. Older agents do not say. */
   checksTokens: Type.Optional(Type.Boolean()),
+  /** For a key that signs or encrypts: its programs get every accepted version. */
+  hasList: Type.Optional(Type.Boolean()),
   /** A program restarts when the host switches, and in no other phase. Older agents do not say. */
   restartsAtSwitch: Type.Optional(Type.Boolean()),
   /** The programs that take turns to restart. Absent before 0.5, and if the file can have none. */

@@ -13,7 +13,7 @@ export const planQuery = Type.Object({ batch: Type.Optional(digits()) });
 
 export const planAnswer = Type.Object({
   secret: rotated(),
-  /** `shared_token`, `issued`, `issued_by_hand`, `master_key`, `authority` or `auth_method`. */
+  /** `shared_token`, `signing_key`, `encryption_key`, `fixed`, `issued`, `issued_by_hand`, `master_key`, `authority` or `auth_method`. */
   kind: Type.Optional(word()),
   /** The error with which a start without options would fail now. */
   refusal: Type.Optional(Type.Object({ code: word(), message: sentence(), hint: sentence(), hosts: names() })),

@@ -8,7 +8,7 @@ import { phase } from './rotations.ts';
 
 const secretSummary = Type.Object({
   name: name(),
-  /** `shared_token`, `issued`, `issued_by_hand` or `master_key`. Like `age`, it is `null` if a record is damaged. */
+  /** `shared_token`, `signing_key`, `encryption_key`, `fixed`, `issued`, `issued_by_hand` or `master_key`. Like `age`, it is `null` if a record is damaged. */
   kind: nullable(word()),
   /** The kind of its issuer, such as `postgres`, once that has reported. */
   issuer: Type.Optional(word()),

@@ -122,8 +122,13 @@ export async function startRotation(
   const superseded = formatSuperseded(status, view);
   if (status.rotation.reason === 'leak')
     return withAttacker(context, status, [...superseded, ...formatRotation(status, view)]);
-  return { json: status, text: [...superseded, ...formatStarted(status, view)] };
+  const leak = reason === 'leak' ? [...wrap(LEAKED_KEY, view.width).map(view.style.warn), ''] : [];
+  return { json: status, text: [...leak, ...superseded, ...formatStarted(status, view)] };
 }
+
+/** Only for an encryption key does a leak start a planned rotation. */
+const LEAKED_KEY =
+  'This key encrypts data, so it rotates as planned and has no deadline. Programs keep the leaked version until the data is re-encrypted. That version can still decrypt backups and stolen copies.';
 
 /** Omits the blockers: right after the start, every host is one. */
 function formatStarted(status: StartRotationAnswer, view: View): string[] {

@@ -45,6 +45,7 @@ const formsOf = {
 /** Only what Rollcall cannot see. A code that shows a fault, or a caller of the old version, must not be here. */
 const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['no_service', 'secret'],
+  ['no_program', 'secret'],
   ['names_unused', 'secret'],
   ['callers_forgotten', 'secret'],
   ['logins_unseen', 'issuer'],
@@ -60,6 +61,8 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['service_vanished', 'poolService'],
   ['usage_unreported', 'verifier'],
   ['probe_missing', 'service'],
+  ['list_missing', 'service'],
+  ['reencryption_unproven', 'service'],
   ['certificate_unprobed', 'service'],
   ['certificate_unreported', 'host'],
   ['mounts_hidden', 'service'],

@@ -80,6 +80,14 @@ export type BlockerCode =
   | 'old_login_connected'
   | 'revoke_by_hand'
   | 'agent_outdated'
+  // Keys that sign or encrypt.
+  | 'delivery_unconfirmed'
+  | 'signatures_valid'
+  | 'reencryption_missing'
+  | 'reencryption_stopped'
+  | 'reencryption_pending'
+  | 'reencryption_failed'
+  | 'old_key_needed'
   // Copies of the old version on hosts.
   | 'scan_pending'
   | 'scan_timed_out'
@@ -122,6 +130,7 @@ export type BlockerCode =
 /** Every healthy rotation has some of these for days. They end when enough time has passed. */
 const waitsForTime: ReadonlySet<BlockerCode> = new Set([
   'quiet_window',
+  'signatures_valid',
   'deadline_pending',
   'pool_hosts_returning',
   'old_certificates_valid',

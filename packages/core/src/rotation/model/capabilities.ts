@@ -3,6 +3,9 @@ import { type ErrorCode, RollcallError } from '../../errors.ts';
 
 export const credentialKinds = [
   'shared_token',
+  'signing_key',
+  'encryption_key',
+  'fixed',
   'issued',
   'issued_by_hand',
   'master_key',
@@ -29,8 +32,24 @@ export interface Unsupported {
   readonly reason: string;
 }
 
+const neverChanges: Unsupported = { code: 'secret_fixed', reason: 'its use is declared as fixed' };
+
 const unsupported: Readonly<Record<CredentialKind, Partial<Record<Capability, Unsupported>>>> = {
   shared_token: {},
+  signing_key: {
+    rehearse: { code: 'not_supported', reason: 'signatures of the trial key would outlast the rehearsal' },
+  },
+  encryption_key: {
+    rehearse: { code: 'not_supported', reason: 'data under the trial key would outlast the rehearsal' },
+  },
+  fixed: {
+    rotate: neverChanges,
+    rehearse: neverChanges,
+    schedule: neverChanges,
+    roll_back: neverChanges,
+    leak: neverChanges,
+    host_loss: neverChanges,
+  },
   issued: {},
   issued_by_hand: {
     rehearse: { code: 'issuer_not_rehearsed', reason: 'a person must create and revoke each version' },

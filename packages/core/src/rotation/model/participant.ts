@@ -1,5 +1,6 @@
 /** A participant in the rotation of a shared token: a verifier, a caller, or both. */
 
+import type { Reencrypter } from '../../run/reencryption.ts';
 import type { Evidence } from '../evidence/evidence.ts';
 import { awaitsValue } from './awaited-value.ts';
 import { phases, type Rotation, type Side } from './phases.ts';
@@ -81,6 +82,9 @@ export interface TokenFileState {
   readonly checksTokens?: boolean | undefined;
   /** Whether a program restarts when the host switches, and in no other phase. Absent if the agent is too old to say. */
   readonly restartsAtSwitch?: boolean | undefined;
+  /** For a key: its programs get every accepted version. */
+  readonly hasList?: boolean | undefined;
+  readonly reencrypters?: readonly Reencrypter[] | undefined;
   /** Each of its programs waits for a turn to restart. */
   readonly takesTurns?: boolean | undefined;
   /** Readers that may not see what the agent writes. */

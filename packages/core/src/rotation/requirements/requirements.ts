@@ -1,4 +1,4 @@
-/** What each phase requires before it can end: one table for the master key, one for shared tokens. */
+/** What each phase requires before it can end: one table for each kind of secret. */
 
 import assert from 'node:assert/strict';
 import type { Blocker, Reason } from '../model/blocker.ts';
@@ -14,6 +14,7 @@ import {
   everyCallerReturned,
   everyCallerSwitched,
   everyHostAdmitted,
+  everyHostHasBoth,
   everyHostSearched,
   everyTokenFileCurrent,
   everyTokenFileReloaded,
@@ -61,6 +62,18 @@ const ofToken: Table<Participant> = {
 /** A rehearsal reports every caller of the old version in observe, so programs must have reloaded before that phase. */
 const ofRehearsal: Table<Participant> = { ...ofToken, switch: [everyCallerSwitched, everyTokenFileReloaded] };
 
+/**
+ * Every holder of a key may read what any other has written. So all need the new version before the first switch, and a
+ * stray copy shows one that would not get it. `uses/end-of-key.ts` takes the place of the quiet window.
+ */
+const ofKey: Table<Participant> = {
+  ...ofToken,
+  accept: [everyVerifierAcceptsBoth, everyHostHasBoth, everyTokenFileReloaded, everyHostSearched],
+  switch: [everyCallerSwitched, everyTokenFileReloaded],
+  observe: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched],
+  reverting: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched],
+};
+
 /** Everything that is missing before the phase can end, not sorted. */
 export function findMissing(
   rotation: Rotation,
@@ -74,6 +87,7 @@ export function findMissing(
     const requirements = factories.map((create) => create(rotation, observations, policy, nowMs));
     return checkRequirements(rotation, participants, requirements);
   };
+  if (policy.isKey === true) return find(ofKey, observations.participants);
   if (rotation.secret !== 'master')
     return find(isRehearsal(rotation) ? ofRehearsal : ofToken, observations.participants);
   const blockers = find(ofMaster, observations.hosts);

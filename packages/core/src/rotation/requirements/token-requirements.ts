@@ -26,6 +26,15 @@ export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Obse
   return awaitingPods(probed, rotation.to, observations);
 }
 
+/** Also a host without a token file, because a program can start there at any time. */
+export function everyHostHasBoth(): Requirement<Participant> {
+  return {
+    appliesTo: ({ sends, isReleased }) => sends && !isReleased,
+    findMissing: (host) => (host.provenVersion === null ? reasonOf(host, { code: 'delivery_unconfirmed' }) : null),
+    ifNoneApplies: null,
+  };
+}
+
 /** No host finds that a database admits only its old login. */
 export function everyHostAdmitted(
   rotation: Rotation,

@@ -56,7 +56,7 @@ function showKind(
   issuer: Readable<IssuerRecord> | undefined,
 ): SecretSummary['kind'] {
   if (name === MASTER) return 'master_key';
-  return issuer === 'unreadable' ? null : kindOfToken(issuer, secrets.versions(name));
+  return issuer === 'unreadable' ? null : kindOfToken(issuer, secrets.versions(name), secrets.declaration(name));
 }
 
 function showIssuer(record: Readable<IssuerRecord> | undefined): Pick<SecretSummary, 'issuer'> {

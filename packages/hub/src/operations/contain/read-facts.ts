@@ -57,7 +57,12 @@ export async function readFacts(
     const highest = await readHighest(db, name);
     if (highest === 0) continue;
     const found = await awaitOrUnreadable(readSecretFacts(hub, db, name));
-    secrets.set(name, { highest, ...(found === 'unreadable' ? { valid: [1], unconfirmed: [] } : found) });
+    const hasNoDeadline = hub.secrets.declaration(name).use === 'encrypts';
+    secrets.set(name, {
+      highest,
+      hasNoDeadline,
+      ...(found === 'unreadable' ? { valid: [1], unconfirmed: [] } : found),
+    });
   }
 
   const orphanedStores = new Set<string>();

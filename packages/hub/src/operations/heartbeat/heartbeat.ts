@@ -47,6 +47,7 @@ import { collectLostTokens } from '../restore/collect-lost-tokens.ts';
 import { takeBackCertificates } from '../restore/take-back-certificates.ts';
 import { exchangeLists } from '../restore/take-back-lists.ts';
 import { exchangeOrders } from '../rotate/exchange-orders.ts';
+import { orderReencryption } from '../rotate/key-kind.ts';
 import { answerStores } from './answer-stores.ts';
 import { correctAssignments } from './correct-assignments.ts';
 import {
@@ -96,6 +97,7 @@ const subjects: readonly Subject[] = [
   perSecret(grantRestarts, () => NO_TURNS),
   perSecret(sendDeliveries, () => NO_DELIVERIES),
   perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
+  orderReencryption,
   requestLoginTests,
   answerStores,
   offerCertificate,

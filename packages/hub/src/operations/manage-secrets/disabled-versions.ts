@@ -6,6 +6,7 @@
 import { decodeUtf8, encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { type Detour, findDetour, findWaiting, isRolledBack, needsDetour } from '@rollcall/core/internal/legs';
+import { keepsVersions } from '@rollcall/core/internal/uses';
 import { isSilent } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import {
@@ -173,7 +174,10 @@ export function destroyDisabledVersion(
  * any were due.
  */
 export async function changeDueVersions(hub: Using<'evidence'>, secret: string, fence?: Fence): Promise<boolean> {
-  const isDue = (version: VersionRecord) => dueChange(version, hub.clock.now()) !== null;
+  const isDue = (version: VersionRecord): boolean => {
+    const due = dueChange(version, hub.clock.now());
+    return due === 'disable' || (due === 'destroy' && !keepsVersions(hub.secrets.declaration(secret)));
+  };
   // Check the cache first, because this runs twice a second.
   if (!hub.secrets.versions(secret).some(isDue)) return false;
   await change(hub, secret, async (tx, versions) => {

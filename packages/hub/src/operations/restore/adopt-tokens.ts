@@ -3,6 +3,7 @@
 import { decodeUtf8, encodeHex, equalBytes, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { type HostTokens, rankCandidates } from '@rollcall/core/internal/lost-tokens';
+import { isKey } from '@rollcall/core/internal/uses';
 import { assertSuccessor } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { refusalAt } from '@rollcall/core/pins';
@@ -45,6 +46,7 @@ import { refresh } from '../../transactions/refresh.ts';
 import { propagate } from '../manage-secrets/disabled-versions.ts';
 import { showSecret } from '../manage-secrets/show-secret.ts';
 import { readLostTokens } from './collect-lost-tokens.ts';
+import { resumeKeyRotation } from './resume-key-rotation.ts';
 
 type Returned = ReadonlyMap<string, HostTokens>;
 
@@ -81,7 +83,7 @@ export async function adoptTokens(
   return adopt(hub, secret, body, hubKey ? await readLostTokens({ ...hub, hubKey }, secret) : new Map(), actor);
 }
 
-/** The version that the host sends becomes current. If the host accepts a second one, that is enabled for a while. */
+/** The version that the host sends becomes current. If the host accepts a second one, that is enabled for a while, unless it is a key. */
 async function adopt(
   hub: Using<'evidence'>,
   secret: string,
@@ -117,14 +119,17 @@ async function adopt(
     if (body.dryRun === true) return decided;
     // First, because a rotation that waits for its value would take a reserved number for its new version.
     const running = rotations.find(isRunning);
-    if (running !== undefined) await endRotation(hub, tx, running, send, actor, 'adopted');
+    const resumed = findKeyRotation(hub, send, second);
+    if (running !== undefined && running.to !== resumed?.to)
+      await endRotation(hub, tx, running, send, actor, 'adopted');
     await reserveLostNumbers(
       hub,
       tx,
       secret,
       offered.map(({ version }) => version),
     );
-    await storeVersions(hub, tx, secret, offered, send);
+    await storeVersions(hub, tx, secret, offered, resumed?.from ?? send);
+    const switches = resumed ? await resumeKeyRotation(hub, tx, resumed, holders, actor) : [];
     await hub.clock.save(tx);
     await appendAudit(tx, {
       at: hub.clock.now(),
@@ -132,14 +137,25 @@ async function adopt(
       action: 'secret.adopted',
       target: secret,
       outcome: 'done',
-      details: { version: send, enabled: second?.version ?? null },
+      details: { version: send, enabled: resumed ? null : (second?.version ?? null) },
     });
     // A host stays ahead until it gets a new revision, even if its versions do not change.
-    await propagate(hub, tx, secret, { always: true });
+    await propagate(hub, tx, secret, { always: true, switches });
     return decided;
   }).catch((error: unknown) => throwWithEnding(hub, secret, error));
   await refresh(hub);
   return { ...(await showSecret(hub, hub.db, secret)), confirmations };
+}
+
+/** A second version with an expiry has leaked, or was enabled, and keeps that expiry. */
+function findKeyRotation(
+  { secrets, trust }: Using<'evidence'>,
+  send: number,
+  second: VersionRecord | undefined,
+): Pick<Rotation, 'secret' | 'from' | 'to'> | undefined {
+  if (second === undefined || !isKey(secrets.declaration(second.secret)) || trust.expiryOf(second.digest))
+    return undefined;
+  return { secret: second.secret, from: Math.min(send, second.version), to: Math.max(send, second.version) };
 }
 
 function readOffered({ vault, clock }: Basics, secret: string, { send, accept }: HostTokens): VersionRecord[] {

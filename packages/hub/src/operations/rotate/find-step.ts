@@ -31,7 +31,7 @@ interface DueStep {
   readonly needsRecord?: boolean;
 }
 
-/** In this order: enforces the deadline, returns hosts to the old version, switches the next batch, or ends the phase. */
+/** In this order: enforces the deadline, takes a step of the kind, switches the next batch, or ends the phase. */
 export async function findStep(
   hub: Using<'evidence' | 'wakeups'>,
   tx: Tx,
@@ -49,8 +49,8 @@ export async function findStep(
   const makeRoom = awaitsValue(rotation) && (await findRoomStep(hub, tx, view as TokenView));
   if (makeRoom) return { take: makeRoom };
   if (waitsAfterRestore(view)) return undefined;
-  const changeReturn = await kind.findReturnStep?.(hub, tx, view);
-  if (changeReturn) return { take: changeReturn };
+  const own = await kind.findOwnStep?.(hub, tx, view);
+  if (own) return { take: own };
   const batch = kind.planBatch(view, nowMs, heartbeatMs);
   if (batch.kind !== 'switch' || batch.participants.length > 0 || batch.canary !== rotation.canary)
     return { take: () => applyBatch(hub, tx, kind, view, batch) };

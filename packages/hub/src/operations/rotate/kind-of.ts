@@ -6,6 +6,7 @@ import { tokenKind } from '../../secrets/shared-tokens/token-kind.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { authMethodKind } from './auth-method-kind.ts';
 import { authorityKind } from './authority-kind.ts';
+import { withKeys } from './key-kind.ts';
 import { withPolicy } from './policy-kind.ts';
 import { findPoolBlockers } from './pool-blockers.ts';
 import { withRestoreGap } from './restored-kind.ts';
@@ -37,7 +38,7 @@ function findKind(secret: string): RotationKind {
   // Safe casts: each kind receives only views that its own `view` returned.
   if (secret === MASTER) return masterKind as RotationKind;
   if (secret === AUTHORITY) return authorityKind as RotationKind;
-  return (isDisabling(secret) ? authMethodKind : withPolicy(withRestoreGap(tokenKind))) as RotationKind;
+  return (isDisabling(secret) ? authMethodKind : withPolicy(withKeys(withRestoreGap(tokenKind)))) as RotationKind;
 }
 
 // Hosts that the deadline of a running rotation will lock out unless they switch in time.

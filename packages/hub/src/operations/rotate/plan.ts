@@ -2,6 +2,7 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
+import { concernsKey } from '@rollcall/core/internal/key-rotation';
 import { withoutAccepted } from '@rollcall/core/internal/risks';
 import { predictStop } from '@rollcall/core/internal/unverified';
 import {
@@ -73,6 +74,14 @@ export async function predictRotation(hub: Deps, secret: string, batch: number =
 
 const planners: Record<CredentialKind, (hub: Deps, secret: string, batch: number) => Promise<PlanAnswer>> = {
   shared_token: planToken,
+  signing_key: planToken,
+  encryption_key: planToken,
+  fixed: async (hub, secret, batch) => ({
+    ...(await planToken(hub, secret, batch)),
+    restarts: [],
+    blockers: [],
+    unverified: [],
+  }),
   issued: planToken,
   issued_by_hand: planToken,
   master_key: planMaster,
@@ -104,7 +113,8 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const nowMs = hub.clock.now();
   const evidence = await readEvidence(hub, hub.db, secret, (await findRunning(hub.db, hub.vault, secret)) ?? null);
   const roles = findRoles(evidence.participants);
-  const blockers = withoutAccepted(predictBlockers(evidence.participants, nowMs), evidence);
+  const predicted = predictBlockers(evidence.participants, nowMs);
+  const blockers = withoutAccepted(evidence.isKey ? predicted.filter(concernsKey) : predicted, evidence);
   blockers.push(...predictIssuerBlockers(hub, evidence.issuer, nowMs));
   if (roles.senders.length === 0) blockers.push({ who: secret, code: 'token_unassigned', sinceMs: nowMs });
   const { unreported = [], ahead = [] } = await showRestoreGap(hub, secret);
@@ -118,7 +128,8 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const restarting = batch === GROWING_BATCH ? findRestarting(hosts).size : 0;
   const restarts = planRestarts(hub, secret, batch);
   blockers.push(...predictDownInstances(hub, secret, restarts));
-  const pace = estimate(hub, hosts, batch, quietWindowOf(hub, secret), restarting);
+  const observeMs = evidence.isKey ? (hub.secrets.declaration(secret).lifetimeMs ?? 0) : quietWindowOf(hub, secret);
+  const pace = estimate(hub, hosts, batch, observeMs, restarting);
   const restartsMs = estimateRestartsMs(restarts);
   const duration = { ...pace, switchMs: pace.switchMs + restartsMs, totalMs: pace.totalMs + restartsMs };
   const hasObstacle =

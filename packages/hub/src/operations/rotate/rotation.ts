@@ -38,6 +38,7 @@ import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { wakeIssuer } from './await-issuer.ts';
 import { advance } from './find-step.ts';
+import { assertMayOverwriteKey } from './key-kind.ts';
 import { kindOf, NAMED_ROTATIONS } from './kind-of.ts';
 import { askIssuer } from './obtain-value.ts';
 import { forEachSecret, pollRunning } from './poll-running.ts';
@@ -161,6 +162,7 @@ export async function rollBackRotation(
     if (!overwrite && (view as Partial<TokenView>).issuer?.evidence?.unknown?.some(({ isHeld }) => isHeld))
       throw new RollcallError('version_revoked', { version: after.from });
     const ahead = (await listHostsAhead(hub)).get(after.secret) ?? [];
+    assertMayOverwriteKey(hub, after.secret, overwrite);
     assertMayOverwrite(ahead, { reason: after.reason, overwrite });
     await assertMayChange(hub, tx, after.secret, { exclude: after.excluded, overwrite });
     await reserveLostNumbers(hub, tx, after.secret);

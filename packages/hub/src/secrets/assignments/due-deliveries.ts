@@ -1,5 +1,7 @@
 /** Deliveries that are due. They are computed for each response and not queued, so a lost response loses nothing. */
+
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { isKey } from '@rollcall/core/internal/uses';
 import { deriveHostKeys, deriveSsoSeed, ed25519PublicKey, SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { mayGetDeliveries } from '@rollcall/core/pins';
@@ -157,9 +159,18 @@ function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord, reci
     accept: accept.map((version) => ({ version, value: value(version) })),
     send,
     ...refusedBy(hub, wanted),
+    ...(accept.length > 0 && describeKey(hub, secret)),
     issuedAt: new Date(issuedAt).toISOString(),
   } as Assignment;
   return sealDelivery({ host: entry.id, assignment, recipient, hubKey: hub.hubKey, random: hub.random });
+}
+
+/** Throws `store_unreadable`, because programs would lose their list of keys. */
+function describeKey({ secrets }: DeliveryHub, secret: string): Pick<Assignment, 'isKey' | 'list'> {
+  const declared = secrets.declaration(secret);
+  if (declared.isUnreadable)
+    throw new RollcallError('store_unreadable', { table: 'meta', row: `declaration ${secret}` });
+  return isKey(declared) ? { isKey: true, ...(declared.keyList && { list: declared.keyList }) } : {};
 }
 
 /** Omits destroyed versions, because the rotation that needed proof of their rejection has ended. */

@@ -79,7 +79,9 @@ function listPrograms(
     found.push({ secret, kind: 'service', name, host, pool, ...(version > 0 && { version }), ...condition });
   }
   for (const file of files.values()) {
-    const { secret, name, checksTokens, holds, store } = file;
+    const { secret, name, holds, store } = file;
+    // A key needs no probe.
+    const checksTokens = file.checksTokens === true && file.hasList === undefined;
     if (store !== undefined) continue;
     const condition: Condition =
       checksTokens && file.problem === null ? { health: 'unknown', problem: 'probe_missing' } : judgeFile(file);

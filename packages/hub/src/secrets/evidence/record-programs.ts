@@ -1,9 +1,19 @@
 /** Records the programs that a host restarts. The hub remembers one that is missed, because its agent may restart too. */
+
 import { hasFailed } from '@rollcall/core/internal/restarts';
-import { describePrograms, followPrograms, handovers, programStates } from '@rollcall/core/internal/run';
+import {
+  describePrograms,
+  followPrograms,
+  followReencrypters,
+  handovers,
+  hasEnded,
+  programStates,
+  reencryptionStates,
+} from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
 import type { ProgramReport, TokenFileReport as ReportedFile } from '@rollcall/protocol';
+import { filterBySecret } from '../../database/by-secret.ts';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
 import type { Using } from '../../hub.ts';
 import { inferPrograms } from '../../legacy/restart-turns.ts';
@@ -74,4 +84,20 @@ export function withPrograms(file: TokenFileReport, programs: readonly ProgramRe
     return { ...file, programs, cause: `${failed.join(', ')}: ${file.cause}`.slice(0, limits.placeCharacters) };
   const isRestarting = file.problem === null && programs.some(({ state }) => state === 'restarting');
   return isRestarting ? { ...notInForce, problem: 'unreloaded' } : { ...file, programs };
+}
+
+/** `before` is from the host's previous report. */
+export function recordReencrypters(
+  { secret, name, programs }: ReportedFile,
+  before: readonly TokenFileReport[],
+): Pick<TokenFileReport, 'reencrypters'> {
+  const last = filterBySecret(before, secret).find((file) => file.name === name)?.reencrypters ?? [];
+  const running = programs
+    ?.filter((program) => !hasEnded(toRecord(program, null).state))
+    .map(({ id, service, reencryption }) => {
+      const state = reencryptionStates.find((known) => known === reencryption?.state) ?? 'running';
+      return { id, service, ...(reencryption && { reencryption: { order: reencryption.order, state } }) };
+    });
+  const all = running === undefined ? last : followReencrypters(last, running);
+  return all.length === 0 ? {} : { reencrypters: all.slice(0, 2 * limits.programsPerTokenFile) };
 }

@@ -25,7 +25,7 @@ import {
   type TokenFileReport,
 } from './host-reports.ts';
 import { recordPods } from './record-pods.ts';
-import { recordPrograms, withPrograms } from './record-programs.ts';
+import { recordPrograms, recordReencrypters, withPrograms } from './record-programs.ts';
 import { timingOf } from './timing.ts';
 
 /** Each report is a full snapshot that replaces the previous one. */
@@ -65,9 +65,10 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
         dateRefusal(toProbe(probe), lastProbes.get(probe.secret), heartbeat.time.nowMs),
       ]),
     ),
-    tokenFiles: (body.tokenFiles ?? []).map((file) =>
-      withPrograms(toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))), programs.get(file)),
-    ),
+    tokenFiles: (body.tokenFiles ?? []).map((file) => ({
+      ...withPrograms(toFileReport(hub, sender, withSocketProblem(file, problems.get(file.name))), programs.get(file)),
+      ...recordReencrypters(file, last.tokenFiles),
+    })),
     refused: body.refused.map(({ secret, reason }) => ({ secret, reason, revision: dueRevision(entry, secret) })),
   };
   const mayAccept = followAccepted(hub, entry, body, report);
@@ -331,6 +332,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     holds: isInForce ? versionIn(hub, sender, secret, digest, hub.secrets.accepts(secret)) : null,
     ...(checksTokens !== undefined && { checksTokens }),
     ...(restartsAtSwitch !== undefined && { restartsAtSwitch }),
+    ...(file.hasList !== undefined && { hasList: file.hasList }),
     ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),
     ...(store && { store: copyStoreReport(store) }),

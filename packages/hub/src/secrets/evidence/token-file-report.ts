@@ -1,5 +1,5 @@
 /** A token file in the stored report of a host. */
-import type { Program } from '@rollcall/core/internal/run';
+import type { Program, Reencrypter } from '@rollcall/core/internal/run';
 import type { CoverageGap } from '@rollcall/core/rotation';
 import type { StoreReport } from '@rollcall/protocol';
 
@@ -14,6 +14,9 @@ export interface TokenFileReport {
   /** Absent if the agent is too old to say. */
   readonly checksTokens?: boolean;
   readonly restartsAtSwitch?: boolean;
+  /** Only for a key. */
+  readonly hasList?: boolean;
+  readonly reencrypters?: readonly Reencrypter[];
   /** The programs that take turns to restart, with those that are missed. */
   readonly programs?: readonly ProgramRecord[];
   /** A wrapper from before 0.5 restarts its program without a turn. */

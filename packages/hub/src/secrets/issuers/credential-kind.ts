@@ -1,9 +1,12 @@
 /** Finds the kind of a credential, and refuses what that kind does not support. */
+
 import { isDisabling } from '@rollcall/core/auth-methods';
 import { assertCapable, type Capability, type CredentialKind } from '@rollcall/core/internal/capabilities';
+import type { Declaration } from '@rollcall/core/internal/uses';
 import { AUTHORITY } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Basics } from '../../hub.ts';
+import { declarationRecord } from '../policy/declarations.ts';
 import { listVersions, MASTER, readSecret, type VersionRecord } from '../versions/secrets.ts';
 import { hasFields } from './check-start.ts';
 import { findIssuer, type IssuerRecord } from './issuer-record.ts';
@@ -15,11 +18,23 @@ export async function readCredentialKind(hub: Basics, db: Db, name: string): Pro
   if (isDisabling(name)) return 'auth_method';
   await readSecret(hub, db, name);
   const issuer = await findIssuer(hub, db, name);
-  return kindOfToken(issuer, issuer === undefined ? await listVersions(db, hub.vault, name) : []);
+  if (issuer !== undefined) return kindOfToken(issuer, []);
+  return kindOfToken(
+    issuer,
+    await listVersions(db, hub.vault, name),
+    await declarationRecord.find(db, hub.vault, name),
+  );
 }
 
-export function kindOfToken(issuer: IssuerRecord | undefined, versions: readonly VersionRecord[]): CredentialKind {
+const kindOfUse = { signs: 'signing_key', encrypts: 'encryption_key', fixed: 'fixed' } as const;
+
+export function kindOfToken(
+  issuer: IssuerRecord | undefined,
+  versions: readonly VersionRecord[],
+  { use = 'sent' }: Declaration = {},
+): CredentialKind {
   if (issuer !== undefined) return issuer.evidence?.kind === 'manual' ? 'issued_by_hand' : 'issued';
+  if (use !== 'sent') return kindOfUse[use];
   return versions.some(hasFields) ? 'issued_by_hand' : 'shared_token';
 }
 

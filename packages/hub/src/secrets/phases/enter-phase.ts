@@ -1,6 +1,7 @@
 /** Ends a phase of any kind of rotation, and records what the hub knew at that time. */
 
 import { type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
+import { isKey } from '@rollcall/core/internal/uses';
 import { assertReal, isRehearsal, judgePhase, type Rotation, type Unverified } from '@rollcall/core/rotation';
 import type { Actor } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
@@ -52,7 +53,7 @@ async function readContext(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): 
   return {
     departed: await readDeparted(hub, tx, rotation),
     activeHosts: [...hub.registry.entries()].filter(({ status }) => status === 'active').map(({ id }) => id),
-    quietWindowMs: quietWindowOf(hub, rotation.secret),
+    quietWindowMs: isKey(hub.secrets.declaration(rotation.secret)) ? null : quietWindowOf(hub, rotation.secret),
   };
 }
 

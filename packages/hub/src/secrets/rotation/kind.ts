@@ -92,8 +92,8 @@ export interface RotationKind<View extends ObservedRotation = ObservedRotation> 
   describeProgress(view: View, hub: Using<'evidence'>): RotationProgress;
   /** Returns the reason to force the disable phase even though hosts may still use the old version, or `null`. */
   whyDisableNow(view: View, nowMs: number): string | null;
-  /** The step that returns hosts to the old version, or ends such a return. */
-  findReturnStep?(hub: Using<'evidence'>, tx: Tx, view: View): Promise<Step | undefined>;
+  /** A step that only this kind has, such as returning hosts to the old version. */
+  findOwnStep?(hub: Using<'evidence'>, tx: Tx, view: View): Promise<Step | undefined>;
   planBatch(view: View, nowMs: number, heartbeatMs: number): Batch;
   /** Whether the next phase starts without an operator. */
   continuesAutomatically(view: View): boolean;

@@ -1,5 +1,6 @@
 /** Asks hosts for the scans that are due, and records their results. */
-import { type Phase, type Rotation, scanDueMs } from '@rollcall/core/rotation';
+import { isKey } from '@rollcall/core/internal/uses';
+import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import {
   field,
   type Part,
@@ -10,15 +11,17 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { policyOf } from '../policy/policy.ts';
 
-/** Phases that end only after every host that has the token was searched. */
-const searchedPhases: ReadonlySet<Phase> = new Set(['observe', 'reverting']);
+/** Whether the phase ends only after every host that has the token was searched. */
+function needsSearch({ secrets }: Using<'evidence'>, { secret, phase }: Rotation): boolean {
+  return phase === 'observe' || phase === 'reverting' || (phase === 'accept' && isKey(secrets.declaration(secret)));
+}
 
 const RECHECK_HEARTBEATS = 30;
 /** An outage ends by itself, and the hub must learn that before it calls a person. */
 const OUTAGE_RECHECK_HEARTBEATS = 6;
 
-export function askForScans({ scans, clock }: Using<'evidence'>, rotation: Rotation): void {
-  if (searchedPhases.has(rotation.phase)) scans.ask(rotation.secret, scanDueMs(rotation, clock.now()));
+export function askForScans(hub: Using<'evidence'>, rotation: Rotation): void {
+  if (needsSearch(hub, rotation)) hub.scans.ask(rotation.secret, scanDueMs(rotation, hub.clock.now()));
 }
 
 export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promise<void> {
@@ -47,7 +50,7 @@ function findRecheck(
   if (last === undefined) return undefined;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
-    if (rotation === undefined || !searchedPhases.has(rotation.phase)) continue;
+    if (rotation === undefined || !needsSearch(hub, rotation)) continue;
     if (!policyOf(hub, secret).unattended) continue;
     const hasCopy = last.copies.some((copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret));
     const hasFailed = !last.isComplete || last.skipped.some(({ reason }) => reason === 'unreadable');

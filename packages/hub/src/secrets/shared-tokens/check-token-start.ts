@@ -1,7 +1,9 @@
 /** The checks before a rotation of a shared token or an issued credential. `rotation plan` runs them too. */
+
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { assertMayRepeat, awaitsValue } from '@rollcall/core/internal/awaited-value';
+import { listReencrypters } from '@rollcall/core/internal/key-rotation';
 import { limits } from '@rollcall/core/limits';
 import {
   assertMayHandOver,
@@ -70,6 +72,11 @@ export async function checkTokenStart(
   const request = { ...input, auto, batch, id, heartbeatMs, deadlineMaxMs: limits.deadlineMaxMs };
   const before = superseded === null && !isRepeated ? latest : null;
   const rotation = decideTokenStart(before, from, highest, request, participants, hub.clock.read());
+
+  const { use, keyList } = hub.secrets.declaration(secret);
+  if (use === 'encrypts' && keyList === undefined) throw new RollcallError('key_list_missing', { secret });
+  if (use === 'encrypts' && listReencrypters(participants, rotation.excluded).length === 0)
+    throw new RollcallError('key_commands_missing', { secret });
 
   const hosts = assignableHostsOf(participants);
   const ahead = (await listHostsAhead(hub)).get(secret) ?? [];

@@ -230,6 +230,8 @@ function toTokenFile(
     downService: isDown ? obstacle.service : undefined,
     takesTurns: file.programs !== undefined && file.skipsTurns !== true,
     checksTokens,
+    hasList: file.hasList,
+    reencrypters: file.reencrypters,
     restartsAtSwitch,
     gaps,
     isCurrent: running === null || holds === stayingVersion(running),

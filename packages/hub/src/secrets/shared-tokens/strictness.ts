@@ -2,6 +2,7 @@
  * Whether unverified items stop a rotation, or only warn. A new hub stops for all of them, except those of the authority.
  * What is older than a check only warns, because its scripts expect no question, until an operator opts in.
  */
+import { isKey } from '@rollcall/core/internal/uses';
 import type { TokenEvidence } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
@@ -19,6 +20,8 @@ interface StrictnessFacts {
   /** The secret's issuer. One from before 0.4.0 lacks `isStrict`. */
   readonly issuer?: { readonly isStrict?: boolean | undefined } | undefined;
   readonly isUnattended?: boolean;
+  /** The secret is declared to sign or encrypt, which no earlier script can have done. */
+  readonly isDeclaredKey?: boolean;
 }
 
 export interface Strictness {
@@ -32,12 +35,14 @@ export interface Strictness {
 }
 
 export function decideStrictness({
-  setting,
+  setting: ofHub,
   isOldHub,
   isOldSecret,
   issuer,
   isUnattended,
+  isDeclaredKey,
 }: StrictnessFacts): Strictness {
+  const setting = isDeclaredKey === true ? 'stop' : ofHub;
   const mayWarn = setting !== 'stop';
   // Nobody would read the warnings of an unattended secret.
   const isSpared = mayWarn && isUnattended !== true;
@@ -51,7 +56,11 @@ export function decideStrictness({
 
 /** The facts that need no query. */
 export function knownFacts(hub: Caches, secret: string): StrictnessFacts {
-  return { setting: hub.settings.unverified, isUnattended: policyOf(hub, secret).unattended === true };
+  return {
+    setting: hub.settings.unverified,
+    isUnattended: policyOf(hub, secret).unattended === true,
+    isDeclaredKey: isKey(hub.secrets.declaration(secret)),
+  };
 }
 
 /** Each round of a rotation asks, so the hub's age is read only if the secret `hasOrphans`. */

@@ -104,7 +104,7 @@ export const tokenKind: RotationKind<TokenView> = {
 
   view: async (hub, db, rotation) => withRefusals(await viewToken(hub, db, rotation)),
 
-  findReturnStep,
+  findOwnStep: findReturnStep,
 
   describeProgress,
 

@@ -4,6 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { markLeaked } from '@rollcall/core/internal/leak-wording';
 import { judgeLostPods, withoutStalledWindows } from '@rollcall/core/internal/risks';
+import { isKey } from '@rollcall/core/internal/uses';
 import {
   type Blocker,
   type Caller,
@@ -88,6 +89,7 @@ export async function readEvidence(
   return {
     participants: participants.map((one) => judgeLostPods(withNamedSources(one, pods), rotation, quietWindowMs)),
     issuer,
+    isKey: isKey(hub.secrets.declaration(secret)),
     callersBehind: unsettled,
     excused,
     hasLostCallers: hasLost,
@@ -123,7 +125,7 @@ function blockersOf(
   participants: readonly Participant[],
   excused?: ReadonlySet<string>,
 ): readonly Blocker[] {
-  const policy = { ...timingOf(hub, rotation.secret), excused };
+  const policy = { ...timingOf(hub, rotation.secret), excused, isKey: isKey(hub.secrets.declaration(rotation.secret)) };
   const observations = { hosts: [], participants, replicas: [], verifyUntilMs: null };
   return findBlockers(rotation, observations, policy, hub.clock.now());
 }

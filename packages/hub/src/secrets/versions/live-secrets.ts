@@ -16,6 +16,7 @@ import type { Db } from '../../database/schema.ts';
 import { createSharedRun } from '../../database/shared-run.ts';
 import { beforeWrites, readSnapshot } from '../../database/transaction.ts';
 import { awaitOrUnreadable, type Tables } from '../../database/trust-row.ts';
+import { type LiveDeclaration, loadDeclarations, UNDECLARED } from '../policy/declarations.ts';
 import { type LivePolicies, loadPolicies } from '../policy/policy.ts';
 import {
   type AcceptedVersions,
@@ -59,6 +60,8 @@ export interface LiveSecrets {
   /** Whether the secret has an issuer, even if that record is damaged. */
   isIssued(secret: string): boolean;
   policies(): LivePolicies;
+  /** A transaction sees every declaration that was committed before it began. */
+  declaration(secret: string): LiveDeclaration;
   /**
    * Changes when a version, a rotation or the list of issuers changes, and when a version expires. `null` while a secret
    * is unreadable, or an unconfirmed clock leaves a deadline undecided.
@@ -121,6 +124,7 @@ export function createLiveSecrets(
   let held: ReadonlyMap<string, HeldSecret> = new Map();
   let issued: ReadonlySet<string> = new Set();
   let policies: LivePolicies = { bySecret: new Map(), shortestPeriodMs: Number.POSITIVE_INFINITY };
+  let declarations: ReadonlyMap<string, LiveDeclaration> = new Map();
   let names: readonly string[] = [];
   let damaged: readonly string[] = [];
   let byDigest: ReadonlyMap<string, VersionRecord> | undefined;
@@ -151,6 +155,7 @@ export function createLiveSecrets(
         for (const name of await listSecretNames(tx)) next.set(name, await readOne(tx, name, marks.get(name)));
         const withIssuer = await keyedRecord('issuer').listIds(tx);
         const nextPolicies = await loadPolicies(tx, vault);
+        const nextDeclarations = await loadDeclarations(tx, vault);
         const followTime = await clock.prepareToFollow(tx);
         // Swap only after reading everything, so that no request is refused during a reload.
         followTime();
@@ -158,6 +163,7 @@ export function createLiveSecrets(
         names = [...next.keys()].filter((name) => name !== MASTER);
         issued = new Set(withIssuer);
         policies = nextPolicies;
+        declarations = nextDeclarations;
         damaged = [...next].flatMap(([name, secret]) => (secret.unreadableSince === null ? [] : [name]));
         byDigest = undefined;
         heldVersion = version;
@@ -277,6 +283,8 @@ export function createLiveSecrets(
     isIssued: (secret) => issued.has(secret),
 
     policies: () => policies,
+
+    declaration: (secret) => declarations.get(secret) ?? UNDECLARED,
 
     stamp() {
       if (unreadableSince !== null || damaged.length > 0) return null;

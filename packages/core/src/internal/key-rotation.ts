@@ -1,0 +1,2 @@
+export * from '../uses/end-of-key.ts';
+export * from '../uses/key-items.ts';

@@ -1,0 +1,2 @@
+export * from '../uses/declaration.ts';
+export * from '../uses/key-list.ts';

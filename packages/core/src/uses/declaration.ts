@@ -1,0 +1,32 @@
+/** What an operator has said about a secret: what it is for, and what its values look like. */
+import type { KeyList } from './key-list.ts';
+
+export const uses = ['sent', 'signs', 'encrypts', 'fixed'] as const;
+export type Use = (typeof uses)[number];
+
+/** Texts stay as typed, so that an export equals its source. */
+export interface Declaration {
+  /** Without it, the secret rotates as one that is sent. */
+  readonly use?: Use;
+  /** Required with `signs`: how long a signature must stay valid. */
+  readonly lifetime?: string;
+  /** With `signs` or `encrypts`: see `parseKeyList`. */
+  readonly list?: string;
+}
+
+/** A declaration as the engine needs it. */
+export interface UseTerms {
+  readonly use?: Use;
+  readonly lifetimeMs?: number;
+  readonly keyList?: KeyList;
+}
+
+/** Nobody sends a key. So its rotation rests on the versions that processes have, and not on probes and callers. */
+export function isKey({ use }: UseTerms): boolean {
+  return use === 'signs' || use === 'encrypts';
+}
+
+/** Stored data may need any version, so only an operator's command destroys one. */
+export function keepsVersions({ use }: UseTerms): boolean {
+  return use === 'encrypts' || use === 'fixed';
+}
