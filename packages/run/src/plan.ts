@@ -1,4 +1,5 @@
 /** What the command line hands to the wrapper of `rollcall run`. It contains no secret. */
+import type { KeyList } from '@rollcall/core/internal/uses';
 import type { TokenPlacement } from '@rollcall/protocol/internal/network';
 
 export interface RunPlan {
@@ -12,6 +13,8 @@ export interface RunPlan {
   /** From --listen or --hold. At most one is set. */
   readonly proxy?: ProxyPlan | undefined;
   readonly hold?: PortPlan | undefined;
+  /** From --reencrypt and --verify. Each is a line for the shell. */
+  readonly keyCommands?: { readonly reencrypt: string; readonly verify: string } | undefined;
   readonly drainTimeoutMs: number;
   readonly startTimeoutMs: number;
   /** Without --start-timeout, a restart may also take twice as long as the first start. */
@@ -26,6 +29,8 @@ export interface RunSecret {
   /** The same, as the agent sees it. */
   readonly agentPath: string;
   readonly variable: string | undefined;
+  /** A job wants this accepted version instead of the current one. */
+  readonly pinned?: number | undefined;
   /** The list of accepted tokens in a mounted Secret. `path` is then a plain file there, and no agent is on this host. */
   readonly acceptPath?: string | undefined;
 }
@@ -69,6 +74,8 @@ export const RUN_FILE_SUFFIX = '.run';
 export interface Token {
   readonly version: number;
   readonly token: string;
+  /** For a process with a list of keys: the version with which it only verifies or decrypts. */
+  readonly other?: Token;
 }
 
 /** The content of `tokens.json`. */
@@ -78,5 +85,6 @@ export interface Tokens {
   readonly send?: number;
   readonly accept: readonly Token[];
   readonly disabled: readonly { readonly version: number; readonly sha256: string }[];
+  readonly list?: KeyList;
   readonly socket?: string;
 }

@@ -2,6 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
+import { MAX_ORDER } from '@rollcall/core/internal/run';
 import { listKinds } from '@rollcall/core/internal/signed-lists';
 import { parseJson } from '@rollcall/core/json';
 import { parseHostId, parseSecretName, parseServiceIdentity } from '@rollcall/core/keys';
@@ -42,6 +43,11 @@ const pinAnswer = decode.object(
   'pin.',
 );
 
+const reencryptionOrder = decode.object({
+  secret: decode.text(64),
+  program: decode.text(64),
+  order: decode.where(decode.integer(), (order) => order <= MAX_ORDER),
+});
 const secretVariable = decode.object({
   secret: decode.text(limits.secretNameCharacters),
   variable: decode.ifValid(decode.matching(/^[A-Za-z_]\w*$/, 64)),
@@ -81,6 +87,7 @@ const heartbeatAnswer = decode.object({
   urgentRestart: tokenFileNames,
   /** The ids of the programs that may restart now. Absent if the hub grants no such turns. */
   turns: decode.optional(tokenFileNames),
+  reencrypt: decode.optional(decode.list(reencryptionOrder, limits.tokenFilesPerHost)),
   variables: decode.map(decode.listOrEmpty(secretVariable, limits.tokenFilesPerHost), (all) =>
     all.length === 0 ? undefined : new Map(all.map(({ secret, variable }) => [secret, variable ?? null])),
   ),

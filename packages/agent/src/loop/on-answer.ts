@@ -147,6 +147,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
     restart: parsed.restart,
     urgentRestart: parsed.urgentRestart,
     turns: parsed.turns ?? 'ungranted',
+    reencrypt: parsed.reencrypt,
     variables: parsed.variables,
     issued: marked.issued,
     ...(parsed.identities === undefined ? {} : { identities: parsed.identities }),

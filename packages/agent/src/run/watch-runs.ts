@@ -1,11 +1,13 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
-import { type Claim, judgeProcesses } from '@rollcall/core/internal/run';
+
+import { type Claim, holdingOf, judgeProcesses } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { markOf } from '@rollcall/run/internal/credentials';
 import { readTokens } from '../listener/acceptance.ts';
 import { createWakeup, joinReports, plainReport, wakingReport } from '../reports/reports.ts';
+import type { AgentState } from '../state/agent-state.ts';
 import { causeOf } from '../state/files-on-disk.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
@@ -27,6 +29,7 @@ export interface RunPorts {
 
 export interface TokenFilesWithRuns extends TokenFiles {
   readonly holdVariables: (variables: ReadonlyMap<string, string | null> | undefined) => void;
+  readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
 }
 
 interface Watched {
@@ -81,22 +84,26 @@ export function withRuns(
 
   const acceptedOf = (secret: string): number[] => held.get(secret)?.accept.map(({ version }) => version) ?? [];
 
+  /** What a new process would get. */
+  function wantedOf({ secret, version }: TokenFileState): number | null {
+    const other = held.get(secret)?.list && acceptedOf(secret).find((accepted) => accepted !== version);
+    return version === null ? null : holdingOf(version, other);
+  }
+
   /** Finds programs that have closed their inherited files, and names the children that a job has left behind. */
-  async function findMarked(
-    one: Watched,
-    { secret, path, version, revision }: TokenFileState,
-    mayBeOld: boolean,
-  ): Promise<readonly Claim[]> {
-    const { marked } = one;
+  async function findMarked(one: Watched, file: TokenFileState, mayBeOld: boolean): Promise<readonly Claim[]> {
+    const [{ marked }, { secret, path, version, revision }] = [one, file];
     if (marked?.revision === revision && clock.monotonic() < marked.untilMs && (mayBeOld || marked.found.length > 0))
       return marked.found;
     const assignment = held.get(secret);
     const known =
       assignment === undefined ? [] : readTokens(assignment, [...assignment.accept, ...(assignment.refuse ?? [])]);
+    const hasList = assignment?.list !== undefined && known.length > 1;
     const marks = known
-      .filter(([, token]) => token.version !== version)
+      .filter(([, token]) => hasList || token.version !== version)
       .map(([text, token]) => [markOf(path, secretOf(text)), token.version] as const);
-    const found = marks.length === 0 ? [] : await ports.findMarked(new Map(marks));
+    const each = marks.length === 0 ? [] : await ports.findMarked(new Map(marks));
+    const found = hasList ? joinMarks(each).filter((claim) => claim.version !== wantedOf(file)) : each;
     one.marked = { found, revision, untilMs: clock.monotonic() + MARKS_MAX_AGE_MS };
     return found;
   }
@@ -110,13 +117,13 @@ export function withRuns(
     one.programs.read(claims);
     ports.setClaims(file.path, one.programs.answer());
     const accept = acceptedOf(file.secret);
-    let verdict = judgeProcesses(claims, file.version, accept);
+    let verdict = judgeProcesses(claims, wantedOf(file), accept);
     if (verdict.isBehind ? verdict.problem !== undefined : one.clearAt !== file.revision) {
       const marked = await findMarked(one, file, verdict.isBehind);
       const others = claims.filter(
         ({ kind, version }) => kind !== 'holds' || !marked.some((found) => found.version === version),
       );
-      verdict = judgeProcesses([...others, ...marked], file.version, accept);
+      verdict = judgeProcesses([...others, ...marked], wantedOf(file), accept);
     }
     const { isBehind, ...problem } = verdict;
     one.clearAt = isBehind ? undefined : file.revision;
@@ -126,7 +133,7 @@ export function withRuns(
     });
     return {
       state: isBehind ? 'unreloaded' : 'reloaded',
-      restartsAtSwitch: claims.some(({ kind }) => kind === 'restarts'),
+      restartsAtSwitch: file.hasList !== true && claims.some(({ kind }) => kind === 'restarts'),
       ...problem,
       ...(gaps.length > 0 && { gaps: [...gaps, ...(file.gaps ?? [])].slice(0, 2) }),
     };
@@ -164,15 +171,22 @@ export function withRuns(
   function withProcesses(file: TokenFileState): TokenFileState {
     const one = watched.find(({ config }) => config.name === file.name);
     if (one === undefined) return file;
-    const known = { ...file, isRun: true as const, restartsAtSwitch: one.seen?.restartsAtSwitch ?? true };
+    const known = {
+      ...file,
+      isRun: true as const,
+      restartsAtSwitch: one.seen?.restartsAtSwitch ?? file.hasList !== true,
+    };
     if (!isWritten(file)) return known;
-    if (one.seen?.revision !== file.revision) return { ...known, state: 'unreloaded' };
-    const { isWaiting, ...programs } = one.programs.report(file.version);
+    const isOutdatedList = file.hasList === true && held.get(file.secret)?.revision !== file.revision;
+    if (one.seen?.revision !== file.revision || isOutdatedList) return { ...known, state: 'unreloaded' };
+    const { isWaiting, ...programs } = one.programs.report(wantedOf(file));
     return {
       ...known,
       ...(isWaiting && { problem: WAITING.problem }),
       ...one.seen,
       ...programs,
+      // A wrapper from before 0.5 knows no lists.
+      ...(file.hasList && programs.skipsTurns && { hasList: false }),
       ...(file.problem && { problem: file.problem }),
     };
   }
@@ -206,6 +220,10 @@ export function withRuns(
       }
       files.mayRestart(names, urgent, turns);
     },
+    mayReencrypt(orders) {
+      for (const { config, programs } of watched)
+        programs.ordered = orders?.find(({ secret }) => secret === config.secret);
+    },
     holdVariables(next) {
       for (const [secret, variable] of next ?? []) variables.set(secret, variable);
     },
@@ -220,6 +238,14 @@ export function withRuns(
       await Promise.all([files.run(signal), watch(signal)]);
     },
   };
+}
+
+/** A process with a list of keys has a mark for each, beginning with the key that it signs or encrypts with. */
+function joinMarks(marks: readonly Claim[]): Claim[] {
+  return [...Map.groupBy(marks, ({ id }) => id)].map(([id, own]) => {
+    const [version = 0, other] = new Set(own.map((mark) => mark.version));
+    return { kind: 'holds', id, version: holdingOf(version, other) };
+  });
 }
 
 function isWritten({ state, version }: TokenFileState): boolean {

@@ -4,6 +4,7 @@ import {
   fromProgramClaims,
   GRANTS_TURNS,
   hasEnded,
+  holdsOnly,
   NO_ANSWER,
   type WrappedProgram,
 } from '@rollcall/core/internal/run';
@@ -23,6 +24,8 @@ const REPORTS_OF_AN_END = 2;
 
 export class WrappedPrograms {
   grants: Grants = { turns: [] };
+  /** The program that may re-encrypt now. */
+  ordered: { readonly program: string; readonly order: number } | undefined;
   readonly #programs = new Map<number, WrappedProgram>();
   /** For each program whose wrapper has exited after a last claim: how many heartbeats must still report it. */
   readonly #ended = new Map<number, number>();
@@ -48,21 +51,25 @@ export class WrappedPrograms {
       const kind = hasEnded(program.state) ? 'noted' : this.#hasTurn(program) ? 'turn' : undefined;
       return kind !== undefined && this.#present.has(program.id) ? [{ kind, version: 0, id: program.id }] : [];
     });
-    return [{ kind: 'tracks', version: GRANTS_TURNS, id: 0 }, ...answers];
+    const orders = [...this.#programs.values()].flatMap((program): Claim[] =>
+      this.ordered?.program === idOf(program) ? [{ kind: 'order', version: this.ordered.order, id: program.id }] : [],
+    );
+    return [{ kind: 'tracks', version: GRANTS_TURNS, id: 0 }, ...answers, ...orders];
   }
 
-  /** `send` is the version in the token file. */
-  report(send: number | null): { programs: ProgramReport[]; skipsTurns?: true; isWaiting: boolean } {
+  /** `wanted` is the holding that a new process would get. */
+  report(wanted: number | null): { programs: ProgramReport[]; skipsTurns?: true; isWaiting: boolean } {
     const programs = [...this.#programs.values()]
       .slice(0, limits.programsPerTokenFile)
       .map((program): ProgramReport => {
-        const { service, state, handover, budget, restartMs, status } = program;
-        const isBehind = program.version !== send && !hasEnded(state);
+        const { service, state, handover, budget, restartMs, status, reencryption } = program;
+        const isBehind = program.version !== wanted && !hasEnded(state);
         // From here on, the wrapper may begin at any moment.
         const begins = isBehind && state !== 'failed' && this.#hasTurn(program);
         return {
           ...{ id: idOf(program), service, state: begins ? 'restarting' : state, isBehind, handover, budget },
           ...(restartMs !== undefined && { restartMs }),
+          ...(reencryption && { reencryption }),
           ...(status !== undefined && {
             cause: status === NO_ANSWER ? 'did not answer in time' : `exited with status ${status}`,
           }),
@@ -82,7 +89,8 @@ export class WrappedPrograms {
 
   #hasTurn(program: WrappedProgram): boolean {
     const { turns, onlyAccepts } = this.grants;
-    return turns === 'ungranted' || turns.includes(idOf(program)) || onlyAccepts?.includes(program.version) === false;
+    const isOverdue = onlyAccepts !== undefined && !holdsOnly(program.version, onlyAccepts);
+    return turns === 'ungranted' || turns.includes(idOf(program)) || isOverdue;
   }
 }
 

@@ -81,6 +81,10 @@ export interface AgentState {
   readonly restart?: readonly string[];
   /** The part of `restart` that a failed drain must not prevent. */
   readonly urgentRestart?: readonly string[];
+  /** The programs that may re-encrypt now. */
+  readonly reencrypt?:
+    | readonly { readonly secret: string; readonly program: string; readonly order: number }[]
+    | undefined;
   /** The ids of the programs that may restart now. `ungranted`: the hub is of an earlier release, and grants no such turns. */
   readonly turns?: readonly string[] | 'ungranted';
   /** From the last response: the environment variable that each secret was imported from. */

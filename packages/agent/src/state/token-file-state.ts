@@ -26,6 +26,7 @@ export interface TokenFileState
     | 'revision'
     | 'state'
     | 'checksTokens'
+    | 'hasList'
     | 'restartsAtSwitch'
     | 'programs'
     | 'skipsTurns'

@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
 import { quoteForShell, sentTextOf } from '@rollcall/core/internal/credentials';
+import { type KeyList, keyVariables } from '@rollcall/core/internal/uses';
 import { basicCredential, variablesOf } from '@rollcall/platforms/internal/field-formats';
 import type { ServiceConfig } from '@rollcall/protocol';
 import { peerFileNames } from '../identities/peer-checks.ts';
@@ -21,6 +22,7 @@ export interface DirectoryContent {
   readonly disabled: readonly VersionedToken[];
   /** The variable in `env`. */
   readonly variable: string;
+  readonly list?: KeyList | undefined;
   /** For a program that checks the token: where the agent listens for it, and where requests carry the token. */
   readonly service?: Pick<ServiceConfig, 'socket' | 'header' | 'basicUser' | 'queryParameter' | 'trustedProxies'>;
 }
@@ -61,8 +63,10 @@ export const identityFileNames = [
 ] as const;
 
 export function formatFiles(content: DirectoryContent): ReadonlyMap<FileName, Uint8Array> {
-  const { accept, variable, service } = content;
+  const { accept, variable, list, service } = content;
   const { version, token } = accept[0];
+  const others = accept.slice(1).map((of) => of.token);
+  const variables = list ? keyVariables(list, variable, token, others) : variablesOf(token, variable);
   const map = (entry: (token: string, value: string) => string) =>
     lines(mapValues(content).map(([of, value]) => entry(of.token, value)));
   const files: Readonly<Record<FileName, string>> = {
@@ -70,7 +74,7 @@ export function formatFiles(content: DirectoryContent): ReadonlyMap<FileName, Ui
     accept: lines(accept.map((of) => of.token)),
     version: String(version),
     'tokens.json': `${tokensJson(content)}\n`,
-    env: lines(variablesOf(token, variable).map(([name, text]) => `${name}=${quoteForShell(text)}`)),
+    env: lines(variables.map(([name, text]) => `${name}=${quoteForShell(text)}`)),
     'nginx.map': map((of, value) => nginxEntry(expressionFor('nginx', of, service), value)),
     'caddy.map': map((of, value) => `${expressionFor('caddy', of, service)} ${value}`),
     'haproxy.map': map((of, value) => `${sha256(credentialOf(of, service)).toUpperCase()} ${value}`),
@@ -90,12 +94,13 @@ function nginxEntry(expression: string, value: string): string {
   return `# The token of version ${value} is too long for nginx.`;
 }
 
-function tokensJson({ secret, accept, disabled, service }: DirectoryContent): string {
+function tokensJson({ secret, accept, disabled, list, service }: DirectoryContent): string {
   return JSON.stringify({
     secret,
     send: accept[0].version,
     accept: accept.map(({ version, token }) => ({ version, token })),
     disabled: disabled.map(({ version, token }) => ({ version, sha256: sha256(token) })),
+    list,
     ...(service === undefined ? {} : serviceFields(service)),
   });
 }

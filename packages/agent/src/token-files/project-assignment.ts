@@ -41,7 +41,7 @@ export interface FilledTemplate {
 
 /** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
 export function projectAssignment(
-  { secret, epoch, revision, accept, refuse = [], send }: Assignment,
+  { secret, epoch, revision, accept, refuse = [], send, list }: Assignment,
   { purpose, variable, service, sendOnly }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly'>,
   template?: FilledTemplate,
 ): Projection {
@@ -55,6 +55,7 @@ export function projectAssignment(
     accept: [...tokens],
     disabled: refuse.map(read),
     variable,
+    list: sendOnly ? undefined : list,
     ...(service === undefined ? {} : { service }),
   });
   // A sender's content changes only with the token to send. A verifier that was declared as a sender by mistake finds

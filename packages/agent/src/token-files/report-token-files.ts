@@ -126,7 +126,14 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
     programs: tokenFile.programs.map((one) => (one.cause === undefined ? one : { ...one, cause: forHub(one.cause) })),
     ...(tokenFile.skipsTurns && { skipsTurns: true as const }),
   };
-  const program = { checksTokens, ...cause, restartsAtSwitch: tokenFile.restartsAtSwitch === true, ...programs };
+  const list = tokenFile.hasList !== undefined && { hasList: tokenFile.hasList };
+  const program = {
+    checksTokens,
+    ...list,
+    ...cause,
+    restartsAtSwitch: tokenFile.restartsAtSwitch === true,
+    ...programs,
+  };
   return { name, secret, version, revision, digest, ...also, state, ...program, ...findings, ...store };
 }
 

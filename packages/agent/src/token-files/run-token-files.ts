@@ -221,9 +221,11 @@ export function createTokenFiles(
       memories.map((memory) => {
         const { config, status } = memory;
         const program = reloads.report(memory);
+        const [assignment, checksTokens] = [held.get(config.secret), destination.checksTokens(config)];
         return {
           ...(status ?? uncheckedState(config)),
-          checksTokens: destination.checksTokens(config),
+          checksTokens,
+          ...(assignment?.isKey && { hasList: givesList(config, assignment, checksTokens) }),
           ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
         };
       }),
@@ -259,6 +261,13 @@ export function createTokenFiles(
     await clock.sleep(ms, woken.signal);
     wake = () => undefined;
   }
+}
+
+/** Whether the programs of this token file get every accepted version of a key. The agent does not see the readers of a store. */
+function givesList(config: TokenFileConfig, { list }: Assignment, checksTokens: boolean): boolean {
+  if (config.service !== undefined && config.run === undefined) return true;
+  if (config.sendOnly || config.store !== undefined) return false;
+  return config.template === undefined ? list !== undefined : checksTokens;
 }
 
 function uncheckedState({ name, path, secret }: TokenFileConfig): TokenFileState {

@@ -66,7 +66,13 @@ async function findTokenFile(
       context.progress(
         `note: the hub has not named the variable of ${secret}, so the default applies; use --secret VARIABLE=${secret}`,
       );
-    return { secret, path: file.path, agentPath: file.agentPath, variable: variable ?? undefined };
+    return {
+      secret,
+      path: file.path,
+      agentPath: file.agentPath,
+      variable: variable ?? undefined,
+      pinned: wanted.pinned,
+    };
   }
 }
 

@@ -10,7 +10,7 @@ import { usageError } from '../usage-error.ts';
 /** The flags that need --listen, those that need any port, and those that need any restart. */
 const proxyTexts = ['acceptFile', 'header', 'basicUser', 'queryParameter', 'tlsCert', 'tlsKey', 'tlsIdentity'] as const;
 const portTexts = ['to', 'readyPath', 'holdLimit', 'holdTimeout'] as const;
-const daemonTexts = ['name', 'maxUnavailable', 'startTimeout'] as const;
+const daemonTexts = ['name', 'maxUnavailable', 'startTimeout', 'reencrypt', 'verify'] as const;
 type TextFlag = (typeof proxyTexts | typeof portTexts | typeof daemonTexts)[number];
 
 export interface RunOptions extends AgentChoice, Partial<Readonly<Record<TextFlag, string>>> {
@@ -28,6 +28,8 @@ export interface RunOptions extends AgentChoice, Partial<Readonly<Record<TextFla
 export interface WantedSecret {
   readonly secret: string;
   readonly variable: string | undefined;
+  /** From NAME@VERSION. */
+  readonly pinned?: number;
   /** Set if `secret` is the path of a file in a mounted Secret. */
   readonly acceptPath?: string;
   /** Set for the secret that the proxy checks. */
@@ -52,14 +54,18 @@ export function readSecrets(options: RunOptions): WantedSecret[] {
   check('identity', '--tls-identity', identity);
   check('name', '--name', options.name);
   return options.secret.map((text, at) => {
-    const [, variable, secret = ''] = /^(?:([^=]*)=)?(.*)$/s.exec(text) ?? [];
+    const [, variable, named = ''] = /^(?:([^=]*)=)?(.*)$/s.exec(text) ?? [];
     const hint = 'Write --secret NAME or --secret VARIABLE=NAME.';
     check('variable', 'the text before =', variable, hint);
-    if (secret.startsWith('/') || options.acceptFile !== undefined)
-      return { secret, variable, acceptPath: readAcceptFile(options, secret) };
+    if (named.startsWith('/') || options.acceptFile !== undefined)
+      return { secret: named, variable, acceptPath: readAcceptFile(options, named) };
+    const [, secret = '', version] = /^(.*?)(?:@([1-9]\d{0,4}))?$/s.exec(named) ?? [];
     check('secret', 'the name of a secret', secret, hint);
     if (secret === 'master')
       throw usageError('programs cannot get the master key', 'Name a shared token or an issued secret.');
+    if (version !== undefined && isDaemon(options))
+      throw usageError('only a job can name a version', 'Remove @VERSION. A daemon always gets the current versions.');
+    if (version !== undefined) return { secret, variable, pinned: Number(version) };
     if (at > 0 || listen === undefined) return { secret, variable };
     return { secret, variable, service: { name: serviceNameOf(options), identity } };
   });
@@ -82,6 +88,16 @@ function checkCombination(options: RunOptions): void {
     if (stray !== undefined)
       throw usageError(`--${stray.replaceAll(/[A-Z]/g, '-$&').toLowerCase()} requires ${needed}`);
   }
+}
+
+export function readKeyCommands({ reencrypt, verify, acceptFile }: RunOptions): RunPlan['keyCommands'] {
+  if (reencrypt === undefined && verify === undefined) return undefined;
+  if (acceptFile !== undefined) throw usageError('--reencrypt needs an agent on this host', 'Remove --accept-file.');
+  if (reencrypt?.trim() && verify?.trim()) return { reencrypt, verify };
+  throw usageError(
+    '--reencrypt and --verify each need a command',
+    'Give both: one that rewrites all data with the new key, and one that fails unless it can decrypt all data.',
+  );
 }
 
 function isDaemon({ restart, listen, hold }: RunOptions): boolean {

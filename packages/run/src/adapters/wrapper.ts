@@ -1,10 +1,12 @@
 /** Performs the supervisor's actions, and tells it what happens. An error here is a warning: the program goes on. */
+
 import { randomInt } from 'node:crypto';
 import { constants } from 'node:os';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { CLAIM_IDS, describeStartFailure, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
-import { type Address, PORT_PLACEHOLDER, type PortPlan, type RunPlan } from '../plan.ts';
+import { chooseToken } from '../credentials/choose-token.ts';
+import { type Address, PORT_PLACEHOLDER, type PortPlan, type RunPlan, type Token } from '../plan.ts';
 import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
 import { waitLimitMs } from '../supervisor/restart.ts';
 import type {
@@ -19,11 +21,12 @@ import type {
 } from '../supervisor/state.ts';
 import { STOP_SIGNALS, startSupervisor, supervise } from '../supervisor/supervise.ts';
 import { type HeldClaims, NO_CLAIMS, openClaims, readClaims } from './files/claim-locks.ts';
-import { chooseToken, type HeldCredential, takeCredential, unreadableError } from './files/take-credential.ts';
+import { type HeldCredential, takeCredential, unreadableError } from './files/take-credential.ts';
 import { attempt, readTokens } from './files/usable-files.ts';
 import { isListening } from './front/backend.ts';
 import type { Backend, Front } from './front/front.ts';
 import { pickAddress } from './front/port.ts';
+import { KeyCommands } from './process/key-commands.ts';
 import { isInForeground } from './process/process-tree.ts';
 import { Program } from './process/program.ts';
 import type { StopWitness } from './process/stop-witness.ts';
@@ -46,6 +49,7 @@ export class Wrapper {
   readonly #clock = createSystemClock();
   readonly #unit = new SystemdUnit();
   readonly #program = new Program();
+  readonly #keyCommands: KeyCommands | undefined;
   /** For each secret. The program does not inherit these. */
   readonly #claims: readonly HeldClaims[];
   readonly #backends = new Map<number, Backend>();
@@ -62,6 +66,7 @@ export class Wrapper {
     this.#port = plan.proxy ?? plan.hold;
     this.#front = front;
     this.#witness = witness;
+    this.#keyCommands = plan.keyCommands && new KeyCommands(plan, plan.keyCommands, this.#program);
     this.#claims = plan.secrets.map(openClaims);
     this.#first = startSupervisor(settingsOf(plan), plan.secrets.map(readTokens), this.#clock.monotonic());
     this.#state = this.#first.state;
@@ -113,6 +118,8 @@ export class Wrapper {
     if (needsWatchdog(this.#state, this.#clock.monotonic())) survive(() => this.#unit.feedWatchdog());
     survive(() => this.#program.reapOrphans());
     this.#tell({ type: 'looked', files, isWorse: this.#front?.isWorse() === true });
+    if (this.#state.step.name === 'running' && this.#state.stop === undefined)
+      survive(() => this.#keyCommands?.look(this.#state.files, this.#state.settings.id));
   }
 
   #relay(): void {
@@ -133,7 +140,8 @@ export class Wrapper {
     const [state, front] = [this.#state, at === 0 ? this.#front : undefined];
     const all = [...(front?.claims() ?? []), ...versionClaimsOf(state, at, process.pid)];
     if (front?.log !== undefined) front.log.claims = all;
-    claims.set(takesTurns(state) ? [...all, ...toProgramClaims(programOf(state, at))] : all);
+    const program = { ...programOf(state, at), reencryption: this.#keyCommands?.reportOf(at) };
+    claims.set(takesTurns(state) ? [...all, ...toProgramClaims(program)] : all);
   }
 
   async #perform(action: SupervisorAction): Promise<void> {
@@ -192,7 +200,7 @@ export class Wrapper {
       for (const { claims } of credentials) claims.close();
       return this.#tell({ type: 'aborted', error: describeError(thrown) });
     }
-    const tokens = credentials.map(({ version, token }) => ({ version, token }));
+    const tokens = credentials.map(({ version, token, other }) => ({ version, token, ...(other && { other }) }));
     this.#tell({ type: 'started', tokens });
     try {
       const to = this.#port && (this.#port.to ?? (await pickAddress()));
@@ -218,7 +226,7 @@ export class Wrapper {
       if (last === undefined || this.#state.purpose === 'first' || isRollcallError(thrown, 'run_secret_withdrawn'))
         throw thrown;
       warnAbout(thrown);
-      return { ...secret, ...last, claims: NO_CLAIMS };
+      return { ...secret, ...last, list: this.#state.files[at]?.list, claims: NO_CLAIMS };
     }
   }
 
@@ -249,6 +257,7 @@ export class Wrapper {
   async #close(isOrderly: boolean): Promise<void> {
     const { run, standby, leaving } = this.#state;
     if (this.#plan.restarts) {
+      await this.#keyCommands?.close();
       await Promise.all([standby, leaving].flatMap((other) => (other ? this.#stop(other.id) : [])));
       // Alone, the last run also stops the processes whose parent was unknown.
       await this.#stop(run.id);
@@ -270,8 +279,10 @@ export class Wrapper {
 
   #describeVersions(): string {
     const { tokens } = this.#state.run;
+    const name = (held?: Token): string =>
+      held?.other ? `versions ${held.version} and ${held.other.version}` : `version ${held?.version}`;
     const describe = ({ secret, acceptPath }: RunPlan['secrets'][number], at: number): string =>
-      `${acceptPath === undefined ? `version ${tokens[at]?.version}` : 'the new token'} of ${secret}`;
+      `${acceptPath === undefined ? name(tokens[at]) : 'the new token'} of ${secret}`;
     return this.#plan.secrets.map(describe).join(' and ');
   }
 }

@@ -2,15 +2,17 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { isSingle, shapedOf } from '@rollcall/core/internal/credentials';
+import { type KeyList, keyVariables } from '@rollcall/core/internal/uses';
 import { fieldsOf, secretOf } from '@rollcall/core/issuers';
 import { importedVariableOf, variablesOf } from '@rollcall/platforms/internal/field-formats';
 import { readLogin } from '@rollcall/platforms/internal/issuers';
-import type { RunSecret } from '../plan.ts';
+import type { RunSecret, Token } from '../plan.ts';
 import { MARK_VARIABLE, markOf } from './marks.ts';
 
-export interface Credential extends RunSecret {
-  readonly version: number;
-  readonly token: string;
+export interface Credential extends RunSecret, Token {
+  readonly list?: KeyList | undefined;
+  /** For `--verify`: the variables of a list get only this key. */
+  readonly only?: Token;
 }
 
 /** Whether the credential has one variable for each field, and none for the whole. */
@@ -19,19 +21,26 @@ function hasSeveralVariables(token: string): boolean {
   return shaped ? !isSingle(shaped) : fieldsOf(token) !== undefined && readLogin(token) === undefined;
 }
 
+function keysOf({ token, other }: Token): [string, ...string[]] {
+  return other === undefined ? [token] : [token, other.token];
+}
+
 /** `inherited` has the marks of an outer `rollcall run`. Throws `usage` if two secrets need the same variable. */
 export function environmentOf(
   credentials: readonly Credential[],
   inherited: string | undefined,
 ): Record<string, string> {
-  const marks = credentials.map(({ agentPath, token }) => markOf(agentPath, secretOf(token)));
+  const marks = credentials.flatMap((one) => keysOf(one).map((token) => markOf(one.agentPath, secretOf(token))));
   const variables = new Map([[MARK_VARIABLE, [...(inherited ? [inherited] : []), ...marks].join(',')]]);
   const described = new Set<unknown>();
-  for (const { token, variable } of credentials) {
+  for (const credential of credentials) {
+    const { variable, list, only } = credential;
+    const [token, ...others] = only ? [only.token] : keysOf(credential);
     const hasSeveral = hasSeveralVariables(token);
     const format = hasSeveral ? undefined : readLogin(token)?.format;
     const prefix = variable !== undefined && hasSeveral ? `${variable}_` : '';
-    const all = variablesOf(token, variable ?? importedVariableOf(token) ?? format?.urlVariable ?? 'NODE_TOKEN');
+    const own = variable ?? importedVariableOf(token) ?? format?.urlVariable ?? 'NODE_TOKEN';
+    const all = list ? keyVariables(list, own, token, others) : variablesOf(token, own);
     // The variables of a client library can describe only one login, so a further one gets only its URL.
     for (const [name, value] of format && described.has(format) ? all.slice(0, 1) : all) {
       if (variables.has(prefix + name)) {

@@ -1,6 +1,8 @@
 /** What the agent and systemd are told about the supervisor's state. */
+
 import { type Claim, NO_ANSWER, type ProgramState, type WrappedProgram } from '@rollcall/core/internal/run';
-import { canGoBack, type SupervisorState } from './state.ts';
+import { wantedHolding } from '../credentials/choose-token.ts';
+import { canGoBack, type SupervisorState, versionsOf } from './state.ts';
 
 /** A daemon does from its first start on. */
 export function takesTurns({ settings, reported }: SupervisorState): boolean {
@@ -28,7 +30,7 @@ export function versionClaimsOf(state: SupervisorState, at: number, id: number):
   // The previous versions stay claimed until the proof ends, so that the rotation cannot end the way back.
   const wayBack = step.name !== 'running' && canGoBack(state) ? state.previous : undefined;
   const held = 'exit' in step ? [] : [run.tokens, standby?.tokens, leaving?.tokens, wayBack];
-  const versions = new Set(held.flatMap((tokens) => tokens?.[at]?.version ?? []));
+  const versions = new Set(held.flatMap((tokens) => versionsOf(tokens ?? [])[at] ?? []));
   const claims = [...versions].flatMap((version): Claim[] => [
     { kind: 'holds', version, id },
     ...(settings.restarts && stop === undefined ? [{ kind: 'restarts', version, id } as const] : []),
@@ -37,7 +39,7 @@ export function versionClaimsOf(state: SupervisorState, at: number, id: number):
   if (failure !== undefined && failed !== undefined && failed !== state.reported[at])
     claims.push({ kind: failure.kind, version: failed, id, detail: failure.detail ?? 0 });
   if (at === 0 && step.name === 'starting' && step.isSilent)
-    claims.push({ kind: 'failed', version: state.files[0]?.send ?? 0, id, detail: NO_ANSWER });
+    claims.push({ kind: 'failed', version: wantedHolding(state.files[0]) ?? 0, id, detail: NO_ANSWER });
   return claims;
 }
 

@@ -103,7 +103,10 @@ export function goBack(state: SupervisorState, nowMs: number, cause: Cause): Tra
   const { purpose, previous = [], run } = state;
   if (purpose === 'back') return keepStandby(state);
   const failed = { ...state, failure: failureOf(state, nowMs, cause), reported: versionsOf(previous) };
-  const version = run.tokens.find(({ token }, at) => token !== previous[at]?.token)?.version ?? 0;
+  const changed = run.tokens.find(
+    ({ token, other }, at) => token !== previous[at]?.token || other?.token !== previous[at].other?.token,
+  );
+  const version = changed?.version ?? 0;
   const next = state.standby ? keepStandby(failed) : replaceRun({ ...failed, purpose: 'back' }, nowMs);
   return to(next.state, { type: 'log_failure', cause, version }, ...next.actions);
 }

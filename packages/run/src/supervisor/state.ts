@@ -1,6 +1,8 @@
 /** What the supervisor knows, what it hears, and what it asks for. */
+
 import type { ErrorCode } from '@rollcall/core/errors';
 import type { AgentAnswer, Claim, Handover, ProgramState } from '@rollcall/core/internal/run';
+import { holdingOfToken, wantedHolding } from '../credentials/choose-token.ts';
 import type { RunPlan, Token, Tokens } from '../plan.ts';
 
 export interface Settings
@@ -149,13 +151,14 @@ export function to(state: SupervisorState, ...actions: readonly SupervisorAction
   return { state, actions };
 }
 
+/** The supervisor treats the holding of a list of keys like any other version. */
 export function versionsOf(tokens: readonly Token[]): number[] {
-  return tokens.map(({ version }) => version);
+  return tokens.map(holdingOfToken);
 }
 
-/** Whether these are the versions that the host sends. */
+/** Whether these are the versions that a new process would get. */
 export function areWanted({ files }: SupervisorState, versions: readonly number[]): boolean {
-  return versions.every((version, at) => version === files[at]?.send);
+  return versions.every((version, at) => version === wantedHolding(files[at]));
 }
 
 export function areAccepted({ files }: SupervisorState, tokens: readonly Token[]): boolean {

@@ -148,6 +148,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       services.update(next);
       tokenFiles.hold(assignmentsInUse(next));
       tokenFiles.holdVariables(next.variables);
+      tokenFiles.mayReencrypt(next.reencrypt);
       if (isStateConfirmed(next)) tokenFiles.confirm();
       storeQuestions.update(next);
       issuers?.update(next);

@@ -12,6 +12,7 @@ import {
   type RunOptions,
   readGrant,
   readHold,
+  readKeyCommands,
   readProxy,
   readSecrets,
   readService,
@@ -39,7 +40,8 @@ export const runVerb: Verb = defineVerb<RunOptions>({
   options: [
     {
       flags: '--secret <name...>',
-      description: 'NAME or VARIABLE=NAME; the default variable is that of the import, or NODE_TOKEN',
+      description:
+        'NAME or VARIABLE=NAME, for a job also with @VERSION; the default variable is that of the import, or NODE_TOKEN',
     },
     { flags: '--restart', description: 'restart the program when its host switches' },
     { flags: '--listen <address>', description: 'also accept callers here, and check the first secret' },
@@ -85,6 +87,8 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       flags: '--hold-limit <count>',
       description: `turn callers away beyond this many held ones (default: ${DEFAULTS.holdLimit})`,
     },
+    { flags: '--reencrypt <command>', description: 'for a key that encrypts: rewrites all data with the new version' },
+    { flags: '--verify <command>', description: 'and this fails unless the key that it gets decrypts all data' },
     { flags: '--grant <user>', description: 'start nothing, and let this USER or :GROUP run the command' },
     { flags: '--install <directory>', description: 'start nothing, and copy Rollcall there for another image' },
     stateOption,
@@ -104,6 +108,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       throw usageError('the program is missing', 'Put it after two dashes: `rollcall run --secret NAME -- PROGRAM`.');
     const [wanted, proxy, hold] = [readSecrets(options), readProxy(options, args), readHold(options, args)];
     const service = readService(options, program);
+    const keyCommands = readKeyCommands(options);
     const drainTimeoutMs = readTimeout('--drain-timeout', options.drainTimeout);
     const startTimeoutMs = readTimeout('--start-timeout', options.startTimeout);
     const runner = await import('@rollcall/run/internal/launch');
@@ -120,6 +125,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       startTimeoutMs,
       adaptsStartTimeout: options.startTimeout === undefined,
       ...service,
+      keyCommands,
       hold,
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,

@@ -1,7 +1,9 @@
 /** Takes a version out of a token file, so that the agent cannot miss the process that gets it. */
+
 import { RollcallError } from '@rollcall/core/errors';
+import { chooseToken, holdingOfToken } from '../../credentials/choose-token.ts';
 import type { Credential } from '../../credentials/environment.ts';
-import type { RunSecret, Token, Tokens } from '../../plan.ts';
+import type { RunSecret } from '../../plan.ts';
 import { type HeldClaims, openClaims } from './claim-locks.ts';
 import { readTokens } from './usable-files.ts';
 
@@ -9,14 +11,7 @@ export interface HeldCredential extends Credential {
   readonly claims: HeldClaims;
 }
 
-/** The version `preferred` while it is accepted, and otherwise the one to send. */
-export function chooseToken(tokens: Tokens | undefined, preferred: number | undefined): Token | undefined {
-  return [preferred, tokens?.send].flatMap(
-    (wanted) => tokens?.accept.find(({ version }) => version === wanted) ?? [],
-  )[0];
-}
-
-export function takeCredential(of: RunSecret, preferred?: number): HeldCredential {
+export function takeCredential(of: RunSecret, preferred: number | undefined = of.pinned): HeldCredential {
   const claims = openClaims(of);
   let claimed: number | undefined;
   // The agent lists the claims after it has written the file. So a claim is safe once the file is unchanged after it.
@@ -28,8 +23,12 @@ export function takeCredential(of: RunSecret, preferred?: number): HeldCredentia
       if (tokens === undefined || of.acceptPath !== undefined) throw unreadableError(of);
       throw new RollcallError('run_secret_withdrawn', { secret: of.secret });
     }
-    if (chosen.version === claimed) return { ...of, version: chosen.version, token: chosen.token, claims };
-    claimed = chosen.version;
+    if (of.pinned !== undefined && chosen.version !== of.pinned) {
+      claims.close();
+      throw new RollcallError('run_version_missing', { secret: of.secret, version: of.pinned });
+    }
+    if (holdingOfToken(chosen) === claimed) return { ...of, ...chosen, list: tokens?.list, claims };
+    claimed = holdingOfToken(chosen);
     claims.set([{ kind: 'holds', version: claimed, id: process.pid }]);
   }
 }
