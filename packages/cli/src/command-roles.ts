@@ -57,6 +57,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'auth-method deny': ['decideAuthMethod'],
   'auth-method reset': ['clearAuthMethod'],
   'secret create': ['createSecret'],
+  'secret declare': ['declareSecret'],
   'secret issuer': ['setIssuer'],
   'secret import': ['createSecret'],
   'secret adopt': ['adoptFromHosts', 'adoptTokens'],

@@ -85,7 +85,7 @@ async function readNames(context: Context, body: Change): Promise<string[]> {
 }
 
 /** Also with `--quiet` and `--json`, so that the log of a script has it. */
-function warn({ io, view }: Context, text: string, names: readonly string[] = []): void {
+export function warn({ io, view }: Context, text: string, names: readonly string[] = []): void {
   const more = names.length - limits.outputListRows;
   const shown = [...names.slice(0, limits.outputListRows), ...(more > 0 ? [`… and ${more} more`] : [])];
   const lines = [...wrap(`Warning: ${text}`, view.width), ...shown.flatMap((name) => indented(name, view, 2))];

@@ -6,7 +6,7 @@ export const issuerRows = {
   credential_malformed: [400, 2, 'The credential cannot be used.', 'Give one word, a URL with a password, variables or a JSON object: see docs/reference/credential-shapes.md.'],
   credential_ambiguous: [400, 2, 'The credential can be read in more than one way.', 'Choose with --secret-field, --database or --literal: see docs/reference/credential-shapes.md.'],
   agents_too_old: [409, 3, 'These agents are too old for this credential or its issuer.', 'Upgrade them first: see docs/operations/upgrade.md.'],
-  replicas_too_old: [503, 3, 'An issuer cannot be asked for a version while the hub is partly upgraded.', 'Upgrade or stop the old replicas, and repeat the command. `rollcall hub status` shows their versions.', 'retry'],
+  replicas_too_old: [503, 3, 'This is not possible while the hub is partly upgraded.', 'Upgrade or stop the old replicas, and repeat the command. `rollcall hub status` shows their versions.', 'retry'],
   issuer_unavailable: [409, 3, 'The issuer of this secret does not report.', 'Add the secret to `issuers` in the configuration of that agent, and restart it. Or choose another host: `rollcall secret issuer SECRET HOST`.', 'retry'],
   issuer_pending: [409, 3, 'The issuer has not created the new version yet.', 'The rotation waits in the phase planned, and the issuer keeps trying. `rollcall rotation status` shows the cause. To cancel, choose the issuer again: `rollcall secret issuer SECRET HOST`.', 'retry'],
   issuer_value_missing: [409, 2, 'The hub cannot generate this credential.', 'Create it in the system that checks it, then run `rollcall rotation start SECRET --value-file FILE`.'],

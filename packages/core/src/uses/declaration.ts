@@ -12,6 +12,19 @@ export interface Declaration {
   readonly lifetime?: string;
   /** With `signs` or `encrypts`: see `parseKeyList`. */
   readonly list?: string;
+  /** `keep`, `rcf`, or see `parseFormat`. */
+  readonly format?: string;
+  /** For a vendor's key: the date on which its newest version expires, `never` or `unknown`. */
+  readonly expires?: string;
+}
+
+export const declarationKeys = ['use', 'lifetime', 'list', 'format', 'expires'] as const;
+
+/** Takes the fields of a declaration from a larger object. */
+export function pickDeclaration(
+  from: { readonly [Key in keyof Declaration]?: Declaration[Key] | undefined },
+): Declaration {
+  return Object.fromEntries(declarationKeys.flatMap((key) => (from[key] === undefined ? [] : [[key, from[key]]])));
 }
 
 /** A declaration as the engine needs it. */

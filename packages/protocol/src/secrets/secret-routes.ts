@@ -9,6 +9,7 @@ import { setIssuerBody } from '../heartbeat/issuer-messages.ts';
 import { revocation } from '../schema/revocation.ts';
 import { get, nothing, post } from '../schema/route.ts';
 import { sentence } from '../schema/text-kinds.ts';
+import { declareBody } from './declaration.ts';
 import { mapAnswer } from './map.ts';
 import { acceptBody, planAnswer, planQuery } from './plan.ts';
 import { policyAnswer, policyBody } from './policy.ts';
@@ -242,6 +243,14 @@ export const secretRoutes = {
     'Add or remove an owner of a secret',
     ownersBody,
     listOwnersAnswer,
+  ),
+  declareSecret: post(
+    'operator',
+    '/v1/secrets/:name/declaration',
+    'admin',
+    'Declare the use, format or expiry of a secret',
+    declareBody,
+    secretRow,
   ),
   createSecret: post('operator', '/v1/secrets', 'admin', 'Create or import a secret', createSecretBody, secretRow),
 } as const;

@@ -21,6 +21,7 @@ import {
   time,
   word,
 } from '../schema/text-kinds.ts';
+import { declaration, likelyUse } from './declaration.ts';
 
 const versionRow = Type.Object({
   version: count(1),
@@ -42,7 +43,7 @@ const versionRow = Type.Object({
   revoked: Type.Optional(Type.Boolean()),
   /** A restore has lost why hosts left this disabled or enabled version, or a later one. */
   mayHaveLeaked: Type.Optional(Type.Boolean()),
-  /** When the value of a disabled version is destroyed. */
+  /** When the value of a disabled version is destroyed. Absent if only an operator destroys it. */
   destroyAt: Type.Optional(time()),
 });
 
@@ -94,6 +95,10 @@ export const secretRow = Type.Object({
   usedBy: Type.Optional(Type.Array(participant())),
   /** The value is short enough to guess. */
   weak: Type.Optional(Type.Boolean()),
+  ...declaration.properties,
+  likelyUse,
+  /** Hosts get no new version until the use is declared again. */
+  isDeclarationDamaged: Type.Optional(Type.Boolean()),
   /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
   ahead: Type.Optional(Type.Array(hostId())),
   /** With `ahead`: whether these are more than half of the active hosts that have the secret. */
@@ -159,6 +164,7 @@ export const createSecretBody = Type.Object({
   /** The environment variable that had the value. `rollcall run` sets it by default. */
   variable: Type.Optional(Type.String({ kind: 'word', maxLength: 64, pattern: '^[A-Za-z_][A-Za-z0-9_]*$' })),
   usedBy: Type.Optional(Type.Array(participant(), { maxItems: limits.importedHosts })),
+  ...declaration.properties,
 });
 export type CreateSecretBody = Static<typeof createSecretBody>;
 

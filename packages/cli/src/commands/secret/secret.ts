@@ -3,6 +3,7 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Answers } from '@rollcall/core/internal/credentials';
+import { type Declaration, pickDeclaration } from '@rollcall/core/internal/declaring';
 import { nameDependent } from '@rollcall/core/internal/dependents';
 import { parseParticipant, parsePurpose, parseSecretName } from '@rollcall/core/keys';
 import { countOf, printable } from '@rollcall/core/wording';
@@ -10,12 +11,14 @@ import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } 
 import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
+import { formatDeclared } from '../../output/declaration.ts';
 import { firstOf } from '../../output/page.ts';
 import { formatSecret, formatSecrets } from '../../output/secrets.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Noun, type Result, type Verb, yesOption } from '../../verb.ts';
 import { withRotationHints } from '../rotation/rotation-results.ts';
 import { adopt } from './secret-adopt.ts';
+import { declare, expiresOption, useOptions } from './secret-declare.ts';
 import { importIssued, issuer, issuerOption } from './secret-issuer.ts';
 import { list } from './secret-list.ts';
 import { owner } from './secret-owner.ts';
@@ -24,16 +27,19 @@ import { dismiss, scan } from './secret-scan.ts';
 import { verifier } from './secret-verifier.ts';
 import { deleteSecret, destroy, disable, enable } from './secret-versions.ts';
 
-interface ParticipantsOptions {
+interface CreateOptions extends Declaration {
+  readonly variable?: string;
   readonly usedBy?: readonly string[];
 }
 
-interface ImportOptions extends ParticipantsOptions, ImportSource, Omit<Answers, 'literal'> {
+interface ImportOptions extends CreateOptions, ImportSource, Omit<Answers, 'literal'> {
   readonly issuer?: string;
   readonly weak?: boolean;
   readonly scheme?: 'hkdf' | 'hmac-sha256';
   readonly info?: readonly string[];
 }
+
+const VARIABLE = /^[A-Za-z_]\w{0,63}$/;
 
 const participantsOption = {
   flags: '--used-by <host...>',
@@ -41,16 +47,31 @@ const participantsOption = {
     'users of a shared token: host ids, pool:NAME, or caller:NAME for a program without an agent (default: all hosts)',
 };
 
-const create = defineVerb<ParticipantsOptions>({
+const create = defineVerb<CreateOptions>({
   usage: 'create <name>',
   summary: 'Create a secret with a random value',
   details: 'The hub generates the value and never displays it.',
   examples: ['rollcall secret create master', 'rollcall secret create fleet-token --used-by all caller:deploy'],
-  options: [participantsOption],
-  run: async (context, [name], { usedBy }) => {
-    const body = { name: parseSecretName(name), ...readParticipants(name, usedBy) };
+  options: [
+    participantsOption,
+    { flags: '--variable <name>', description: 'variable that `rollcall run` sets' },
+    ...useOptions,
+  ],
+  run: async (context, [name], options) => {
+    const { usedBy, variable } = options;
+    if (variable !== undefined && name === 'master') throw sharedTokensOnly('--variable applies');
+    if (variable !== undefined && !VARIABLE.test(variable))
+      throw usageError('--variable must be the name of an environment variable');
+    if (options.format === 'keep')
+      throw usageError('a new secret has no format to keep', 'Name one, such as --format hex:32.');
+    const body = {
+      name: parseSecretName(name),
+      ...readParticipants(name, usedBy),
+      ...(variable !== undefined && { variable }),
+      ...pickDeclaration(options),
+    };
     const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));
-    return { json: secret, text: formatCreated('Created', secret) };
+    return { json: secret, text: [...formatCreated('Created', secret), ...formatDeclared(secret, context.view)] };
   },
 });
 
@@ -80,6 +101,8 @@ const importSecret = defineVerb<ImportOptions>({
     },
     { flags: '--info <purpose=text...>', description: 'with hmac-sha256: the info string for each purpose' },
     participantsOption,
+    ...useOptions,
+    expiresOption,
     issuerOption,
     ...answerOptions,
     { flags: '--weak', description: 'allow a guessable shared token (under 22 characters)' },
@@ -88,11 +111,14 @@ const importSecret = defineVerb<ImportOptions>({
     if (options.issuer !== undefined) return importIssued(context, parseSecretName(name), options);
     if ((options.secretField ?? options.database) !== undefined)
       throw usageError('--secret-field and --database require --issuer');
-    const body = await readImport(context, parseSecretName(name), options);
+    const body = { ...(await readImport(context, parseSecretName(name), options)), ...pickDeclaration(options) };
     const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));
     const length = Buffer.byteLength(body.value ?? '', 'base64url');
     const size = `The value has ${countOf(length, name === 'master' ? 'byte' : 'character')}.`;
-    return { json: { ...secret, length }, text: [...formatCreated('Imported', secret), size] };
+    return {
+      json: { ...secret, length },
+      text: [...formatCreated('Imported', secret), size, ...formatDeclared(secret, context.view)],
+    };
   },
 });
 
@@ -168,6 +194,7 @@ export const secretNoun: Noun = {
   verbs: [
     create,
     importSecret,
+    declare,
     adopt,
     list,
     show,
@@ -208,7 +235,7 @@ async function readImport(context: Context, name: string, options: ImportOptions
     if (scheme !== undefined) throw usageError('--scheme applies only to the master key', 'Remove --scheme.');
     const value = encodeBase64url(await readImportedValue(context, name, options));
     const { variable = '' } = options;
-    const named = /^[A-Za-z_]\w{0,63}$/.test(variable) && { variable };
+    const named = VARIABLE.test(variable) && { variable };
     return { name, value, ...readParticipants(name, usedBy), ...named, ...(weak === true ? { weak } : {}) };
   }
   if (weak === true)

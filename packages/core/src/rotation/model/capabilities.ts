@@ -76,7 +76,11 @@ export function whyUnsupported(kind: CredentialKind, capability: Capability): Un
   return unsupported[kind][capability];
 }
 
-export function assertCapable(kind: CredentialKind, capability: Capability): void {
+export function assertCapable(kind: CredentialKind, capability: Capability, secret?: string): void {
   const found = whyUnsupported(kind, capability);
-  if (found !== undefined) throw new RollcallError(found.code, { cause: found.reason });
+  if (found === undefined) return;
+  throw new RollcallError(found.code, {
+    cause: found.reason,
+    ...(kind === 'fixed' && secret !== undefined && { secret }),
+  });
 }

@@ -2,6 +2,7 @@
 
 import { decodeBase64url, decodeUtf8, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import { generateNext, mergeDeclaration } from '@rollcall/core/internal/declaring';
 import { assertMasterVersion, type MasterScheme, parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { refusalAt } from '@rollcall/core/pins';
@@ -30,12 +31,12 @@ import {
   findSecret,
   findSecretByDigest,
   MASTER,
-  newTokenValue,
   readSecret,
   writeSecret,
   writeVersion,
 } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { declareNewSecret } from './declare-secret.ts';
 import { showSecret } from './show-secret.ts';
 
 export async function createSecret(
@@ -87,6 +88,7 @@ export async function storeSecret(
   await writeSecret(tx, hub.vault, { name, weak, createdAtMs: now });
   await writeVersion(tx, hub.vault, version);
   if (body.variable !== undefined) await writeMeta(tx, hub.vault, `variable ${name}`, body.variable);
+  const declared = await declareNewSecret(hub, tx, version, body);
   const participants = await addParticipants(hub, tx, name, body.usedBy ?? []);
   await noteParticipants(hub, tx, name, []);
   await appendAudit(tx, {
@@ -95,7 +97,7 @@ export async function storeSecret(
     action: body.value === undefined ? 'secret.created' : 'secret.imported',
     target: name,
     outcome: 'done',
-    details: { version: 1, ...(scheme === null ? { participants, weak } : { scheme: scheme.name }) },
+    details: { version: 1, ...(scheme === null ? { participants, weak, ...declared } : { scheme: scheme.name }) },
   });
   // From now on the hub signs its time, and agents ignore earlier times. The hub must not restart at an earlier one.
   await hub.clock.save(tx);
@@ -160,8 +162,10 @@ function readMaster(hub: Basics, { value, scheme = { name: 'hkdf' } }: Omit<Crea
 }
 
 /** `createTokenVerifier` throws if the hub could not verify the imported token later. */
-function readToken(hub: Basics, { value, weak = false }: Omit<CreateSecretBody, 'name'>): NewValue {
-  if (value === undefined) return { value: newTokenValue(hub), scheme: null, weak: false };
+function readToken(hub: Basics, body: Omit<CreateSecretBody, 'name'>): NewValue {
+  const { value, weak = false } = body;
+  if (value === undefined)
+    return { value: utf8(generateNext(mergeDeclaration({}, body), undefined, hub.random)), scheme: null, weak: false };
   const bytes = decodeBase64url(value);
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);
   if (text === undefined) throw new RollcallError('malformed_token');

@@ -6,6 +6,7 @@ import type { Using } from '../../hub.ts';
 import { changeOwners, showOwners } from '../../secrets/versions/owners.ts';
 import { showMap } from '../show-map/show-map.ts';
 import { changeParticipants, createSecret } from './create-secret.ts';
+import { declareSecret } from './declare-secret.ts';
 import { deleteSecret } from './delete-secret.ts';
 import { destroyDisabledVersion, endEnabledVersion } from './disabled-versions.ts';
 import { previewChange } from './preview-change.ts';
@@ -28,6 +29,7 @@ export function registerSecretRoutes(on: OperatorRegister, hub: Using<'evidence'
     },
     { isOpenDuringRestore: true },
   );
+  on(routes.declareSecret, async ({ name, body, actor }) => declareSecret(hub, name, body, actor));
   on(routes.listOwners, async ({ name }) => showOwners(hub, name));
   on(routes.changeOwners, async ({ name, body, actor }) => changeOwners(hub, name, body, actor));
   on(routes.disableVersion, async ({ name, body, actor }) => endEnabledVersion(hub, name, body.version, actor), {

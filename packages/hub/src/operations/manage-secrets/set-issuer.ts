@@ -17,6 +17,7 @@ import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import { listVersions, readSecret } from '../../secrets/versions/secrets.ts';
 import { catchUp, commitChange } from '../../transactions/refresh.ts';
 import { createSecret } from './create-secret.ts';
+import { declareIssued } from './declare-secret.ts';
 import { showSecret } from './show-secret.ts';
 
 /** Also cancels a rotation that waits for its value, unless its issuer is gone, and replaces a damaged record. */
@@ -55,6 +56,7 @@ export async function assignIssuer(
     throw new RollcallError('rotation_running', { hosts: [] });
   for (const version of await listVersions(tx, hub.vault, name))
     if (version.state === 'current') await assertNewAgents(hub, tx, version, host);
+  if (before === undefined) await declareIssued(hub, tx, name);
   const evidence = typeof before === 'object' && before.host === host ? before.evidence : undefined;
   const takesOver = typeof before === 'object' && before.host !== host && isIssuerGone(hub, before);
   const endsOn = before === undefined ? 'undecided' : before === 'unreadable' ? undefined : before.endsOn;

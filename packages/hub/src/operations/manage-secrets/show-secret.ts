@@ -2,6 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
+import { keepsVersions } from '@rollcall/core/internal/declaring';
 import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
 import {
   destroyAtMs,
@@ -25,6 +26,7 @@ import { listParticipants, showParticipant } from '../../secrets/assignments/par
 import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
 import { findIssuer, showIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { findLogins } from '../../secrets/issuers/old-passwords.ts';
+import { showDeclaration } from '../../secrets/policy/show-declaration.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
@@ -48,6 +50,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
     ...row,
+    ...(await showDeclaration(hub, db, name)),
     ...(await showDetour(hub, db, row)),
     ...(await showStores(hub, db, name)),
     ...showIssuer(name, await findIssuer(hub, db, name), hub.clock.now(), hub.secrets.rotation(name)),
@@ -101,7 +104,7 @@ export async function judgeRefused(
   });
 }
 
-async function showVersions({ vault, clock, trust }: SecretHub, db: Db, name: string): Promise<SecretRow> {
+async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db, name: string): Promise<SecretRow> {
   const secret = await findSecret(db, vault, name);
   if (secret === undefined) throw new RollcallError('secret_unknown', { secret: name });
   const rotation = await findRotation(db, vault, name);
@@ -112,7 +115,7 @@ async function showVersions({ vault, clock, trust }: SecretHub, db: Db, name: st
       version: version.version,
       scheme: version.scheme?.name ?? 'token',
       createdAt: toTime(version.createdAtMs),
-      ...stateAndTimes(version, rotation, clock.now()),
+      ...stateAndTimes(version, rotation, clock.now(), keepsVersions(secrets.declaration(name))),
       ...(version.state === 'disabled' && version.version < suspectBelow && { mayHaveLeaked: true }),
     };
     const hasEnded = row.state === 'disabled' || Date.parse(row.verifyUntil ?? '') <= clock.now();
@@ -139,10 +142,11 @@ function stateAndTimes(
   version: VersionRecord,
   rotation: Rotation | undefined,
   nowMs: number,
+  isKept: boolean,
 ): Pick<SecretRow['versions'][number], 'state' | 'verifyUntil' | 'destroyAt'> {
   if (isEnabled(version, nowMs)) return { state: 'enabled', verifyUntil: toTimeOrNull(version.enabledUntilMs) };
   if (version.state === 'disabled') {
-    return { state: 'disabled', verifyUntil: null, destroyAt: toTime(destroyAtMs(version)) };
+    return { state: 'disabled', verifyUntil: null, ...(!isKept && { destroyAt: toTime(destroyAtMs(version)) }) };
   }
   const deadlineMs = version.version === rotation?.from ? deadlineOf(version, rotation) : null;
   return { state: stateOf(version, rotation), verifyUntil: toTimeOrNull(deadlineMs) };

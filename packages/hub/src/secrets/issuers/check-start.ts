@@ -2,8 +2,6 @@
 
 import { decodeUtf8, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import type { CredentialKind } from '@rollcall/core/internal/capabilities';
-import { parseGivenSuccessor } from '@rollcall/core/internal/credentials';
 import { assertSuccessor, fieldsOf, isSilent } from '@rollcall/core/issuers';
 import { refusalAt } from '@rollcall/core/pins';
 import { createTokenVerifier } from '@rollcall/core/verify';
@@ -12,7 +10,7 @@ import type { Caches } from '../../hub.ts';
 import { isShaped, knowsNoShapes } from '../../legacy/old-readers.ts';
 import { readMembership } from '../assignments/participants.ts';
 import type { StartInput } from '../rotation/kind.ts';
-import { findSecretByDigest, newTokenValue, type VersionRecord } from '../versions/secrets.ts';
+import { findSecretByDigest, type VersionRecord } from '../versions/secrets.ts';
 import { describeGoneIssuer, findIssuer, isIssuerGone } from './issuer-record.ts';
 
 /** Throws `agents_too_old`, `replicas_too_old` or `issuer_unavailable`. An issuer that reports a failure only blocks the rotation. */
@@ -38,30 +36,14 @@ export async function assertIssuerPresent(
 
 /** A replica of 0.3 cannot ask for the value of a stored rotation, and would enforce its deadline without one. */
 async function assertNoOldReplica(db: Db): Promise<void> {
-  // These rows need no MAC check, because they can only refuse a start.
-  const rows = await db
-    .selectFrom('replicas')
-    .select('name')
-    .where('version', 'like', '0.3.%')
-    .orderBy('name')
-    .execute();
-  if (rows.length > 0) throw new RollcallError('replicas_too_old', { replicas: rows.map(({ name }) => name) });
+  const replicas = await listReplicasOf(db, /^0\.3\./);
+  if (replicas.length > 0) throw new RollcallError('replicas_too_old', { replicas });
 }
 
-/** Returns `undefined` if an issuer creates the value. A random token would lock out the callers of another system. */
-export async function chooseNextValue(
-  hub: Caches,
-  tx: Tx,
-  current: VersionRecord,
-  kind: CredentialKind,
-  given: string | undefined,
-): Promise<Uint8Array | undefined> {
-  if (given !== undefined) {
-    if (kind === 'issued') throw new RollcallError('issuer_value_refused');
-    return verifyNextValue(hub, tx, current, parseGivenSuccessor(textOf(current) ?? '', given));
-  }
-  if (kind === 'issued_by_hand') throw new RollcallError('issuer_value_missing');
-  return kind === 'issued' ? undefined : newTokenValue(hub);
+/** Checks no MAC, so use the result only to refuse a change. */
+export async function listReplicasOf(db: Db, releases: RegExp): Promise<string[]> {
+  const rows = await db.selectFrom('replicas').select(['name', 'version']).orderBy('name').execute();
+  return rows.filter(({ version }) => releases.test(version)).map(({ name }) => name);
 }
 
 /** For a value from an issuer or an operator. */

@@ -1,14 +1,25 @@
 /** Stores what operators have declared about secrets, and prepares it for the cache. */
-import { type Declaration, parseKeyList, type UseTerms } from '@rollcall/core/internal/uses';
+
+import { RollcallError } from '@rollcall/core/errors';
+import { type Declaration, parseKeyList, pickDeclaration, type UseTerms } from '@rollcall/core/internal/uses';
+import type { TokenVersion } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
+import { noteChange } from '../../database/changes.ts';
 import { type KeyedRecord, keyedRecord } from '../../database/records.ts';
-import type { Db } from '../../database/schema.ts';
-import type { Readable } from '../../database/trust-row.ts';
+import type { Db, Tx } from '../../database/schema.ts';
+import { awaitOrUnreadable, type Readable } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
 
-export const declarationRecord: KeyedRecord<Declaration> = keyedRecord('declaration');
+export interface StoredDeclaration extends Omit<Declaration, 'expires'> {
+  /** Only for a vendor's key. By version, so that a rollback returns to the earlier date. */
+  readonly expiries?: Readonly<Record<number, string>> | undefined;
+  /** The latest versions that the hub has generated in a format other than its own. */
+  readonly generated?: readonly number[] | undefined;
+}
 
-export interface LiveDeclaration extends Declaration, UseTerms {
+export const declarationRecord: KeyedRecord<StoredDeclaration> = keyedRecord('declaration');
+
+export interface LiveDeclaration extends StoredDeclaration, UseTerms {
   readonly isUnreadable?: true;
 }
 
@@ -20,7 +31,34 @@ export async function loadDeclarations(db: Db, vault: Vault): Promise<ReadonlyMa
   return new Map((await declarationRecord.list(db, vault)).map(([secret, stored]) => [secret, prepare(stored)]));
 }
 
-function prepare(stored: Readable<Declaration>): LiveDeclaration {
+/** Throws `store_unreadable`. */
+export async function readDeclaration(db: Db, vault: Vault, secret: string): Promise<StoredDeclaration> {
+  const stored = await awaitOrUnreadable(declarationRecord.find(db, vault, secret));
+  if (stored === 'unreadable') throw damagedDeclaration(secret);
+  return stored ?? UNDECLARED;
+}
+
+export function damagedDeclaration(secret: string): RollcallError {
+  const hint = `Replace the damaged declaration, with all its options: \`rollcall secret declare ${secret} --use USE\`. The audit log has the last one.`;
+  return new RollcallError('store_unreadable', { table: 'meta', row: `declaration ${secret}`, hint });
+}
+
+export async function writeDeclaration(tx: Tx, vault: Vault, secret: string, stored: StoredDeclaration): Promise<void> {
+  await declarationRecord.write(tx, vault, secret, stored);
+  await noteChange(tx);
+}
+
+/** Skips the versions of rotations that were rolled back. */
+export function findNewest<Version extends TokenVersion>(versions: readonly Version[]): Version | undefined {
+  return versions.findLast(({ state }) => state === 'current' || state === 'next');
+}
+
+export function toDeclaration(stored: StoredDeclaration, versions: readonly TokenVersion[]): Declaration {
+  const expires = stored.expiries && (stored.expiries[findNewest(versions)?.version ?? 0] ?? 'unknown');
+  return pickDeclaration({ ...stored, expires });
+}
+
+function prepare(stored: Readable<StoredDeclaration>): LiveDeclaration {
   if (stored === 'unreadable') return UNREADABLE;
   const keyList = parseKeyList(stored.list ?? '');
   return {

@@ -1,5 +1,6 @@
 /** Keeps the usage evidence of hosts that are gone, as one summary for each pool, and applies it to a running rotation. */
 
+import { isOwnToken } from '@rollcall/core/internal/declaring';
 import { findRiskIn, withoutAccepted } from '@rollcall/core/internal/risks';
 import {
   type Blocker,
@@ -26,6 +27,7 @@ import { listTokensOf } from '../assignments/participants.ts';
 import { reportedWithinMs } from '../evidence/evidence.ts';
 import type { ReportedService } from '../evidence/host-reports.ts';
 import { readOrphans } from '../evidence/orphan-records.ts';
+import { textOf } from '../issuers/check-start.ts';
 import { quietWindowOf } from '../policy/policy.ts';
 import { listAcceptances } from '../rotation/acceptances.ts';
 import { findRunning } from '../rotation/rotations.ts';
@@ -110,8 +112,10 @@ export function describeTurnover(
   hub: Using<'pools'>,
   secret: string,
 ): Pick<TokenEvidence, 'ephemeralHosts' | 'isImported' | 'poolOf'> {
-  const current = hub.secrets.versions(secret).find(({ state }) => state === 'current')?.value;
-  const isGenerated = current !== undefined && Buffer.from(current.reveal().subarray(0, 4)).toString() === 'rcf_';
+  const current = hub.secrets.versions(secret).find(({ state }) => state === 'current');
+  const { generated = [] } = hub.secrets.declaration(secret);
+  const isGenerated =
+    current !== undefined && (generated.includes(current.version) || isOwnToken(textOf(current) ?? ''));
   return {
     ephemeralHosts: listEphemeralHosts(hub),
     isImported: !isGenerated,

@@ -37,9 +37,8 @@ import { describeAhead, reserveLostNumbers } from '../assignments/hosts-ahead.ts
 import { issueAssignments } from '../assignments/issue-assignments.ts';
 import { retirePassedServices } from '../dependents/keep-dependents.ts';
 import { toRefusedCallers } from '../evidence/show-refused.ts';
-import { chooseNextValue } from '../issuers/check-start.ts';
-import { readCredentialKind } from '../issuers/credential-kind.ts';
 import { showIssuer } from '../issuers/issuer-record.ts';
+import { chooseNextValue } from '../issuers/next-value.ts';
 import { hasPassedOwnProbe, probeVerifiers } from '../probes/probe-verifiers.ts';
 import { notePhaseEnd, supersede } from '../rehearsals/step-rehearsal.ts';
 import { type RotationKind, type RotationProgress, withoutExcluded } from '../rotation/kind.ts';
@@ -68,8 +67,7 @@ export const tokenKind: RotationKind<TokenView> = {
     await reserveLostNumbers(hub, tx, secret);
     const checked = await checkTokenStart(hub, tx, latest, input);
     const { superseded, isRepeated, enabled, ahead } = checked;
-    const kind = await readCredentialKind(hub, tx, secret);
-    const value = await chooseNextValue(hub, tx, checked.current, kind, input.value);
+    const value = await chooseNextValue(hub, tx, checked.current, checked.rotation.to, input.value);
     const isHandingOver = isRepeated && enabled.length > 0;
     if (isHandingOver) await shortenHandover(hub, tx, enabled, checked.rotation);
     else for (const version of enabled) await disableVersion(tx, hub.vault, version, hub.clock.now());

@@ -1,9 +1,7 @@
 /** Secrets that Rollcall rotates, and their numbered versions with encrypted values. The master key is the secret `master`. */
 
-import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
-import { encodeToken, type MasterScheme, SecretBytes } from '@rollcall/core/keys';
-import type { Random } from '@rollcall/core/ports';
+import { type MasterScheme, SecretBytes } from '@rollcall/core/keys';
 import { secretKind, type TokenVersion } from '@rollcall/core/rotation';
 import { upsertRows } from '../../database/batches.ts';
 import { findMeta } from '../../database/meta.ts';
@@ -177,9 +175,4 @@ export interface RefusedValues {
   readLiftedBans(tx: Db): Promise<void>;
   /** Calls `reload` after adopting the rejections of another replica. */
   onAdopted(reload: () => unknown): void;
-}
-
-/** The value of a shared token that Rollcall generates itself. */
-export function newTokenValue(hub: { readonly random: Random }): Uint8Array {
-  return utf8(encodeToken('rcf', hub.random(32)));
 }

@@ -1,0 +1,59 @@
+/** `rollcall secret declare`, and the options that it shares with `create` and `import`. */
+import { isRollcallError } from '@rollcall/core/errors';
+import { type Declaration, pickDeclaration, uses } from '@rollcall/core/internal/declaring';
+import { parseSecretName } from '@rollcall/core/keys';
+import { routes, type SecretRow } from '@rollcall/protocol';
+import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
+import { warn, type YesOptions } from '../../confirm-change.ts';
+import { formatDeclared } from '../../output/declaration.ts';
+import { usageError } from '../../usage-error.ts';
+import { type Context, defineVerb, type Verb, type VerbOptions, yesOption } from '../../verb.ts';
+
+export const useOptions: readonly VerbOptions[] = [
+  { flags: '--use <use>', description: 'what programs do with the secret', choices: [...uses] },
+  { flags: '--lifetime <duration>', description: 'with --use signs: how long a signature stays valid' },
+  { flags: '--list <list>', description: 'how programs get a second key: [VARIABLE=]comma, space or json' },
+  { flags: '--format <format>', description: 'format of new values, such as keep, hex:32, base64:32 or uuid' },
+];
+
+export const expiresOption: VerbOptions = {
+  flags: '--expires <date>',
+  description: 'when this version of a vendor’s key expires, or never',
+};
+
+export const declare: Verb = defineVerb<Declaration & YesOptions>({
+  usage: 'declare <secret>',
+  summary: 'Declare the use, format or expiry of a secret',
+  details:
+    'Omitted options stay as they are. The value none removes a list, a format or an expiry. A new use or list can restart programs.',
+  examples: [
+    'rollcall secret declare session-key --use signs --lifetime 14d',
+    'rollcall secret declare data-key --use encrypts --list comma',
+    'rollcall secret declare fleet-token --format hex:32',
+    'rollcall secret declare mail-key --expires 2030-01-31',
+  ],
+  options: [...useOptions, expiresOption, yesOption],
+  run: async (context, [text], options) => {
+    const [name, body] = [parseSecretName(text), pickDeclaration(options)];
+    if (Object.keys(body).length === 0)
+      throw usageError(
+        'specify --use, --lifetime, --list, --format or --expires',
+        `To see the declaration: \`rollcall secret show ${name}\`.`,
+      );
+    const secret = await sendDeclaration(context, name, body).catch(async (error: unknown) => {
+      if (!isRollcallError(error, 'declaration_unconfirmed')) throw error;
+      const versions = [error.details['versions']].flat().join(', ');
+      warn(
+        context,
+        `the hub then destroys old versions of ${name} (${versions}), at once if they were disabled over 30 days ago. Data and backups that need them become unreadable.`,
+      );
+      await context.confirm(`Change the use of ${name}?`, options);
+      return sendDeclaration(context, name, { ...body, destroysOldVersions: true });
+    });
+    return { json: secret, text: [`Declared ${name}.`, ...formatDeclared(secret, context.view)] };
+  },
+});
+
+export function sendDeclaration(context: Context, name: string, body: DeclareBody): Promise<SecretRow> {
+  return context.hub().call(routes.declareSecret, { params: { name }, body });
+}

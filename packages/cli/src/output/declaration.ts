@@ -1,0 +1,37 @@
+/** What is declared about a secret, and the steps that follow from it. */
+import { describeDeclaration, isKey } from '@rollcall/core/internal/declaring';
+import type { SecretRow } from '@rollcall/protocol';
+import { formatFields, type View } from './page.ts';
+
+export function formatDeclared(secret: SecretRow, view: View): string[] {
+  const fields = describeDeclaration(secret);
+  return fields.length === 0 ? [] : [...formatFields(fields, view), ...formatNextSteps(secret)];
+}
+
+function formatNextSteps(secret: SecretRow): string[] {
+  const { name, use, list, expires } = secret;
+  const run = `  rollcall run --secret ${name}`;
+  if (use === 'fixed') return ['To give it to a program:', `${run} -- PROGRAM`];
+  if (expires !== undefined)
+    return [
+      'To replace it, get a new key from its vendor, and run:',
+      `  rollcall rotation start ${name} --value-file FILE --expires DATE`,
+    ];
+  if (!isKey(secret)) return [];
+  return [
+    ...(list === undefined
+      ? [
+          'During a rotation, programs need two keys. Say where they read the second:',
+          `  rollcall secret declare ${name} --list VARIABLE=comma`,
+        ]
+      : []),
+    ...(use === 'signs'
+      ? ['Start each program that has the key with:', `${run} --restart -- PROGRAM`]
+      : [
+          'Start the program that has the data with:',
+          `${run} --restart \\`,
+          '    --reencrypt COMMAND --verify COMMAND -- PROGRAM',
+        ]),
+    'See docs/guides/rotate-a-key.md.',
+  ];
+}

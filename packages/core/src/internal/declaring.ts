@@ -1,0 +1,5 @@
+export * from '../uses/change-declaration.ts';
+export * from '../uses/declaration.ts';
+export * from '../uses/likely-key.ts';
+export * from '../uses/next-value.ts';
+export * from '../wording/declaration.ts';

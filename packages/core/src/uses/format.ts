@@ -1,0 +1,102 @@
+/** The formats that an operator can declare for generated values. */
+import { limits } from '../limits.ts';
+import type { Random } from '../ports.ts';
+
+/** For each position of a value, the characters that it can have. */
+export type Format = readonly string[];
+
+export const DIGITS = '0123456789';
+export const LOWER = 'abcdefghijklmnopqrstuvwxyz';
+export const UPPER: string = LOWER.toUpperCase();
+export const ALPHANUMERIC: string = UPPER + LOWER + DIGITS;
+export const HEX: string = `${DIGITS}abcdef`;
+
+/** A random UUID has 122. */
+const MIN_BITS = 120;
+const MAX_SIZE = 512;
+
+export const UUID: Format = Array.from(
+  'xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx',
+  (mark) => ({ x: HEX, y: '89ab' })[mark] ?? mark,
+);
+
+const sized: ReadonlyMap<string, (size: number) => Format> = new Map<string, (size: number) => Format>([
+  ['hex', (bytes) => repeat(HEX, bytes * 2)],
+  ['HEX', (bytes) => upperCase(repeat(HEX, bytes * 2))],
+  ['base64', (bytes) => padded(base64(bytes, '+/'))],
+  ['base64url', (bytes) => padded(base64(bytes, '-_'))],
+  ['base64-nopad', (bytes) => base64(bytes, '+/')],
+  ['base64url-nopad', (bytes) => base64(bytes, '-_')],
+  ['alphanumeric', (length) => repeat(ALPHANUMERIC, length)],
+]);
+
+/** Reads `[PREFIX+]KIND[:SIZE[:ALPHABET]]`. Returns `undefined` for any other text. */
+export function parseFormat(text: string): Format | undefined {
+  const whole = parseKind(text);
+  if (whole !== undefined) return whole;
+  const [, prefix = '', rest = ''] = /^([\w.:-]{1,32})\+(.+)$/.exec(text) ?? [];
+  const body = parseKind(rest);
+  return body && [...prefix.split(''), ...body];
+}
+
+function parseKind(text: string): Format | undefined {
+  if (text === 'uuid') return UUID;
+  if (text === 'UUID') return upperCase(UUID);
+  const [, kind = '', digits, alphabet] = /^([\w-]+):(\d{1,3})(?::([!-~]+))?$/.exec(text) ?? [];
+  const size = Number(digits);
+  if (size > MAX_SIZE) return undefined;
+  if (alphabet === undefined) return sized.get(kind)?.(size);
+  return kind === 'chars' ? repeat(expandRanges(alphabet), size) : undefined;
+}
+
+/** Drops repeated characters, which would be more likely than the others. */
+function expandRanges(alphabet: string): string {
+  const expanded = alphabet.replaceAll(/[a-z]-[a-z]|[A-Z]-[A-Z]|\d-\d/g, (range) => {
+    const [first, last] = [ALPHANUMERIC.indexOf(range.charAt(0)), ALPHANUMERIC.indexOf(range.charAt(2))];
+    return ALPHANUMERIC.slice(first, last + 1) || range;
+  });
+  return [...new Set(expanded)].join('');
+}
+
+export function repeat(alphabet: string, length: number): Format {
+  return Array.from({ length }, () => alphabet);
+}
+
+export function upperCase(format: Format): Format {
+  return format.map((alphabet) => alphabet.toUpperCase());
+}
+
+/** The characters with which unpadded base64 of this length can end, if it has unused bits. Strict decoders check them. */
+export function lastOfBase64(length: number): string | undefined {
+  return [undefined, undefined, 'AQgw', 'AEIMQUYcgkosw048'][length % 4];
+}
+
+function base64(bytes: number, symbols: string): Format {
+  const [length, alphabet] = [Math.ceil((bytes * 4) / 3), ALPHANUMERIC + symbols];
+  return [...repeat(alphabet, length - 1), lastOfBase64(length) ?? alphabet];
+}
+
+function padded(format: Format): Format {
+  return [...format, ...repeat('=', (4 - (format.length % 4)) % 4)];
+}
+
+export function isGuessable(format: Format): boolean {
+  const bits = format.reduce((sum, { length }) => sum + Math.log2(length), 0);
+  return bits < MIN_BITS || format.length < limits.importedTokenMinCharacters;
+}
+
+export function hasFormat(value: string, format: Format): boolean {
+  return value.length === format.length && format.every((alphabet, at) => alphabet.includes(value.charAt(at)));
+}
+
+export function generateValue(format: Format, random: Random): string {
+  return format.map((alphabet) => pick(alphabet, random)).join('');
+}
+
+/** Skips the highest bytes, which would favor the start of the alphabet. */
+function pick(alphabet: string, random: Random): string {
+  for (;;) {
+    const byte = random(1)[0] as number;
+    if (byte < 256 - (256 % alphabet.length)) return alphabet.charAt(byte % alphabet.length);
+  }
+}

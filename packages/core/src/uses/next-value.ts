@@ -1,0 +1,44 @@
+/** Chooses the format of a secret's next value, and generates that value. */
+import { RollcallError } from '../errors.ts';
+import { encodeToken } from '../keys/token.ts';
+import type { Random } from '../ports.ts';
+import { type Declaration, isKey } from './declaration.ts';
+import { type Format, generateValue, hasFormat, isGuessable, parseFormat } from './format.ts';
+import { generateLike, inferFormat, isListOfKeys } from './infer-format.ts';
+
+export function isOwnToken(value: string): boolean {
+  return value.startsWith('rcf_');
+}
+
+export function canKeepFormat(value: string): boolean {
+  return !isListOfKeys(value) && !isGuessable(inferFormat(value));
+}
+
+/** `present` is absent for a new secret. Throws `format_invalid` or `format_guessable`. */
+export function chooseFormat(declared: Declaration, present: string | undefined): Format | 'rcf' | 'keep' {
+  const { format: text = isKey(declared) ? 'keep' : 'rcf' } = declared;
+  if (text === 'rcf') return text;
+  if (text === 'keep') {
+    if (present === undefined || isOwnToken(present)) return 'rcf';
+    if (canKeepFormat(present)) return text;
+    if (declared.format === undefined) return 'rcf';
+    throw new RollcallError('format_guessable');
+  }
+  const format = parseFormat(text);
+  if (format === undefined) throw new RollcallError('format_invalid');
+  if (isGuessable(format)) throw new RollcallError('format_guessable');
+  return format;
+}
+
+export function generateNext(declared: Declaration, present: string | undefined, random: Random): string {
+  const format = chooseFormat(declared, present);
+  if (format === 'rcf') return encodeToken('rcf', random(32));
+  return format === 'keep' ? generateLike(present as string, random) : generateValue(format, random);
+}
+
+/** The format of the next value, if that will not look like the present one. */
+export function findFormatChange(declared: Declaration, present: string): string | undefined {
+  const format = declared.format === 'keep' ? 'keep' : chooseFormat(declared, present);
+  const isAlike = format === 'keep' || (format === 'rcf' ? isOwnToken(present) : hasFormat(present, format));
+  return isAlike ? undefined : (declared.format ?? 'rcf');
+}

@@ -1,0 +1,31 @@
+/** Words for what is declared about a secret. */
+import { type Declaration, isKey, type Use } from '../uses/declaration.ts';
+import type { LikelyUse } from '../uses/likely-key.ts';
+
+const useWords: Readonly<Record<Use, string>> = {
+  sent: 'sent',
+  signs: 'signs',
+  encrypts: 'encrypts (old versions stay until you destroy them)',
+  fixed: 'fixed (never rotated)',
+};
+
+export function describeDeclaration(declared: Declaration): [label: string, text: string][] {
+  const { use, lifetime, list = isKey(declared) ? 'none' : undefined, format, expires } = declared;
+  const fields = { use: use && useWords[use], lifetime, list, format, expires };
+  return Object.entries(fields).filter((field): field is [string, string] => field[1] !== undefined);
+}
+
+const harms: Readonly<Record<LikelyUse, string>> = {
+  encrypts: 'a key that encrypts. A rotation would make its data unreadable',
+  signs: 'a key that signs. A rotation would log users out and invalidate signatures',
+  key: 'a key that signs or encrypts. A rotation could log users out, or make data unreadable',
+};
+
+export function describeLikelyKey(secret: string, likely: LikelyUse): string {
+  return `${secret} looks like ${harms[likely]}, because its use is not declared.`;
+}
+
+export function adviseDeclaring(secret: string, likely: LikelyUse): string {
+  const use = { encrypts: 'encrypts', signs: 'signs --lifetime DURATION', key: 'USE' }[likely];
+  return `${describeLikelyKey(secret, likely)} Declare it as signs, encrypts, fixed or sent: \`rollcall secret declare ${secret} --use ${use}\`.`;
+}

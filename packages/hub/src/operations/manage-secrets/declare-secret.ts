@@ -1,0 +1,183 @@
+/** `secret declare`: stores what a secret is for, what its values look like, and when it expires. */
+import { RollcallError } from '@rollcall/core/errors';
+import { type CredentialKind, whyUnsupported } from '@rollcall/core/internal/capabilities';
+import {
+  assertDeclaration,
+  assertValueFits,
+  canKeepFormat,
+  chooseFormat,
+  type Declaration,
+  declarationKeys,
+  findLikelyUse,
+  isOwnToken,
+  keepsVersions,
+  mergeDeclaration,
+  pickDeclaration,
+} from '@rollcall/core/internal/declaring';
+import type { CreateSecretBody, SecretRow } from '@rollcall/protocol';
+import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
+import { type Actor, auditChange } from '../../audit/audit.ts';
+import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
+import { keyedRecord } from '../../database/records.ts';
+import type { Db, Tx } from '../../database/schema.ts';
+import { awaitOrUnreadable } from '../../database/trust-row.ts';
+import type { Basics, Using } from '../../hub.ts';
+import { hasFields, listReplicasOf, textOf } from '../../secrets/issuers/check-start.ts';
+import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
+import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
+import {
+  damagedDeclaration,
+  findNewest,
+  readDeclaration,
+  type StoredDeclaration,
+  toDeclaration,
+  UNDECLARED,
+  writeDeclaration,
+} from '../../secrets/policy/declarations.ts';
+import { findRunning } from '../../secrets/rotation/rotations.ts';
+import { listVersions, MASTER, readSecret, type VersionRecord } from '../../secrets/versions/secrets.ts';
+import { commitChange } from '../../transactions/refresh.ts';
+import { propagate } from './disabled-versions.ts';
+import { showSecret } from './show-secret.ts';
+
+export async function declareSecret(
+  hub: Using<'evidence'>,
+  secret: string,
+  body: DeclareBody,
+  actor: Actor,
+): Promise<SecretRow> {
+  await commitChange(hub, (tx) => storeDeclaration(hub, tx, secret, body, actor));
+  hub.nudgeRotation();
+  return showSecret(hub, hub.db, secret);
+}
+
+/** With a use, this also replaces a damaged record. */
+export async function storeDeclaration(
+  hub: Using<'evidence'>,
+  tx: Tx,
+  secret: string,
+  body: DeclareBody,
+  actor: Actor,
+): Promise<void> {
+  await readSecret(hub, tx, secret);
+  const found = await awaitOrUnreadable(readDeclaration(tx, hub.vault, secret));
+  const isDamaged = found === 'unreadable';
+  if (isDamaged && body.use === undefined) throw damagedDeclaration(secret);
+  const stored = isDamaged ? UNDECLARED : found;
+  const versions = await listVersions(tx, hub.vault, secret);
+  const before = toDeclaration(stored, versions);
+  const after = mergeDeclaration(before, body);
+  if (declarationKeys.every((key) => before[key] === after[key])) return;
+
+  const record = await verifyDeclaration(hub, tx, secret, { stored, after, versions });
+  const changesUse = (before.use ?? 'sent') !== (after.use ?? 'sent');
+  const changesList = before.list !== after.list;
+  if (isDamaged ? after.use === 'fixed' : changesUse || (changesList && before.list !== undefined))
+    await assertAtRest(hub, tx, secret);
+  const concernsHosts = isDamaged || changesUse || changesList;
+  if (concernsHosts) await assertMayChange(hub, tx, secret);
+  if ((isDamaged || keepsVersions(before)) && !keepsVersions(after)) assertConfirmed(secret, versions, body);
+
+  await writeDeclaration(tx, hub.vault, secret, record);
+  await auditChange(hub, tx, actor, 'secret.declared', secret, { ...after });
+  if (concernsHosts) await propagate(hub, tx, secret, { always: true });
+}
+
+/** For a secret that this transaction creates. Returns what it declared. */
+export async function declareNewSecret(
+  hub: Basics,
+  tx: Tx,
+  first: VersionRecord,
+  body: Omit<CreateSecretBody, 'name'>,
+): Promise<Declaration> {
+  const { secret } = first;
+  const [after, value, isImported] = [mergeDeclaration({}, body), textOf(first) ?? '', body.value !== undefined];
+  if (!isImported && after.expires !== undefined) {
+    const hint = 'Import the vendor’s key with `rollcall secret import`, or remove the date.';
+    throw new RollcallError('declaration_invalid', {
+      field: 'expires',
+      reason: 'a generated value has no expiry date',
+      hint,
+    });
+  }
+  const stored = isImported || isOwnToken(value) ? UNDECLARED : { generated: [first.version] };
+  const record =
+    Object.keys(after).length > 0
+      ? await verifyDeclaration(hub, tx, secret, { stored, after, versions: [first] })
+      : undefined;
+  const isPlain =
+    secret !== MASTER && body.format === undefined && kindOfToken(undefined, [first], record) === 'shared_token';
+  const isKept =
+    isImported && isPlain && findLikelyUse(secret, body.variable, value) !== undefined && canKeepFormat(value);
+  const whole = isKept ? { ...record, format: 'keep' } : record;
+  if (whole !== undefined) await writeDeclaration(tx, hub.vault, secret, whole);
+  return pickDeclaration({ ...after, ...whole });
+}
+
+/** Call before a secret gets an issuer, which chooses the format of its values. */
+export async function declareIssued({ vault }: Basics, tx: Tx, secret: string): Promise<void> {
+  const { format, ...rest } = await readDeclaration(tx, vault, secret);
+  if ((rest.use ?? 'sent') !== 'sent') {
+    const hint = `Only a secret that is sent can have an issuer. If it is one, run \`rollcall secret declare ${secret} --use sent\`.`;
+    throw new RollcallError('declaration_unsupported', { secret, hint });
+  }
+  if (format !== undefined) await writeDeclaration(tx, vault, secret, rest);
+}
+
+interface Change {
+  readonly stored: StoredDeclaration;
+  readonly after: Declaration;
+  readonly versions: readonly VersionRecord[];
+}
+
+/** Returns the record to store. */
+async function verifyDeclaration(
+  hub: Basics,
+  db: Db,
+  secret: string,
+  { stored, after, versions }: Change,
+): Promise<StoredDeclaration> {
+  const { expires, ...fields } = after;
+  const issuer = await findIssuer(hub, db, secret);
+  const isForeign = issuer !== undefined || versions.some(hasFields);
+  if (secret === MASTER || (isForeign && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
+    throw new RollcallError('declaration_unsupported', { secret });
+  assertDeclaration(after);
+  for (const version of versions) assertValueFits(after, textOf(version) ?? '');
+  const newest = findNewest(versions);
+  chooseFormat(after, newest && textOf(newest));
+  const expiries = expires === undefined ? undefined : { ...stored.expiries, [newest?.version ?? 0]: expires };
+  const record = { ...fields, expiries, generated: stored.generated };
+  await assertSchedulesFit(db, secret, kindOfToken(issuer, versions, record));
+  // An older replica ignores declarations: it would rotate a key like a token, and destroy its versions.
+  const replicas = await listReplicasOf(db, /^0\.[0-4]\./);
+  if (replicas.length > 0) throw new RollcallError('replicas_too_old', { replicas });
+  return record;
+}
+
+const schedules = [
+  { capability: 'schedule', record: keyedRecord('rotation_schedule'), only: '' },
+  { capability: 'rehearse', record: keyedRecord('schedule'), only: ' --only rehearsals' },
+] as const;
+
+async function assertSchedulesFit(db: Db, secret: string, kind: CredentialKind): Promise<void> {
+  for (const { capability, record, only } of schedules) {
+    if (whyUnsupported(kind, capability) === undefined || !(await record.listIds(db)).includes(secret)) continue;
+    const hint = `Remove it first: \`rollcall rotation unschedule ${secret}${only}\`.`;
+    throw new RollcallError('declaration_scheduled', { secret, hint });
+  }
+}
+
+async function assertAtRest({ vault }: Basics, db: Db, secret: string): Promise<void> {
+  if ((await findRunning(db, vault, secret)) === undefined) return;
+  const hint = `Until it ends, you can only change the lifetime, format and expiry, or add a first list. Finish it, or run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
+  throw new RollcallError('rotation_running', { hosts: [], hint });
+}
+
+function assertConfirmed(secret: string, all: readonly VersionRecord[], body: DeclareBody): void {
+  const versions = all
+    .filter(({ state }) => state !== 'current' && state !== 'destroyed')
+    .map(({ version }) => String(version));
+  if (versions.length > 0 && body.destroysOldVersions !== true)
+    throw new RollcallError('declaration_unconfirmed', { secret, versions });
+}

@@ -1,0 +1,32 @@
+/** Shows what is declared about a secret, and what probably should be. */
+import { findLikelyUse } from '@rollcall/core/internal/declaring';
+import type { SecretRow } from '@rollcall/protocol';
+import { findMeta } from '../../database/meta.ts';
+import type { Db } from '../../database/schema.ts';
+import { awaitOrUnreadable } from '../../database/trust-row.ts';
+import type { Hub } from '../../hub.ts';
+import { hasFields, textOf } from '../issuers/check-start.ts';
+import { MASTER } from '../versions/secrets.ts';
+import { toDeclaration } from './declarations.ts';
+
+type Deps = Pick<Hub, 'secrets' | 'vault'>;
+
+export async function showDeclaration(hub: Deps, db: Db, secret: string): Promise<Partial<SecretRow>> {
+  const declared = hub.secrets.declaration(secret);
+  if (declared.isUnreadable) return { isDeclarationDamaged: true };
+  return { ...toDeclaration(declared, hub.secrets.versions(secret)), ...(await showLikelyUse(hub, db, secret)) };
+}
+
+export async function showLikelyUse(
+  { secrets, vault }: Deps,
+  db: Db,
+  secret: string,
+): Promise<Pick<SecretRow, 'likelyUse'>> {
+  const { use, expiries } = secrets.declaration(secret);
+  if (secret === MASTER || (use ?? expiries) !== undefined || secrets.isIssued(secret)) return {};
+  const current = secrets.versions(secret).find(({ state }) => state === 'current');
+  if (current === undefined || hasFields(current)) return {};
+  const variable = await awaitOrUnreadable(findMeta(db, vault, `variable ${secret}`));
+  const likelyUse = findLikelyUse(secret, variable, textOf(current) ?? '');
+  return likelyUse === undefined ? {} : { likelyUse };
+}

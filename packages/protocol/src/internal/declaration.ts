@@ -1,0 +1,1 @@
+export type { DeclareBody } from '../secrets/declaration.ts';
