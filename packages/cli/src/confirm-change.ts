@@ -71,7 +71,12 @@ export async function confirmRisk(context: Context, risk: string, options: YesOp
 /** A hub that cannot answer must not keep an operator from revoking access. */
 async function readNames(context: Context, body: Change): Promise<string[]> {
   try {
-    const { dependents } = await context.hub().call(routes.previewChange, { body });
+    const { dependents, neededByData } = await context.hub().call(routes.previewChange, { body });
+    if (neededByData !== undefined)
+      warn(
+        context,
+        `data and backups that still need ${'endVersion' in body ? 'this version of ' : ''}${neededByData} become unreadable.`,
+      );
     // Stores and issuers are few, and must not disappear below many programs.
     const isRare = ({ kind }: { readonly kind: string }): number => Number(kind === 'store' || kind === 'issuer');
     const sorted = dependents.toSorted((a, b) => isRare(b) - isRare(a));

@@ -1,11 +1,17 @@
 /** What is declared about a secret, and the steps that follow from it. */
-import { describeDeclaration, isKey } from '@rollcall/core/internal/declaring';
+import { adviseDeclaring, describeDeclaration, isKey } from '@rollcall/core/internal/declaring';
 import type { SecretRow } from '@rollcall/protocol';
-import { formatFields, type View } from './page.ts';
+import { formatFields, type View, wrap } from './page.ts';
 
 export function formatDeclared(secret: SecretRow, view: View): string[] {
   const fields = describeDeclaration(secret);
   return fields.length === 0 ? [] : [...formatFields(fields, view), ...formatNextSteps(secret)];
+}
+
+export function formatLikelyKey(secret: string, { likelyUse }: Pick<SecretRow, 'likelyUse'>, view: View): string[] {
+  return likelyUse === undefined
+    ? []
+    : wrap(`Warning: ${adviseDeclaring(secret, likelyUse)}`, view.width).map(view.style.warn);
 }
 
 function formatNextSteps(secret: SecretRow): string[] {

@@ -1,8 +1,9 @@
 /** Formats what a rotation would depend on. */
-import { describeOutcome, describePlan, isOfAgents, startOf } from '@rollcall/core/internal/plan-wording';
+import { describeOutcome, describePlan, isOfAgents, isOnlyHeld, startOf } from '@rollcall/core/internal/plan-wording';
 import { serviceId } from '@rollcall/core/rotation';
 import { describeWaiting, judgePhase, printable } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
+import { formatLikelyKey } from './declaration.ts';
 import { formatIssuerNotes } from './issuer.ts';
 import { firstOf, formatFields, formatNames, indented, type View, wrap } from './page.ts';
 import { formatAcceptances, formatCauses, formatUnverified, formatWarnings } from './verdict.ts';
@@ -15,13 +16,14 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
   return [
     view.style.bold(`${describeOutcome(plan)} Nothing was changed.`),
     ...formatFields([...describePlan(plan, formatNames), ...formatIssuerNotes(plan, view)], view),
+    ...formatLikelyKey(secret, plan, view),
     ...formatRefusal(plan, view),
     ...formatCauses('To fix:', toFix, secret, view),
     ...formatUnverified(unverified, secret, view),
     ...formatWarnings(plan.unverified, secret, view),
     ...formatAcceptances(plan.acceptances, view),
     ...(waiting.length === 0 ? [] : wrap(describeWaiting(waiting, view.nowMs), view.width)),
-    ...(isOfAgents(plan)
+    ...(isOfAgents(plan) || isOnlyHeld(plan)
       ? []
       : [...formatSuggestions(plan, view), 'The rotation itself finds forgotten callers and copies of the old token.']),
   ];

@@ -1,10 +1,12 @@
 /** Secrets and their versions, without values. */
 
+import { describeDamaged, describeDeclaration } from '@rollcall/core/internal/declaring';
 import { isUnhealthy } from '@rollcall/core/internal/dependents';
 import { limits } from '@rollcall/core/limits';
 import { keepFairly, reporterOf } from '@rollcall/core/rotation';
 import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
 import type { SecretRow, StoreRow } from '@rollcall/protocol';
+import { formatLikelyKey } from './declaration.ts';
 import { formatDependents } from './dependents.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
@@ -27,6 +29,8 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
     ...secret.versions.flatMap((version) => formatDisabled(secret, version, view)),
     ['destroyed', countOf(destroyed, 'version')],
     ...(secret.usedBy === undefined ? [] : [['used by', secret.usedBy.join(', ') || 'none'] as [string, Cell]]),
+    ...describeDeclaration(secret),
+    ...(secret.isDeclarationDamaged ? [['use', describeDamaged(secret.name)] as [string, Cell]] : []),
     ...formatIssuer(secret.issuer, view),
     ...formatIssuerNotes(secret.issuer ? { issuer: secret.issuer } : {}, view),
     ...(secret.weak === true
@@ -40,6 +44,7 @@ export function formatSecret(secret: SecretRow, view: View): string[] {
   return [
     view.style.bold(printable(secret.name)),
     ...formatFields(fields, view),
+    ...formatLikelyKey(secret.name, secret, view),
     ...(secret.ending?.next === 'rotate_after_leak' ? [] : formatHostsAhead(secret.name, secret, view)),
     ...formatEndings(secret.ending && [secret.ending], view),
     ...formatUnconfirmed(secret.unconfirmed, view),
@@ -128,7 +133,8 @@ function formatDisabled(
     return [['enabled', { text, paint: view.style.warn }]];
   }
   if (state !== 'disabled') return [];
-  return [['disabled', `version ${version}, will be destroyed at ${formatInstant(destroyAt ?? null, view.nowMs)}`]];
+  if (destroyAt === undefined) return [['disabled', `version ${version}, kept until you destroy it`]];
+  return [['disabled', `version ${version}, will be destroyed at ${formatInstant(destroyAt, view.nowMs)}`]];
 }
 
 function describeDetour({ login, waitsFor }: NonNullable<SecretRow['detour']>, until: string): string {

@@ -1,5 +1,10 @@
 /** The output of `secret list`. */
-import { countUnplanned, describeObstacle, describeSummary } from '@rollcall/core/internal/summary';
+import {
+  countUnplanned,
+  describeObstacle,
+  describeSummary,
+  summarizeDeclaration,
+} from '@rollcall/core/internal/summary';
 import { countOf } from '@rollcall/core/wording';
 import type { SecretRow } from '@rollcall/protocol';
 import type { SecretSummary } from '@rollcall/protocol/internal/summaries';
@@ -21,9 +26,11 @@ export function formatSummaries(summaries: readonly SecretSummary[], view: View)
   const isWide = view.width >= WIDE_COLUMNS;
   const rows = summaries.map((summary) => {
     const { readiness } = describeSummary(summary, view.nowMs);
+    const declared = summarizeDeclaration(summary);
     return {
       cells: [summary.name, ...cellsOf(summary, view), readiness],
       below: [
+        ...(declared === '' ? [] : indented(declared, view, 2)),
         ...(isWide ? [] : [`  rotation now: ${readiness}`]),
         ...warningsOf(summary)
           .flatMap((text) => indented(text, view, 2))
@@ -44,10 +51,12 @@ export function formatExtendedVersions(
   view: View,
 ): string[] {
   const byName = new Map(summaries.map((summary) => [summary.name, summary]));
+  const hasDeclared = summaries.some((summary) => summarizeDeclaration(summary) !== '');
   const extend = (summary: SecretSummary): Cell[] => [
     ...cellsOf(summary, view),
     describeSummary(summary, view.nowMs).readiness,
     formatAttention(summary),
+    ...(hasDeclared ? [summarizeDeclaration(summary) || '-'] : []),
   ];
   const rows = secrets.flatMap(({ name, versions }) =>
     versions.map((version) => {
@@ -55,7 +64,11 @@ export function formatExtendedVersions(
       return { cells: [...versionCells(name, version, view), ...(summary === undefined ? [] : extend(summary))] };
     }),
   );
-  return formatTable([...versionColumns, ...columns, READINESS, { title: 'ATTENTION' }], rows, Infinity);
+  return formatTable(
+    [...versionColumns, ...columns, READINESS, { title: 'ATTENTION' }, ...(hasDeclared ? [{ title: 'DECLARED' }] : [])],
+    rows,
+    Infinity,
+  );
 }
 
 function cellsOf(summary: SecretSummary, view: View): Cell[] {

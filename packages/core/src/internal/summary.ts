@@ -2,4 +2,5 @@
 export * from '../policy/age.ts';
 export * from '../summary/kept-plans.ts';
 export * from '../summary/summary.ts';
+export * from '../wording/declaration.ts';
 export * from '../wording/summary.ts';

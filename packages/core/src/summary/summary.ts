@@ -9,6 +9,7 @@ export const readinesses = [
   'unverified',
   'blocked',
   'refused',
+  'fixed',
   'running',
   'unplanned',
   'unknown',
@@ -33,6 +34,7 @@ export interface Summary {
 }
 
 type Plan = Parameters<typeof judgePhase>[0] & {
+  readonly kind?: string;
   readonly refusal?: { readonly code?: string };
   readonly issuer?: { readonly warnings?: readonly unknown[] };
 };
@@ -40,6 +42,7 @@ type Plan = Parameters<typeof judgePhase>[0] & {
 /** The first line of `rotation plan`. */
 export function judgePlan(plan: Plan): Exclude<Readiness, 'running' | 'unplanned' | 'unknown'> {
   const { blocked, unverified, waiting } = judgePhase(plan);
+  if (plan.kind === 'fixed') return 'fixed';
   if (plan.refusal !== undefined) return 'refused';
   if (blocked.length > 0) return 'blocked';
   if (unverified.length > 0) return 'unverified';

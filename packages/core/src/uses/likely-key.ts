@@ -6,12 +6,12 @@ export type LikelyUse = (typeof likelyUses)[number];
 
 /** Credentials for other systems, such as AWS_SECRET_KEY. Names are compared as `_WORD_WORD_`. */
 const SENT =
-  /_(?:API_?|ACCESS_|LICENSE_|PUBLIC_|PUBLISHABLE_)KEY_|_CLIENT_SECRET_|_(?:TOKEN|ID|URL)_$|_(?:AWS|S3|MINIO|STRIPE|\w*CAPTCHA|TURNSTILE)_SECRET_/;
+  /_(?:API_?|ACCESS_|LICENSE_|PUBLIC_|PUBLISHABLE_)KEY_$|_CLIENT_SECRET_$|_(?:TOKEN|ID|URL)_$|_(?:AWS|S3|MINIO|STRIPE|\w*CAPTCHA|TURNSTILE)_SECRET_/;
 
 const byName: readonly (readonly [RegExp, LikelyUse])[] = [
   [/_(?:GOSSIP|SERF)_(?:\w+_)?(?:KEY|ENCRYPT)_/, 'key'],
   [
-    /_(?:FERNET|(?:EN|DE)CRYPT(?:ION)?(?:KEY)?|KEK|DEK|PEPPER|SALT)_|_(?:ENC|AES|CIPHER|CRYPTO?|DATA)_(?:KEY|SECRET)S?_|_(?:RAILS|LOCKBOX)_MASTER_KEY_/,
+    /_(?:FERNET|(?:EN|DE)CRYPT(?:ION)?(?:KEY)?|KEK|DEK)_|_(?:PEPPER|SALT)S?_$|_(?:ENC|AES|CIPHER|CRYPTO?|DATA)_(?:KEY|SECRET)S?_|_(?:RAILS|LOCKBOX)_MASTER_KEY_/,
     'encrypts',
   ],
   [/_(?:JWT|SESSION|COOKIE|CSRF|HMAC|SIGN|SIGNING|SIGNATURE|NEXTAUTH|TOKEN)_(?:\w+_)?(?:KEY|SECRET)S?_/, 'signs'],

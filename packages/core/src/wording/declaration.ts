@@ -29,3 +29,15 @@ export function adviseDeclaring(secret: string, likely: LikelyUse): string {
   const use = { encrypts: 'encrypts', signs: 'signs --lifetime DURATION', key: 'USE' }[likely];
   return `${describeLikelyKey(secret, likely)} Declare it as signs, encrypts, fixed or sent: \`rollcall secret declare ${secret} --use ${use}\`.`;
 }
+
+export function describeDamaged(secret: string): string {
+  return `The declaration is damaged. Replace it, with all its options: \`rollcall secret declare ${secret} --use USE\`. The audit log has the last one.`;
+}
+
+/** For a list whose column for the kind already has the use. */
+export function summarizeDeclaration(declared: Declaration): string {
+  return describeDeclaration(declared)
+    .filter(([label]) => label !== 'use')
+    .map((field) => field.join(' '))
+    .join(', ');
+}

@@ -11,6 +11,8 @@ import { readinessWords } from './summary.ts';
 export interface Plan {
   readonly secret: string;
   readonly kind?: string;
+  readonly formatChange?: { readonly to: string; readonly canKeep: boolean };
+  readonly hasExpiry?: boolean;
   readonly refusal?: object;
   readonly destroys?: readonly number[];
   readonly issuer?: { readonly kind?: string; readonly warnings?: readonly string[] };
@@ -42,6 +44,7 @@ interface PlannedRestart {
 
 export function describeOutcome(plan: Plan): string {
   const readiness = judgePlan(plan);
+  if (readiness === 'fixed') return `${printable(plan.secret)} is a fixed value, and is never rotated.`;
   const warnings = countOf(plan.issuer?.warnings?.length ?? 0, 'warning');
   return `A rotation of ${printable(plan.secret)} ${readinessWords[readiness].replace('warnings', warnings)}.`;
 }
@@ -51,6 +54,11 @@ export function isOfAgents({ secret, kind }: Plan): boolean {
   return secret === 'master' || kind === 'authority' || kind === 'auth_method';
 }
 
+/** Whether programs have the secret without sending it to each other. */
+export function isOnlyHeld({ kind }: Plan): boolean {
+  return kind === 'signing_key' || kind === 'encryption_key' || kind === 'fixed';
+}
+
 /** A text without a label continues the one before it. The texts contain names that hosts and callers chose. */
 export function describePlan(
   plan: Plan,
@@ -58,7 +66,6 @@ export function describePlan(
 ): (readonly [label: string, text: string])[] {
   const { destroys = [], services, listeners, senders, assumedSenders, callers } = plan;
   const list = (names: readonly string[]): string => formatNames(names.map(nameOf));
-  const isHeld = plan.kind === 'signing_key' || plan.kind === 'encryption_key' || plan.kind === 'fixed';
   const roles = [
     ['checked by', list(isOfAgents(plan) ? listeners : services) || 'no service that Rollcall knows'],
     ['', isOfAgents(plan) ? '' : `Rollcall’s own listeners: ${list(listeners)}`],
@@ -67,7 +74,7 @@ export function describePlan(
     ['callers seen', formatNames(callers.map(({ userAgent, address }) => `${userAgent || 'a program'} at ${address}`))],
   ] as const;
   const fields = [
-    ...(isHeld ? ([['held by', list(senders) || 'no host']] as const) : roles),
+    ...(isOnlyHeld(plan) ? ([['held by', list(senders) || 'no host']] as const) : roles),
     ...(plan.restarts ?? []).map((one, at) => [at === 0 ? 'restarts' : '', describeRestart(one)] as const),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
@@ -76,9 +83,17 @@ export function describePlan(
       'destroys',
       destroys.length === 0 ? '' : `the disabled version ${destroys.join(', ')}, to make room for the new one`,
     ],
+    ['next value', describeFormatChange(plan)],
     ['to start', describeStart(plan)],
   ] as const;
   return fields.filter(([, text]) => text !== '');
+}
+
+function describeFormatChange({ secret, formatChange }: Plan): string {
+  if (formatChange === undefined) return '';
+  const { to, canKeep } = formatChange;
+  const command = `rollcall secret declare ${secret} --format ${canKeep ? 'keep' : 'FORMAT'}`;
+  return `${to === 'rcf' ? 'rcf_…' : to}, unlike the present one. If programs need a format: \`${command}\``;
 }
 
 function describeRestart({ service, instances, atOnce, times, handover, restartMs }: PlannedRestart): string {
@@ -107,10 +122,11 @@ function describeLogin({ originalLogin }: Plan): string {
     : `two legs: to a second login, then back to ${name} with a new password`;
 }
 
-export function startOf({ kind, secret }: Plan): string {
+export function startOf({ kind, secret, hasExpiry }: Plan): string {
   if (kind === 'authority') return 'rollcall authority rotate FILE';
   if (kind === 'auth_method') return `rollcall disable ${secret.replace('auth-method:', '')}`;
-  if (kind === 'issued_by_hand') return `rollcall rotation start ${secret} --value-file FILE`;
+  if (kind === 'issued_by_hand')
+    return `rollcall rotation start ${secret} --value-file FILE${hasExpiry ? ' --expires DATE' : ''}`;
   return `rollcall rotation start ${secret}`;
 }
 

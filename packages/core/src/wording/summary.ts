@@ -22,6 +22,7 @@ export const readinessWords: Readonly<Record<Readiness, string>> = {
   unverified: 'would stop and ask',
   blocked: 'would be blocked',
   refused: 'cannot start now',
+  fixed: 'never rotated',
   running: 'running',
   unplanned: 'not checked yet',
   unknown: 'unknown',
@@ -56,7 +57,8 @@ function describeAge({ age }: Summary, nowMs: number): string {
   return `${age.isExact ? '' : 'over '}${formatSpan(Math.max(0, nowMs - Date.parse(age.since)))}`;
 }
 
-function describeNext({ schedule }: Summary, nowMs: number): string {
+function describeNext({ kind, schedule }: Summary, nowMs: number): string {
+  if (kind === 'fixed') return 'never';
   if (schedule === null) return 'not scheduled';
   if (schedule.due === null) return 'unknown';
   return `${Date.parse(schedule.due) - nowMs < 1_000 ? 'due ' : ''}${formatAge(schedule.due, nowMs)}`;

@@ -13,16 +13,18 @@ import { ErrorNotice } from '../ui/notice.tsx';
 import { useNewestRotation } from './current-rotation.tsx';
 import { rehearse, start } from './start-actions.tsx';
 
+const NOT_REHEARSED: ReadonlySet<unknown> = new Set(['signing_key', 'encryption_key', 'issued_by_hand']);
+
 /** The buttons in the head of a secret's page. */
-export function SecretActions({ name }: { readonly name: string }) {
+export function SecretActions({ name, kind }: { readonly name: string; readonly kind?: string | null | undefined }) {
   const { session } = useServices();
   const { data: status } = useNewestRotation(name);
-  if (status === undefined) return null;
+  if (status === undefined || kind === 'fixed') return null;
   if (status !== null && isRunning(status.rotation)) return <Interventions status={status} />;
   if (!mayAct(session) || !sessionMayManage(name)) return <PlanButton name={name} label="Plan" actionOf={start} />;
   return (
     <>
-      <PlanButton name={name} label="Rehearse" actionOf={rehearse} />
+      {!NOT_REHEARSED.has(kind) && <PlanButton name={name} label="Rehearse" actionOf={rehearse} />}
       <PlanButton name={name} label="Plan and start" actionOf={start} isPrimary />
     </>
   );

@@ -11,11 +11,14 @@ import { Prose } from '../ui/prose.tsx';
 import { Fields } from './fields.tsx';
 import { changesOf, type FormField, textOf } from './policy-form.ts';
 
-export function SecretPolicy({ name }: { readonly name: string }) {
+export function SecretPolicy({ name, canSchedule = true }: { readonly name: string; readonly canSchedule?: boolean }) {
   const query = useQuery('showPolicy', 'rotations', { params: { name } });
   const nowMs = useNowMs();
   return (
-    <Card title="Policy" aside={query.data && sessionMayManage(name) && <ActionButton action={change(query.data)} />}>
+    <Card
+      title="Policy"
+      aside={query.data && sessionMayManage(name) && <ActionButton action={change(query.data, canSchedule)} />}
+    >
       <Loaded query={query}>{(answer) => <Fields fields={describePolicy(answer, nowMs)} trusted="now" />}</Loaded>
     </Card>
   );
@@ -29,17 +32,18 @@ const inputs: Readonly<Record<FormField, readonly [label: string, example: strin
   timeZone: ['Time zone', 'such as Europe/Berlin; UTC by default'],
 };
 
-function change({ secret, policy }: PolicyAnswer): Action<'changePolicy'> {
+function change({ secret, policy }: PolicyAnswer, canSchedule: boolean): Action<'changePolicy'> {
+  const fields = sessionPolicyFields.filter((field) => canSchedule || (field !== 'every' && field !== 'schedule'));
   const text = `With a period or a schedule, the hub starts rotations by itself. Only the command line changes the quiet window and allows unattended rotations: \`rollcall secret policy ${secret}\`.`;
   return {
     label: 'Change policy',
     question: `Change the policy of ${secret}?`,
     effects: (
       <p>
-        <Prose text={text} />
+        <Prose text={canSchedule ? text : 'The hub never rotates this secret by itself.'} />
       </p>
     ),
-    controls: sessionPolicyFields.map((field, at) => (
+    controls: fields.map((field, at) => (
       <div key={field} class="field">
         <label for={field}>{inputs[field][0]}</label>
         <input
@@ -54,7 +58,10 @@ function change({ secret, policy }: PolicyAnswer): Action<'changePolicy'> {
       </div>
     )),
     route: 'changePolicy',
-    input: (_, read) => ({ params: { name: secret }, body: changesOf(policy, read) }),
+    input: (_, read) => ({
+      params: { name: secret },
+      body: changesOf(policy, (field) => (fields.includes(field) ? read(field) : textOf(policy, field))),
+    }),
     result: 'The policy has changed.',
   };
 }

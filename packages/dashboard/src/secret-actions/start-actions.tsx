@@ -1,5 +1,6 @@
 import { describeOutcome, describePlan, startOf } from '@rollcall/core/internal/plan-wording';
 import { sessionMayManage } from '@rollcall/core/internal/session-changes';
+import { adviseDeclaring } from '@rollcall/core/internal/summary';
 import { formatSpan } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
 import type { Action } from '../actions/action.ts';
@@ -62,6 +63,7 @@ export function rehearse(plan: PlanAnswer): Action<'startRehearsal'> {
         </p>
         {plan.destroys && <p>The issuer destroys the disabled version {plan.destroys.join(', ')} to make room.</p>}
         <Refusal plan={plan} />
+        <LikelyKey plan={plan} />
       </>
     ),
     isUnavailable: isByHand || refusal !== undefined,
@@ -84,6 +86,7 @@ function Plan({ plan }: { readonly plan: PlanAnswer }) {
         {describeOutcome(plan)}
       </p>
       <Refusal plan={plan} />
+      <LikelyKey plan={plan} />
       <Fields fields={describePlan(plan, (names) => listed(names, LISTED_NAMES))} />
       {issuer?.warnings?.map((warning) => (
         <Notice key={warning} tone="warn" title={<Untrusted text={warning} />} />
@@ -91,6 +94,12 @@ function Plan({ plan }: { readonly plan: PlanAnswer }) {
       <Findings label="Would wait for" rows={blockers} secret={secret} />
       <Findings label="Unverified" rows={unverified} secret={secret} />
     </>
+  );
+}
+
+function LikelyKey({ plan: { secret, likelyUse } }: { readonly plan: PlanAnswer }) {
+  return likelyUse === undefined ? null : (
+    <Notice tone="warn" title={<Prose text={adviseDeclaring(secret, likelyUse)} />} />
   );
 }
 

@@ -8,7 +8,16 @@ import { SecretAge, SecretNeeds, SecretReadiness } from './summary-cells.tsx';
 
 const columns = Object.entries<(summary: SecretSummary, nowMs: number) => ComponentChildren>({
   Secret: ({ name }) => <a href={links.secret(name)}>{name}</a>,
-  Kind: (summary, nowMs) => describeSummary(summary, nowMs).kind,
+  Kind: (summary, nowMs) => (
+    <>
+      {describeSummary(summary, nowMs).kind}
+      {summary.expires && (
+        <div class="muted">
+          <Untrusted text={`expires ${summary.expires}`} />
+        </div>
+      )}
+    </>
+  ),
   Owner: ({ owner }) => (owner === null ? <span class="muted">none</span> : <Untrusted text={owner} />),
   Age: (summary) => <SecretAge summary={summary} />,
   'Next rotation': (summary, nowMs) => (

@@ -19,6 +19,7 @@ const tones: Readonly<Record<Readiness, Tone>> = {
   unverified: 'warn',
   blocked: 'bad',
   refused: 'bad',
+  fixed: 'neutral',
   running: 'busy',
   unplanned: 'neutral',
   unknown: 'neutral',

@@ -9,6 +9,7 @@ import { type Problem, unauthenticatedBody } from '@rollcall/protocol';
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import { findDatabaseFailure } from '../database/failures.ts';
 import { lingerOnClose } from './connections.ts';
+import { namedHint } from './named-hint.ts';
 
 /** Maps Fastify error codes to Rollcall's. */
 const fastifyCodes: Readonly<Record<string, ErrorCode>> = {
@@ -70,8 +71,16 @@ const unauthenticatedAnswer: ErrorAnswer = {
 };
 
 export function toProblem(error: RollcallError, requestId: string): Problem {
-  const { status, text, hint } = error.row;
-  return { type: 'about:blank', title: text, status, code: error.code, hint, details: { ...error.details }, requestId };
+  const { status, text } = error.row;
+  return {
+    type: 'about:blank',
+    title: text,
+    status,
+    code: error.code,
+    hint: namedHint(error),
+    details: { ...error.details },
+    requestId,
+  };
 }
 
 function toRollcallError(error: unknown): RollcallError {

@@ -306,7 +306,12 @@ export const metricTable = {
   },
   rollcall_secret_age_seconds: {
     type: 'gauge',
-    help: 'Time since the current version was created, imported or adopted.',
+    help: 'Time since the current version was created, imported or adopted. Absent for a fixed value.',
+    labels: { secret },
+  },
+  rollcall_secret_expiry_timestamp_seconds: {
+    type: 'gauge',
+    help: 'When the current version of a vendor key expires. Absent without a date.',
     labels: { secret },
   },
   rollcall_secret_period_seconds: {

@@ -4,6 +4,7 @@ import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
 import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
+import { likelyUse } from './declaration.ts';
 import { acceptance, blocker, unverifiedRow } from './rotations.ts';
 
 const names = () => Type.Array(sentence(200));
@@ -15,6 +16,11 @@ export const planAnswer = Type.Object({
   secret: rotated(),
   /** `shared_token`, `signing_key`, `encryption_key`, `fixed`, `issued`, `issued_by_hand`, `master_key`, `authority` or `auth_method`. */
   kind: Type.Optional(word()),
+  likelyUse,
+  /** The next value will not look like the present one. Without `canKeep`, the present format is guessable. */
+  formatChange: Type.Optional(Type.Object({ to: sentence(200), canKeep: Type.Boolean() })),
+  /** Each version needs an expiry date. */
+  hasExpiry: Type.Optional(Type.Boolean()),
   /** The error with which a start without options would fail now. */
   refusal: Type.Optional(Type.Object({ code: word(), message: sentence(), hint: sentence(), hosts: names() })),
   /** The disabled versions that the issuer would destroy, to make room for the new one. */

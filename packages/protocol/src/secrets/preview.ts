@@ -24,4 +24,8 @@ export const previewBody = Type.Object({
 });
 export type PreviewBody = Static<typeof previewBody>;
 
-export const previewAnswer = Type.Object({ dependents: Type.Array(dependentRow) });
+export const previewAnswer = Type.Object({
+  /** The change ends a version of this secret, and stored data may need that version. */
+  neededByData: Type.Optional(name()),
+  dependents: Type.Array(dependentRow),
+});

@@ -19,6 +19,7 @@ import {
   time,
   word,
 } from '../schema/text-kinds.ts';
+import { declaration, likelyUse } from './declaration.ts';
 import { innerTokens, refusedCaller, unconfirmedRow } from './secrets.ts';
 
 export const phase = Type.Union([
@@ -270,6 +271,8 @@ export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
   /** The id of the running rotation or rehearsal that this one replaced. */
   superseded: Type.Optional(word()),
+  likelyUse,
+  expires: declaration.properties.expires,
   /** Only after a leak. */
   openAccess: Type.Optional(openAccess),
   /** Where the rotation will first stop despite `auto`. With `isSelfReported`, it waits in observe in any case. */
@@ -298,6 +301,7 @@ export type StartRotationBody = Static<typeof startRotationBody>;
 export const addVersionBody = Type.Object({
   ...Type.Omit(startRotationBody, ['secret']).properties,
   value: secretIn(limits.importedTokenMaxCharacters),
+  expires: declaration.properties.expires,
 });
 
 /** `from` is the phase that the operator saw. If two operators advance concurrently, one gets an error. */

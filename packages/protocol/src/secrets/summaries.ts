@@ -4,6 +4,7 @@ import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
 import { nullable } from '../schema/nullable.ts';
 import { name, sentence, time, word } from '../schema/text-kinds.ts';
+import { declaration } from './declaration.ts';
 import { phase } from './rotations.ts';
 
 const secretSummary = Type.Object({
@@ -12,6 +13,7 @@ const secretSummary = Type.Object({
   kind: nullable(word()),
   /** The kind of its issuer, such as `postgres`, once that has reported. */
   issuer: Type.Optional(word()),
+  ...declaration.properties,
   owner: nullable(sentence(200)),
   /** Of the current version. Without `isExact`, the value may be older than `since`, as after an import. */
   age: nullable(Type.Object({ version: count(1), since: time(), isExact: Type.Boolean() })),

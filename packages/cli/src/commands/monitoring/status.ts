@@ -1,6 +1,7 @@
 /** `rollcall status`: the hub, its running rotations and the local agent on one page. */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { judgeExpiry } from '@rollcall/core/internal/declaring';
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { hasOwnSection, isWrongAnswer } from '@rollcall/core/internal/faults';
 import { innerTokenFix } from '@rollcall/core/internal/inner-token';
@@ -40,7 +41,7 @@ export const statusVerb: Verb = defineVerb<StatusOptions>({
   usage: 'status',
   summary: 'Summarize the hub, running rotations and the local agent',
   details:
-    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation, a problem of an issuer or the agent, a service that rejects or accepts the wrong token, a host that needs attention (unless it is only offline), or hosts that are ahead of the hub or may still accept a disabled token.',
+    'Exits 1 if the hub or agent cannot be queried. Exits 3 for a failed check, a silent replica, a pending key change, a paused rotation, an expired key, a problem of an issuer or the agent, a service that rejects or accepts the wrong token, a host that needs attention (unless it is only offline), or hosts that are ahead of the hub or may still accept a disabled token.',
   examples: ['rollcall status', 'rollcall status --dir ./hub --state ./agent-1'],
   options: [{ flags: '--dir <dir>', description: 'data directory of the hub, instead of --hub' }, stateOption],
   run: async (context, _args, options) => {
@@ -160,8 +161,19 @@ async function readSecrets({ hub, view }: Context): Promise<Record<string, Secti
     ...(faults.length > 0 && { dependents: describeFaults(faults, view) }),
     ...(issuers && { issuers }),
     ...(callers && { callers }),
+    ...describeExpiries(secrets, view),
     ...(lines.length > 0 && { services: { state: 'ok', json: { innerTokens }, lines } }),
   };
+}
+
+function describeExpiries(secrets: readonly SecretRow[], { nowMs, style }: View): { expiry?: Section } {
+  const keys = secrets.flatMap((row) => {
+    const found = judgeExpiry(row.name, row, nowMs);
+    return found === undefined ? [] : { secret: row.name, ...found };
+  });
+  if (keys.length === 0) return {};
+  const state = keys.some(({ reason }) => reason === 'expired') ? 'attention' : 'warning';
+  return { expiry: { state, json: { keys }, lines: firstOf(keys, ({ text }) => [{ text, paint: style.warn }], 0) } };
 }
 
 /** A deployment or a scale-in must not fail a script that checks the status. */

@@ -2,6 +2,7 @@
 
 import { parseSecretName } from '@rollcall/core/keys';
 import { type RehearsalReport, type RotationStatus, routes } from '@rollcall/protocol';
+import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatHistory, formatReport } from '../../output/rehearsal.ts';
 import { durationOption } from '../../time-option.ts';
 import { type Context, defineVerb, type Result, type Verb } from '../../verb.ts';
@@ -41,10 +42,17 @@ export const rehearse: Verb = defineVerb<RehearseOptions>({
       ...(observe === undefined ? {} : { observeMs: durationOption('--observe', observe) }),
       ...(phaseTimeout === undefined ? {} : { phaseTimeoutMs: durationOption('--phase-timeout', phaseTimeout) }),
     };
+    const warnIfKey = async (): Promise<void> => {
+      const shown = await hub.call(routes.showSecret, { params: { name: body.secret } }).catch(() => undefined);
+      warnOfLikelyKey(context, body.secret, shown);
+    };
     if (schedule !== undefined) {
-      return toCalendar(context, await hub.call(routes.scheduleRehearsals, { body: { ...body, cron: schedule } }));
+      const calendar = await hub.call(routes.scheduleRehearsals, { body: { ...body, cron: schedule } });
+      await warnIfKey();
+      return toCalendar(context, calendar);
     }
     const started = await hub.call(routes.startRehearsal, { body });
+    await warnIfKey();
     if (detach === true) return { json: started, text: formatReport(started, context.view) };
     const { id } = started.rotation;
     context.progress(`The hub continues if you press Ctrl-C. To see the report later:`);

@@ -71,10 +71,9 @@ export async function withRotationHints<T>(id: string, act: () => Promise<T>): P
 /** Adds the rotation's name to the commands in a hint. Without it, a pasted command could act on another rotation. */
 export function nameRotationInHint(error: RollcallError, id: string): RollcallError {
   const { hint } = describeFailure(error);
-  const named = hint.replaceAll(
-    /`rollcall rotation (?:status|resume|set-deadline|advance|rollback)(?=`| --)/g,
-    `$& ${id}`,
-  );
+  const named = hint
+    .replace('rotation status SECRET`', 'rotation status`')
+    .replaceAll(/`rollcall rotation (?:status|resume|set-deadline|advance|rollback)(?=`| --)/g, `$& ${id}`);
   if (named === hint) return error;
   return new RollcallError(error.code, { ...error.details, hint: named }, { cause: error.cause });
 }

@@ -2,6 +2,7 @@
 import { isRollcallError } from '@rollcall/core/errors';
 import { parseSecretName } from '@rollcall/core/keys';
 import { type Calendar, type RotationScheduleBody, routes } from '@rollcall/protocol';
+import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatStops } from '../../output/policy.ts';
 import { formatCalendar } from '../../output/rehearsal.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
@@ -47,6 +48,7 @@ export async function scheduleRotations(
     .hub()
     .call(routes.planRotation, { params: { name: secret } })
     .catch(() => undefined);
+  warnOfLikelyKey(context, secret, plan);
   return { ...result, text: [...result.text, ...formatStops(plan, context.view)] };
 }
 

@@ -1,9 +1,11 @@
 /** `rollcall rotation start`, and what it shares with `rollcall disable`. */
 
+import { adviseDeclaring, adviseExpiry } from '@rollcall/core/internal/declaring';
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { secretKind } from '@rollcall/core/rotation';
 import { judgePhase } from '@rollcall/core/wording';
 import { routes, type StartRotationAnswer, type StartRotationBody } from '@rollcall/protocol';
+import { warn } from '../../confirm-change.ts';
 import { readCredentialFile } from '../../credential-file.ts';
 import { formatOpenAccess } from '../../output/compromise.ts';
 import { formatIssuerNotes } from '../../output/issuer.ts';
@@ -44,7 +46,7 @@ export const autoOption: VerbOptions = {
 };
 
 export const start: Verb = defineVerb<
-  StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly valueFile?: string }
+  StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly valueFile?: string; readonly expires?: string }
 >({
   usage: 'start <secret>',
   summary: 'Create and roll out a new version of a secret',
@@ -68,6 +70,7 @@ export const start: Verb = defineVerb<
     },
     scheduleOption,
     { flags: '--value-file <file>', description: 'the new version, if you created it by hand; - for standard input' },
+    { flags: '--expires <date>', description: 'with --value-file: when that version expires, or never' },
     overwriteOption,
     yesOption,
   ],
@@ -78,12 +81,17 @@ export const start: Verb = defineVerb<
         'Remove these options. Hosts switch to a new master key automatically.',
       );
     const secret = parseSecretName(name);
+    const { expires } = options;
+    if (expires !== undefined && options.valueFile === undefined) throw usageError('--expires requires --value-file');
     if (options.schedule !== undefined) return scheduleRotations(context, secret, options, start.options);
     if (options.reason === 'leak' && secretKind(secret).isShared) await confirmVerifiers(context, secret, options);
     if (options.valueFile === undefined) return startRotation(context, secret, options);
     const value = await readCredentialFile(context, options.valueFile);
     return startRotation(context, secret, options, ({ secret: _name, ...body }) =>
-      context.hub().call(routes.addVersion, { params: { name: secret }, body: { ...body, value } }),
+      context.hub().call(routes.addVersion, {
+        params: { name: secret },
+        body: { ...body, value, ...(expires !== undefined && { expires }) },
+      }),
     );
   },
 });
@@ -116,6 +124,7 @@ export async function startRotation(
   };
   const status = await withRotationHints(secret, () => send(body));
   const { view } = context;
+  warnOfUndeclared(context, status);
   // On standard error, so that it also reaches the log of a script that parses or drops the output.
   for (const line of [...formatOpenAccess(status.openAccess, view), ...formatStop(status, view)])
     context.progress(line);
@@ -124,6 +133,16 @@ export async function startRotation(
     return withAttacker(context, status, [...superseded, ...formatRotation(status, view)]);
   const leak = reason === 'leak' ? [...wrap(LEAKED_KEY, view.width).map(view.style.warn), ''] : [];
   return { json: status, text: [...leak, ...superseded, ...formatStarted(status, view)] };
+}
+
+function warnOfUndeclared(
+  context: Context,
+  { rotation: { secret, reason }, likelyUse, expires }: StartRotationAnswer,
+): void {
+  if (expires === 'unknown') warn(context, `the new version has no expiry date. ${adviseExpiry(secret)}`);
+  if (likelyUse === undefined) return;
+  const stop = ` If it is a key, first run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
+  warn(context, adviseDeclaring(secret, likelyUse) + (reason === 'leak' ? '' : stop));
 }
 
 /** Only for an encryption key does a leak start a planned rotation. */

@@ -1,12 +1,17 @@
 /** `rollcall secret issuer`, and `secret import --issuer`. */
+
+import { RollcallError } from '@rollcall/core/errors';
 import { namedOf, shapedOf, urlWithPassword } from '@rollcall/core/internal/credentials';
+import { assertDeclaration, type Declaration, mergeDeclaration } from '@rollcall/core/internal/declaring';
 import { fieldsOf } from '@rollcall/core/issuers';
 import { parseHostId, parseParticipant, parseSecretName } from '@rollcall/core/keys';
 import { routes, type SetIssuerBody } from '@rollcall/protocol';
 import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { type IssuedImport, openImportedCredential } from '../../credential-file.ts';
 import { importOrFallBack } from '../../legacy/earlier-import.ts';
+import { formatDeclared } from '../../output/declaration.ts';
 import { type Context, defineVerb, type Result, type VerbOptions, yesOption } from '../../verb.ts';
+import { sendDeclaration } from './secret-declare.ts';
 
 export const issuerOption: VerbOptions = {
   flags: '--issuer <host>',
@@ -27,15 +32,26 @@ export const issuer = defineVerb<YesOptions>({
   },
 });
 
-export async function importIssued(context: Context, name: string, options: IssuedImport): Promise<Result> {
+export async function importIssued(
+  context: Context,
+  name: string,
+  options: IssuedImport & Declaration,
+): Promise<Result> {
+  const declared = mergeDeclaration({}, options);
+  if ((declared.use ?? 'sent') !== 'sent' || declared.format !== undefined)
+    throw new RollcallError('declaration_unsupported');
+  assertDeclaration(declared);
   const { usedBy = ['all'], weak = false } = options;
   const body = { host: parseHostId(options.issuer), usedBy: usedBy.map(parseParticipant), weak };
-  return importOrFallBack(context, await openImportedCredential(context, name, options), (value) =>
+  const imported = await importOrFallBack(context, await openImportedCredential(context, name, options), (value) =>
     setIssuer(context, name, { ...body, value }, [
       `Imported ${name}: version 1, used by ${usedBy.join(', ')}.`,
       ...describeReading(value),
     ]),
   );
+  if (Object.keys(declared).length === 0) return imported;
+  const secret = await sendDeclaration(context, name, declared);
+  return { json: secret, text: [...imported.text, ...formatDeclared(secret, context.view)] };
 }
 
 function describeReading(value: string): string[] {

@@ -3,6 +3,7 @@ import { isScheduled, joinSplitRanges, type PolicyField, policyFields } from '@r
 import { parseSecretName } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import type { PolicyAnswer, SecretPolicy } from '@rollcall/protocol/internal/policy';
+import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatPolicy, formatStops, formatUnattendedHint } from '../../output/policy.ts';
 import { formatAcceptances } from '../../output/verdict.ts';
 import { usageError, wholeNumber } from '../../usage-error.ts';
@@ -64,13 +65,15 @@ function toFlag(field: PolicyField): string {
 }
 
 /** Says now what would call a person weeks later. */
-async function formatAdvice({ hub, view }: Context, { secret, policy: fields }: PolicyAnswer): Promise<string[]> {
+async function formatAdvice(context: Context, { secret, policy: fields }: PolicyAnswer): Promise<string[]> {
   if (secret === 'master') return [];
+  const { hub, view } = context;
   // The policy is stored, so a failure here must not fail the command.
   const plan = await hub()
     .call(routes.planRotation, { params: { name: secret } })
     .catch(() => undefined);
   const isAutomatic = isScheduled(fields) || fields.unattended;
+  if (isAutomatic) warnOfLikelyKey(context, secret, plan);
   return [
     ...formatAcceptances(plan?.acceptances ?? [], view),
     ...(isAutomatic ? formatStops(plan, view) : []),

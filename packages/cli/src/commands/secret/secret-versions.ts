@@ -96,7 +96,7 @@ export const disable = defineVerb<VersionOptions & YesOptions>({
 export const destroy = defineVerb<VersionOptions & YesOptions>({
   usage: 'destroy <secret>',
   summary: 'Permanently destroy a disabled version',
-  details: 'Otherwise the hub destroys it after 30 days.',
+  details: 'Otherwise the hub destroys it after 30 days, unless the secret encrypts or is fixed.',
   examples: ['rollcall secret destroy fleet-token --version 1 --yes'],
   options: [versionOption, yesOption],
   run: async (context, [name], options) => {

@@ -11,6 +11,7 @@ import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } 
 import { confirmChange, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
+import { askForUse, warnOfLikelyKey } from '../../likely-key.ts';
 import { formatDeclared } from '../../output/declaration.ts';
 import { firstOf } from '../../output/page.ts';
 import { formatSecret, formatSecrets } from '../../output/secrets.ts';
@@ -70,7 +71,7 @@ const create = defineVerb<CreateOptions>({
       ...(variable !== undefined && { variable }),
       ...pickDeclaration(options),
     };
-    const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));
+    const secret = await sendSecret(context, body);
     return { json: secret, text: [...formatCreated('Created', secret), ...formatDeclared(secret, context.view)] };
   },
 });
@@ -112,7 +113,7 @@ const importSecret = defineVerb<ImportOptions>({
     if ((options.secretField ?? options.database) !== undefined)
       throw usageError('--secret-field and --database require --issuer');
     const body = { ...(await readImport(context, parseSecretName(name), options)), ...pickDeclaration(options) };
-    const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));
+    const secret = await sendSecret(context, { ...body, ...(await askForUse(context, body)) });
     const length = Buffer.byteLength(body.value ?? '', 'base64url');
     const size = `The value has ${countOf(length, name === 'master' ? 'byte' : 'character')}.`;
     return {
@@ -215,6 +216,17 @@ export const secretNoun: Noun = {
   ],
 };
 
+async function sendSecret(context: Context, body: CreateSecretBody): Promise<SecretRow> {
+  const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));
+  // An older hub ignores fields that it does not know.
+  if (Object.entries(pickDeclaration(body)).some(([key, text]) => text !== 'none' && !(key in secret))) {
+    const hint = `The hub stored ${body.name} as a plain token. Do not rotate it. Upgrade the hub, then run \`rollcall secret declare ${body.name}\` with these options.`;
+    throw new RollcallError('declaration_ignored', { hint });
+  }
+  warnOfLikelyKey(context, body.name, secret);
+  return secret;
+}
+
 function readSecret(context: Context, text: string | undefined): Promise<SecretRow> {
   return context.hub().call(routes.showSecret, { params: { name: parseSecretName(text) } });
 }
@@ -233,7 +245,11 @@ async function readImport(context: Context, name: string, options: ImportOptions
   const { usedBy, weak } = options;
   if (name !== 'master') {
     if (scheme !== undefined) throw usageError('--scheme applies only to the master key', 'Remove --scheme.');
-    const value = encodeBase64url(await readImportedValue(context, name, options));
+    const value = encodeBase64url(
+      await readImportedValue(context, name, options).catch((error: unknown) => {
+        throw options.use === 'fixed' ? withEncodingHint(error) : error;
+      }),
+    );
     const { variable = '' } = options;
     const named = VARIABLE.test(variable) && { variable };
     return { name, value, ...readParticipants(name, usedBy), ...named, ...(weak === true ? { weak } : {}) };
@@ -243,6 +259,13 @@ async function readImport(context: Context, name: string, options: ImportOptions
   const noParticipants = readParticipants(name, usedBy);
   const value = encodeBase64url(await readImportedValue(context, name, options));
   return { name, value, ...noParticipants, ...(scheme === undefined ? {} : { scheme }) };
+}
+
+function withEncodingHint(error: unknown): unknown {
+  if (!isRollcallError(error, 'malformed_file')) return error;
+  const hint =
+    'A fixed value must also be one word of visible ASCII. Import it in base64, and let the program decode it.';
+  return new RollcallError(error.code, { ...error.details, hint });
 }
 
 function readParticipants(

@@ -116,6 +116,7 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
   previewChange: {
     ...always,
     narrow: ({ pools, secrets }, all) => ({
+      ...(secrets.includes(all.neededByData ?? '') && all),
       dependents: all.dependents.filter(({ pool, secret }) => pools.includes(pool ?? '') || secrets.includes(secret)),
     }),
   },

@@ -59,6 +59,7 @@ export function createSelfChecks(
     // Unauthenticated requests trigger this write, so limit it to once a second regardless of fleet size.
     const database = await hub.reads.read(checkDatabase, () => checkDatabaseInTime(hub), { always: true });
     const isSilent = database === silentDatabase;
+    const weak = hub.secrets.weak().filter((secret) => hub.secrets.declaration(secret).use !== 'fixed');
     const [hosts, authMethods] = await checkHosts(hub, isSilent);
     return [
       observed.isCorrupt?.() === true ? { code: 'database', ok: false, hint: CORRUPT_HINT } : database,
@@ -67,8 +68,8 @@ export function createSelfChecks(
       await checkSecrets(hub, isSilent),
       {
         code: 'weak_secrets',
-        ok: hub.secrets.weak().length === 0,
-        hint: `${listNames(hub.secrets.weak())} is short enough to be guessed, and was imported with --weak. Rotate it: \`rollcall rotation start NAME\`.`,
+        ok: weak.length === 0,
+        hint: `${listNames(weak)} is short enough to be guessed, and was imported with --weak. Rotate it: \`rollcall rotation start NAME\`.`,
         isWarning: true,
       },
       authMethods,

@@ -1,15 +1,18 @@
 /** The age of each secret, and how it compares with the policy. */
+
+import { expiryMsOf } from '@rollcall/core/internal/declaring';
 import { judgeAge } from '@rollcall/core/internal/summary';
 import { isRehearsal } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import type { Caches } from '../../hub.ts';
 import { listSchedules } from '../../operations/schedule/schedules.ts';
+import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { quietWindowOf } from '../../secrets/policy/policy.ts';
 import { listTokenNames, MASTER } from '../../secrets/versions/secrets.ts';
 import type { Count } from './rotation-values.ts';
 
 type Name =
-  | `rollcall_secret_${'age_seconds' | 'period_seconds' | 'overdue'}`
+  | `rollcall_secret_${'age_seconds' | 'expiry_timestamp_seconds' | 'period_seconds' | 'overdue'}`
   | `rollcall_rotation_${'overdue' | 'observed_windows'}`;
 
 export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
@@ -24,7 +27,9 @@ export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
       periodMs: every === undefined ? undefined : parseDuration(every),
       isRunLate: found === 'unreadable' || found?.isOverdue === true,
     };
-    return { secret, ...facts, age: judgeAge(facts, clock.now()) };
+    const declared = secrets.declaration(secret);
+    const expiryMs = expiryMsOf(currentExpiry(declared, facts.versions) ?? 'never');
+    return { secret, ...facts, expiryMs, isFixed: declared.use === 'fixed', age: judgeAge(facts, clock.now()) };
   });
   const known = (read: (row: (typeof rows)[number]) => number | boolean | undefined): Count[] =>
     rows.flatMap((row) => {
@@ -32,7 +37,8 @@ export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
       return value === undefined ? [] : { labels: { secret: row.secret }, value: Math.floor(Number(value)) };
     });
   return {
-    rollcall_secret_age_seconds: known(({ age }) => age && age.ageMs / 1_000),
+    rollcall_secret_age_seconds: known(({ age, isFixed }) => (isFixed ? undefined : age && age.ageMs / 1_000)),
+    rollcall_secret_expiry_timestamp_seconds: known(({ expiryMs }) => expiryMs && expiryMs / 1_000),
     rollcall_secret_period_seconds: known(({ periodMs }) => periodMs && periodMs / 1_000),
     rollcall_secret_overdue: known(({ age }) => age?.isOverdue),
     rollcall_rotation_overdue: known(({ isRunLate }) => isRunLate),

@@ -1,6 +1,7 @@
 /** Summarizes all secrets, except for their plans. An idle secret adds no statement and no visit of a host. */
 
 import { HEALING_HEARTBEATS } from '@rollcall/core/internal/causes';
+import { describeDamaged } from '@rollcall/core/internal/declaring';
 import { byUrgency, judgeAge } from '@rollcall/core/internal/summary';
 import type { Rotation } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
@@ -13,6 +14,7 @@ import { type JudgedSchedule, listSchedules } from '../../operations/schedule/sc
 import { listFaults } from '../../secrets/dependents/list-faults.ts';
 import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
 import { type IssuerRecord, listIssuers } from '../../secrets/issuers/issuer-record.ts';
+import { toDeclaration } from '../../secrets/policy/declarations.ts';
 import { policyOf } from '../../secrets/policy/policy.ts';
 import { listRunning } from '../../secrets/rotation/rotations.ts';
 import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
@@ -44,10 +46,20 @@ export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promis
       readiness: running === null ? 'unplanned' : 'running',
       plannedAt: null,
       needs: isDamaged || isUnreadable ? [DAMAGED, ...texts] : texts,
+      ...showDeclared(hub, name, texts),
       ...(isDamaged && { kind: null, age: null, running: null, readiness: 'unknown' }),
     };
   });
   return summaries.sort(byUrgency);
+}
+
+function showDeclared({ secrets }: Caches, name: string, needs: SecretSummary['needs']): Partial<SecretSummary> {
+  const declared = secrets.declaration(name);
+  if (declared.isUnreadable) return { kind: null, needs: [{ text: describeDamaged(name) }, ...needs] };
+  return {
+    ...toDeclaration(declared, secrets.versions(name)),
+    ...(declared.use === 'fixed' && { readiness: 'fixed' }),
+  };
 }
 
 function showKind(

@@ -5,6 +5,7 @@
 
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { type Cause, causesOf, findHoldups, HEALING_HEARTBEATS, type Symptom } from '@rollcall/core/internal/causes';
+import { judgeExpiry } from '@rollcall/core/internal/declaring';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
 import { isWayBack, wayBackIdOf } from '@rollcall/core/internal/legs';
 import { type Attention, findAttention, isRehearsal, isRunning, type Rotation } from '@rollcall/core/rotation';
@@ -18,6 +19,7 @@ import { readRecent } from '../../operations/rotate/read-recent.ts';
 import { listRotationRows } from '../../operations/schedule/calendar.ts';
 import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { readCutOff } from '../../secrets/phases/enter-phase.ts';
+import { currentExpiry } from '../../secrets/policy/declarations.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
 import type { ObservedRotation } from '../../secrets/rotation/kind.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
@@ -35,6 +37,7 @@ export interface Notice {
     | 'rotation.ended'
     | 'rotation.caller_refused'
     | 'dependent.unhealthy'
+    | 'secret.expiring'
     | 'host.compromised'
     | 'webhook.test';
   readonly text: string;
@@ -80,6 +83,7 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
     ...(await describeRefused(hub)),
     ...(await describeOverdue(hub, [...notices, ...issuers])),
     ...issuers,
+    ...describeExpiries(hub),
     ...(await describeCompromises(hub)),
   ];
 }
@@ -231,6 +235,19 @@ async function describeOverdue(hub: Deps, others: readonly Notice[]): Promise<No
     text: `The scheduled rotation of ${secret} is overdue (${problem}). See \`rollcall rotation calendar\`.`,
     data: { secret, reason: 'overdue', due, problem },
   }));
+}
+
+function describeExpiries({ secrets, clock }: Deps): Notice[] {
+  return secrets.tokens().flatMap((secret): Notice[] => {
+    const declared = secrets.declaration(secret);
+    const expires = currentExpiry(declared, secrets.versions(secret));
+    const found = judgeExpiry(secret, { use: declared.use, expires }, clock.now());
+    if (found === undefined) return [];
+    const { reason, text } = found;
+    return [
+      { key: `${secret} ${reason} ${expires}`, type: 'secret.expiring', text, data: { secret, reason, expires } },
+    ];
+  });
 }
 
 async function describeCompromises(hub: Deps): Promise<Notice[]> {

@@ -3,16 +3,22 @@ import type { CreateSecretBody } from '@rollcall/protocol';
 import type { DeclareBody } from '@rollcall/protocol/internal/declaration';
 import { beforeEach, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
-import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { codeOf, createTestHub, DAY_MS, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import { ageValues } from '../../monitoring/metrics/age-values.ts';
+import { SecretList } from '../../monitoring/summaries/secret-list.ts';
+import { listNotices } from '../../monitoring/webhook/notices.ts';
 import { textOf } from '../../secrets/issuers/check-start.ts';
 import { describeTurnover } from '../../secrets/shared-tokens/departed-evidence.ts';
 import { createVersion, disableVersion } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
+import { planRotation } from '../rotate/plan.ts';
 import { rotateSecret } from '../rotate/rotation.fixture.ts';
 import { removeSchedule, scheduleRehearsals, scheduleRotations } from '../schedule/schedules.ts';
 import { createSecret } from './create-secret.ts';
 import { declareSecret } from './declare-secret.ts';
+import { previewDataLoss } from './preview-change.ts';
 import { setIssuer } from './set-issuer.ts';
+import { showSecret } from './show-secret.ts';
 
 const KEY = 'q83vEjRWeJCrze8SNFZ4kA==';
 const SIGNS = { use: 'signs', lifetime: '1h' } as const;
@@ -113,4 +119,55 @@ it('replaces a damaged record only with a use', async () => {
   expect(await codeOf(declare({ format: 'keep' }))).toBe('store_unreadable');
   await declare(SIGNS);
   expect(await codeOf(rotate())).toBe('done');
+});
+
+it('warns in each plan until the use and the format are declared', async () => {
+  await add({ variable: 'DATA_ENCRYPTION_KEY', format: 'none' });
+  expect(await planRotation(hub, 'app')).toMatchObject({ likelyUse: 'encrypts', formatChange: { to: 'rcf' } });
+  expect(previewDataLoss(hub, { deleteSecret: 'app' })).toEqual({});
+  await declare({ use: 'encrypts' });
+  const { likelyUse, formatChange, refusal } = await planRotation(hub, 'app');
+  expect([likelyUse, formatChange, refusal?.hint]).toEqual([
+    undefined,
+    undefined,
+    expect.stringContaining('declare app'),
+  ]);
+  expect(previewDataLoss(hub, { deleteSecret: 'app' })).toEqual({ neededByData: 'app' });
+});
+
+it('lists a fixed value without a problem', async () => {
+  await add({ use: 'fixed', weak: true }, 'salt');
+  const [summary] = await new SecretList(hub).read({ name: 'app' });
+  expect(summary).toMatchObject({ use: 'fixed', readiness: 'fixed', overdue: false, needs: [] });
+  expect(summary).not.toHaveProperty('obstacle');
+});
+
+const inDays = (days: number) => new Date(hub.clock.now() + days * DAY_MS).toISOString();
+const reminders = async () =>
+  (await listNotices(hub, 0)).filter(({ type }) => type === 'secret.expiring').map(({ data }) => data['reason']);
+
+it('reminds of an expiry in time', async () => {
+  const expires = inDays(31);
+  await add({ expires });
+  expect(await reminders()).toEqual([]);
+  expect((await ageValues(hub)).rollcall_secret_expiry_timestamp_seconds).toMatchObject([
+    { value: Math.floor(Date.parse(expires) / 1_000) },
+  ]);
+  for (const [date, reason] of [
+    [inDays(29), 'expiring'],
+    [inDays(-1), 'expired'],
+    ['unknown', 'expiry_unknown'],
+  ] as const) {
+    await declare({ expires: date });
+    expect(await reminders()).toEqual([reason]);
+  }
+});
+
+it.each([undefined, '2099-01-01'])('gives the next version of a vendor’s key its own date (%s)', async (expires) => {
+  await add({ expires: inDays(3) });
+  expect(await codeOf(rotate())).toBe('issuer_value_missing');
+  expect(await codeOf(rotate({ value: 'x'.repeat(30), expires: 'soon' }))).toBe('declaration_invalid');
+  await rotate({ value: 'x'.repeat(30), expires });
+  expect((await showSecret(hub, hub.db, 'app')).expires).toBe(expires ?? 'unknown');
+  expect(await reminders()).toEqual(['expiring']);
 });

@@ -79,7 +79,7 @@ export async function storeDeclaration(
   if ((isDamaged || keepsVersions(before)) && !keepsVersions(after)) assertConfirmed(secret, versions, body);
 
   await writeDeclaration(tx, hub.vault, secret, record);
-  await auditChange(hub, tx, actor, 'secret.declared', secret, { ...after });
+  await auditChange(hub, tx, actor, 'secret.declaration_changed', secret, { ...after });
   if (concernsHosts) await propagate(hub, tx, secret, { always: true });
 }
 
@@ -142,6 +142,10 @@ async function verifyDeclaration(
   const isForeign = issuer !== undefined || versions.some(hasFields);
   if (secret === MASTER || (isForeign && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
     throw new RollcallError('declaration_unsupported', { secret });
+  if (expires !== undefined && (issuer?.evidence?.kind ?? 'manual') !== 'manual') {
+    const hint = `Its issuer creates each version, so rotate it in time instead: \`rollcall secret policy ${secret} --every 30d\`.`;
+    throw new RollcallError('declaration_unsupported', { secret, hint });
+  }
   assertDeclaration(after);
   for (const version of versions) assertValueFits(after, textOf(version) ?? '');
   const newest = findNewest(versions);

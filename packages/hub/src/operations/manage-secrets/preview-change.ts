@@ -1,5 +1,6 @@
 /** Selects the dependents that a change would cut off. Changes nothing. */
 import { RollcallError } from '@rollcall/core/errors';
+import { keepsVersions } from '@rollcall/core/internal/declaring';
 import { verifierId } from '@rollcall/core/keys';
 import { isHostFresh } from '@rollcall/core/liveness';
 import type { DependentRow } from '@rollcall/protocol/internal/dependents';
@@ -61,6 +62,14 @@ export async function previewChange(hub: Deps, body: Partial<Changes>): Promise<
     return change === undefined ? [] : selectors[kind](hub, change);
   };
   return (await Promise.all((Object.keys(selectors) as (keyof Changes)[]).map(select))).flat();
+}
+
+export function previewDataLoss(
+  { secrets }: Deps,
+  { endVersion, deleteSecret }: PreviewBody,
+): { neededByData?: string } {
+  const secret = endVersion?.secret ?? deleteSecret;
+  return secret !== undefined && keepsVersions(secrets.declaration(secret)) ? { neededByData: secret } : {};
 }
 
 function onHosts(hub: Deps, hosts: readonly string[]): Promise<DependentRow[]> {

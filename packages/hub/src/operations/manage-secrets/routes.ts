@@ -9,7 +9,7 @@ import { changeParticipants, createSecret } from './create-secret.ts';
 import { declareSecret } from './declare-secret.ts';
 import { deleteSecret } from './delete-secret.ts';
 import { destroyDisabledVersion, endEnabledVersion } from './disabled-versions.ts';
-import { previewChange } from './preview-change.ts';
+import { previewChange, previewDataLoss } from './preview-change.ts';
 import { withDependents, withFaults } from './show-dependents.ts';
 import { listSecretRows, showSecret } from './show-secret.ts';
 
@@ -17,9 +17,13 @@ export function registerSecretRoutes(on: OperatorRegister, hub: Using<'evidence'
   on(routes.listSecrets, async () => ({ secrets: await withFaults(hub, await listSecretRows(hub)) }));
   on(routes.showSecret, async ({ name }) => withDependents(hub, await showSecret(hub, hub.db, name)));
   on(routes.showMap, async ({ name }) => showMap(hub, name));
-  on(routes.previewChange, async ({ body }) => ({ dependents: await previewChange(hub, body) }), {
-    isOpenDuringRestore: true,
-  });
+  on(
+    routes.previewChange,
+    async ({ body }) => ({ dependents: await previewChange(hub, body), ...previewDataLoss(hub, body) }),
+    {
+      isOpenDuringRestore: true,
+    },
+  );
   on(routes.createSecret, async ({ body, actor }) => createSecret(hub, body, actor));
   on(
     routes.changeParticipants,

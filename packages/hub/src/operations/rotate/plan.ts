@@ -25,6 +25,7 @@ import {
 import { type PlanAnswer, type StartRotationAnswer, version } from '@rollcall/protocol';
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import { estimateRestartsMs, planRestarts, predictDownInstances } from '../../fleet/restarts/plan-restarts.ts';
+import { namedHint } from '../../http/named-hint.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { REPLICA } from '../../secrets/evidence/evidence.ts';
@@ -32,6 +33,7 @@ import { readCredentialKind } from '../../secrets/issuers/credential-kind.ts';
 import { showIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { viewRegistry } from '../../secrets/master-key/view.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
+import { showFormatChange, showLikelyUse } from '../../secrets/policy/show-declaration.ts';
 import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
 import type { Prediction } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
@@ -67,6 +69,9 @@ export async function predictRotation(hub: Deps, secret: string, batch: number =
   return {
     ...(await planners[kind](hub, secret, batch)),
     kind,
+    ...(await showLikelyUse(hub, hub.db, secret)),
+    ...showFormatChange(hub, secret, kind),
+    ...(hub.secrets.declaration(secret).expiries && { hasExpiry: true }),
     ...(await findRefusal(hub, secret)),
     ...(kind === 'issued' && disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
   };
@@ -96,7 +101,7 @@ async function findRefusal(hub: Deps, secret: string): Promise<Pick<PlanAnswer, 
   } catch (error) {
     if (!isRollcallError(error)) throw error;
     const { code, row } = error;
-    const { hint = row.hint, host = [], hosts = host } = error.details;
+    const { hint = namedHint(error), host = [], hosts = host } = error.details;
     return { refusal: { code, message: row.text, hint: String(hint), hosts: [hosts].flat().map(String) } };
   }
 }

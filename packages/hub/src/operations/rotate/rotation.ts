@@ -35,6 +35,7 @@ import { cancelRotation } from '../../secrets/shared-tokens/cancel-rotation.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { commitChange, refresh } from '../../transactions/refresh.ts';
+import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { changeDueVersions } from '../manage-secrets/disabled-versions.ts';
 import { wakeIssuer } from './await-issuer.ts';
 import { advance } from './find-step.ts';
@@ -71,6 +72,7 @@ export async function storeStart(
 ): Promise<Started> {
   const latest = await checkAnyStart(hub, tx, input);
   const { rotation: begun, details, supersedes = null } = await kindOf(input.secret).start(hub, tx, latest, input);
+  if (input.expires !== undefined) await storeDeclaration(hub, tx, input.secret, { expires: input.expires }, actor);
   if (begun.lacksValue) await askIssuer(hub, tx, input, actor);
   const rotation = begun.lacksValue ? begun : await alignDeadline(hub, tx, begun, input.deadlineMs);
   const { deadlineMs } = rotation.terms;

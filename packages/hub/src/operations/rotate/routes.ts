@@ -9,6 +9,7 @@ import { describeWithoutMessage } from '../../http/errors.ts';
 import type { Using } from '../../hub.ts';
 import { awaitAdoption } from '../../secrets/adoption/await-adoption.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
+import { showDeclaration } from '../../secrets/policy/show-declaration.ts';
 import { listRotations } from '../../secrets/rotation/rotations.ts';
 import { showAccessToSecret } from '../show-access/open-access.ts';
 import { acceptUnverified } from './accept-unverified.ts';
@@ -38,10 +39,10 @@ export function registerRotationRoutes(
   on(routes.showRotation, async ({ name, query }) =>
     showRotation(hub, name, Number(query.perKind ?? Number.POSITIVE_INFINITY)),
   );
-  const start = async (body: StartRotationBody, actor: Actor, value?: string) => {
+  const start = async (body: StartRotationBody, actor: Actor, value?: string, expires?: string) => {
     const { reason = 'planned', exclude = [], deadline, ...rest } = body;
     const deadlineMs = deadline === undefined ? null : parseInstant(deadline);
-    const input = { ...rest, reason, exclude, deadlineMs, value };
+    const input = { ...rest, reason, exclude, deadlineMs, value, expires };
     if (reason !== 'leak') await awaitAdoption(hub, body.secret);
     const { id, supersedes, lacksValue } = await startRotation(hub, input, actor);
     if (lacksValue) await awaitValue(hub, body.secret, id);
@@ -51,11 +52,13 @@ export function registerRotationRoutes(
       hub.log.warn('the first step of a rotation failed; the hub retries', { job: 'rotation', ...cause });
     });
     const access = reason === 'leak' && (await showAccessToSecret(hub, body.secret));
-    const status = { ...access, ...(await showRotation(hub, id)), ...(await showStop(hub, body.secret)) };
+    const { likelyUse, expires: date } = await showDeclaration(hub, hub.db, body.secret);
+    const declared = { ...(likelyUse && { likelyUse }), ...(date !== undefined && { expires: date }) };
+    const status = { ...access, ...declared, ...(await showRotation(hub, id)), ...(await showStop(hub, body.secret)) };
     return supersedes === null ? status : { ...status, superseded: supersedes };
   };
   on(routes.startRotation, ({ body, actor }) => start(body, actor));
-  on(routes.addVersion, ({ name, body, actor }) => start({ ...body, secret: name }, actor, body.value));
+  on(routes.addVersion, ({ name, body, actor }) => start({ ...body, secret: name }, actor, body.value, body.expires));
   on(routes.enableVersion, ({ name, body, actor }) => enableWithDetour(hub, name, body, actor));
   on(routes.setIssuer, ({ name, body, actor }) => chooseIssuer(hub, name, body, actor));
 

@@ -26,7 +26,7 @@ export async function chooseNextValue(
   }
   const declared = await readDeclaration(tx, hub.vault, secret);
   if (given === undefined) {
-    if (kind === 'issued_by_hand') throw new RollcallError('issuer_value_missing');
+    if (kind === 'issued_by_hand') throw new RollcallError('issuer_value_missing', { secret });
     const value = generateNext(declared, textOf(current), hub.random);
     const generated = [...(declared.generated ?? []).filter((one) => one === current.version || one === to - 1), to];
     if (!isOwnToken(value)) await writeDeclaration(tx, hub.vault, secret, { ...declared, generated });

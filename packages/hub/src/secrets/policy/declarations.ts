@@ -1,6 +1,7 @@
 /** Stores what operators have declared about secrets, and prepares it for the cache. */
 
 import { RollcallError } from '@rollcall/core/errors';
+import { describeDamaged } from '@rollcall/core/internal/declaring';
 import { type Declaration, parseKeyList, pickDeclaration, type UseTerms } from '@rollcall/core/internal/uses';
 import type { TokenVersion } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
@@ -39,7 +40,7 @@ export async function readDeclaration(db: Db, vault: Vault, secret: string): Pro
 }
 
 export function damagedDeclaration(secret: string): RollcallError {
-  const hint = `Replace the damaged declaration, with all its options: \`rollcall secret declare ${secret} --use USE\`. The audit log has the last one.`;
+  const hint = describeDamaged(secret);
   return new RollcallError('store_unreadable', { table: 'meta', row: `declaration ${secret}`, hint });
 }
 
@@ -66,4 +67,10 @@ function prepare(stored: Readable<StoredDeclaration>): LiveDeclaration {
     ...(stored.lifetime !== undefined && { lifetimeMs: parseDuration(stored.lifetime) }),
     ...(keyList && { keyList }),
   };
+}
+
+/** The date of the version that is in use until a rotation ends. */
+export function currentExpiry({ expiries }: StoredDeclaration, versions: readonly TokenVersion[]): string | undefined {
+  const current = expiries && versions.find(({ state }) => state === 'current');
+  return current && (expiries?.[current.version] ?? 'unknown');
 }

@@ -1,6 +1,8 @@
 /** Shows what is declared about a secret, and what probably should be. */
-import { findLikelyUse } from '@rollcall/core/internal/declaring';
-import type { SecretRow } from '@rollcall/protocol';
+
+import type { CredentialKind } from '@rollcall/core/internal/capabilities';
+import { canKeepFormat, findFormatChange, findLikelyUse } from '@rollcall/core/internal/declaring';
+import type { PlanAnswer, SecretRow } from '@rollcall/protocol';
 import { findMeta } from '../../database/meta.ts';
 import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
@@ -29,4 +31,18 @@ export async function showLikelyUse(
   const variable = await awaitOrUnreadable(findMeta(db, vault, `variable ${secret}`));
   const likelyUse = findLikelyUse(secret, variable, textOf(current) ?? '');
   return likelyUse === undefined ? {} : { likelyUse };
+}
+
+const GENERATED: readonly CredentialKind[] = ['shared_token', 'signing_key', 'encryption_key'];
+
+export function showFormatChange(
+  { secrets }: Deps,
+  secret: string,
+  kind: CredentialKind,
+): Pick<PlanAnswer, 'formatChange'> {
+  const current = secrets.versions(secret).find(({ state }) => state === 'current');
+  const value = current && GENERATED.includes(kind) ? textOf(current) : undefined;
+  if (value === undefined) return {};
+  const to = findFormatChange(secrets.declaration(secret), value);
+  return to === undefined ? {} : { formatChange: { to, canKeep: canKeepFormat(value) } };
 }

@@ -37,6 +37,8 @@ export interface StartInput {
   readonly overwrite?: boolean;
   /** Shared tokens only: the new version, if an operator has created it. */
   readonly value?: string | undefined;
+  /** With `value`: its expiry date. */
+  readonly expires?: string | undefined;
   /** Authority only: the new intermediate and its root, in PEM. */
   readonly chain?: string;
 }

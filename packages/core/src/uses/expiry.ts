@@ -1,0 +1,35 @@
+/** When the owner of a vendor's key must act, and what to tell them. */
+
+import { encodeTime } from '../time.ts';
+import { formatAge } from '../wording/age.ts';
+import { expiryMsOf } from './change-declaration.ts';
+import type { Use } from './declaration.ts';
+
+const NOTICE_MS = 30 * 86_400_000;
+
+export interface ExpiryNotice {
+  readonly reason: 'expiring' | 'expired' | 'expiry_unknown';
+  readonly text: string;
+}
+
+export function judgeExpiry(
+  secret: string,
+  { use, expires = 'never' }: { readonly use?: Use | undefined; readonly expires?: string | undefined },
+  nowMs: number,
+): ExpiryNotice | undefined {
+  if (expires === 'unknown')
+    return {
+      reason: 'expiry_unknown',
+      text: `The new version of ${secret} has no expiry date. ${adviseExpiry(secret)}`,
+    };
+  const atMs = expiryMsOf(expires);
+  if (atMs === undefined || atMs - nowMs > NOTICE_MS) return undefined;
+  const [reason, verb] = atMs > nowMs ? (['expiring', 'expires'] as const) : (['expired', 'expired'] as const);
+  const unfix = use === 'fixed' ? `\`rollcall secret declare ${secret} --use sent\` and ` : '';
+  const fix = `Get a new key, then run ${unfix}\`rollcall rotation start ${secret} --value-file FILE --expires DATE\`.`;
+  return { reason, text: `${secret} ${verb} ${formatAge(encodeTime(atMs), nowMs)} (${expires}). ${fix}` };
+}
+
+export function adviseExpiry(secret: string): string {
+  return `Set a date or never: \`rollcall secret declare ${secret} --expires DATE\`.`;
+}
