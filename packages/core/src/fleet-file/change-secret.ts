@@ -1,4 +1,6 @@
 /** A secret that waits for its value exists only as a declaration, so changes go into that. */
+
+import { mergeDeclaration } from '../uses/change-declaration.ts';
 import type { Change } from './difference.ts';
 import { type EntryKind, keyOfRisk } from './entries.ts';
 import type { DeclaredSecret } from './file.ts';
@@ -31,6 +33,7 @@ export function changeSecret(
   );
   const risks = merge('risk', (one) => one.accepted_risks, keyOfRisk);
   return {
+    ...mergeDeclaration(before, wanted),
     used_by: merge('assignment', (one) => one.used_by, String),
     ...(verifiers.length > 0 && { verifiers: Object.fromEntries(verifiers) }),
     ...(policy.length > 0 && { policy: Object.fromEntries(policy) }),

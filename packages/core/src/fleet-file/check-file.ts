@@ -6,6 +6,7 @@ import { limits } from '../limits.ts';
 import { findPolicyProblems } from '../policy/policy.ts';
 import { findRiskProblem } from '../rotation/evidence/risks.ts';
 import { parseDuration } from '../time.ts';
+import { declarationKeys } from '../uses/declaration.ts';
 import { keyOfRisk, scopeOf } from './entries.ts';
 import {
   camelKeys,
@@ -55,7 +56,7 @@ function checkPool({ hosts, expire_after }: DeclaredPool, report: Report): void 
 
 function checkSecret(name: string, secret: DeclaredSecret, report: Report): void {
   if (name === 'master') {
-    for (const key of ['used_by', 'adopt_from', 'issuer', 'verifiers', 'accepted_risks'])
+    for (const key of ['used_by', 'adopt_from', 'issuer', 'verifiers', 'accepted_risks', ...declarationKeys])
       if (key in secret) report('does not apply to the master key', key);
   } else if (secret.used_by === undefined) report('is required, such as [pool:web] or [all]', 'used_by');
   if (secret.generate && secret.issuer !== undefined)

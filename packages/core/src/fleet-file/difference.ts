@@ -72,6 +72,7 @@ function isSame(a: unknown = null, b: unknown = null): boolean {
 /** Whether it is true on the hub, although the hub's file does not say so. */
 function isImplied({ kind, name, key, value }: Entry, { hosts }: HubSetup): boolean {
   if (kind === 'host') return hosts.has(name);
+  if (kind === 'declaration') return value === 'none';
   if (kind === 'member') return hosts.get(key)?.pool === name;
   if (kind === 'identity') return hosts.get(key)?.identities.includes(name) === true;
   return kind === 'policy' && isSame(normalizePolicy(camelKeys({ [key]: value })), {});
@@ -86,6 +87,8 @@ function toAddition(entry: Entry, { hosts }: HubSetup): Change {
 function isPrunable(entry: Entry, wanted: FleetFile, { poolDefaults }: HubSetup): boolean {
   const { kind, name, key, value } = entry;
   if (kind === 'host' || wanted[sectionOf(entry)] === undefined) return false;
+  // An older file must never undeclare an encryption key.
+  if (kind === 'declaration') return false;
   // Settings and issuers end with their pool or secret.
   if (kind === 'setting') return findNamed(wanted.pools, name) !== undefined && poolDefaults[key] !== value;
   if (kind === 'issuer') return findNamed(wanted.secrets, name) !== undefined;

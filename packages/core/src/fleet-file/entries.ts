@@ -2,6 +2,7 @@
 import { presets } from '../jwt/index.ts';
 import { ALL_HOSTS, poolNamedBy } from '../keys/participant.ts';
 import { parseDuration } from '../time.ts';
+import { pickDeclaration } from '../uses/declaration.ts';
 import {
   type DeclaredOperator,
   type DeclaredPool,
@@ -18,6 +19,7 @@ const places = {
   setting: ['pools'],
   member: ['pools', 'members'],
   secret: ['secrets'],
+  declaration: ['secrets'],
   adoption: ['secrets', 'adopt_from'],
   assignment: ['secrets', 'used_by'],
   issuer: ['secrets', 'issuer'],
@@ -106,6 +108,7 @@ function ofSecret(name: string, secret: DeclaredSecret): Entry[] {
   const risks = (secret.accepted_risks ?? []).map((risk) => [keyOfRisk(risk), risk.reason] as const);
   return [
     { kind: 'secret', name, key: '' },
+    ...fields('declaration', name, Object.entries(pickDeclaration(secret))),
     ...items('adoption', name, secret.adopt_from),
     ...items('assignment', name, secret.used_by),
     ...fields('issuer', name, [['', secret.issuer]]),

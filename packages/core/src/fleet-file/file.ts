@@ -2,6 +2,7 @@
 import type { Platform } from '../jwt/index.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { AcceptedRisk } from '../rotation/evidence/risks.ts';
+import type { Declaration } from '../uses/declaration.ts';
 
 /** An absent section is not compared with the hub. */
 export interface FleetFile {
@@ -34,7 +35,7 @@ export interface DeclaredRule {
   readonly issuer_ca?: string;
 }
 
-export interface DeclaredSecret {
+export interface DeclaredSecret extends Declaration {
   readonly generate?: boolean;
   readonly adopt_from?: string[];
   readonly used_by?: string[];

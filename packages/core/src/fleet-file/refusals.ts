@@ -1,8 +1,9 @@
 /** Why the changes of a fleet file cannot be made. */
 import { ALL_HOSTS, poolNamedBy } from '../keys/participant.ts';
+import { keepsVersions } from '../uses/declaration.ts';
 import { type Change, describeHiddenRemoval, foreseeHolders, type HubSetup } from './difference.ts';
 import { idOf, listEntries, pathOf, referencesOf, sectionOf } from './entries.ts';
-import type { DeclaredOperator, FileProblem, FleetFile } from './file.ts';
+import { type DeclaredOperator, type FileProblem, type FleetFile, findNamed } from './file.ts';
 
 export interface Attempt {
   readonly wanted: FleetFile;
@@ -21,7 +22,9 @@ const MAX_REACHED_HOSTS = 25_000;
 export function findMistakes(attempt: Attempt): FileProblem[] {
   return [
     ...findBrokenReferences(attempt),
-    ...attempt.changes.flatMap((change) => problemOf(change, findMistake(change, attempt))),
+    ...attempt.changes.flatMap((change) =>
+      problemOf(change, findDataLoss(change, attempt) ?? findMistake(change, attempt)),
+    ),
     ...findExcess(attempt),
   ];
 }
@@ -62,6 +65,16 @@ function findMistake(change: Change, attempt: Attempt): string | undefined {
   return removal === undefined || attempt.prune ? undefined : `${removal}; this needs --prune`;
 }
 
+/** Only an explicit command may lead to the loss of a version that stored data may need. */
+function findDataLoss({ kind, action, name, key }: Change, { hub, wanted }: Attempt): string | undefined {
+  if (!keepsVersions(findNamed(hub.file.secrets, name) ?? {}) || hub.waiting?.includes(name)) return undefined;
+  if (kind === 'secret' && action === 'remove')
+    return `is never pruned, because stored data may need it; add it to the file, or run \`rollcall secret delete ${name}\``;
+  const next = findNamed(wanted.secrets, name) ?? {};
+  if (kind !== 'declaration' || key !== 'use' || keepsVersions(next)) return undefined;
+  return `stored data may need this secret; if it does not, first run \`rollcall secret declare ${name} --use ${next.use}\``;
+}
+
 function isAdmin(operator: unknown): boolean {
   return (operator as DeclaredOperator | undefined)?.role === 'admin';
 }
@@ -97,7 +110,9 @@ function findExcess({ hub, changes }: Attempt): FileProblem[] {
 export function findObstacles({ hub, changes }: Attempt, rotating: readonly string[]): FileProblem[] {
   const [has, willHave] = [foreseeHolders(hub, []), foreseeHolders(hub, changes)];
   const moved = new Set(changes.filter(({ kind }) => kind === 'member').map(({ key }) => key));
-  const disturbs = ({ kind, action, name, key }: Change, secret: string): boolean => {
+  const disturbs = (change: Change, secret: string): boolean => {
+    const { kind, action, name, key } = change;
+    if (kind === 'declaration') return name === secret && changesRules(change);
     if (kind === 'member') return has(secret, key) && !willHave(secret, key);
     // A rotation may be waiting for its issuer to be replaced.
     if (kind === 'issuer') return name === secret && action === 'add';
@@ -114,4 +129,9 @@ export function findObstacles({ hub, changes }: Attempt, rotating: readonly stri
     return isUsed ? `cannot be removed while it has hosts: \`rollcall host list --pool ${change.name}\`` : undefined;
   };
   return changes.flatMap((change) => problemOf(change, findObstacle(change)));
+}
+
+/** Whether this field of a declaration changes how a rotation works. A first list only helps it. */
+function changesRules({ key, before, value }: Change): boolean {
+  return key === 'use' ? value !== (before ?? 'sent') : key === 'list' && before !== undefined;
 }

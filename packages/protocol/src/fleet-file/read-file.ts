@@ -102,6 +102,7 @@ function readDocument(top: Node, isFirstOfFile: boolean, placeOf: (node: Node) =
       malformed.push({ path, text, place: node ? placeOf(node) : findPlace(path, own) });
     },
     finish(path, node, value) {
+      if (path.length === 3 && path[0] === 'secrets' && typeof value === 'string') return value.trim();
       if (path.length !== 4 || path[2] !== 'policy') return value;
       // Each field of a policy is one line.
       if (typeof value === 'string') return value.replace(/\n+$/, '');

@@ -5,6 +5,7 @@ import { dependentRow } from '../fleet/dependent-row.ts';
 import { revocation } from '../schema/revocation.ts';
 import { get, post } from '../schema/route.ts';
 import { fingerprint, name, secretIn, sentence } from '../schema/text-kinds.ts';
+import { likelyUse } from '../secrets/declaration.ts';
 import { createSecretBody } from '../secrets/secrets.ts';
 import { fleetFile } from './schema.ts';
 
@@ -61,6 +62,9 @@ const setupPlan = Type.Object({
 });
 export type SetupPlan = Static<typeof setupPlan>;
 
+/** The changed secrets that look like keys, and have no declared use. */
+const likelyKeys = Type.Array(Type.Object({ secret: name(), likelyUse }));
+
 export const setupRoutes = {
   exportSetup: get('operator', '/v1/setup', 'viewer', 'Export the setup as a fleet file', fleetFile),
   planSetup: post('operator', '/v1/setup/plan', 'viewer', 'Compare a fleet file with the hub', planBody, setupPlan),
@@ -70,6 +74,6 @@ export const setupRoutes = {
     'operator',
     'Apply a fleet file; each change needs the role of its own route',
     applyBody,
-    revocation(Type.Object({ changes, kept: changes })),
+    revocation(Type.Object({ changes, kept: changes, likelyKeys: Type.Optional(likelyKeys) })),
   ),
 } as const;

@@ -16,6 +16,7 @@ import { operatorRole } from '../access/operators.ts';
 import { jwtRule } from '../fleet/jwt-rule.ts';
 import { count } from '../heartbeat/heartbeat.ts';
 import { hostId, hostPattern, name, networkAddress, sentence, serviceIdentity, word } from '../schema/text-kinds.ts';
+import { declaration } from '../secrets/declaration.ts';
 import { secretPolicy } from '../secrets/policy.ts';
 import { acceptedRisk, acceptedRisks } from '../secrets/risks.ts';
 
@@ -73,6 +74,8 @@ const verifier = closed({
   header: optional(text('the name of a header', word()), 'Carries the token. Default: X-Node-Token.'),
 });
 
+const { use, lifetime, list, format, expires } = declaration.properties;
+
 const secret = closed({
   generate: optional(Type.Boolean(), 'A new secret gets a random value. Otherwise it needs --import NAME=FILE.'),
   adopt_from: optional(
@@ -91,6 +94,11 @@ const secret = closed({
     Type.Array(text('a host id, pool:NAME, caller:NAME or all', hostId(), aPool, ['caller:', name()])),
     'Who has the secret. Required, except for the master key.',
   ),
+  use: optional(use, 'What programs do with it. If omitted, this and the next four keys stay as they are.'),
+  lifetime: optional(lifetime, 'With signs: how long a signature stays valid, such as 14d.'),
+  list: optional(list, 'How programs get a second key: [VARIABLE=]comma, space or json.'),
+  format: optional(format, 'Of new values, such as keep, hex:32, base64:32 or uuid.'),
+  expires: optional(expires, 'The date on which the newest version of a vendor’s key expires, or never.'),
   issuer: optional(aHost, 'The host whose agent manages this database login or API key.'),
   verifiers: optional(named(aName, verifier), 'Programs without an agent, which the hub probes.'),
   policy: optional(closed(snakeKeys(secretPolicy.properties)), 'When it rotates, and whether that needs a person.'),

@@ -11,6 +11,7 @@ import type { YesOptions } from '../../confirm-change.ts';
 import { openImportedCredential } from '../../credential-file.ts';
 import { readImportedValue } from '../../imported-value.ts';
 import { readPlainText } from '../../input-file.ts';
+import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatApplied, formatDryRun, formatPlan } from '../../output/apply.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, yesOption } from '../../verb.ts';
@@ -120,6 +121,7 @@ async function apply(context: Context, { file, locate }: ReadFleetFile, options:
   }
   const confirmed = removals !== undefined && !(asks && willBeRefused) && { removals };
   const applied = await context.hub().call(routes.applySetup, { body: { file, prune, values, ...confirmed } });
+  for (const found of applied.likelyKeys ?? []) warnOfLikelyKey(context, found.secret, found);
   return { json: { ...json, ...applied }, notes, text: formatApplied({ ...applied, dependents }, view) };
 }
 

@@ -4,6 +4,7 @@ import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { allowsUri, type OfferedStore } from '@rollcall/core/internal/adoption';
 import { isDatabaseUrl, sentTextOf, shapedOf, urlWithPassword } from '@rollcall/core/internal/credentials';
+import { pickDeclaration } from '@rollcall/core/internal/declaring';
 import { camelKeys } from '@rollcall/core/internal/fleet-file';
 import { type Actor, auditChange } from '../../audit/audit.ts';
 import type { Tx } from '../../database/schema.ts';
@@ -11,11 +12,13 @@ import type { Using } from '../../hub.ts';
 import { type Permission, permissions } from '../../secrets/adoption/permissions.ts';
 import { changeUnadopted } from '../../secrets/adoption/unadopted.ts';
 import { textOf } from '../../secrets/issuers/check-start.ts';
+import { readDeclaration } from '../../secrets/policy/declarations.ts';
 import { updateVerifiers } from '../../secrets/probes/change-verifiers.ts';
 import { listRisks, setRisks } from '../../secrets/rotation/acceptances.ts';
 import { findSecret, listVersions } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { storeSecret } from '../manage-secrets/create-secret.ts';
+import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { readPolicy, writePolicy } from '../schedule/policies.ts';
 
 /** The caller has checked that the host may have the secret. No `tokens`: the team asks for the hub's value. */
@@ -35,7 +38,7 @@ export async function adoptStore(
       // A rotation would replace the whole URL with a random token.
       if (isDatabaseUrl(token) || urlWithPassword(token)) throw new RollcallError('adoption_needs_issuer');
       const first = { value: encodeBase64url(utf8(token)), usedBy: waiting?.declared.used_by ?? [] };
-      await storeSecret(hub, tx, secret, first, actor);
+      await storeSecret(hub, tx, secret, { ...pickDeclaration(waiting?.declared ?? {}), ...first }, actor);
     }
     const versions = await listVersions(tx, vault, secret);
     const found = tokens.map((token) => {
@@ -71,8 +74,11 @@ async function carryOut(
   hub: Using<'evidence'>,
   tx: Tx,
   secret: string,
-  { declared: { policy, verifiers = {}, accepted_risks: risks }, by }: NonNullable<Permission['waiting']>,
+  { declared, by }: NonNullable<Permission['waiting']>,
 ): Promise<void> {
+  const { policy, verifiers = {}, accepted_risks: risks } = declared;
+  if ((await readDeclaration(tx, hub.vault, secret)).use === undefined)
+    await storeDeclaration(hub, tx, secret, pickDeclaration(declared), by);
   for (const [name, verifier] of Object.entries(verifiers))
     await updateVerifiers(hub, tx, secret, { add: { name, header: 'X-Node-Token', ...verifier } }, by);
   if (policy && Object.keys(await readPolicy(hub, tx, secret)).length === 0)

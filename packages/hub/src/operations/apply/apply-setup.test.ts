@@ -293,3 +293,43 @@ it('refuses more work than one transaction should do', async () => {
   const used_by = numbered(2_001).map((name) => `caller:${name}`);
   await expectRefusal(() => apply({ secrets: { api: { used_by } } }), '2001 changes');
 });
+
+const withKey = (fields: object) => ({ secrets: { ...fleet.secrets, key: { ...api, ...fields } } });
+
+it('never undeclares or prunes an encryption key', async () => {
+  const declared = { use: 'encrypts', list: 'comma', format: 'base64url:32' };
+  await apply(withKey(declared));
+  expect(textOf(hub.secrets.read('key', 1))).toMatch(/^[\w-]{43}=$/);
+  expect(await prune(withKey({}))).toEqual([]);
+  expect((await exported()).secrets?.['key']).toMatchObject(declared);
+  expect(await prune(await exported())).toEqual([]);
+  await expectRefusal(() => prune({ secrets: fleet.secrets }), 'never pruned');
+  await expectRefusal(() => apply(withKey({ use: 'sent' })), 'secret declare key');
+  await expectRefusal(() => apply(withKey({ lifetime: '1d' })), 'only a key that signs');
+});
+
+it('removes a schedule and makes the value fixed in one run', async () => {
+  const policy = { every: '30d' };
+  await apply(withKey({ use: 'signs', lifetime: '1d', policy }));
+  await expectRefusal(() => apply(withKey({ use: 'fixed', policy })), 'cannot rotate');
+  expect(await prune(withKey({ use: 'fixed' }))).toEqual([
+    'change secrets.key.use',
+    'change secrets.key.lifetime',
+    'remove secrets.key.policy.every',
+  ]);
+});
+
+it('does not give a new version the date of an earlier one', async () => {
+  await joinWeb();
+  const expiring = (expires: string) => apply({ secrets: { api: { ...api, expires } } });
+  await expiring('2040-01-01');
+  await rotateSecret(hub, { secret: 'api', value: 'x'.repeat(30), expires: '2041-01-01' });
+  expect(await expiring('2040-01-01')).toEqual([]);
+  expect(await expiring('2042-01-01')).toEqual(['change secrets.api.expires']);
+});
+
+it('keeps the use of a secret that waits for its value', async () => {
+  const waiting = withKey({ generate: false, adopt_from: ['kubernetes://a/b'], use: 'fixed' });
+  expect(await apply(waiting)).toContain('add secrets.key.use');
+  expect(await apply(waiting)).toEqual([]);
+});

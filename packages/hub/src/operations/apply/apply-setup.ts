@@ -1,12 +1,14 @@
 /** `rollcall apply`: makes all changes of a fleet file in one transaction. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { digestRemovals, type FileProblem, type FleetFile } from '@rollcall/core/internal/fleet-file';
-import type { ApplyBody, SetupPlan } from '@rollcall/protocol/internal/fleet-file';
+import { digestRemovals, type FileProblem, type FleetFile, sectionOf } from '@rollcall/core/internal/fleet-file';
+import type { AnswerOf, routes } from '@rollcall/protocol';
+import type { ApplyBody } from '@rollcall/protocol/internal/fleet-file';
 import { assertRole, type Operator } from '../../access/operators/operators.ts';
 import { answerInScope } from '../../access/operators/scope.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
+import { showLikelyUse } from '../../secrets/policy/show-declaration.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { forgetSecret } from '../manage-secrets/delete-secret.ts';
 import { makePlan, showPlan } from './plan-setup.ts';
@@ -19,7 +21,7 @@ export async function applySetup(
   hub: Using<'evidence' | 'wakeups'>,
   body: ApplyBody,
   actor: Operator,
-): Promise<Pick<SetupPlan, 'changes' | 'kept'>> {
+): Promise<AnswerOf<typeof routes.applySetup>> {
   const values = new Map(
     body.values?.map(({ secret, value, variable }) => [secret, { value, ...(variable && { variable }) }]),
   );
@@ -46,7 +48,12 @@ export async function applySetup(
     if (kind === 'secret' && action === 'remove' && !waitsFor) await forgetSecret(hub, name);
   }
   hub.nudgeRotation();
-  return showPlan(applied);
+  const secrets = new Set(applied.changes.filter((one) => sectionOf(one) === 'secrets').map(({ name }) => name));
+  const found = await Promise.all(
+    [...secrets].map(async (secret) => ({ secret, ...(await showLikelyUse(hub, hub.db, secret)) })),
+  );
+  const likelyKeys = found.filter(({ likelyUse }) => likelyUse !== undefined);
+  return { ...showPlan(applied), ...(likelyKeys.length > 0 && { likelyKeys }) };
 }
 
 function lacksValue(name: string, { secrets }: FleetFile): FileProblem {

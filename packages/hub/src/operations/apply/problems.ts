@@ -1,6 +1,7 @@
 /** Turns the refusal of a single command into a problem at a place in the fleet file. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { FileProblem } from '@rollcall/core/internal/fleet-file';
+import { namedHint } from '../../http/named-hint.ts';
 
 /** Returns no problem if `check` passes. A failure of the hub is thrown again. */
 export async function problemsOf(path: string[], check: () => unknown): Promise<FileProblem[]> {
@@ -9,7 +10,7 @@ export async function problemsOf(path: string[], check: () => unknown): Promise<
     return [];
   } catch (error) {
     if (!isRollcallError(error) || error.row.status >= 500 || error.code === 'unauthenticated') throw error;
-    const { hint = error.row.hint, ...details } = error.details;
+    const { hint = namedHint(error), ...details } = error.details;
     const facts = Object.entries(details)
       .filter(([, value]) => String(value) !== '')
       .map(([name, value]) => `${name}: ${String(value).slice(0, 300)}`);

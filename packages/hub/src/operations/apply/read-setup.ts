@@ -27,9 +27,10 @@ import { readGrantedNames } from '../../keys/names/name-rows.ts';
 import { permissions } from '../../secrets/adoption/permissions.ts';
 import { listParticipants, showParticipant } from '../../secrets/assignments/participants.ts';
 import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
+import { readDeclaration, toDeclaration } from '../../secrets/policy/declarations.ts';
 import { listVerifiers, redactVerifier } from '../../secrets/probes/verifiers.ts';
 import { listRisks } from '../../secrets/rotation/acceptances.ts';
-import { listSecretNames, MASTER } from '../../secrets/versions/secrets.ts';
+import { listSecretNames, listVersions, MASTER } from '../../secrets/versions/secrets.ts';
 import { defaultSettings } from '../manage-pools/manage-pools.ts';
 import { readPolicy } from '../schedule/policies.ts';
 
@@ -61,7 +62,7 @@ export async function readSetup(
   );
   const secrets = new Map<string, DeclaredSecret>();
   for (const name of await listSecretNames(tx))
-    if (scope?.secrets.includes(name) ?? true) secrets.set(name, await declareSecret(hub, tx, name, show));
+    if (scope?.secrets.includes(name) ?? true) secrets.set(name, await readDeclaredSecret(hub, tx, name, show));
   const waiting: string[] = [];
   for (const [name, row] of await permissions.list(tx, vault)) {
     if (scope?.secrets.includes(name) === false) continue;
@@ -139,7 +140,7 @@ function declarePool(
   };
 }
 
-async function declareSecret(hub: Basics, tx: Tx, name: string, show: ShowVerifier): Promise<DeclaredSecret> {
+async function readDeclaredSecret(hub: Basics, tx: Tx, name: string, show: ShowVerifier): Promise<DeclaredSecret> {
   const policy = snakeKeys(await readPolicy(hub, tx, name));
   const withPolicy = Object.keys(policy).length > 0 ? { policy } : {};
   if (name === MASTER) return withPolicy;
@@ -148,8 +149,10 @@ async function declareSecret(hub: Basics, tx: Tx, name: string, show: ShowVerifi
     .map(show)
     .map((row) => [row.name, { url: row.url, header: row.header }] as const);
   const risks = await listRisks(tx, hub.vault, name);
+  const declared = await readDeclaration(tx, hub.vault, name);
   return {
     used_by: (await listParticipants(tx, hub.vault, name)).map(showParticipant),
+    ...toDeclaration(declared, declared.expiries ? await listVersions(tx, hub.vault, name) : []),
     ...(issuer && { issuer: issuer.host }),
     ...(verifiers.length > 0 && { verifiers: Object.fromEntries(verifiers) }),
     ...withPolicy,

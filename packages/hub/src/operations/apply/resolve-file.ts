@@ -14,6 +14,7 @@ import { assertJwtRule } from '../join/jwt/assert-rule.ts';
 import { parseNewSecretName } from '../manage-secrets/create-secret.ts';
 import { listPolicyProblems } from '../schedule/policies.ts';
 import { problemsOf } from './problems.ts';
+import { resolveDeclarations } from './resolve-declarations.ts';
 
 export async function resolveFile(
   hub: Caches,
@@ -21,7 +22,7 @@ export async function resolveFile(
   present: FleetFile,
 ): Promise<{ wanted: FleetFile; mistakes: FileProblem[] }> {
   const wanted = structuredClone(given);
-  const found = [restoreUrls(wanted, present)];
+  const found = [restoreUrls(wanted, present), resolveDeclarations(hub, wanted, present)];
   for (const [name, { jwt }] of Object.entries(wanted.pools ?? {}))
     found.push(await problemsOf(['pools', name, 'jwt'], () => jwt && assertJwtRule(camelKeys(completeRule(jwt)))));
   for (const [name, { policy = {} }] of Object.entries(wanted.secrets ?? {})) {

@@ -1,5 +1,6 @@
 /** Translates changes into the writes of the single commands, in an order in which each finds what it needs. */
 
+import { type Declaration, pickDeclaration } from '@rollcall/core/internal/declaring';
 import {
   type Change,
   camelKeys,
@@ -35,6 +36,7 @@ import { createHostValidator, registerHosts } from '../join/register-hosts.ts';
 import { changeOperator, insertOperator, revokeOperator } from '../manage-access/manage-operators.ts';
 import { deletePool, insertPool, roleFor, updatePool } from '../manage-pools/manage-pools.ts';
 import { ensureMasterKey, storeSecret, writeParticipants } from '../manage-secrets/create-secret.ts';
+import { storeDeclaration } from '../manage-secrets/declare-secret.ts';
 import { eraseSecret } from '../manage-secrets/delete-secret.ts';
 import { assignIssuer } from '../manage-secrets/set-issuer.ts';
 import { writePolicy } from '../schedule/policies.ts';
@@ -70,24 +72,26 @@ interface Group {
   readonly changes: readonly [Change, ...Change[]];
 }
 
-type Phase = readonly [select: (change: Change) => boolean, translate: (work: Work, group: Group) => Write];
+type Select = (change: Change) => boolean;
+type Phase = readonly [select: (change: Change, plan: Plan) => boolean, translate: (work: Work, group: Group) => Write];
 
 const any =
-  (kind: EntryKind): Phase[0] =>
+  (kind: EntryKind): Select =>
   (change) =>
     change.kind === kind;
 const added =
-  (kind: EntryKind): Phase[0] =>
+  (kind: EntryKind): Select =>
   (change) =>
     change.kind === kind && change.action !== 'remove';
 const removed =
-  (kind: EntryKind): Phase[0] =>
+  (kind: EntryKind): Select =>
   (change) =>
     change.kind === kind && change.action === 'remove';
 
 /** Secrets come first, because a host would create a random master key. Assignments are added before any is removed. */
 const phases: readonly Phase[] = [
   [added('secret'), addSecret],
+  [(change, plan) => any('declaration')(change) && !excludesSchedule(change, plan), setDeclaration],
   [any('adoption'), allowAdoption],
   [added('host'), addHosts],
   [(change) => added('pool')(change) || any('setting')(change), setPool],
@@ -97,6 +101,7 @@ const phases: readonly Phase[] = [
   [added('issuer'), setIssuer],
   [any('verifier'), setVerifiers],
   [any('policy'), setPolicy],
+  [(change, plan) => any('declaration')(change) && excludesSchedule(change, plan), setDeclaration],
   [any('risk'), acceptRisks],
   [added('identity'), assignIdentity],
   [removed('identity'), unassignIdentity],
@@ -141,7 +146,10 @@ export function listSteps(work: Work): Step[] {
 }
 
 function stepsOf(work: Work, [select, translate]: Phase, all: readonly Change[]): Step[] {
-  const groups = Map.groupBy(all.filter(select), ({ kind, name }) => (kind === 'host' ? '' : name));
+  const groups = Map.groupBy(
+    all.filter((change) => select(change, work.plan)),
+    ({ kind, name }) => (kind === 'host' ? '' : name),
+  );
   return [...groups].map(([name, found]) => {
     const changes = found as [Change, ...Change[]];
     const path =
@@ -173,11 +181,28 @@ function listEndangeredLimits({ wanted: { operators = {} }, changes }: Plan): Ch
     .map((entry): Change => ({ ...entry, action: 'change' }));
 }
 
-function addSecret({ hub, tx, actor, values }: Work, { name }: Group): Write {
+function addSecret({ hub, tx, actor, values, plan }: Work, { name }: Group): Write {
   return {
     route: routes.createSecret,
-    write: () => storeSecret(hub, tx, name, values.get(name) ?? {}, actor),
+    write: () => storeSecret(hub, tx, name, { ...declarationOf(plan, name), ...values.get(name) }, actor),
   };
+}
+
+function setDeclaration({ hub, tx, actor, plan }: Work, { name }: Group): Write {
+  return {
+    route: routes.declareSecret,
+    write: () => storeDeclaration(hub, tx, name, declarationOf(plan, name), actor),
+  };
+}
+
+function declarationOf({ wanted }: Plan, name: string): Declaration {
+  return pickDeclaration(findNamed(wanted.secrets, name) ?? {});
+}
+
+/** Such a declaration must follow the removal of a schedule. Any other must precede a new schedule. */
+function excludesSchedule({ name }: Change, plan: Plan): boolean {
+  const { use, expires = 'none' } = declarationOf(plan, name);
+  return use === 'fixed' || expires !== 'none';
 }
 
 /** It lets a team choose the first value and read later ones, so it needs the role of an import. */
