@@ -151,4 +151,18 @@ describe.skipIf(chromiumPath === undefined)('a new user (needs chromium on the P
       await expectUsable(page);
     }
   });
+
+  it('sees what a secret is for, and only the actions that fit', async () => {
+    const { fleet, page } = dashboard();
+    const declare = (body: object) => fleet.ask('POST', '/v1/secrets/deploy-token/declaration', body);
+    const button = (name: string) => page.getByRole('button', { name });
+    await declare({ use: 'signs', lifetime: '14d' });
+    await follow(page, 'Secrets');
+    await follow(page, 'deploy-token');
+    await page.getByRole('region', { name: 'Declaration' }).getByText('14d').waitFor();
+    await button('Plan and start').waitFor();
+    expect(await button('Rehearse').count()).toBe(0);
+    await declare({ use: 'fixed' });
+    await button('Plan and start').waitFor({ state: 'detached' });
+  });
 });

@@ -268,6 +268,7 @@ const unreadableRegistry = {
   rollcall_frozen_host_keys: [],
   rollcall_deliveries_due: [],
   rollcall_secret_age_seconds: [],
+  rollcall_secret_expiry_timestamp_seconds: [],
   rollcall_secret_period_seconds: [],
   rollcall_secret_overdue: [],
   rollcall_rotation_observed_windows: [],

@@ -171,3 +171,11 @@ it.each([undefined, '2099-01-01'])('gives the next version of a vendor’s key i
   expect((await showSecret(hub, hub.db, 'app')).expires).toBe(expires ?? 'unknown');
   expect(await reminders()).toEqual(['expiring']);
 });
+
+it('waits until no replica of an older release runs', async () => {
+  await add();
+  await hub.db.updateTable('replicas').set({ version: '0.4.0' }).execute();
+  expect(await codeOf(declare(SIGNS))).toBe('replicas_too_old');
+  await hub.db.updateTable('replicas').set({ version: '0.10.0' }).execute();
+  expect(await codeOf(declare(SIGNS))).toBe('done');
+});
