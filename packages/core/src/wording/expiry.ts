@@ -1,9 +1,9 @@
 /** When the owner of a vendor's key must act, and what to tell them. */
 
 import { encodeTime } from '../time.ts';
-import { formatAge } from '../wording/age.ts';
-import { expiryMsOf } from './change-declaration.ts';
-import type { Use } from './declaration.ts';
+import { expiryMsOf } from '../uses/change-declaration.ts';
+import type { Use } from '../uses/declaration.ts';
+import { formatAge } from './age.ts';
 
 const NOTICE_MS = 30 * 86_400_000;
 
