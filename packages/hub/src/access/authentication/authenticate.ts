@@ -51,8 +51,8 @@ type Purpose = 'request' | 'heartbeat' | 'probe';
 
 export interface AuthHub extends CertificateHub {
   /** `authenticate` is public, and programs for 0.3.0 pass a cache without the newer methods. */
-  readonly secrets: Omit<LiveSecrets, 'acceptedToken' | 'isIssued' | 'policies' | 'stamp'> &
-    Partial<Pick<LiveSecrets, 'isIssued'>>;
+  readonly secrets: Omit<LiveSecrets, 'acceptedToken' | 'declaration' | 'isIssued' | 'policies' | 'stamp'> &
+    Partial<Pick<LiveSecrets, 'declaration' | 'isIssued'>>;
   readonly counts: Omit<Counts, 'counter'>;
 }
 
@@ -262,10 +262,16 @@ function verifyTokens(
   return tokens;
 }
 
-/** Another system and its users know an issued credential too, so it does not show that a caller belongs to the fleet. */
+/**
+ * Another system knows an issued credential or a vendor's key, and a short fixed value stays guessable. So none of them
+ * shows that a caller belongs to the fleet.
+ */
 function verifySharedToken(hub: AuthHub, presented: string, purpose: Purpose): PresentedToken | undefined {
   const token = verifyToken(hub, presented);
-  return token !== undefined && purpose !== 'probe' && hub.secrets.isIssued?.(token.secret) ? undefined : token;
+  if (token === undefined || purpose === 'probe') return token;
+  const declared = hub.secrets.declaration?.(token.secret);
+  const isGuessable = declared?.use === 'fixed' && presented.trim().length < limits.importedTokenMinCharacters;
+  return isGuessable || declared?.expiries !== undefined || hub.secrets.isIssued?.(token.secret) ? undefined : token;
 }
 
 function verifyToken({ secrets }: AuthHub, presented: string): PresentedToken | undefined {

@@ -12,7 +12,7 @@ import { describeTurnover } from '../../secrets/shared-tokens/departed-evidence.
 import { createVersion, disableVersion } from '../../secrets/versions/secrets.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { planRotation } from '../rotate/plan.ts';
-import { rotateSecret } from '../rotate/rotation.fixture.ts';
+import { probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
 import { removeSchedule, scheduleRehearsals, scheduleRotations } from '../schedule/schedules.ts';
 import { createSecret } from './create-secret.ts';
 import { declareSecret } from './declare-secret.ts';
@@ -179,3 +179,13 @@ it('waits until no replica of an older release runs', async () => {
   await hub.db.updateTable('replicas').set({ version: '0.10.0' }).execute();
   expect(await codeOf(declare(SIGNS))).toBe('done');
 });
+
+it.each<DeclareBody>([{ use: 'fixed' }, { expires: 'never' }])(
+  'takes no short value with %j as a login',
+  async (body) => {
+    await add({ weak: true }, 'salt');
+    expect(await probeHub(hub, 'salt')).toBe('accepted');
+    await declare(body);
+    expect(await probeHub(hub, 'salt')).toBe('refused');
+  },
+);
