@@ -84,7 +84,7 @@ export function withRuns(
 
   const acceptedOf = (secret: string): number[] => held.get(secret)?.accept.map(({ version }) => version) ?? [];
 
-  /** What a new process would get. */
+  /** What a new process would get. While the file is behind the assignment, its report counts for no phase. */
   function wantedOf({ secret, version }: TokenFileState): number | null {
     const other = held.get(secret)?.list && acceptedOf(secret).find((accepted) => accepted !== version);
     return version === null ? null : holdingOf(version, other);
@@ -177,8 +177,7 @@ export function withRuns(
       restartsAtSwitch: one.seen?.restartsAtSwitch ?? file.hasList !== true,
     };
     if (!isWritten(file)) return known;
-    const isOutdatedList = file.hasList === true && held.get(file.secret)?.revision !== file.revision;
-    if (one.seen?.revision !== file.revision || isOutdatedList) return { ...known, state: 'unreloaded' };
+    if (one.seen?.revision !== file.revision) return { ...known, state: 'unreloaded' };
     const { isWaiting, ...programs } = one.programs.report(wantedOf(file));
     return {
       ...known,
