@@ -353,4 +353,13 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
   'lost-leak': { minSeeds: 4, events: ['callers switched from a revoked version', 'the tokens of a fleet converged'] },
   rehearsals: { minSeeds: 6, events: ['a rehearsal ended: completed'] },
   restarts: withRestarts,
+  keys: {
+    minSeeds: 30,
+    events: [
+      ...['succeeded', 'failed', 'missed data'].map((outcome) => `a re-encryption ${outcome}`),
+      ...['session', 'data'].map((secret) => `${secret} was rolled back after its switch`),
+      'data began to rotate: leak',
+      'restarts, planned: done',
+    ],
+  },
 };

@@ -7,6 +7,7 @@ import { runHiddenCallers } from './hidden-callers/scenario.ts';
 import { runUnattended } from './hidden-callers/unattended.ts';
 import type { InitialHub } from './init-hub.ts';
 import { runIssued } from './issuers/scenario.ts';
+import { runKeys } from './keys/scenario.ts';
 import { runLeases } from './leases/scenario.ts';
 import { runRehearsals } from './rehearsals/scenario.ts';
 import { runReplicas } from './replicas/scenario.ts';
@@ -39,6 +40,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   'lost-leak': { run: runLostLeak },
   rehearsals: { run: runRehearsals },
   restarts: { run: runRestarts },
+  keys: { run: runKeys },
   dependents: { run: runDependents },
   issuers: { run: runIssued },
   // A control that must fail: a quiet window cannot find callers that pause for longer than the window.

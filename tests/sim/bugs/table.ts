@@ -6,6 +6,7 @@ import { certificateBugs } from './certificate-bugs.ts';
 import { dependentBugs } from './dependent-bugs.ts';
 import { hubKeyBugs } from './hub-key-bugs.ts';
 import { issuerBugs } from './issuer-bugs.ts';
+import { keyBugs } from './key-bugs.ts';
 import { leaseBugs } from './lease-bugs.ts';
 import { recoveryBugs } from './recovery-bugs.ts';
 import { rehearsalBugs } from './rehearsal-bugs.ts';
@@ -36,6 +37,7 @@ export const bugs: readonly Bug[] = [
   ...replicaBugs,
   ...rehearsalBugs,
   ...restartBugs,
+  ...keyBugs,
   ...issuerBugs,
   ...storeBugs,
   ...dependentBugs,

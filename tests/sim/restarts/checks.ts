@@ -1,4 +1,5 @@
 /** The guarantee "Restart budget", judged by what the fake processes really do. */
+import { versionIn } from '@rollcall/core/internal/run';
 import { Violation } from '../engine/scheduler.ts';
 import { applies } from '../exemptions.ts';
 import type { Check } from '../invariants/invariant.ts';
@@ -187,10 +188,10 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       const cause = isOverdue ? 'past a deadline' : excluded.includes(instance.host.name) ? 'excluded' : undefined;
       if (!applies(this.#world, 'end of a version', cause)) continue;
       const at = instance.service.secrets.indexOf(secret);
-      if (instance.wrapper?.processes.some(({ versions }) => versions[at] === ended))
+      if (instance.wrapper?.processes.some(({ tokens }) => tokens[at]?.version === ended))
         this.#fail(`${secret} enters ${phase} while ${instance.name} has version ${ended}`);
       const { isTaken, restart, failure, arrival } = this.#of(instance);
-      const isAwaited = restart?.from[at] === ended || failure?.heardAtMs !== undefined;
+      const isAwaited = restart?.from.map(versionIn)[at] === ended || failure?.heardAtMs !== undefined;
       if (phase === 'disable' && isTaken && isAwaited && arrival !== undefined && !isAlive(instance))
         this.#fail(`${secret} enters disable while ${instance.name} is dead after its restart`);
     }

@@ -106,12 +106,13 @@ export class Host {
       update: (next) => {
         tokenFiles.hold(assignmentsInUse(next));
         tokenFiles.holdVariables(next.variables);
+        tokenFiles.mayReencrypt(next.reencrypt);
         if (isStateConfirmed(next)) tokenFiles.confirm();
         if (next.doing.kind === 'persisting') return;
         tokenFiles.mayRestart(next.restart ?? [], next.urgentRestart, next.turns);
         if (next.lastAnswer !== answer) this.toldAsOfMs = this.#sentAtMs;
-        if (JSON.stringify([next.turns, next.urgentRestart]) !== grants) this.notice();
-        [answer, grants] = [next.lastAnswer, JSON.stringify([next.turns, next.urgentRestart])];
+        if (JSON.stringify([next.turns, next.urgentRestart, next.reencrypt]) !== grants) this.notice();
+        [answer, grants] = [next.lastAnswer, JSON.stringify([next.turns, next.urgentRestart, next.reencrypt])];
       },
     };
   }
@@ -164,12 +165,12 @@ export class Host {
             hasWritten: false,
             status: { ...file, state: 'unwritten', version: null, revision: null, live: null },
           };
-        const { send, revision } = held;
+        const { send, revision, list } = held;
         const hasWritten = revisions.get(secret) !== revision;
         const accept = held.accept.flatMap(({ version, value }) =>
           value instanceof SecretBytes ? { version, token: decodeUtf8(value.reveal()) ?? '' } : [],
         );
-        if (hasWritten) await this.#write(secret, { send: send ?? 0, accept, disabled: [] });
+        if (hasWritten) await this.#write(secret, { send: send ?? 0, accept, disabled: [], ...(list && { list }) });
         revisions.set(secret, revision);
         return { hasWritten, status: { ...file, state: 'reloaded', version: send, revision, live } };
       },

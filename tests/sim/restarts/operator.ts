@@ -7,11 +7,11 @@ import { hasEnded } from './overrides.ts';
 import { isHealthy } from './services.ts';
 import type { Site } from './site.ts';
 
-function command({ world }: Site, name: string, act: (hub: Hub) => Promise<unknown>): void {
+export function command({ world }: Site, name: string, act: (hub: Hub) => Promise<unknown>): void {
   perform(world, { name, weight: () => 1, perform: (_world, hub) => act(hub) });
 }
 
-function isRotating({ world }: Site, secret: string): boolean {
+export function isRotating({ world }: Site, secret: string): boolean {
   const rotation = world.snapshot.tokenRotations.get(secret);
   return rotation !== undefined && !hasEnded(rotation);
 }

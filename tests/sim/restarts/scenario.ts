@@ -2,10 +2,10 @@
  * Services under `rollcall run` whose secrets rotate, with slow, crashing and broken programs. Rollcall must keep to the
  * restart budget. Once the faults stop, every rotation must end and every program must have the current versions.
  */
-import { acceptUnverified, createSecret, showRotation } from '@rollcall/hub/parts';
+import { acceptUnverified, createSecret, type Hub, showRotation } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
 import { addNew, operator } from '../acts/operator.ts';
-import { createDice } from '../engine/dice.ts';
+import { createDice, type Dice } from '../engine/dice.ts';
 import { Violation } from '../engine/scheduler.ts';
 import { runUntil } from '../hidden-callers/scenario.ts';
 import type { InitialHub } from '../init-hub.ts';
@@ -24,27 +24,49 @@ const FAULTY_MS = 240_000;
 const SETTLING_MS = 1_800_000;
 
 export function runRestarts(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  const site = createSite(seed, initialHub);
+  const site = createSite(createDice(`${seed} restarts`), initialHub);
   return runIn(site.world, seed, async () => {
-    await setUp(site);
+    await setUp(site, createToken);
     await rotateWithFaults(site);
     await settle(site);
   });
 }
 
-function createSite(seed: string, initialHub: InitialHub): Site {
-  const dice = createDice(`${seed} restarts`);
+interface Size {
+  readonly secrets: readonly string[];
+  readonly hosts: number;
+  readonly services: number;
+}
+
+/** Without `size`, the seed chooses one. */
+export function createSite(dice: Dice, initialHub: InitialHub, size?: Size): Site {
   const network = { lost: dice.pick([0, 0.03, 0.1]), late: dice.pick([0, 0.03]), doubled: 0 };
   const timing = { heartbeatMs: 10_000, hubTimerLateMs: 25_000, gracePeriodMs: 600_000, slowMs: 100 };
-  const knobs = { ...drawKnobs(dice), ...network, ...timing, hosts: dice.pick([2, 3, 3, 4]), attackerEveryMs: 0 };
-  const secrets = dice.chance(0.25) ? ['db', 'queue', 'cache'] : ['db', 'queue'];
+  const knobs = {
+    ...drawKnobs(dice),
+    ...network,
+    ...timing,
+    hosts: size?.hosts ?? dice.pick([2, 3, 3, 4]),
+    attackerEveryMs: 0,
+  };
+  const secrets = size?.secrets ?? (dice.chance(0.25) ? ['db', 'queue', 'cache'] : ['db', 'queue']);
   const unused = { callEveryMs: 0, forgottenEveryMs: 0, operatorEveryMs: 0, imports: false };
   const tokens = new TokenWorld(dice, { secrets, quietWindowMs: 20_000, ...unused });
   for (let n = 1; n <= knobs.hosts; n += 1) tokens.kinds.set(`agent-${n}`, 'neither');
-  return new Site(new World(dice, knobs, initialHub, tokens), secrets);
+  return new Site(new World(dice, knobs, initialHub, tokens), secrets, size?.services);
 }
 
-async function setUp(site: Site): Promise<void> {
+async function createToken(hub: Hub, name: string): Promise<void> {
+  await createSecret(hub, { name, usedBy: ['all'] }, operator);
+  await acceptUnverified(
+    hub,
+    name,
+    { code: 'no_service', who: ['all'], inAdvance: true, reason: 'only sent' },
+    operator,
+  );
+}
+
+export async function setUp(site: Site, create: (hub: Hub, secret: string) => Promise<unknown>): Promise<void> {
   const { world, hosts, secrets, services, instances } = site;
   for (const { instances: own, ...service } of services) world.record(`${own.length} of ${JSON.stringify(service)}`);
   world.hub.start();
@@ -52,15 +74,7 @@ async function setUp(site: Site): Promise<void> {
   world.hub.act('setup', async (hub) => {
     await createSecret(hub, { name: 'master' }, operator);
     for (const { name } of hosts) await addNew(world, hub, name);
-    for (const name of secrets) {
-      await createSecret(hub, { name, usedBy: ['all'] }, operator);
-      await acceptUnverified(
-        hub,
-        name,
-        { code: 'no_service', who: ['all'], inAdvance: true, reason: 'only sent' },
-        operator,
-      );
-    }
+    for (const name of secrets) await create(hub, name);
   });
   await runUntil(world, 'all hosts have the tokens', () => hosts.every(({ files }) => files.size === secrets.length));
   for (const instance of instances) site.start(instance);
@@ -93,7 +107,7 @@ async function rotateWithFaults(site: Site): Promise<void> {
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
 }
 
-async function settle(site: Site): Promise<void> {
+export async function settle(site: Site): Promise<void> {
   const { world, instances } = site;
   const { scheduler } = world;
   world.record('faults stop');

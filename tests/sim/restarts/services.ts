@@ -1,5 +1,7 @@
 /** The services of a run, and what the simulator knows about their instances. */
+
 import type { Handover } from '@rollcall/core/internal/run';
+import { type CommandRun, wantedHolding } from '@rollcall/run/internal/supervisor';
 import type { Dice } from '../engine/dice.ts';
 import type { Host } from './host.ts';
 import type { Wrapper } from './wrapper.ts';
@@ -25,6 +27,8 @@ export interface Instance {
   readonly service: Service;
   readonly host: Host;
   wrapper: Wrapper | undefined;
+  /** `--reencrypt` and `--verify`. */
+  keyCommands?: { readonly secret: string; readonly run: (run: CommandRun) => Promise<boolean> };
   /** Of the release on disk. With `only`, it shows with that version alone. */
   defect: { readonly kind: Defect; readonly only?: { readonly secret: string; readonly version: number } } | undefined;
 }
@@ -68,7 +72,7 @@ export function isAlive({ wrapper }: Instance): boolean {
   return wrapper !== undefined && wrapper.processes.length > 0;
 }
 
-/** Whether a process has the versions that its host sends. */
+/** Whether a process has the versions that a new one would get. */
 export function areCurrent({ service, host }: Instance, versions: readonly number[]): boolean {
-  return service.secrets.every((secret, at) => versions[at] === host.files.get(secret)?.send);
+  return service.secrets.every((secret, at) => versions[at] === wantedHolding(host.files.get(secret)));
 }

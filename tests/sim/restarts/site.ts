@@ -19,12 +19,12 @@ export class Site {
   readonly #bouncing = new Set<Instance>();
   readonly #observer: Observer;
 
-  constructor(world: World, secrets: readonly string[]) {
+  constructor(world: World, secrets: readonly string[], services?: number) {
     const { dice, knobs } = world;
     this.world = world;
     this.secrets = secrets;
     const hosts = Array.from({ length: knobs.hosts }, (_, n) => new Host(world, `agent-${n + 1}`, secrets));
-    const names = ['web', 'worker', 'mail', 'search'].slice(0, dice.between(2, 4));
+    const names = ['web', 'worker', 'mail', 'search'].slice(0, services ?? dice.between(2, 4));
     this.hosts = hosts;
     this.services = names.map((name) => drawService(dice, name, hosts, secrets));
     this.instances = this.services.flatMap(({ instances }) => instances);

@@ -1,7 +1,12 @@
 /** Runs the real supervisor of `rollcall run` as its adapter does, with fake processes. */
-import { CLAIM_IDS, type Claim, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
+
+import { CLAIM_IDS, type Claim, readAgentAnswer, readOrder, toProgramClaims } from '@rollcall/core/internal/run';
+import type { Token } from '@rollcall/run/internal/credentials';
 import {
+  chooseToken,
   type Ending,
+  holdingOfToken,
+  OrderedReencryption,
   programOf,
   type SupervisorAction,
   type SupervisorEvent,
@@ -18,6 +23,8 @@ import { type Defect, type Instance, TIMEOUT_MS } from './services.ts';
 
 export interface Process {
   readonly run: number;
+  readonly tokens: readonly Token[];
+  /** The same, as it claims them. */
   readonly versions: readonly number[];
   readonly defect: Defect | undefined;
   /** `first`: someone has started the wrapper. `back`: the way back from a failed restart. */
@@ -50,6 +57,7 @@ export class Wrapper implements Claimant {
   readonly #observer: Observer;
   /** Also stands for the process id. */
   readonly #id: number;
+  readonly #reencryption: OrderedReencryption | undefined;
   #claims = new Map<string, readonly Claim[]>();
   #claimed = '';
   #lookAtMs = Number.POSITIVE_INFINITY;
@@ -59,6 +67,10 @@ export class Wrapper implements Claimant {
     this.#instance = instance;
     this.#observer = observer;
     this.#id = world.dice.below(CLAIM_IDS);
+    const { keyCommands } = instance;
+    const now = (): number => world.scheduler.nowMs;
+    this.#reencryption =
+      keyCommands && new OrderedReencryption((run) => keyCommands.run(run).finally(() => this.notice()), now);
     const { name: service, secrets, budget, handover } = instance.service;
     const limits = { drainTimeoutMs: TIMEOUT_MS, startTimeoutMs: TIMEOUT_MS, adaptsStartTimeout: true };
     const settings = { id: this.#id, restarts: true, service, secrets, budget, handover, ...limits };
@@ -114,8 +126,16 @@ export class Wrapper implements Claimant {
     this.#after(ms, 'looks', () => {
       if (this.#lookAtMs !== atMs) return;
       this.#lookAtMs = Number.POSITIVE_INFINITY;
+      this.#followOrder();
       this.#tell({ type: 'looked', files: this.#readFiles(), isWorse: false });
     });
+  }
+
+  #followOrder(): void {
+    const { host, keyCommands } = this.#instance;
+    if (keyCommands === undefined || this.state.step.name !== 'running') return;
+    const hasTwoKeys = chooseToken(host.files.get(keyCommands.secret))?.other !== undefined;
+    void this.#reencryption?.follow(readOrder(host.claimsOn(keyCommands.secret), this.#id), hasTwoKeys);
   }
 
   #tell(event: SupervisorEvent): void {
@@ -145,7 +165,9 @@ export class Wrapper implements Claimant {
       [
         ...this.processes.map(({ versions }): Claim => ({ kind: 'holds', version: versions[at] ?? 0, id: this.#id })),
         ...versionClaimsOf(state, at, this.#id),
-        ...(state.reported.length > 0 ? toProgramClaims(programOf(state, at)) : []),
+        ...(state.reported.length > 0
+          ? toProgramClaims({ ...programOf(state, at), reencryption: this.#reencryption?.report })
+          : []),
       ],
     ]);
     const claimed = JSON.stringify(entries);
@@ -198,15 +220,13 @@ export class Wrapper implements Claimant {
   #start(run: number, wayBack: readonly number[] | undefined): void {
     const { dice } = this.#world;
     const { service, defect: broken } = this.#instance;
-    const tokens = this.#readFiles().flatMap((file, at) => {
-      const find = (wanted: number | undefined) => file?.accept.find(({ version }) => version === wanted);
-      return find(wayBack?.[at]) ?? find(file?.send) ?? [];
-    });
-    const versions = tokens.map(({ version }) => version);
+    const tokens = this.#readFiles().flatMap((file, at) => chooseToken(file, wayBack?.[at]) ?? []);
+    const versions = tokens.map(holdingOfToken);
     const isSpared =
-      broken?.only !== undefined && versions[service.secrets.indexOf(broken.only.secret)] !== broken.only.version;
+      broken?.only !== undefined &&
+      tokens[service.secrets.indexOf(broken.only.secret)]?.version !== broken.only.version;
     const defect = isSpared ? undefined : broken?.kind;
-    const process: Process = { run, versions, defect, purpose: this.state.purpose, state: 'booting' };
+    const process: Process = { run, tokens, versions, defect, purpose: this.state.purpose, state: 'booting' };
     this.processes = [...this.processes, process];
     this.#observer.onStarted(this.#instance, process);
     this.#tell({ type: 'started', tokens });

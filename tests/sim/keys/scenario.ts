@@ -1,0 +1,76 @@
+/**
+ * A signing key and an encryption key rotate under the services and faults of the scenario `restarts`. Nothing may be
+ * signed or encrypted with a version that some reader lacks, and the restart budget holds as well.
+ */
+import { createSecret } from '@rollcall/hub/parts';
+import { supervise } from '../acts/faults.ts';
+import { operator } from '../acts/operator.ts';
+import * as rotations from '../acts/rotations.ts';
+import { createDice } from '../engine/dice.ts';
+import type { InitialHub } from '../init-hub.ts';
+import { injectFault } from '../restarts/faults.ts';
+import { command, isRotating, repair } from '../restarts/operator.ts';
+import { createSite, settle, setUp } from '../restarts/scenario.ts';
+import type { Site } from '../restarts/site.ts';
+import { type RunResult, repeat, runIn, step } from '../run.ts';
+import { runKeyCommand, startJob } from './jobs.ts';
+import { ENCRYPTS, LIFETIME_MS, SIGNS, Writings } from './writings.ts';
+
+const FAULTY_MS = 600_000;
+
+export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult> {
+  const site = createSite(createDice(`${seed} keys`), initialHub, {
+    secrets: [SIGNS, ENCRYPTS],
+    hosts: 2,
+    services: 1,
+  });
+  const { world, instances } = site;
+  const writings = new Writings(site);
+  world.checks = [...world.checks, { onStep: () => writings.check() }];
+  for (const instance of instances.slice(0, 2))
+    instance.keyCommands = { secret: ENCRYPTS, run: (run) => runKeyCommand(world, writings, instance.host, run) };
+  return runIn(world, seed, async () => {
+    await setUp(site, (hub, name) => {
+      const use =
+        name === SIGNS
+          ? ({ use: 'signs', lifetime: `${LIFETIME_MS / 1_000}s` } as const)
+          : ({ use: 'encrypts' } as const);
+      return createSecret(hub, { name, usedBy: ['all'], list: 'comma', ...use }, operator);
+    });
+    await rotateWithFaults(site, writings);
+    await settle(site);
+  });
+}
+
+async function rotateWithFaults(site: Site, writings: Writings): Promise<void> {
+  const { world, secrets, hosts, instances } = site;
+  const { dice, scheduler } = world;
+  const every = (meanMs: number, what: string, act: () => void): void => repeat(world, what, () => meanMs, act);
+  every(dice.pick([100_000, 300_000]), 'a fault', () => injectFault(site, dice.pick(instances)));
+  every(60_000, 'a job starts', () => startJob(world, writings, dice.pick(hosts), dice.pick(secrets)));
+  every(60_000, 'the operator acts', () => act(site, dice.pick(secrets)));
+  every(60_000, 'the operator repairs programs', () => repair(site));
+  every(10_000, 'supervisor', () => supervise(world));
+  for (const secret of secrets) act(site, secret);
+  const untilMs = scheduler.nowMs + FAULTY_MS;
+  while (scheduler.nowMs < untilMs) await step(world, untilMs);
+}
+
+/** The leak of a signing key is meant to end its signatures, so only the other key leaks. */
+function act(site: Site, secret: string): void {
+  const { dice, snapshot } = site.world;
+  if (!isRotating(site, secret)) {
+    const reason = secret === ENCRYPTS && dice.chance(0.5) ? 'leak' : 'planned';
+    command(site, `rotate ${secret}: ${reason}`, async (hub) => {
+      const deadlineMs = reason === 'leak' ? hub.clock.now() + 120_000 : null;
+      await rotations.start(hub, { secret, reason, exclude: [], deadlineMs, auto: 'all' }, operator);
+      site.world.coverage.note(`${secret} began to rotate: ${reason}`);
+    });
+  } else if (dice.chance(0.2)) {
+    const hasWritten = snapshot.tokenRotations.get(secret)?.phase === 'observe';
+    command(site, `roll back ${secret}`, async (hub) => {
+      await rotations.rollBack(hub, secret, 'not today', operator);
+      if (hasWritten) site.world.coverage.note(`${secret} was rolled back after its switch`);
+    });
+  }
+}
