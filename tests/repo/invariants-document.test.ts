@@ -30,6 +30,7 @@ describe('docs/INVARIANTS.md', () => {
       'Two versions',
       'Reversible until the end',
       'Restart budget',
+      'Readable keys',
       'One owner',
       'Witnessed log',
     ]);

@@ -18,6 +18,12 @@ const byAddress = testsIn('packages/platforms/src/issuers/postgres/hba.long.test
 const ofAuthority = testsIn('packages/hub/src/operations/rotate/authority-kind.test.ts', false);
 const serverFixed = ofAuthority('holds the rotation until its probe shows the new certificate');
 const serverProbed = ofAuthority('stops a strict hub until it has a new agent and a probe');
+const listDeclared = testsIn(
+  'packages/hub/src/operations/rotate/key-kind.test.ts',
+  false,
+)('stops until a program has the key, and gets it as a list');
+const withKeys = testsIn('tests/e2e/run/keys.test.ts', false);
+const commandsFixed = withKeys('keeps the old encryption key until the commands prove that no data needs it');
 const RUN = 'tests/e2e/run/run.test.ts';
 
 const wholeRotation = testsIn(
@@ -92,6 +98,17 @@ export const rotations: Ledger = {
     traffic: false,
   },
   quiet_window: wait,
+  delivery_unconfirmed: wait,
+  signatures_valid: wait,
+  no_program: listDeclared,
+  list_missing: listDeclared,
+  reencryption_pending: wait,
+  reencryption_missing: commandsFixed,
+  reencryption_stopped: commandsFixed,
+  reencryption_failed: commandsFixed,
+  reencryption_unproven: commandsFixed,
+  old_key_needed: commandsFixed,
+  run_version_missing: withKeys('gives a job an old version only while that is enabled'),
   old_version_used: wholeRotation,
   caller_unseen: atHub('caller_unseen: the caller gets the token of a host, and is unassigned after the rotation'),
   caller_not_switched: atHub('caller_not_switched: the job runs once with the current token'),

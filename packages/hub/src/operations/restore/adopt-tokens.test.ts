@@ -1,4 +1,5 @@
 /** Neither one host, one file nor the master key can choose the fleet's token. */
+
 import { X509Certificate } from 'node:crypto';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { deriveHostKey, tokenFileDigest } from '@rollcall/core/keys';
@@ -9,6 +10,7 @@ import { certify, newRequest, proofBody } from '../../keys/certificates/certific
 import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { suspendHost } from '../manage-hosts/suspend-host.ts';
+import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { showSecret } from '../manage-secrets/show-secret.ts';
 import { observeRotations } from '../rotate/observe-rotations.ts';
 import { importToken, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
@@ -161,4 +163,21 @@ it.each([
   hub = await hub.restart();
   const { versions } = await showSecret(hub, hub.db, 'fleet');
   expect(versions.filter(({ state }) => state === 'disabled').map((one) => one.mayHaveLeaked)).toEqual(marks);
+});
+
+it.each([
+  ['switch', true, [4, 3, 3]],
+  ['reverting', false, [3, 3, 3]],
+])('resumes the rotation of a key in %s, so that no timer ends a version', async (phase, hasSwitched, sends) => {
+  const next = { version: 4, token: 'the-key-of-the-rotation-that-was-lost' };
+  await declareSecret(hub, 'fleet', { use: 'encrypts', list: 'comma' }, operator);
+  await report([a, b, c], lost, next);
+  if (hasSwitched) await report([a], next, lost);
+  expect(await adopt(lost, next)).toBe('done');
+  expect(hub.secrets.rotation('fleet')).toMatchObject({ from: 3, to: 4, phase });
+  for (const host of [a, b, c]) await host.heartbeat(hub, { tokens: [], certificate: await certificateOf(host) });
+  expect([a, b, c].map(({ tokens }) => tokens.get('fleet')?.send)).toEqual(sends);
+  await hub.wall.advance(24 * 31 * HOUR_MS);
+  await stepRotations(hub);
+  expect(hub.secrets.accepts('fleet').toSorted((x, y) => x - y)).toEqual([3, 4]);
 });

@@ -1,0 +1,174 @@
+/** Keys at a real hub. The test plays two agents, each with one program. */
+import type { CreateSecretBody, TokenFileReport } from '@rollcall/protocol';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { joinNew, type TestHost } from '../../host.fixture.ts';
+import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
+import type { StartInput } from '../../secrets/rotation/kind.ts';
+import { createSecret } from '../manage-secrets/create-secret.ts';
+import { declareSecret } from '../manage-secrets/declare-secret.ts';
+import { destroyDisabledVersion, enableVersion } from '../manage-secrets/disabled-versions.ts';
+import { observeRotations } from './observe-rotations.ts';
+import { probeHub, rotateSecret } from './rotation.fixture.ts';
+import { rollBackRotation, stepRotations } from './rotation.ts';
+import { showRotation } from './show-rotation.ts';
+
+interface Played {
+  readonly host: TestHost;
+  /** `null`: the host has no token file. */
+  file: Partial<TokenFileReport> | null;
+  /** How the program answers an order. */
+  result: string;
+  order: number;
+}
+
+let hub: TestHub;
+let [a, b] = [] as unknown as [Played, Played];
+beforeEach(async () => {
+  hub = await createTestHub({ ask: { replica: (text) => probeHub(hub, text) } });
+  const play = async (id: string): Promise<Played> => ({
+    host: await joinNew(hub, id),
+    file: {},
+    result: 'passed',
+    order: 0,
+  });
+  [a, b] = [await play('a'), await play('b')];
+});
+
+async function beat(one: Played): Promise<void> {
+  const { send = null, revision = null, list } = one.host.tokens.get('key') ?? {};
+  const reencryption = { order: one.order, state: one.order === 0 ? 'idle' : one.result };
+  const program = {
+    id: 'run-1',
+    service: 'web',
+    state: 'up',
+    isBehind: false,
+    handover: 'holds',
+    budget: '1',
+    reencryption,
+  };
+  const file = { name: 'run', secret: 'key', version: send, revision, digest: null, state: 'reloaded' } as const;
+  const tokenFiles = one.file
+    ? [{ ...file, checksTokens: false, hasList: list !== undefined, programs: [program], ...one.file }]
+    : [];
+  one.order = (await one.host.heartbeat(hub, { body: { tokenFiles } })).reencrypt?.[0]?.order ?? one.order;
+}
+
+/** Goes on until the rotation stands still, and returns its phase with what holds it. */
+async function settle(online = [a, b]): Promise<string> {
+  for (let idle = 0; idle < 3; ) {
+    await hub.wall.advance(1_000);
+    for (const one of online) await beat(one);
+    await observeRotations(hub, new AbortController().signal);
+    idle = (await stepRotations(hub)) ? 0 : idle + 1;
+  }
+  const { rotation, blockers, unverified = [] } = await showRotation(hub, 'key');
+  return [rotation.phase, ...[...blockers, ...unverified].map(({ who, code }) => `${who} ${code}`)].join(', ');
+}
+
+async function create(declared: Partial<CreateSecretBody>): Promise<void> {
+  await createSecret(hub, { name: 'key', usedBy: ['all'], ...declared }, operator);
+  for (const one of [a, b, a, b]) await beat(one);
+}
+
+const start = (terms: Partial<StartInput> = {}) => codeOf(rotateSecret(hub, { secret: 'key', auto: 'all', ...terms }));
+const states = () => hub.secrets.versions('key').map(({ state }) => state);
+const SIGNS = { use: 'signs', lifetime: '2h', list: 'comma' } as const;
+const ENCRYPTS = { use: 'encrypts', list: 'comma' } as const;
+
+describe('Readable keys', () => {
+  it('switches no host while a process, a copy or a silent host lacks the new version', async () => {
+    await create(SIGNS);
+    b.file = null;
+    await beat(b);
+    await start();
+    expect(await settle([a])).toContain('accept, b delivery_unconfirmed');
+    b.file = { state: 'unreloaded' };
+    expect(await settle()).toBe('accept, b token_file_not_reloaded');
+    [b.file, b.host.copies] = [{}, [{ secret: 'key', version: 1, place: '/etc/app.env' }]];
+    expect(await settle()).toBe('accept, b copy_found');
+    b.host.copies = [];
+    expect(await settle()).toBe('observe, key signatures_valid');
+  });
+
+  it('stops until a program has the key, and gets it as a list', async () => {
+    [a.file, b.file] = [null, null];
+    await create({ use: 'signs', lifetime: '2h' });
+    await start();
+    expect(await settle()).toBe('accept, key no_program');
+    a.file = {};
+    expect(await settle()).toBe('accept, a/run list_missing');
+    await declareSecret(hub, 'key', { list: 'OLD_KEYS=comma' }, operator);
+    expect(await settle()).toBe('observe, key signatures_valid');
+  });
+
+  it('counts the lifetime in a rollback from when the last process has returned', async () => {
+    await create(SIGNS);
+    await start();
+    await settle();
+    b.file = { state: 'unreloaded' };
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    await settle();
+    await hub.wall.advance(3 * HOUR_MS);
+    b.file = {};
+    await settle();
+    await hub.wall.advance(1.9 * HOUR_MS);
+    expect(await settle()).toBe('reverting, key signatures_valid');
+    await hub.wall.advance(0.1 * HOUR_MS);
+    expect(await settle()).toBe('rolled_back');
+  });
+
+  it('orders one re-encryption at a time, and needs new results for a rollback', async () => {
+    await create(ENCRYPTS);
+    a.result = 'running';
+    await start({ auto: 'to_disable' });
+    expect([await settle(), a.order > 0, b.order]).toEqual([
+      'observe, a reencryption_pending, b reencryption_pending',
+      true,
+      0,
+    ]);
+    a.result = 'passed';
+    expect(await settle()).toBe('observe');
+    const { order } = b;
+    await rollBackRotation(hub, 'key', 'a test', operator);
+    expect([await settle(), b.order === order]).toEqual(['rolled_back', false]);
+  });
+
+  it('lets no deadline, leak or timer end a version that encrypts', async () => {
+    await create(ENCRYPTS);
+    const deadlineMs = hub.clock.now() + HOUR_MS;
+    expect([await start({ deadlineMs }), await start({ overwrite: true })]).toEqual([
+      'key_has_no_deadline',
+      'key_not_overwritten',
+    ]);
+    b.result = 'failed';
+    expect(await start({ reason: 'leak', deadlineMs })).toBe('done');
+    await hub.wall.advance(2 * HOUR_MS);
+    expect([await settle(), b.host.tokens.get('key')?.accept.length]).toEqual(['observe, b reencryption_failed', 2]);
+    b.result = 'passed';
+    expect(await settle()).toBe('done');
+    await enableVersion(hub, 'key', { version: 1, forMs: 1 }, operator);
+    await stepRotations(hub);
+    for (const hours of [1, 24 * 31]) {
+      await hub.wall.advance(hours * HOUR_MS);
+      await stepRotations(hub);
+    }
+    expect(states()).toEqual(['disabled', 'current']);
+    await destroyDisabledVersion(hub, 'key', 1, operator);
+    expect(states()).toEqual(['destroyed', 'current']);
+  });
+});
+
+it('ends a leaked signing key at its deadline, before the lifetime', async () => {
+  await create(SIGNS);
+  await start({ reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS });
+  expect(await settle()).toBe('observe, key signatures_valid');
+  await hub.wall.advance(HOUR_MS);
+  expect([await settle(), states()]).toEqual(['done', ['destroyed', 'current']]);
+});
+
+it('rotates no encryption key without a list', async () => {
+  await create({ use: 'encrypts' });
+  expect(await start()).toBe('key_list_missing');
+  await declareSecret(hub, 'key', { list: 'comma' }, operator);
+  expect(await start()).toBe('done');
+});
