@@ -15,6 +15,8 @@ export interface RunPlan {
   readonly hold?: PortPlan | undefined;
   /** From --reencrypt and --verify. Each is a line for the shell. */
   readonly keyCommands?: { readonly reencrypt: string; readonly verify: string } | undefined;
+  /** The file of --template, for the first secret. */
+  readonly template?: string | undefined;
   readonly drainTimeoutMs: number;
   readonly startTimeoutMs: number;
   /** Without --start-timeout, a restart may also take twice as long as the first start. */
@@ -59,6 +61,7 @@ export interface ProxyPlan extends PortPlan, TokenPlacement {
 }
 
 export const PORT_PLACEHOLDER = '{port}';
+export const TEMPLATE_PLACEHOLDER = '{template}';
 
 /** The content of the file beside a token file on which processes place their claims. */
 export interface RunFile {

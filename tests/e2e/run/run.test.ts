@@ -166,6 +166,12 @@ describe('a program', { timeout: 120_000 }, () => {
       expect([(await job.ended).code, job.stdout(), job.stderr()]).toEqual([9, `${FIRST} --json in rcf_\ny\n`, '']);
   });
 
+  it('gets a rendered template', async () => {
+    const template = fleet().write('job.tmpl', '{{send}} {{send | bcrypt}}');
+    const job = run('a', ['--template', template, '--', 'cat', '{template}']);
+    expect([(await job.ended).code, job.stdout()]).toEqual([0, expect.stringContaining(`${FIRST} $2a$10$`)]);
+  });
+
   it.each([
     [['--', './missing'], 127, 'run_program_unusable'],
     [['--secret', 'FLEET_KEY=other', '--', 'true'], 2, 'FLEET_KEY would be set twice'],

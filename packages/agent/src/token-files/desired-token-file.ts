@@ -5,9 +5,9 @@ import { limits } from '@rollcall/core/limits';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import { decodeText } from '@rollcall/core/text';
 import { findUnsafeDirectory, type TokenFileConfig, type TokenFileReload } from '@rollcall/protocol';
+import { listsAcceptedTokens, loadFilters } from '@rollcall/run/internal/templates';
 import type { HeldIdentity } from '../identities/svid.ts';
 import { systemCode } from '../state/files-on-disk.ts';
-import { listsAcceptedTokens } from './fill-template.ts';
 import { parseWantedKey, type TokenFileRecord, type WantedTokenFile } from './plan-token-file.ts';
 import type { Accounts, TokenFileStorage } from './ports.ts';
 import { type FilledTemplate, projectAssignment, projectIdentity, projectSignOn } from './project-assignment.ts';
@@ -117,6 +117,7 @@ async function readTemplate(
   try {
     const text = decodeText(await files.read(await followLinks(files, path), limits.tokenFileMaxBytes));
     if (text === undefined) throw new RollcallError('token_file_template_unusable', { cause: 'not a text file' });
+    await loadFilters(text);
     return { name: templateFileName(path), text };
   } catch (error) {
     if (isRollcallError(error)) throw error;

@@ -1,7 +1,7 @@
 import { encodeCredential, parsePostgresLogin } from '@rollcall/core/issuers';
 import { formatFieldFiles, variablesOf } from '@rollcall/platforms/internal/field-formats';
+import { fillTemplate } from '@rollcall/run/internal/templates';
 import { expect, it } from 'vitest';
-import { fillTemplate } from './fill-template.ts';
 
 const token = encodeCredential(parsePostgresLogin('postgres://app:a%3A%22b@db/shop?sslmode=verify-full'));
 const fill = (text: string) => fillTemplate(text, [{ version: 1, token }]);

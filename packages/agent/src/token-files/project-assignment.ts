@@ -7,6 +7,7 @@ import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment, AssignmentValue, MasterValue } from '@rollcall/core/seal';
 import { formatFieldFiles, VALUE_FILE } from '@rollcall/platforms/internal/field-formats';
 import type { TokenFileConfig } from '@rollcall/protocol';
+import { fillTemplate, listsAcceptedTokens } from '@rollcall/run/internal/templates';
 import { encodeCertificatePem, encodeKeyStore, encodePem, encodeTrustStore } from '@rollcall/x509';
 import type { Svid } from '../identities/svid.ts';
 import { aliasFiles, isIntactAlias } from '../legacy/token-file-aliases.ts';
@@ -17,7 +18,6 @@ import {
   type VersionedToken,
   withdrawnFiles,
 } from './file-formats.ts';
-import { fillTemplate, listsAcceptedTokens } from './fill-template.ts';
 import { formatSignOnKeys, listAssignedKeys, listWrittenKeys, SIGN_ON_FILE } from './sign-on-keys.ts';
 
 /** By file name. */
@@ -41,7 +41,7 @@ export interface FilledTemplate {
 
 /** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
 export function projectAssignment(
-  { secret, epoch, revision, accept, refuse = [], send, list }: Assignment,
+  { secret, epoch, revision, accept, refuse = [], send, list, isKey }: Assignment,
   { purpose, variable, service, sendOnly }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly'>,
   template?: FilledTemplate,
 ): Projection {
@@ -64,10 +64,14 @@ export function projectAssignment(
   const logins = (sendOnly ? [tokens[0]] : tokens).map(({ token }) => token);
   for (const [name, text] of formatFieldFiles(logins)) content.set(name, utf8(text));
   if (!sendOnly) for (const [name, bytes] of aliasFiles(tokens)) content.set(name, bytes);
-  if (sendOnly && template !== undefined && listsAcceptedTokens(template.text)) {
-    throw new RollcallError('token_file_template_unusable', { cause: '{{accept}} cannot be combined with send_only' });
+  // Nothing of this host is in the salt, because several agents may write one store.
+  const options = { saltSeed: secret, leavesOthers: sendOnly === true && !isKey };
+  if (sendOnly && template !== undefined && listsAcceptedTokens(template.text, options)) {
+    throw new RollcallError('token_file_template_unusable', {
+      cause: '{{others}} and {{accept}} cannot be combined with send_only',
+    });
   }
-  if (template !== undefined) content.set(template.name, utf8(fillTemplate(template.text, [...tokens])));
+  if (template !== undefined) content.set(template.name, utf8(fillTemplate(template.text, [...tokens], options)));
   return { secret, epoch, revision, version: send, content, digest: contentDigest(content) };
 }
 

@@ -4,9 +4,9 @@ import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { type Credential, environmentOf } from '@rollcall/run/internal/credentials';
+import { fillTemplate } from '@rollcall/run/internal/templates';
 import { expect, it } from 'vitest';
 import { assertContent, wantedContent } from '../stores/store-content.ts';
-import { fillTemplate } from './fill-template.ts';
 import { assignedDigests, projectAssignment, type TokenFileContent, tokenDigests } from './project-assignment.ts';
 
 const URL = 'postgresql+asyncpg://app:p%40@db/shop';

@@ -19,6 +19,7 @@ export interface RunOptions extends AgentChoice, Partial<Readonly<Record<TextFla
   readonly restart?: boolean;
   readonly listen?: string;
   readonly hold?: string;
+  readonly template?: string;
   readonly grant?: string;
   readonly drainTimeout?: string;
   readonly exemptPath?: readonly string[];
@@ -97,6 +98,15 @@ export function readKeyCommands({ reencrypt, verify, acceptFile }: RunOptions): 
   throw usageError(
     '--reencrypt and --verify each need a command',
     'Give both: one that rewrites all data with the new key, and one that fails unless it can decrypt all data.',
+  );
+}
+
+export function readTemplatePath({ template }: RunOptions, args: readonly string[]): string | undefined {
+  if (template === undefined) return undefined;
+  if (args.some((text) => text.includes('{template}'))) return resolve(template);
+  throw usageError(
+    '--template requires {template} in the arguments of the program',
+    'Write it where the program takes the path of that file: `-- PROGRAM --config {template}`.',
   );
 }
 

@@ -9,6 +9,7 @@ export const runRows = {
   run_mount_unusable: [409, 3, 'The mounted Secret is unreadable, or has no token.', 'Mount the whole Secret, and name the files of its keys in --secret and --accept-file. The user of the container must be able to read both.'],
   run_install_failed: [409, 2, 'Rollcall cannot copy its executable.', 'Run the command in Rollcall\'s image, and mount an empty, writable volume at a short path such as /rollcall.'],
   run_program_unusable: [400, 2, 'The program cannot be started.', 'Check that it exists and is executable. In a cron line or a unit, use its full path.'],
+  run_template_unusable: [400, 2, 'Rollcall cannot render the file of --template.', 'Fix the cause, and start the command again. The user of the program must be able to read the file. Its syntax is in docs/reference/token-files.md.'],
   run_listen_failed: [409, 2, 'Rollcall cannot listen at the address of --listen or --hold.', 'See who listens with `ss -ltnp`. The program itself must move to the address of --to. Ports below 1024 need privileges.'],
   run_backend_taken: [409, 2, 'Another process listens at the address of --to.', 'Find it with `ss -ltnp`, and stop it. It may be an earlier run of the program.'],
   run_tls_unusable: [400, 2, 'Rollcall cannot load the certificate and key.', 'Check that both files are readable PEM, and that they belong together.'],

@@ -11,6 +11,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { environmentOf } from '../credentials/environment.ts';
 import { MARK_VARIABLE } from '../credentials/marks.ts';
 import type { RunPlan } from '../plan.ts';
+import type { ProcessTemplate } from './files/process-template.ts';
 import { takeCredential } from './files/take-credential.ts';
 import { attempt } from './files/usable-files.ts';
 import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
@@ -20,14 +21,17 @@ export const PLAN_VARIABLE = 'ROLLCALL_RUN_PLAN';
 const WRAPPER_NAME = 'rollcall-run';
 
 /** Returns only if the program cannot be executed. */
-export function launch(plan: RunPlan): void {
+export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const credentials = plan.secrets.map((secret) => takeCredential(secret));
   const variables = environmentOf(credentials, process.env[MARK_VARIABLE]);
+  // A daemon gets its own rendering later, and this one only finds mistakes.
+  const rendering = credentials[0] && template?.open(credentials[0], plan.command);
   // The first process of a container must reap orphans, which an ordinary job does not.
   if (!plan.restarts && process.pid !== 1) {
     Object.assign(process.env, variables);
     for (const { claims } of credentials) claims.setInherited(true);
-    execute(plan.command[0], plan.command);
+    if (rendering !== undefined) libc().fcntl(rendering.fd, F_SETFD, 0n);
+    execute(plan.command[0], rendering?.command ?? plan.command);
     return;
   }
   // A unit may still load the old token, which would stay in the wrapper as a stray copy.

@@ -37,10 +37,14 @@ async function main(): Promise<void> {
   setFlagsFromString('--liftoff-only');
   adoptOrphans();
   passOnFiles();
+  const template =
+    plan.template === undefined
+      ? undefined
+      : await (await import('./files/process-template.ts')).readTemplate(plan.template);
   const [front, forwarded] = [await createFront(plan), listForwarded()];
   const others = forwarded.filter((name) => !STOP_SIGNALS.includes(name)).map((name) => constants.signals[name]);
   const witness = 'INVOCATION_ID' in process.env ? new StopWitness(STOP_SIGNALS, [...others, ...REAL_TIME]) : undefined;
-  const wrapper = new Wrapper(plan, front, witness);
+  const wrapper = new Wrapper(plan, front, witness, template);
   for (const signal of forwarded) process.on(signal, () => wrapper.forward(signal));
   onSignalNumbers(REAL_TIME, (signal) => wrapper.forward(signal));
   // An error in one request must not end the program, or close its port.

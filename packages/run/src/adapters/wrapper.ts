@@ -1,6 +1,7 @@
 /** Performs the supervisor's actions, and tells it what happens. An error here is a warning: the program goes on. */
 
 import { randomInt } from 'node:crypto';
+import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { CLAIM_IDS, describeStartFailure, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
@@ -8,7 +9,7 @@ import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { chooseToken } from '../credentials/choose-token.ts';
 import { type Address, PORT_PLACEHOLDER, type PortPlan, type RunPlan, type Token } from '../plan.ts';
 import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
-import { waitLimitMs } from '../supervisor/restart.ts';
+import { CANNOT_START, waitLimitMs } from '../supervisor/restart.ts';
 import type {
   Answer,
   Exit,
@@ -21,6 +22,7 @@ import type {
 } from '../supervisor/state.ts';
 import { STOP_SIGNALS, startSupervisor, supervise } from '../supervisor/supervise.ts';
 import { type HeldClaims, NO_CLAIMS, openClaims, readClaims } from './files/claim-locks.ts';
+import type { ProcessTemplate, Rendering } from './files/process-template.ts';
 import { type HeldCredential, takeCredential, unreadableError } from './files/take-credential.ts';
 import { attempt, readTokens } from './files/usable-files.ts';
 import { isListening } from './front/backend.ts';
@@ -44,6 +46,8 @@ export class Wrapper {
   readonly #port: PortPlan | undefined;
   readonly #front: Front | undefined;
   readonly #witness: StopWitness | undefined;
+  readonly #template: ProcessTemplate | undefined;
+  readonly #renderings = new Map<number, Rendering>();
   /** For each stop signal, the processes that got its last instance directly, and must not get it twice. */
   readonly #reached = new Map<Signal, Promise<ReadonlySet<number>>>();
   readonly #clock = createSystemClock();
@@ -61,11 +65,12 @@ export class Wrapper {
   #hasBegun = false;
   #isLingering = false;
 
-  constructor(plan: RunPlan, front: Front | undefined, witness: StopWitness | undefined) {
+  constructor(plan: RunPlan, front: Front | undefined, witness: StopWitness | undefined, template?: ProcessTemplate) {
     this.#plan = plan;
     this.#port = plan.proxy ?? plan.hold;
     this.#front = front;
     this.#witness = witness;
+    this.#template = template;
     this.#keyCommands = plan.keyCommands && new KeyCommands(plan, plan.keyCommands, this.#program);
     this.#claims = plan.secrets.map(openClaims);
     this.#first = startSupervisor(settingsOf(plan), plan.secrets.map(readTokens), this.#clock.monotonic());
@@ -148,7 +153,11 @@ export class Wrapper {
     const backend = 'run' in action ? this.#backends.get(action.run) : undefined;
     switch (action.type) {
       case 'ask_agent':
-        return this.#tell({ type: 'answered', answer: survive(() => this.#askAgent()) ?? NO_AGENT });
+        return this.#tell({
+          type: 'answered',
+          answer: survive(() => this.#askAgent()) ?? NO_AGENT,
+          cannotStart: !this.#canRender(),
+        });
       case 'start':
         return this.#start(action.run, action.wayBack);
       case 'serve':
@@ -192,6 +201,12 @@ export class Wrapper {
     return readAgentAnswer(claims, this.#state.settings.id);
   }
 
+  #canRender(): boolean {
+    const [template, file] = [this.#template, this.#state.files[0]];
+    const next = chooseToken(file);
+    return !template || !next || survive(() => template.render({ ...next, list: file?.list })) !== undefined;
+  }
+
   async #start(run: number, wayBack: readonly number[] | undefined): Promise<void> {
     const credentials: HeldCredential[] = [];
     try {
@@ -204,14 +219,17 @@ export class Wrapper {
     this.#tell({ type: 'started', tokens });
     try {
       const to = this.#port && (this.#port.to ?? (await pickAddress()));
-      const invocation = this.#unit.handOver(commandOf(this.#plan, this.#port?.to === undefined ? to : undefined));
+      const command = commandOf(this.#plan, this.#port?.to === undefined ? to : undefined);
+      const rendering = credentials[0] && this.#template?.open(credentials[0], command);
+      if (rendering !== undefined) this.#renderings.set(run, rendering);
+      const invocation = this.#unit.handOver(rendering?.command ?? command);
       this.#program.start(run, invocation, credentials, (ending) => this.#tell({ type: 'exited', run, ending }));
       if (to !== undefined && tokens[0] !== undefined)
         this.#backends.set(run, { to, token: tokens[0], isWayBack: wayBack !== undefined });
     } catch (thrown) {
       warnAbout(thrown);
       for (const { claims } of credentials) claims.close();
-      return this.#tell({ type: 'exited', run, ending: { status: 126 } });
+      return this.#tell({ type: 'exited', run, ending: { status: CANNOT_START } });
     }
     await this.#awaitReady(run);
   }
@@ -250,6 +268,9 @@ export class Wrapper {
     await stopping;
     this.#stops.delete(run);
     this.#backends.delete(run);
+    const rendering = this.#renderings.get(run);
+    this.#renderings.delete(run);
+    if (rendering !== undefined) closeSync(rendering.fd);
     // Its last messages must be judged while the supervisor still knows about this process.
     this.#relay();
   }

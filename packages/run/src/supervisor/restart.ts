@@ -1,5 +1,6 @@
 /** The steps of a start or restart, and what follows if one fails. */
 import { NO_ANSWER } from '@rollcall/core/internal/run';
+import { wantedHolding } from '../credentials/choose-token.ts';
 import {
   areAccepted,
   type Cause,
@@ -19,9 +20,18 @@ const PROOF_MS = 5_000;
 const URGENT_MS = 2_000;
 const RETRY_MS = 60_000;
 const MAX_RETRY_MS = 3_600_000;
+/** A shell's status for a program that it cannot execute. */
+export const CANNOT_START = 126;
 
 export function beginSwitch(state: SupervisorState, nowMs: number): Transition {
   return replaceRun({ ...state, purpose: 'switch', beganAtMs: nowMs, previous: state.run.tokens }, nowMs);
+}
+
+/** No process can start with the wanted versions, so the old process stays. */
+export function refuseSwitch(state: SupervisorState, nowMs: number): Transition {
+  const versions = state.files.map((file) => wantedHolding(file) ?? 0);
+  const retry = { count: 1, retryAtMs: nowMs + RETRY_MS, hadWayBack: true };
+  return to({ ...state, failure: { kind: 'failed', detail: CANNOT_START, versions, ...retry } });
 }
 
 function replaceRun(state: SupervisorState, nowMs: number): Transition {

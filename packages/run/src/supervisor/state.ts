@@ -105,7 +105,7 @@ export type Answer = Omit<AgentAnswer, 'agent'> & { readonly agent: AgentAnswer[
 export type SupervisorEvent =
   /** Several times a second. It also keeps the time limits. An unreadable file is `undefined`. */
   | { readonly type: 'looked'; readonly files: readonly (Tokens | undefined)[]; readonly isWorse: boolean }
-  | { readonly type: 'answered'; readonly answer: Answer }
+  | { readonly type: 'answered'; readonly answer: Answer; readonly cannotStart?: boolean }
   | { readonly type: 'started'; readonly tokens: readonly Token[] }
   | { readonly type: 'ready'; readonly run: number; readonly isWorse: boolean }
   /** Another user listens on the port of this run. */

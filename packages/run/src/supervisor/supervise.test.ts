@@ -19,6 +19,7 @@ const fileOf = (send: number, ...others: number[]): Tokens => ({
 class Bench {
   files: (Tokens | undefined)[] = [fileOf(1), fileOf(7)];
   answer = TURN;
+  cannotStart = false;
   isWorse = false;
   nowMs = 0;
   state: SupervisorState;
@@ -82,7 +83,8 @@ class Bench {
   }
 
   #perform(action: SupervisorAction): string {
-    if (action.type === 'ask_agent') return this.tell({ type: 'answered', answer: this.answer });
+    if (action.type === 'ask_agent')
+      return this.tell({ type: 'answered', answer: this.answer, cannotStart: this.cannotStart });
     if (action.type === 'signal') return `${action.signal} ${action.run}`;
     if (action.type !== 'start') return 'run' in action ? `${action.type} ${action.run}` : action.type;
     const versions = action.wayBack ?? this.files.map((file) => file?.send ?? 0);
@@ -123,6 +125,15 @@ describe('a restart', () => {
     const bench = running('holds');
     bench.answer = { agent, hasTurn, isNoted: false };
     expect(bench.send(2, ...old)).toBe(begins ? 'drain 1' : '');
+  });
+
+  it('stops nothing for a process that cannot start, until the old version ends', () => {
+    const bench = running('holds');
+    bench.cannotStart = true;
+    expect([bench.send(2, 1), bench.look(60_000), bench.told]).toEqual(['', '', 'failed 1 7 status 126']);
+    expect(bench.claims).toContain('failed 2');
+    expect([bench.send(1), bench.told]).toEqual(['', 'up 1 7']);
+    expect([bench.send(3, 1), bench.send(3)]).toEqual(['', 'drain 1']);
   });
 
   it('asks the agent only while it is due, and every file is readable', () => {

@@ -16,6 +16,7 @@ import {
   isLate,
   keepStandby,
   onLate,
+  refuseSwitch,
   startRun,
   stopRun,
 } from './restart.ts';
@@ -74,7 +75,7 @@ export function supervise(state: SupervisorState, nowMs: number, event: Supervis
     case 'looked':
       return onLooked(state, nowMs, event);
     case 'answered':
-      return isRestartDue(state, nowMs) && mayRestart(state, event.answer) ? beginSwitch(state, nowMs) : to(state);
+      return onAnswered(state, nowMs, event);
     case 'drained':
       return onDrained(state);
     case 'stopped':
@@ -127,6 +128,12 @@ function noteLook(state: SupervisorState, nowMs: number, look: SupervisorEvent &
 
 function mustGoBack(state: SupervisorState): boolean {
   return hasTraffic(state) && state.leaving === undefined && state.isWorse && canGoBack(state);
+}
+
+function onAnswered(state: SupervisorState, nowMs: number, event: SupervisorEvent & { type: 'answered' }): Transition {
+  if (!isRestartDue(state, nowMs) || !mayRestart(state, event.answer)) return to(state);
+  const keepsRun = event.cannotStart === true && areAccepted(state, state.run.tokens);
+  return keepsRun ? refuseSwitch(state, nowMs) : beginSwitch(state, nowMs);
 }
 
 function onDrained(state: SupervisorState): Transition {

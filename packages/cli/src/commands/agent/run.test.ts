@@ -7,6 +7,7 @@ it.each([
   ['--secret fleet=TOKEN -- job', 'VARIABLE=NAME'],
   ['--secret master -- job', 'master key'],
   ['--grant app -- job', '--grant starts no program'],
+  ['--template a.tmpl -- job', '--template requires {template}'],
   ['--exempt-path /a -- job', '--exempt-path requires --listen'],
   ['--listen :80 -- job', '--listen requires --to'],
   ['--listen :80 --to :80 -- job', 'the same address'],

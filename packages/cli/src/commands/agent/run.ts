@@ -2,7 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
-import type { RunSecret } from '@rollcall/run/internal/launch';
+import type { RunPlan, RunSecret } from '@rollcall/run/internal/launch';
 import { stateOption } from '../../agent-state.ts';
 import { describeFailure, formatFailure } from '../../failure.ts';
 import { findSecret } from '../../run/find-secret.ts';
@@ -16,6 +16,7 @@ import {
   readProxy,
   readSecrets,
   readService,
+  readTemplatePath,
   readTimeout,
 } from '../../run/read-options.ts';
 import { register, TLS_SUFFIX, tokenFileNameOf } from '../../run/register.ts';
@@ -42,6 +43,10 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       flags: '--secret <name...>',
       description:
         'NAME or VARIABLE=NAME, for a job also with @VERSION; the default variable is that of the import, or NODE_TOKEN',
+    },
+    {
+      flags: '--template <file>',
+      description: 'render this with the first secret; its path replaces {template} in the arguments',
     },
     { flags: '--restart', description: 'restart the program when its host switches' },
     { flags: '--listen <address>', description: 'also accept callers here, and check the first secret' },
@@ -109,16 +114,18 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     const [wanted, proxy, hold] = [readSecrets(options), readProxy(options, args), readHold(options, args)];
     const service = readService(options, program);
     const keyCommands = readKeyCommands(options);
+    const templatePath = readTemplatePath(options, args);
     const drainTimeoutMs = readTimeout('--drain-timeout', options.drainTimeout);
     const startTimeoutMs = readTimeout('--start-timeout', options.startTimeout);
     const runner = await import('@rollcall/run/internal/launch');
     runner.exitOnSignals();
     const found = runner.findProgram(program);
     if (found !== 'found') return cannotStart(context, program, found === 'missing' ? 127 : 126);
+    const template = templatePath === undefined ? undefined : await runner.readTemplate(templatePath);
     const secrets: RunSecret[] = [];
     for (const one of wanted) secrets.push(await findSecret(context, options, one, runner.listRunFiles));
     const identity = `${secrets[0]?.path}${TLS_SUFFIX}/combined.pem`;
-    runner.launch({
+    const plan: RunPlan = {
       command: [program, ...args],
       secrets,
       drainTimeoutMs,
@@ -126,10 +133,12 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       adaptsStartTimeout: options.startTimeout === undefined,
       ...service,
       keyCommands,
+      template: templatePath,
       hold,
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,
-    });
+    };
+    runner.launch(plan, template);
     return cannotStart(context, program, 126);
   },
 });

@@ -3,11 +3,9 @@ import { closeSync, constants, openSync } from 'node:fs';
 import { RollcallError } from '@rollcall/core/errors';
 import { CLAIMS_END, type Claim, decodeClaim, encodeClaim } from '@rollcall/core/internal/run';
 import { RUN_FILE_SUFFIX, type RunSecret } from '../../plan.ts';
-import { F_DUPFD, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, libc } from '../system/libc.ts';
+import { F_DUPFD, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, FIRST_OWN_FD, libc } from '../system/libc.ts';
 
 const [READ_LOCK, WRITE_LOCK, NO_LOCK] = [0, 1, 2];
-/** Above the numbers that shell scripts choose, such as 9 and 200. */
-const FIRST_FD = 300n;
 const MAX_CLAIMS = 2_000;
 
 export class Claims {
@@ -17,7 +15,7 @@ export class Claims {
   /** `path` is the token file. */
   constructor(path: string) {
     const fd = openRunFile(path);
-    const moved = libc().fcntl(fd, F_DUPFD, FIRST_FD);
+    const moved = libc().fcntl(fd, F_DUPFD, FIRST_OWN_FD);
     if (moved >= 0) closeSync(fd);
     this.#fd = moved >= 0 ? moved : fd;
     this.setInherited(false);

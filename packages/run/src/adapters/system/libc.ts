@@ -14,6 +14,7 @@ interface Libc {
   getsockopt(fd: number, level: number, option: number, value: Buffer, length: Buffer): number;
   getsockname(fd: number, address: Buffer, length: Buffer): number;
   dup2(fd: number, to: number): number;
+  memfd_create(name: string, flags: number): number;
   recvmsg(fd: number, message: Buffer, flags: number): bigint;
   sendmsg(fd: number, message: Buffer, flags: number): bigint;
   addressOf(bytes: Buffer): bigint;
@@ -41,6 +42,7 @@ export function libc(): Libc {
     getsockopt: { arguments: ['int32', 'int32', 'int32', 'pointer', 'pointer'], return: 'int32' },
     getsockname: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
     dup2: { arguments: ['int32', 'int32'], return: 'int32' },
+    memfd_create: { arguments: ['string', 'uint32'], return: 'int32' },
     recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
     sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
   });
@@ -96,4 +98,7 @@ export const F_SETFL = 4;
 export const F_OFD_GETLK = 36;
 export const F_OFD_SETLK = 37;
 export const F_DUPFD_CLOEXEC = 1_030;
+export const MFD_CLOEXEC = 1;
+/** Above the numbers that shell scripts choose, such as 9 and 200. */
+export const FIRST_OWN_FD = 300n;
 export const SIG_DFL = 0n;

@@ -7,10 +7,18 @@ import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
 import { sentTextOf } from '@rollcall/core/internal/credentials';
 import { escapeForUrl, fieldsOf } from '@rollcall/core/issuers';
-import type { VersionedToken } from './file-formats.ts';
+import type { Token } from '../plan.ts';
+import { BCRYPT_MAX_BYTES, bcrypt, loadBcrypt } from './bcrypt.ts';
+
+export interface TemplateOptions {
+  /** With the version, this decides the salt of a hash. It must not depend on a token. */
+  readonly saltSeed?: string;
+  /** The program gets no other versions, so `{{others}}` is its own text. */
+  readonly leavesOthers?: boolean;
+}
 
 interface Filter {
-  readonly apply: (values: readonly string[], argument: string) => readonly string[];
+  readonly apply: (values: readonly string[], argument: string, saltSeeds: readonly string[]) => readonly string[];
   readonly takesArgument?: true;
   /** The result is safe to write whatever characters the token has. */
   readonly escapes?: true;
@@ -25,6 +33,7 @@ const filters: ReadonlyMap<string, Filter> = new Map<string, Filter>([
   ['url', encoding(escapeForUrl)],
   ['json', encoding((value) => JSON.stringify(value))],
   ['sha256', encoding((value) => hash('sha256', value, 'hex'))],
+  ['bcrypt', { apply: hashPasswords, escapes: true }],
   ['list', { apply: (values) => [JSON.stringify(values)], escapes: true, joins: true }],
   ['join', { apply: (values, separator) => [values.join(separator)], takesArgument: true, joins: true }],
   ['prefix', { apply: (values, prefix) => values.map((value) => prefix + value), takesArgument: true }],
@@ -41,72 +50,110 @@ interface Placeholder {
 
 type Line = readonly (string | Placeholder)[];
 
+/** Call this before `fillTemplate`. It loads only the libraries that the template needs, to save memory. */
+export async function loadFilters(text: string): Promise<void> {
+  if (/\|\s*bcrypt/.test(text)) await loadBcrypt();
+}
+
 /**
- * `accept` starts with the token to send. A line with `{{accept}}` is repeated for each token, with `{{version}}` set to
- * that token's version. Throws `token_file_template_unusable`.
+ * `accept` starts with the token to send. A line with `{{accept}}` or `{{others}}` is repeated for each of its tokens,
+ * with `{{version}}` set to that token's version. Throws `token_file_template_unusable`.
  */
-export function fillTemplate(text: string, accept: readonly [VersionedToken, ...VersionedToken[]]): string {
+export function fillTemplate(
+  text: string,
+  accept: readonly [Token, ...Token[]],
+  options: TemplateOptions = {},
+): string {
+  // A program that splits an empty text gets an empty key, with which anyone can sign. So `others` repeats the key instead.
+  const others = accept.length > 1 ? accept.slice(1) : accept;
+  const named = (name?: string): readonly Token[] =>
+    name === 'accept' ? accept : name === 'others' ? others : [accept[0]];
   const tokens = accept.map(({ token }) => token);
   // Checks every token, so that a rotation stops before callers switch to one that cannot be written.
   const isPlain = ({ steps: [first] }: Placeholder) =>
-    (first?.selects ? first.apply(tokens, first.argument) : tokens.map(sentTextOf)).every((text) =>
+    (first?.selects ? first.apply(tokens, first.argument, []) : tokens.map(sentTextOf)).every((text) =>
       /^[A-Za-z0-9_.+/=-]*$/.test(text),
     );
-  const valuesOf = (part: Placeholder, { version, token }: VersionedToken): readonly string[] => {
-    if (part.name === 'version') return [String(version)];
+  const valuesOf = (part: Placeholder, listed: readonly Token[]): readonly string[] => {
+    if (part.name === 'version') return listed.map(({ version }) => String(version));
     if (!isPlain(part) && !part.steps.some(({ escapes }) => escapes))
       throw unusable(
         'the token has characters other than letters, digits and _.+/=-; add the filter json, url or base64',
       );
-    const listed = repeatsLine(part) ? [token] : tokens;
-    const values = part.name === 'send' ? [accept[0].token] : listed;
-    return part.steps[0]?.selects ? values : values.map(sentTextOf);
+    return listed.map(({ token }) => (part.steps[0]?.selects ? token : sentTextOf(token)));
   };
-  const fill = (part: Line[number], of: VersionedToken): readonly string[] =>
-    typeof part === 'string'
-      ? [part]
-      : part.steps.reduce((values, { apply, argument }) => apply(values, argument), valuesOf(part, of));
+  const filter = (part: Placeholder, listed: readonly Token[]): readonly string[] => {
+    const seeds = listed.map(({ version }) => `${options.saltSeed ?? ''} ${version}`);
+    return part.steps.reduce((values, { apply, argument }) => apply(values, argument, seeds), valuesOf(part, listed));
+  };
+  const fill = (part: Line[number], of: Token): readonly string[] => {
+    if (typeof part === 'string') return [part];
+    // A filter may refuse the next token to send, which must also show before the switch.
+    if (part.name === 'send') for (const next of accept.slice(1)) filter(part, [next]);
+    return filter(part, part.name === 'version' || repeatsLine(part) ? [of] : named(part.name));
+  };
   const fillLine = (line: Line): string => {
-    const copies = (line.some(repeatsLine) ? accept : [accept[0]]).map((of) =>
+    const copies = named(placeholdersOf(line).find(repeatsLine)?.name).map((of) =>
       line.flatMap((part) => fill(part, of)).join(''),
     );
     // Many editors save the last line without a line break. A token at its end must not run into the next copy.
     const isOpen = line.at(-1) === '' && !/^[\s,;|:]/.test(copies[0] ?? '');
     return copies.join(isOpen ? '\n' : '');
   };
-  return parse(text).map(fillLine).join('');
+  return parse(text, options).map(fillLine).join('');
 }
 
 /** Throws like `fillTemplate`. */
-export function listsAcceptedTokens(text: string): boolean {
-  return parse(text)
-    .flat()
-    .some((part) => typeof part !== 'string' && part.name === 'accept');
+export function listsAcceptedTokens(text: string, options: TemplateOptions = {}): boolean {
+  return parse(text, options).flatMap(placeholdersOf).some(isList);
 }
 
-function repeatsLine(part: Line[number]): boolean {
-  return typeof part !== 'string' && part.name === 'accept' && !part.steps.some(({ joins }) => joins);
+function placeholdersOf(line: Line): Placeholder[] {
+  return line.filter((part) => typeof part !== 'string');
+}
+
+function isList({ name }: Placeholder): boolean {
+  return name === 'accept' || name === 'others';
+}
+
+function repeatsLine(part: Placeholder): boolean {
+  return isList(part) && !part.steps.some(({ joins }) => joins);
 }
 
 /** `{{literal "TEXT"}}`, or a word in double braces with any filters. It may lack its closing braces. */
 const BRACED = /\{\{\s*(?:literal\s+"([^"]*)"\s*\}\}|(\w+)\s*(?=[|}]|$)((?:\|\s*\w+\s*(?:"[^"]*"\s*)?){0,8})(\}\})?)/g;
 
-function parse(text: string): readonly Line[] {
+const STEP = /\|\s*(\w+)\s*(?:"([^"]*)")?/g;
+
+function parse(text: string, { leavesOthers }: TemplateOptions): readonly Line[] {
   // `{{ version }}` is common in other template languages. It is ours only if a token is written in that style too.
   const isCompact = /\{\{(?:send|accept)\}\}/.test(text) && !/\{\{(?!\w+\}\})\s*(?:send|accept)\s*[|}]/.test(text);
-  const lines = text.split(/(?<=\n)/).map((line, index) => parseLine(line, index + 1, isCompact));
+  const isUnspaced = /\{\{(?:send|accept)\s*[|}]/.test(text) && !/\{\{\s+(?:send|accept)\s*[|}]/.test(text);
+  // Templates from before `{{others}}` may have that word for their program. It is ours only in our style and syntax.
+  const isOurOthers = ([whole, , name, pipeline = '', closing]: RegExpExecArray): boolean =>
+    name === 'others' &&
+    !leavesOthers &&
+    closing !== undefined &&
+    !(isUnspaced && /^\{\{\s/.test(whole)) &&
+    [...pipeline.matchAll(STEP)].every(([, step = '', argument]) => findMistake(step, argument) === undefined);
+  const lines = text.split(/(?<=\n)/).map((line, index) => parseLine(line, index + 1, isCompact, isOurOthers));
   if (/\{\{|\{\s*(?:send|accept)\s*\}/.test(text) && lines.flat().every((part) => typeof part === 'string'))
     throw unusable('the template has braces, but neither {{send}} nor {{accept}}');
   return lines;
 }
 
 /** Errors quote nothing but misspelled names, because a template may contain other secrets. */
-function parseLine(line: string, number: number, isCompact: boolean): Line {
+function parseLine(
+  line: string,
+  number: number,
+  isCompact: boolean,
+  isOurOthers: (match: RegExpExecArray) => boolean,
+): Line {
   const parts: Line[number][] = [];
   let end = 0;
   for (const match of line.matchAll(BRACED)) {
     const [whole, literal, name = '', pipeline = '', closing] = match;
-    const meant = meantBy(name);
+    const meant = isOurOthers(match) ? name : meantBy(name);
     if (literal === undefined) {
       if (meant === undefined || (name === 'version' && isCompact && whole !== '{{version}}')) continue;
       // Beside `{{send}}`, a similar word in another style belongs to the program.
@@ -123,17 +170,25 @@ function parseLine(line: string, number: number, isCompact: boolean): Line {
     parts.push(line.slice(end, match.index), literal ?? { name, steps: parseSteps(pipeline, number) });
     end = match.index + whole.length;
   }
+  const repeating = placeholdersOf(parts).filter(repeatsLine);
+  if (repeating.some(({ name }) => name !== repeating[0]?.name))
+    throw unusable(`line ${number}: {{accept}} and {{others}} each repeat the line; give each its own`);
   return [...parts, line.slice(end)];
 }
 
 function parseSteps(pipeline: string, number: number): Placeholder['steps'] {
-  return [...pipeline.matchAll(/\|\s*(\w+)\s*(?:"([^"]*)")?/g)].map(([, name = '', argument]) => {
-    const filter = filters.get(name);
-    if (filter === undefined) throw unusable(`line ${number}: unknown filter; use ${[...filters.keys()].join(', ')}`);
-    if ((filter.takesArgument === true) !== (argument !== undefined))
-      throw unusable(`line ${number}: ${name} takes ${argument === undefined ? 'a text in double quotes' : 'no text'}`);
+  return [...pipeline.matchAll(STEP)].map(([, name = '', argument]) => {
+    const [filter, mistake] = [filters.get(name), findMistake(name, argument)];
+    if (filter === undefined || mistake !== undefined) throw unusable(`line ${number}: ${mistake}`);
     return { ...filter, argument: argument ?? '' };
   });
+}
+
+function findMistake(name: string, argument: string | undefined): string | undefined {
+  const filter = filters.get(name);
+  if (filter === undefined) return `unknown filter; use ${[...filters.keys()].join(', ')}`;
+  if ((filter.takesArgument === true) === (argument !== undefined)) return undefined;
+  return `${name} takes ${argument === undefined ? 'a text in double quotes' : 'no text'}`;
 }
 
 /** Close to our names, but more likely a keyword or variable of another program. */
@@ -158,6 +213,12 @@ function isWithinOneSlip(word: string, name: string): boolean {
 
 function encoding(encode: (value: string) => string): Filter {
   return { apply: (values) => values.map(encode), escapes: true };
+}
+
+function hashPasswords(values: readonly string[], _argument: string, saltSeeds: readonly string[]): string[] {
+  if (values.some((value) => Buffer.byteLength(value) > BCRYPT_MAX_BYTES))
+    throw unusable(`bcrypt takes at most ${BCRYPT_MAX_BYTES} bytes; use a shorter value`);
+  return values.map((value, at) => bcrypt(value, saltSeeds[at] ?? ''));
 }
 
 function readField(token: string, name: string): string {

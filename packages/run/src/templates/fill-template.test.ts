@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { fillTemplate, listsAcceptedTokens } from './fill-template.ts';
+import { fillTemplate, listsAcceptedTokens, loadFilters } from './fill-template.ts';
 
 const fill = (text: string, token = 'a+b/c=') =>
   fillTemplate(text, [
@@ -21,6 +21,8 @@ it.each([
   ['{{accept}},', 'abc,a+b/c=,'],
   ['{{accept}}|', 'abc|a+b/c=|'],
   [' >{{accept}}', ' >abc >a+b/c='],
+  ['{{send}} {{others | list}} {{ version }}', 'abc ["a+b/c="] {{ version }}'],
+  ['{{ send }}\n{{ others }} {{version}}\n', 'abc\na+b/c= 3\n'],
   ['{{{send}}}', '{abc}'],
   ['{{literal "{{ send }}"}} {{send}}', '{{ send }} abc'],
 ])('renders %j', (text, expected) => {
@@ -31,6 +33,7 @@ it.each([
   '{{ range .Alerts }}{{ $labels.instance | toUpper }}{{ else }}{{ end }}{{end}}',
   '{{ .Version }} {{ .Accept }} {{"{{"}}',
   '{{ version }} {{ version | default("1") }} {{VERSION}} {{ sender }} {{ seed }} {{ send.at }}',
+  '{{ others }} {{ others | list }} {{others | upper}} {{others|join(",")}} {{Others}} {{other}} {{others',
   '{{Accept}} {{accepted}} {{ sends }}',
   '{{#accept}}{{name}}{{/accept}} {{',
 ])('leaves %j to the program', (text) => {
@@ -43,6 +46,7 @@ it.each([
   '{{acept | list}}',
   '{{accepted}}',
   '{{verison}}',
+  '{{accept}} {{others}}',
   '{{send}',
   '{{send',
   '{{send | b64}}',
@@ -72,4 +76,25 @@ it('writes a token with quotes only through a filter that escapes it', () => {
 
 it('knows whether a template lists the accepted tokens', () => {
   expect(['{{ accept | list }}', '{{send}} {{literal "{{accept}}"}}'].map(listsAcceptedTokens)).toEqual([true, false]);
+});
+
+it('never leaves the others empty, and gives a sender none', () => {
+  const [text, alone] = ['{{send}} {{others | list}}', [{ version: 1, token: 'abc' }]] as const;
+  expect([fillTemplate(text, alone), listsAcceptedTokens(text)]).toEqual(['abc ["abc"]', true]);
+  expect(fillTemplate(text, alone, { leavesOthers: true })).toBe('abc {{others | list}}');
+});
+
+it('hashes as libxcrypt does, with a salt that does not depend on the token', async () => {
+  const text = '{{send | bcrypt}}';
+  await loadFilters(text);
+  const hashOf = (token: string, version = 1): string =>
+    fillTemplate(text, [{ version, token }], { saltSeed: 'fleet' });
+  // From Python's crypt.crypt(TOKEN, SALT).
+  expect([hashOf('abc'), hashOf('x'.repeat(72)), hashOf('abc', 2)]).toEqual([
+    '$2a$10$smuVZihnSuC.e2MdSJJv8u2knjAWtFGJ7kSnseUJcU9O9v9HHUNTy',
+    '$2a$10$smuVZihnSuC.e2MdSJJv8uoBFdWC7UEMcUCl47trMwIf6j0CFel5G',
+    '$2a$10$45F5XFOkm0cWdPfUGJh2Vu6mwK0PhdLz6KmJEPi4/JZUy7PH18vQW',
+  ]);
+  expect(() => hashOf('x'.repeat(73))).toThrow(unusable('72 bytes'));
+  expect(() => fill(text, 'x'.repeat(73))).toThrow(unusable('72 bytes'));
 });

@@ -1,0 +1,2 @@
+/** The agent renders templates as the wrapper does. */
+export { fillTemplate, listsAcceptedTokens, loadFilters } from '../templates/fill-template.ts';

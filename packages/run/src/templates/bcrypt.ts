@@ -1,0 +1,29 @@
+/** Repeatable bcrypt hashes, so that an unchanged token causes no reload. */
+import { hash } from 'node:crypto';
+
+/** bcrypt ignores the rest of a longer value. */
+export const BCRYPT_MAX_BYTES = 72;
+/** Cost 10. Every verifier knows `2a`, which equals `2b` and `2y` for these values. */
+const SETTINGS = '$2a$10$';
+const SALT_BYTES = 16;
+/** More than the token files of a host need at once. */
+const MAX_REMEMBERED = 4_096;
+
+let library: typeof import('bcryptjs') | undefined;
+const remembered = new Map<string, string>();
+
+export async function loadBcrypt(): Promise<void> {
+  library ??= await import('bcryptjs');
+}
+
+/** The result shows the salt. So `saltSeed` must not depend on the value, or a guesser could test it instead of bcrypt. */
+export function bcrypt(value: string, saltSeed: string): string {
+  if (library === undefined) throw new TypeError('templates: bcrypt is not loaded');
+  const salt =
+    SETTINGS + library.encodeBase64(hash('sha256', `rollcall bcrypt salt ${saltSeed}`, 'buffer'), SALT_BYTES);
+  const key = hash('sha256', salt + value);
+  if (remembered.size >= MAX_REMEMBERED) remembered.clear();
+  const result = remembered.get(key) ?? library.hashSync(value, salt);
+  remembered.set(key, result);
+  return result;
+}
