@@ -63,10 +63,11 @@ export function withAttributedProblems(status: AgentStatusAnswer): AgentStatusAn
 function heldTokens(state: AgentState): HeldToken[] {
   return [...assignmentsInUse(state).values()]
     .filter((held) => held.secret !== 'master' && !isDrop(held))
-    .map(({ secret, accept, send }) => ({
+    .map(({ secret, accept, send, isKey }) => ({
       secret,
       accepts: accept.map(({ version }) => version),
       sends: send,
+      ...(isKey && { isKey }),
     }));
 }
 

@@ -1,4 +1,5 @@
 /** Programs that read several token files, their turns, and what the hub learns of them. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TokenFileConfig, TokenFileReload } from '@rollcall/protocol';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -51,6 +52,26 @@ async function startWaiting(...files: TokenFileConfig[]): Promise<Running> {
 function grant({ tokenFiles }: Running): void {
   tokenFiles.mayRestart([], [], [programs()[0]?.id ?? '']);
 }
+
+it('takes an unprobed program for one that checks tokens, and trusts only its template to list a key', async () => {
+  const templated = (name: string, text: string): TokenFileConfig => {
+    const template = join(place.directory, `${name}.tmpl`);
+    writeFileSync(template, text, { mode: 0o600 });
+    return file(name, unit(), { template });
+  };
+  const files = [
+    templated('a', '{{send | bcrypt}}'),
+    templated('b', '{{send}} {{others}}'),
+    file('c', unit(), { sendOnly: true }),
+  ];
+  agent = runTokenFiles(place, files, [{ ...tokenAssignment({ versions: [1] }), isKey: true }], { processes });
+  for (const { name } of files) await agent.until(name, { problem: 'token_file_restart_waiting' });
+  expect(agent.tokenFiles.states()).toMatchObject([
+    { checksTokens: true, hasList: false },
+    { checksTokens: true, hasList: true },
+    { checksTokens: false, hasList: false },
+  ]);
+});
 
 it('gives the files of one unit or command one id, which reveals no argument', () => {
   const idsOf = (...reloads: TokenFileReload[]) => {

@@ -224,7 +224,8 @@ export function createTokenFiles(
         const [assignment, checksTokens] = [held.get(config.secret), destination.checksTokens(config)];
         return {
           ...(status ?? uncheckedState(config)),
-          checksTokens,
+          // A restarted program counts as a sender only with `send_only`, whatever its template lists.
+          checksTokens: checksTokens || (program !== undefined && !config.sendOnly),
           ...(assignment?.isKey && { hasList: givesList(config, assignment, checksTokens) }),
           ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
         };

@@ -53,6 +53,12 @@ export async function readStatus({ io }: Pick<Context, 'io'>, stateDir: string):
   });
 }
 
+/** Whether the running agent has the secret as a key that signs or encrypts. */
+export async function holdsKey(context: Pick<Context, 'io'>, stateDir: string, name: unknown): Promise<boolean> {
+  const status = await readStatus(context, stateDir).catch(() => undefined);
+  return status?.tokens?.some(({ secret, isKey }) => secret === name && isKey) === true;
+}
+
 export async function readSetup(context: Context, choice: AgentChoice): Promise<AgentSetup> {
   const { io } = context;
   const file = agentConfigFileOf(io, choice);

@@ -40,6 +40,15 @@ it.each([
   expect(plan({ proxy }).tokenFile).toMatchObject({ path: '/etc/rollcall/tokens/api', ...expected });
 });
 
+it('needs no probe for a key, or for a unit that systemd watches', () => {
+  const bare = { proxy: undefined, settings: { secret: 'fleet' }, setup: { isPackaged: false } };
+  expect(() => plan(bare)).toThrow(expect.objectContaining({ code: 'usage' }));
+  expect(plan({ ...bare, isKey: true }).tokenFile).not.toHaveProperty('service');
+  expect(plan({ ...bare, settings: { secret: 'fleet', restart_unit: 'web' } }).tokenFile).not.toHaveProperty(
+    'sendOnly',
+  );
+});
+
 it('writes the same file for any order of flags', () => {
   const set = ['probe_method=POST', 'probe_accepted=[200, 404]', 'mode=0600'];
   expect(plan({ set })).toEqual(plan({ set: set.toReversed() }));

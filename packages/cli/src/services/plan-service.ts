@@ -24,6 +24,8 @@ type ProxyFlags = Pick<
 export interface WantedService extends ProxyFlags {
   readonly name: string;
   readonly settings: Settings;
+  /** The agent knows the secret as a key that signs or encrypts. */
+  readonly isKey?: boolean;
   readonly proxy?: ProxyName | undefined;
   readonly proxyConfig?: readonly string[] | undefined;
 }
@@ -112,11 +114,19 @@ export function proxyDirectoryOf({ home }: AgentSetup, name: string): string {
   return `${home}/proxy/${name}`;
 }
 
+/** How many settings say whether the program checks or sends the token. */
+export function countRoles(settings: Settings): number {
+  return ['probe_url', 'probe_command', 'send_only'].filter((key) => Boolean(settings[key])).length;
+}
+
 function assertComplete(wanted: WantedService): void {
   const { name, settings, proxy, innerToken, keepAuthorization, exemptPaths, proxyConfig } = wanted;
   parseSetting('name', name);
-  if (['probe_url', 'probe_command', 'send_only'].filter((key) => Boolean(settings[key])).length !== 1) {
-    const hint = 'Use --url for a service that checks the token, and --send-only for a program that only sends it.';
+  const roles = countRoles(settings);
+  const restarts = (settings['restart_unit'] ?? settings['restart_command']) !== undefined;
+  if (roles > 1 || (roles === 0 && !restarts && wanted.isKey !== true)) {
+    const hint =
+      'Use --url for a service that checks the token, and --send-only for a program that only sends it. A key that signs or encrypts needs neither, once the agent has it.';
     throw usageError('specify one of --url, --probe-command and --send-only', hint);
   }
   if (proxy !== undefined && settings['probe_url'] === undefined) throw usageError('--proxy requires --url');
@@ -131,7 +141,10 @@ function assertComplete(wanted: WantedService): void {
 function defaultsOf({ home, isPackaged, hasSystemd }: AgentSetup, { name, settings, proxy }: WantedService): Settings {
   const places = {
     path: `${home}/tokens/${name}`,
-    socket: isPackaged || settings['send_only'] === true ? undefined : `${home}/${name}.sock`,
+    socket:
+      isPackaged || (settings['probe_url'] ?? settings['probe_command']) === undefined
+        ? undefined
+        : `${home}/${name}.sock`,
   };
   if (proxy === undefined) return places;
   const { packaged, logName } = proxies[proxy];

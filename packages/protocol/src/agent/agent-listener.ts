@@ -13,6 +13,8 @@ export const heldToken = Type.Object({
   secret: name(),
   accepts: Type.Array(count(1), { maxItems: limits.acceptedVersions }),
   sends: count(1),
+  /** It signs or encrypts, so its programs need no probe. */
+  isKey: Type.Optional(Type.Boolean()),
 });
 export type HeldToken = Static<typeof heldToken>;
 

@@ -95,14 +95,15 @@ export const reloadTable = {
   restartUnit: {
     key: 'restart_unit',
     kind: unit,
-    about: 'For a program that cannot reload: unit for `systemctl restart`. Needs a probe or send_only.',
+    about:
+      'For a program that cannot reload: unit for `systemctl restart`. For a token that is sent, add a probe or send_only.',
     example: 'web.service',
     isAlternative: true,
   },
   restartCommand: {
     key: 'restart_command',
     kind: command,
-    about: 'Command that restarts the program. Needs a probe or send_only.',
+    about: 'Command that restarts the program. For a token that is sent, add a probe or send_only.',
     example: '[/usr/local/bin/restart-web]',
     isAlternative: true,
   },
@@ -155,7 +156,7 @@ const reloadKeys = [
 ] as const;
 
 export function problemsOfReload(
-  item: Readonly<Partial<Record<ReloadRow | 'probeUrl' | 'probeCommand' | 'sendOnly', unknown>>>,
+  item: Readonly<Partial<Record<ReloadRow, unknown>>>,
 ): readonly { readonly name: ReloadRow; readonly problem: string }[] {
   const ways = reloadKeys.filter((way) => item[way] !== undefined);
   const [, second] = ways;
@@ -179,16 +180,6 @@ export function problemsOfReload(
           } as const,
         ]
       : []),
-    ...(['restartUnit', 'restartCommand'] as const)
-      .filter(
-        (way) =>
-          item[way] !== undefined && (item.probeUrl ?? item.probeCommand) === undefined && item.sendOnly !== true,
-      )
-      .map((way) => ({
-        name: way,
-        problem:
-          'requires probe_url or probe_command if the program checks the token, or send_only: true if it only sends the token',
-      })),
     ...(['maxUnavailable', 'drainCommand', 'restartTimeout'] as const)
       .filter((name) => item[name] !== undefined && item.restartUnit === undefined && item.restartCommand === undefined)
       .map((name) => ({ name, problem: 'requires restart_unit or restart_command' })),

@@ -94,14 +94,10 @@ describe('token files of an agent', () => {
     const restart = `${probed}    restart_unit: web.service\n`;
     const drained = { by: 'unit', unit: 'web.service', restart: { drain: ['/bin/drain'] } };
     expect(read(`${restart}    drain_command: [/bin/drain]\n`)?.[0]?.reload).toMatchObject(drained);
-    expect(faults(() => read(restart.replace(/.*probe_url.*\n/, '')))).toEqual([
-      expect.stringContaining('token_files.restart_unit: requires probe_url'),
-    ]);
+    expect(read(restart.replace(/.*probe_url.*\n/, ''))?.[0]?.reload).toMatchObject({ by: 'unit', restart: {} });
     const sender = `${web}    restart_unit: web.service\n    send_only: true\n`;
     expect(read(sender)?.[0]).toMatchObject({ sendOnly: true, reload: { by: 'unit', restart: {} } });
-    expect(faults(() => read(sender.replace('true', 'false')))).toEqual([
-      expect.stringContaining('requires probe_url'),
-    ]);
+    expect(read(sender.replace('true', 'false'))?.[0]).not.toHaveProperty('sendOnly');
     for (const budget of ['2', '25%']) {
       expect(read(`${sender}    max_unavailable: ${budget}\n`)?.[0]?.reload?.restart).toEqual({ budget });
     }

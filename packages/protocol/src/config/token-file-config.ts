@@ -161,7 +161,7 @@ const itemTable = {
     key: 'template',
     kind: template,
     about:
-      'Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, base64 and more: docs/guides/token-files.md.',
+      'Template with {{send}}, {{accept}}, {{others}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/guides/token-files.md.',
     example: '/etc/web/tokens.conf.tmpl',
     isAlternative: true,
   },
@@ -185,7 +185,7 @@ const itemTable = {
   ...jwtTable,
 } as const;
 
-/** Restarts need a probe with a token, and the HAProxy socket updates a map of tokens. */
+/** The hub grants restarts only for tokens, and the HAProxy socket updates a map of tokens. */
 const tokenOnly = [
   'secret',
   'purpose',

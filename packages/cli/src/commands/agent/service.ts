@@ -22,10 +22,11 @@ import {
   choiceFlags,
   findDropIn,
   findStateDir,
+  holdsKey,
   readSetup,
   readStatus,
 } from '../../services/local-agent.ts';
-import { proxyDirectoryOf } from '../../services/plan-service.ts';
+import { countRoles, proxyDirectoryOf } from '../../services/plan-service.ts';
 import { type ProxyName, proxyNames } from '../../services/proxies.ts';
 import { readRecord } from '../../services/proxy-record.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
@@ -43,6 +44,9 @@ const timeoutOption: VerbOptions = {
   description: `how long to wait (default: ${DEFAULT_TIMEOUT})`,
 };
 
+const UNPROBED =
+  'Unless the secret is a key that signs or encrypts, rotations stop at probe_missing. Add --url, --probe-command or --send-only.';
+
 interface AddOptions extends AgentChoice {
   readonly proxy?: ProxyName;
   readonly proxyConfig?: readonly string[];
@@ -59,7 +63,7 @@ const add = defineVerb<AddOptions>({
   usage: 'add <name>',
   summary: 'Connect a program that checks or sends a token',
   details:
-    'Configures the running agent, and probes the service. To change a service, repeat the command with all of its flags. Exits 3 if the agent does not write the token file.',
+    'Configures the running agent, and probes the service. A key that signs or encrypts needs no probe. To change a service, repeat the command with all of its flags. Exits 3 if the agent does not write the token file.',
   examples: [
     'rollcall service add api --secret fleet-token --proxy nginx \\',
     '    --url http://127.0.0.1:8080/nodes',
@@ -90,7 +94,9 @@ const add = defineVerb<AddOptions>({
     const innerToken = await readInnerToken(context, options.innerTokenFile, options.innerTokenVariable);
     const setup = await readSetup(context, options);
     const inner = innerTokenSettings(options.innerTokenFile, proxyDirectoryOf(setup, name));
-    const wanted = { name, proxy, proxyConfig, innerToken, keepAuthorization, exemptPaths };
+    const hasRole = countRoles(settings) > 0;
+    const isKey = !hasRole && (await holdsKey(context, setup.stateDir, settings['secret']));
+    const wanted = { name, isKey, proxy, proxyConfig, innerToken, keepAuthorization, exemptPaths };
     const plan = await fitService(context.io, setup, { ...wanted, settings: { ...inner, ...settings } });
     const changes = await addService(context, setup, plan);
     // The service cannot pass before the user has pointed it at the new files, so only those are awaited.
@@ -120,7 +126,9 @@ const add = defineVerb<AddOptions>({
       };
     const text = [
       headline,
-      `Programs that send the token read it from ${printable(path)}/send`,
+      isKey
+        ? `The files with the keys are in ${printable(path)}`
+        : `Programs that send the token read it from ${printable(path)}/send`,
       ...((owner ?? group) === undefined
         ? ['Only the agent’s user and group can read it. For others, add --owner or --group.']
         : []),
@@ -128,7 +136,7 @@ const add = defineVerb<AddOptions>({
       ...(changes.proxyChanged || (check.ok && check.url === null) ? [] : ['', ...formatCheck(check, view)]),
       ...(check.ok && !changes.proxyChanged && !hasSteps ? [] : formatNextSteps(setup, plan, options, view)),
     ];
-    return { json, text };
+    return { json, text, notes: hasRole || isKey ? [] : [UNPROBED] };
   },
 });
 
