@@ -20,6 +20,7 @@ const OF_OTHER_COMMANDS: ReadonlySet<string> = new Set([
   'run_program_unusable',
   'run_secret_missing',
   'run_secret_withdrawn',
+  'run_template_unusable',
   'run_tls_unusable',
   'run_unsupported',
 ]);

@@ -18,6 +18,8 @@ export interface DesiredPorts {
   readonly host: string;
   readonly files: TokenFileStorage;
   readonly accounts: Accounts;
+  /** In V8's interpreter, one bcrypt hash would stop the heartbeats for seconds. */
+  readonly enableCompilers?: () => void;
   /** The user that the agent runs as. */
   readonly uid: number;
   /** The last template that each token file could use, by the path of the token file. */
@@ -108,7 +110,7 @@ async function project(ports: DesiredPorts, tokenFile: TokenFileConfig, held: As
 
 /** A template that another user can replace could make the agent copy any file that it can read. */
 async function readTemplate(
-  { files, uid }: DesiredPorts,
+  { files, uid, enableCompilers }: DesiredPorts,
   path: string | undefined,
 ): Promise<FilledTemplate | undefined> {
   if (path === undefined) return undefined;
@@ -117,7 +119,7 @@ async function readTemplate(
   try {
     const text = decodeText(await files.read(await followLinks(files, path), limits.tokenFileMaxBytes));
     if (text === undefined) throw new RollcallError('token_file_template_unusable', { cause: 'not a text file' });
-    await loadFilters(text);
+    await loadFilters(text, enableCompilers);
     return { name: templateFileName(path), text };
   } catch (error) {
     if (isRollcallError(error)) throw error;

@@ -12,8 +12,10 @@ const MAX_REMEMBERED = 4_096;
 let library: typeof import('bcryptjs') | undefined;
 const remembered = new Map<string, string>();
 
-export async function loadBcrypt(): Promise<void> {
-  library ??= await import('bcryptjs');
+export async function loadBcrypt(beforeLoad?: () => void): Promise<void> {
+  if (library !== undefined) return;
+  beforeLoad?.();
+  library = await import('bcryptjs');
 }
 
 /** The result shows the salt. So `saltSeed` must not depend on the value, or a guesser could test it instead of bcrypt. */

@@ -75,7 +75,9 @@ it('writes a token with quotes only through a filter that escapes it', () => {
 });
 
 it('knows whether a template lists the accepted tokens', () => {
-  expect(['{{ accept | list }}', '{{send}} {{literal "{{accept}}"}}'].map(listsAcceptedTokens)).toEqual([true, false]);
+  expect(['{{ accept | list }}', '{{send}} {{literal "{{accept}}"}}'].map((text) => listsAcceptedTokens(text))).toEqual(
+    [true, false],
+  );
 });
 
 it('never leaves the others empty, and gives a sender none', () => {

@@ -51,8 +51,8 @@ interface Placeholder {
 type Line = readonly (string | Placeholder)[];
 
 /** Call this before `fillTemplate`. It loads only the libraries that the template needs, to save memory. */
-export async function loadFilters(text: string): Promise<void> {
-  if (/\|\s*bcrypt/.test(text)) await loadBcrypt();
+export async function loadFilters(text: string, beforeLoad?: () => void): Promise<void> {
+  if (/\|\s*bcrypt/.test(text)) await loadBcrypt(beforeLoad);
 }
 
 /**

@@ -28,12 +28,16 @@ export function saveMemoryWhileIdle(): void {
     // One busy sample can be the start or a delivery.
     if (isBusy && wasBusy) {
       clearInterval(timer);
-      setFlagsFromString('--sparkplug --maglev --turbofan --no-optimize-for-size');
+      enableCompilers();
     }
     if (!isBusy) collectGarbage();
     wasBusy = isBusy;
     before = process.cpuUsage();
   }, SAMPLE_MS).unref();
+}
+
+export function enableCompilers(): void {
+  if (isSea()) setFlagsFromString('--sparkplug --maglev --turbofan --no-optimize-for-size');
 }
 
 /** Collects if the heap has grown. By itself, V8 lets several megabytes of garbage build up. */

@@ -23,6 +23,7 @@ import { searchedPlaces } from '../scan/searched-places.ts';
 import { createPodReports } from '../services/pod-reports.ts';
 import { createSystemServices, type SystemServices } from '../services/system-services.ts';
 import type { StatusAgent } from '../status/status-socket.ts';
+import { enableCompilers } from '../system/save-memory.ts';
 import { systemAccounts } from '../system/system-accounts.ts';
 import { systemProcesses } from '../system/system-processes.ts';
 import { openSystemStore } from '../token-files/system-stores.ts';
@@ -51,6 +52,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     log,
     files: systemTokenFileStorage,
     accounts: systemAccounts,
+    enableCompilers,
     processes: systemProcesses,
     directory: place.directory,
     host,

@@ -127,7 +127,7 @@ const add = defineVerb<AddOptions>({
     const text = [
       headline,
       isKey
-        ? `The files with the keys are in ${printable(path)}`
+        ? `The directory with the keys is ${printable(path)}`
         : `Programs that send the token read it from ${printable(path)}/send`,
       ...((owner ?? group) === undefined
         ? ['Only the agent’s user and group can read it. For others, add --owner or --group.']

@@ -17,6 +17,7 @@ function templateOf(text: string): Promise<ProcessTemplate> {
   return readTemplate(join(directory, 'a.tmpl'));
 }
 
+// Skipped where there is no memfd_create.
 it.skipIf(process.platform !== 'linux')(
   'gives each process its own versions, in a private file without a name',
   async () => {
