@@ -26,13 +26,13 @@ import { listParticipants, showParticipant } from '../../secrets/assignments/par
 import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
 import { findIssuer, showIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { findLogins } from '../../secrets/issuers/old-passwords.ts';
-import { showDeclaration } from '../../secrets/policy/show-declaration.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
+import { showDeclaration } from './show-declaration.ts';
 import { showStores } from './show-stores.ts';
 
 type SecretHub = RevertedHub & GapHub & Pick<Hub, 'clock' | 'epoch' | 'trust' | 'callers' | 'refused'>;

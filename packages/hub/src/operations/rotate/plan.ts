@@ -33,7 +33,6 @@ import { readCredentialKind } from '../../secrets/issuers/credential-kind.ts';
 import { showIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { viewRegistry } from '../../secrets/master-key/view.ts';
 import { policyOf, quietWindowOf } from '../../secrets/policy/policy.ts';
-import { showFormatChange, showLikelyUse } from '../../secrets/policy/show-declaration.ts';
 import { listAcceptances } from '../../secrets/rotation/acceptances.ts';
 import type { Prediction } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
@@ -42,6 +41,7 @@ import { predictIssuerBlockers } from '../../secrets/shared-tokens/issuer-eviden
 import { readEvidence } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
+import { showFormatChange, showLikelyUse } from '../manage-secrets/show-declaration.ts';
 import { predictDisabling } from './auth-method-kind.ts';
 import { predictAuthority } from './authority-kind.ts';
 import { checkStart } from './rotation.ts';

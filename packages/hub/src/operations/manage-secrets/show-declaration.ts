@@ -7,9 +7,9 @@ import { findMeta } from '../../database/meta.ts';
 import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Hub } from '../../hub.ts';
-import { hasFields, textOf } from '../issuers/check-start.ts';
-import { MASTER } from '../versions/secrets.ts';
-import { toDeclaration } from './declarations.ts';
+import { hasFields, textOf } from '../../secrets/issuers/check-start.ts';
+import { toDeclaration } from '../../secrets/policy/declarations.ts';
+import { MASTER } from '../../secrets/versions/secrets.ts';
 
 type Deps = Pick<Hub, 'secrets' | 'vault'>;
 
