@@ -103,6 +103,7 @@ export const rotations: Ledger = {
   no_program: listDeclared,
   list_missing: listDeclared,
   reencryption_pending: wait,
+  reencryption_running: wait,
   reencryption_missing: commandsFixed,
   reencryption_stopped: commandsFixed,
   reencryption_failed: commandsFixed,

@@ -31,6 +31,7 @@ export function decideSecretStep(compromise: Compromise, item: SecretItem, facts
     // Starting again and again would create credentials in another system without end.
     return item.wasStarted === true ? { kind: 'canceled' } : start;
   }
+  if (hasNoDeadline && running.pausedBecause !== null) return { kind: 'paused' };
   if (hasNoDeadline) return { kind: 'rotating', deadlineMs: null, isLast: running.to > item.upTo };
   // After a planned rotation, an operator could enable the leaked token again.
   const isLast = running.to > item.upTo && (isMaster || running.reason === 'leak');

@@ -54,7 +54,10 @@ function describeHolders(holders: readonly Claim[]): string {
     ...new Set(
       holders
         .toSorted((a, b) => a.id - b.id)
-        .map(({ id, version }) => `process ${id} has version ${versionIn(version)}`),
+        .map(
+          ({ id, version }) =>
+            `process ${id} has version ${versionIn(version)}${version === versionIn(version) ? '' : ' and a second key'}`,
+        ),
     ),
   ];
   const more = all.length > NAMED_PROCESSES ? [`and ${all.length - NAMED_PROCESSES} more`] : [];

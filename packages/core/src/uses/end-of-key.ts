@@ -14,6 +14,8 @@ export interface KeyEnding {
   readonly sinceMs: number;
   /** The program that may re-encrypt now. */
   readonly turn?: { readonly host: string; readonly program: string };
+  /** `HOST/SERVICE` of those that have passed. A new deployment of one need not prove that again. */
+  readonly passed?: readonly string[];
 }
 
 interface KeyView {
@@ -38,14 +40,32 @@ export function nextEnding(
   nowMs: number,
 ): KeyEnding | undefined {
   const { rotation, participants, blockers } = view;
-  if (blockers.some(({ code }) => code === 'switched_back')) return undefined;
+  if (blockers.some((blocker) => showsWriter(blocker, use))) return undefined;
   if (blockers.length > 0) return ending;
   if (ending === undefined) return { sinceMs: nowMs };
   if (use !== 'encrypts' || rotation.pausedBecause !== null) return ending;
-  const due = listReencrypters(participants, rotation.excluded).filter((one) => !hasFinished(one, ending));
+  return nextTurn(listReencrypters(participants, rotation.excluded), ending);
+}
+
+/** A job may have used a copy in a file. That costs another `--verify`, but is too unlikely to cost another lifetime. */
+function showsWriter({ code, problem, pid, others = [] }: Blocker, use: UseTerms['use']): boolean {
+  if (code === 'copy_found') return use === 'encrypts' || [{ pid }, ...others].some((copy) => copy.pid !== undefined);
+  return code === 'switched_back' || problem === 'run_process_running';
+}
+
+function nextTurn(all: readonly OnHost[], ending: KeyEnding): KeyEnding {
+  const due = all.filter((one) => !hasFinished(one, ending));
   if (due.some((one) => hasTurn(one, ending))) return ending;
-  const next = due.find(({ program }) => program !== undefined);
-  return next?.program === undefined ? ending : { ...ending, turn: { host: next.host, program: next.program } };
+  const { host = '', program } = due.find((one) => one.program !== undefined) ?? {};
+  if (program === undefined && ending.turn === undefined) return ending;
+  const passed = [...Map.groupBy(all, dataOf)].flatMap(([data, own]) =>
+    own.every((one) => resultOf(one, ending) === 'passed') ? data : [],
+  );
+  return { sinceMs: ending.sinceMs, passed, ...(program !== undefined && { turn: { host, program } }) };
+}
+
+function dataOf({ host, service }: OnHost): string {
+  return serviceId(host, service);
 }
 
 export function findEndingBlockers(
@@ -56,7 +76,7 @@ export function findEndingBlockers(
 ): Blocker[] {
   const ofSecret = { who: rotation.secret, sinceMs: rotation.phaseStartedAtMs, version: retiringVersion(rotation) };
   if (use === 'signs') {
-    const untilMs = (ending?.sinceMs ?? nowMs) + lifetimeMs;
+    const untilMs = Math.min((ending?.sinceMs ?? nowMs) + lifetimeMs, rotation.terms.deadlineMs ?? Infinity);
     return ending !== undefined && nowMs >= untilMs ? [] : [{ ...ofSecret, code: 'signatures_valid', untilMs }];
   }
   const all = listReencrypters(participants, rotation.excluded);
@@ -83,18 +103,23 @@ function hasTurn({ host, program }: OnHost, { turn }: KeyEnding): boolean {
 }
 
 /** A result from before the last writer had switched proves nothing. */
-function resultOf({ order, state }: Reencrypter, ending: KeyEnding | undefined): Reencrypter['state'] {
-  return ending !== undefined && order === orderOf(ending.sinceMs) ? state : 'idle';
+function resultOf(one: OnHost, ending: KeyEnding | undefined): Reencrypter['state'] {
+  if (ending?.passed?.includes(dataOf(one))) return 'passed';
+  return ending !== undefined && one.order === orderOf(ending.sinceMs) ? one.state : 'idle';
 }
 
 /** `unproven` is an unverified item instead of a blocker. */
-function hasFinished(one: Reencrypter, ending: KeyEnding | undefined): boolean {
+function hasFinished(one: OnHost, ending: KeyEnding | undefined): boolean {
   return ['passed', 'unproven'].includes(resultOf(one, ending));
 }
 
-function whyUnfinished(one: Reencrypter, ending: KeyEnding | undefined): Reason {
+function whyUnfinished(one: OnHost, ending: KeyEnding | undefined): Reason {
   const [place, result] = [one.service, resultOf(one, ending)];
   if (one.program === undefined) return { code: 'reencryption_stopped', place };
   if (result === 'failed') return { code: 'reencryption_failed', place };
-  return { code: result === 'incomplete' ? 'old_key_needed' : 'reencryption_pending', place };
+  if (result === 'incomplete') return { code: 'old_key_needed', place };
+  return {
+    code: ending !== undefined && hasTurn(one, ending) ? 'reencryption_running' : 'reencryption_pending',
+    place,
+  };
 }

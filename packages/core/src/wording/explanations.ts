@@ -137,19 +137,23 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   reencryption_stopped: [
     'The service {place} is not running, so it cannot re-encrypt its data.',
-    'Start it. If its data on this host is gone, continue without it: `rollcall rotation exclude SECRET HOST --reason TEXT`.',
+    'Start it. If its data on this host is gone, run this there as its user: `rollcall run --secret SECRET --name {place} --restart -- sleep 30`.',
   ],
   reencryption_pending: [
     'The service {place} has not re-encrypted its data yet.',
     'Wait: programs do that one after another, once all have switched.',
+  ],
+  reencryption_running: [
+    'The service {place} is re-encrypting and verifying its data.',
+    'Wait. If that takes too long, read its log. A restart of the service starts the commands again.',
   ],
   reencryption_failed: [
     'The command of `--reencrypt` failed for the service {place}. Programs keep both keys.',
     'Read the log of that service, and fix the cause. Rollcall retries after a minute, then less often. Restart the service to retry now.',
   ],
   old_key_needed: [
-    'The service {place} has re-encrypted its data, but `--verify` fails without {version}. Programs keep both keys.',
-    'Read the log of that service, and make `--reencrypt` cover the remaining data. Rollcall retries after a minute, then less often. Restart the service to retry now.',
+    'The service {place} has re-encrypted its data, but `--verify` fails with only the key that stays. Programs keep both keys.',
+    'Read the log of that service, and make `--reencrypt` cover the remaining data. Move data that needs an even older version aside until the rotation ends. Rollcall retries after a minute, then less often. Restart the service to retry now.',
   ],
 
   issuer_gone: [

@@ -86,6 +86,7 @@ export type BlockerCode =
   | 'reencryption_missing'
   | 'reencryption_stopped'
   | 'reencryption_pending'
+  | 'reencryption_running'
   | 'reencryption_failed'
   | 'old_key_needed'
   // Copies of the old version on hosts.
@@ -131,6 +132,7 @@ export type BlockerCode =
 const waitsForTime: ReadonlySet<BlockerCode> = new Set([
   'quiet_window',
   'signatures_valid',
+  'reencryption_pending',
   'deadline_pending',
   'pool_hosts_returning',
   'old_certificates_valid',

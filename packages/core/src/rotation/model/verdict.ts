@@ -89,6 +89,7 @@ const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
   'pool_hosts_returning',
   'quiet_window',
   'reencryption_pending',
+  'reencryption_running',
   'release_unconfirmed',
   'replica_outdated',
   'report_missing',

@@ -3,7 +3,7 @@
 import { isStartFailure } from '../../run/judge-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
-import { findCopy, findScanGap, scanDueMs } from '../evidence/host-scan.ts';
+import { findCopy, findScanGap, scanDueMs, withoutLists } from '../evidence/host-scan.ts';
 import type { Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
@@ -249,7 +249,7 @@ export function everyTokenFileCurrent(rotation: Rotation): Requirement<Participa
 export function everyHostSearched(
   rotation: Rotation,
   _observations: Observations,
-  _policy: EvidencePolicy,
+  { isKey }: EvidencePolicy,
   nowMs: number,
 ): Requirement<Participant> {
   const dueMs = scanDueMs(rotation, nowMs);
@@ -258,7 +258,7 @@ export function everyHostSearched(
     findMissing: (participant) => {
       const { scan } = participant;
       if (scan === null || scan.askedAtMs < dueMs) return reasonOf(participant, { code: 'scan_pending' });
-      return findCopy(rotation, scan) ?? findScanGap(scan);
+      return findCopy(rotation, isKey ? withoutLists(rotation, scan) : scan) ?? findScanGap(scan);
     },
     ifNoneApplies: null,
   };

@@ -19,6 +19,8 @@ export interface ScheduleState {
 export interface ScheduleClock {
   readonly nowMs: number;
   readonly quietWindowMs: number;
+  /** Of a signing key's signatures, for which each run waits. */
+  readonly lifetimeMs?: number | undefined;
   /** The schedule's first time after this one. */
   readonly nextAfter: (ms: number) => number;
   /** Whether `nextAfter` adds a period, which every completed rotation begins anew. */
@@ -62,7 +64,7 @@ export function judgeSchedule(
     isPeriod &&
     isHealthy &&
     own !== undefined &&
-    !isLate(nextAllowed(own.phaseStartedAtMs + WINDOWS_PER_PHASE * clock.quietWindowMs));
+    !isLate(nextAllowed(own.phaseStartedAtMs + (clock.lifetimeMs ?? 0) + WINDOWS_PER_PHASE * clock.quietWindowMs));
   const startsLate = isLate(startMs) && !isExcused;
 
   const { lastRun } = state;

@@ -45,7 +45,8 @@ export async function ageValues(hub: Caches): Promise<Record<Name, Count[]>> {
     rollcall_rotation_observed_windows: known(({ secret, rotation }) => {
       if (secret === MASTER) return undefined;
       if (rotation?.phase !== 'observe' || isRehearsal(rotation)) return 0;
-      return Math.max(0, clock.now() - rotation.phaseStartedAtMs) / Math.max(1, quietWindowOf(hub, secret));
+      const windowMs = Math.max(1, quietWindowOf(hub, secret), hub.secrets.declaration(secret).lifetimeMs ?? 0);
+      return Math.max(0, clock.now() - rotation.phaseStartedAtMs) / windowMs;
     }),
   };
 }

@@ -1,4 +1,5 @@
 /** Keys at a real hub. The test plays two agents, each with one program. */
+
 import type { CreateSecretBody, TokenFileReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
@@ -7,6 +8,7 @@ import type { StartInput } from '../../secrets/rotation/kind.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { destroyDisabledVersion, enableVersion } from '../manage-secrets/disabled-versions.ts';
+import { pauseRotation, resumeRotation } from './change-rotation.ts';
 import { observeRotations } from './observe-rotations.ts';
 import { probeHub, rotateSecret } from './rotation.fixture.ts';
 import { rollBackRotation, stepRotations } from './rotation.ts';
@@ -122,7 +124,7 @@ describe('Readable keys', () => {
     a.result = 'running';
     await start({ auto: 'to_disable' });
     expect([await settle(), a.order > 0, b.order]).toEqual([
-      'observe, a reencryption_pending, b reencryption_pending',
+      'observe, a reencryption_running, b reencryption_pending',
       true,
       0,
     ]);
@@ -171,4 +173,43 @@ it('rotates no encryption key without a list', async () => {
   expect(await start()).toBe('key_list_missing');
   await declareSecret(hub, 'key', { list: 'comma' }, operator);
   expect(await start()).toBe('done');
+});
+
+it('keeps a proof through a deployment, but not after a process has had the old key', async () => {
+  await create(ENCRYPTS);
+  await start({ auto: 'to_disable' });
+  expect(await settle()).toBe('observe');
+  [a.order, a.result] = [0, 'incomplete'];
+  expect(await settle()).toBe('observe');
+  b.file = { state: 'unreloaded', problem: 'run_process_running' };
+  await settle();
+  b.file = {};
+  expect(await settle()).toBe('observe, a old_key_needed, b reencryption_pending');
+});
+
+it('repeats no order during a pause', async () => {
+  await create(ENCRYPTS);
+  a.result = 'failed';
+  await start();
+  await settle();
+  await pauseRotation(hub, 'key', 'the database is overloaded', operator);
+  a.order = 0;
+  await beat(a);
+  expect(a.order).toBe(0);
+  await resumeRotation(hub, 'key', operator);
+  await beat(a);
+  expect(a.order).toBeGreaterThan(0);
+});
+
+it('searches a host after its restart, and takes a process with both keys for no copy', async () => {
+  await create(SIGNS);
+  [a.file, a.host.scan] = [{ state: 'unreloaded' }, undefined];
+  await hub.wall.advance(1_000);
+  await start();
+  expect(await settle()).toBe('accept, a scan_pending, a token_file_not_reloaded');
+  const old = { secret: 'key', version: 1, place: 'gunicorn', pid: 7 };
+  [a.file, a.host.copies] = [{}, [old]];
+  expect(await settle()).toBe('accept, a copy_found');
+  [a.host.scan, a.host.copies] = ['each time', [old, { ...old, version: 2 }]];
+  expect(await settle()).toBe('observe, key signatures_valid');
 });

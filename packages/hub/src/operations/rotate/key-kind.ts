@@ -1,9 +1,10 @@
 /** What a key that signs or encrypts adds to the rotation of a shared token. */
+
 import { RollcallError } from '@rollcall/core/errors';
 import { findEndingBlockers, isEndingKey, type KeyEnding, nextEnding } from '@rollcall/core/internal/key-rotation';
 import { orderOf } from '@rollcall/core/internal/run';
 import { isKey } from '@rollcall/core/internal/uses';
-import type { Rotation } from '@rollcall/core/rotation';
+import { isRunning, type Rotation } from '@rollcall/core/rotation';
 import { hubActor } from '../../audit/audit.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
@@ -11,6 +12,7 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import type { RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
+import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 
@@ -23,10 +25,10 @@ export function withKeys(kind: RotationKind<TokenView>): RotationKind<KeyView> {
   return {
     ...kind,
 
-    check: (hub, db, latest, input) => kind.check(hub, db, latest, withoutDeadline(hub, input)),
+    check: (hub, db, latest, input) => kind.check(hub, db, latest, withoutDeadline(hub, latest, input)),
 
     async start(hub, tx, latest, input) {
-      const started = await kind.start(hub, tx, latest, withoutDeadline(hub, input));
+      const started = await kind.start(hub, tx, latest, withoutDeadline(hub, latest, input));
       if (started.rotation.reason === input.reason) return started;
       return { ...started, details: { ...started.details, because: input.reason } };
     },
@@ -61,9 +63,13 @@ function encrypts({ secrets }: Caches, secret: string): boolean {
  * A deadline would take an encryption key from programs whose data still needs it, and nothing from the intruder. So a
  * leak starts an ordinary rotation, which advances by itself.
  */
-function withoutDeadline(hub: Caches, input: StartInput): StartInput {
+function withoutDeadline(hub: Caches, latest: Rotation | null, input: StartInput): StartInput {
   if (!encrypts(hub, input.secret)) return input;
   assertMayOverwriteKey(hub, input.secret, input.overwrite);
+  if (input.reason === 'leak' && latest !== null && isRunning(latest)) {
+    const hint = `Data needs both versions until it ends: see \`rollcall rotation status ${input.secret}\`. Then repeat this command, because the new version may have leaked too.`;
+    throw new RollcallError('rotation_running', { hosts: [], hint });
+  }
   if (input.reason === 'leak') return { ...input, reason: 'planned', deadlineMs: null, auto: input.auto ?? 'all' };
   if (input.deadlineMs !== null) throw new RollcallError('key_has_no_deadline');
   return input;
@@ -102,9 +108,10 @@ export function orderReencryption(hub: Caches, { sender: { entry }, body, isFoll
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || !encrypts(hub, secret) || !isEndingKey(rotation)) return [];
     const ending = await findEnding(hub, hub.db, rotation);
-    return ending?.turn?.host === entry.id
-      ? [{ secret, program: ending.turn.program, order: orderOf(ending.sinceMs) }]
-      : [];
+    if (ending?.turn?.host !== entry.id) return [];
+    // A pause also stops the retries, and the cache may not have it yet.
+    const isPaused = (await findRunning(hub.db, hub.vault, secret))?.pausedBecause !== null;
+    return isPaused ? [] : [{ secret, program: ending.turn.program, order: orderOf(ending.sinceMs) }];
   });
   return Promise.all(orders)
     .catch((error: unknown) => postpone(hub, 'the hub cannot order a re-encryption', entry.id, error))

@@ -171,6 +171,7 @@ function judge(
   const { state, ...verdict } = judgeSchedule(work, stored, newest, {
     nowMs: hub.clock.now(),
     quietWindowMs: quietWindowOf(hub, secret),
+    lifetimeMs: hub.secrets.declaration(secret).lifetimeMs,
     nextAfter: (ms) => nextRunMs(stored, ms),
     isPeriod: stored.every !== undefined,
     nextAllowed: (ms) => nextAllowedMs(policyOf(hub, secret).hours, ms),

@@ -1,4 +1,5 @@
 /** Asks hosts for the scans that are due, and records their results. */
+
 import { isKey } from '@rollcall/core/internal/uses';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import {
@@ -9,6 +10,7 @@ import {
 } from '../../fleet/hosts/received-heartbeat.ts';
 import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
+import { assignmentOf } from '../assignments/assignment-entries.ts';
 import { policyOf } from '../policy/policy.ts';
 
 /** Whether the phase ends only after every host that has the token was searched. */
@@ -29,7 +31,18 @@ export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promi
 }
 
 export function requestScan(hub: Using<'evidence'>, { sender }: RecordedHeartbeat): Part {
-  return field('scan', hub.scans.due(sender.entry) ?? findRecheck(hub, sender.entry, sender.entry.assignments));
+  const due = hub.scans.due(sender.entry);
+  if (due !== undefined && awaitsRestart(hub, sender.entry, due)) return '';
+  return field('scan', due ?? findRecheck(hub, sender.entry, sender.entry.assignments));
+}
+
+/** Until its first restart, a program has only the old version of a key, and the phase's search would list it as a copy. */
+function awaitsRestart({ reports, secrets }: Using<'evidence'>, host: HostEntry, askedAtMs: number): boolean {
+  return reports.of(host.id, host.incarnation).tokenFiles.some(({ secret, hasList, reloadedRevision }) => {
+    const rotation = hasList ? secrets.rotation(secret) : undefined;
+    const isOwnSearch = rotation?.phase === 'accept' && askedAtMs === scanDueMs(rotation, askedAtMs);
+    return isOwnSearch && reloadedRevision !== assignmentOf(host, secret)?.wanted?.revision;
+  });
 }
 
 /** For a host that has answered every request. Only its `rotating` secrets can need another scan as time passes. */
