@@ -41,7 +41,7 @@ export interface FilledTemplate {
 
 /** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
 export function projectAssignment(
-  { secret, epoch, revision, accept, refuse = [], send, list, isKey }: Assignment,
+  { secret, epoch, revision, accept, refuse = [], send, list }: Assignment,
   { purpose, variable, service, sendOnly }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly'>,
   template?: FilledTemplate,
 ): Projection {
@@ -65,10 +65,10 @@ export function projectAssignment(
   for (const [name, text] of formatFieldFiles(logins)) content.set(name, utf8(text));
   if (!sendOnly) for (const [name, bytes] of aliasFiles(tokens)) content.set(name, bytes);
   // Nothing of this host is in the salt, because several agents may write one store.
-  const options = { saltSeed: secret, leavesOthers: sendOnly === true && !isKey };
-  if (sendOnly && template !== undefined && listsAcceptedTokens(template.text, options)) {
+  const options = { saltSeed: secret };
+  if (sendOnly && template !== undefined && listsAcceptedTokens(template.text)) {
     throw new RollcallError('token_file_template_unusable', {
-      cause: '{{others}} and {{accept}} cannot be combined with send_only',
+      cause: '{{accept}} cannot be combined with send_only',
     });
   }
   if (template !== undefined) content.set(template.name, utf8(fillTemplate(template.text, [...tokens], options)));

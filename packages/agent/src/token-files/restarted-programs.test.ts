@@ -61,7 +61,7 @@ it('takes an unprobed program for one that checks tokens, and trusts only its te
   };
   const files = [
     templated('a', '{{send | bcrypt}}'),
-    templated('b', '{{send}} {{others}}'),
+    templated('b', '{{send}} {{accept | others}}'),
     file('c', unit(), { sendOnly: true }),
   ];
   agent = runTokenFiles(place, files, [{ ...tokenAssignment({ versions: [1] }), isKey: true }], { processes });

@@ -123,7 +123,7 @@ function assertComplete(wanted: WantedService): void {
   const { name, settings, proxy, innerToken, keepAuthorization, exemptPaths, proxyConfig } = wanted;
   parseSetting('name', name);
   const roles = countRoles(settings);
-  const restarts = (settings['restart_unit'] ?? settings['restart_command']) !== undefined;
+  const restarts = settings['restart_unit'] !== undefined;
   if (roles > 1 || (roles === 0 && !restarts && wanted.isKey !== true)) {
     const hint =
       'Use --url for a service that checks the token, and --send-only for a program that only sends it. A key that signs or encrypts needs neither, once the agent has it.';

@@ -103,7 +103,7 @@ export const reloadTable = {
   restartCommand: {
     key: 'restart_command',
     kind: command,
-    about: 'Command that restarts the program. For a token that is sent, add a probe or send_only.',
+    about: 'Command that restarts the program. Needs a probe or send_only.',
     example: '[/usr/local/bin/restart-web]',
     isAlternative: true,
   },
@@ -156,7 +156,7 @@ const reloadKeys = [
 ] as const;
 
 export function problemsOfReload(
-  item: Readonly<Partial<Record<ReloadRow, unknown>>>,
+  item: Readonly<Partial<Record<ReloadRow | 'probeUrl' | 'probeCommand' | 'sendOnly', unknown>>>,
 ): readonly { readonly name: ReloadRow; readonly problem: string }[] {
   const ways = reloadKeys.filter((way) => item[way] !== undefined);
   const [, second] = ways;
@@ -177,6 +177,18 @@ export function problemsOfReload(
           {
             name: 'reloadTimeout',
             problem: 'requires a unit, a command or reload_haproxy_socket',
+          } as const,
+        ]
+      : []),
+    // Nothing else would show that the program is back. For a unit, systemd does.
+    ...(item.restartCommand !== undefined &&
+    (item.probeUrl ?? item.probeCommand) === undefined &&
+    item.sendOnly !== true
+      ? [
+          {
+            name: 'restartCommand',
+            problem:
+              'requires probe_url or probe_command if the program checks the token, or send_only: true if it only sends the token',
           } as const,
         ]
       : []),

@@ -95,6 +95,11 @@ describe('token files of an agent', () => {
     const drained = { by: 'unit', unit: 'web.service', restart: { drain: ['/bin/drain'] } };
     expect(read(`${restart}    drain_command: [/bin/drain]\n`)?.[0]?.reload).toMatchObject(drained);
     expect(read(restart.replace(/.*probe_url.*\n/, ''))?.[0]?.reload).toMatchObject({ by: 'unit', restart: {} });
+    const byCommand = restart.replace(/restart_unit: .*/, 'restart_command: [/bin/restart]');
+    expect(read(byCommand)?.[0]?.reload?.by).toBe('command');
+    expect(faults(() => read(byCommand.replace(/.*probe_url.*\n/, '')))).toEqual([
+      expect.stringContaining('token_files.restart_command: requires probe_url'),
+    ]);
     const sender = `${web}    restart_unit: web.service\n    send_only: true\n`;
     expect(read(sender)?.[0]).toMatchObject({ sendOnly: true, reload: { by: 'unit', restart: {} } });
     expect(read(sender.replace('true', 'false'))?.[0]).not.toHaveProperty('sendOnly');

@@ -161,7 +161,7 @@ const itemTable = {
     key: 'template',
     kind: template,
     about:
-      'Template with {{send}}, {{accept}}, {{others}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/guides/token-files.md.',
+      'Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/guides/token-files.md.',
     example: '/etc/web/tokens.conf.tmpl',
     isAlternative: true,
   },

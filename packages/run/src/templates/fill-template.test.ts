@@ -21,8 +21,8 @@ it.each([
   ['{{accept}},', 'abc,a+b/c=,'],
   ['{{accept}}|', 'abc|a+b/c=|'],
   [' >{{accept}}', ' >abc >a+b/c='],
-  ['{{send}} {{others | list}} {{ version }}', 'abc ["a+b/c="] {{ version }}'],
-  ['{{ send }}\n{{ others }} {{version}}\n', 'abc\na+b/c= 3\n'],
+  ['{{send}} {{accept | others | list}} {{others}}', 'abc ["a+b/c="] {{others}}'],
+  ['{{ send }}\n{{ accept | others }} {{version}}\n', 'abc\na+b/c= 3\n'],
   ['{{{send}}}', '{abc}'],
   ['{{literal "{{ send }}"}} {{send}}', '{{ send }} abc'],
 ])('renders %j', (text, expected) => {
@@ -46,7 +46,8 @@ it.each([
   '{{acept | list}}',
   '{{accepted}}',
   '{{verison}}',
-  '{{accept}} {{others}}',
+  '{{accept}} {{accept | others}}',
+  '{{send | others}}',
   '{{send}',
   '{{send',
   '{{send | b64}}',
@@ -80,10 +81,9 @@ it('knows whether a template lists the accepted tokens', () => {
   );
 });
 
-it('never leaves the others empty, and gives a sender none', () => {
-  const [text, alone] = ['{{send}} {{others | list}}', [{ version: 1, token: 'abc' }]] as const;
+it('never leaves the others empty', () => {
+  const [text, alone] = ['{{send}} {{accept | others | list}}', [{ version: 1, token: 'abc' }]] as const;
   expect([fillTemplate(text, alone), listsAcceptedTokens(text)]).toEqual(['abc ["abc"]', true]);
-  expect(fillTemplate(text, alone, { leavesOthers: true })).toBe('abc {{others | list}}');
 });
 
 it('hashes as libxcrypt does, with a salt that does not depend on the token', async () => {

@@ -13,8 +13,6 @@ import { BCRYPT_MAX_BYTES, bcrypt, loadBcrypt } from './bcrypt.ts';
 export interface TemplateOptions {
   /** With the version, this decides the salt of a hash. It must not depend on a token. */
   readonly saltSeed?: string;
-  /** The program gets no other versions, so `{{others}}` is its own text. */
-  readonly leavesOthers?: boolean;
 }
 
 interface Filter {
@@ -56,7 +54,7 @@ export async function loadFilters(text: string, beforeLoad?: () => void): Promis
 }
 
 /**
- * `accept` starts with the token to send. A line with `{{accept}}` or `{{others}}` is repeated for each of its tokens,
+ * `accept` starts with the token to send. A line with `{{accept}}` is repeated for each of its tokens,
  * with `{{version}}` set to that token's version. Throws `token_file_template_unusable`.
  */
 export function fillTemplate(
@@ -100,12 +98,12 @@ export function fillTemplate(
     const isOpen = line.at(-1) === '' && !/^[\s,;|:]/.test(copies[0] ?? '');
     return copies.join(isOpen ? '\n' : '');
   };
-  return parse(text, options).map(fillLine).join('');
+  return parse(text).map(fillLine).join('');
 }
 
 /** Throws like `fillTemplate`. */
-export function listsAcceptedTokens(text: string, options: TemplateOptions = {}): boolean {
-  return parse(text, options).flatMap(placeholdersOf).some(isList);
+export function listsAcceptedTokens(text: string): boolean {
+  return parse(text).flatMap(placeholdersOf).some(isList);
 }
 
 function placeholdersOf(line: Line): Placeholder[] {
@@ -125,35 +123,22 @@ const BRACED = /\{\{\s*(?:literal\s+"([^"]*)"\s*\}\}|(\w+)\s*(?=[|}]|$)((?:\|\s*
 
 const STEP = /\|\s*(\w+)\s*(?:"([^"]*)")?/g;
 
-function parse(text: string, { leavesOthers }: TemplateOptions): readonly Line[] {
+function parse(text: string): readonly Line[] {
   // `{{ version }}` is common in other template languages. It is ours only if a token is written in that style too.
   const isCompact = /\{\{(?:send|accept)\}\}/.test(text) && !/\{\{(?!\w+\}\})\s*(?:send|accept)\s*[|}]/.test(text);
-  const isUnspaced = /\{\{(?:send|accept)\s*[|}]/.test(text) && !/\{\{\s+(?:send|accept)\s*[|}]/.test(text);
-  // Templates from before `{{others}}` may have that word for their program. It is ours only in our style and syntax.
-  const isOurOthers = ([whole, , name, pipeline = '', closing]: RegExpExecArray): boolean =>
-    name === 'others' &&
-    !leavesOthers &&
-    closing !== undefined &&
-    !(isUnspaced && /^\{\{\s/.test(whole)) &&
-    [...pipeline.matchAll(STEP)].every(([, step = '', argument]) => findMistake(step, argument) === undefined);
-  const lines = text.split(/(?<=\n)/).map((line, index) => parseLine(line, index + 1, isCompact, isOurOthers));
+  const lines = text.split(/(?<=\n)/).map((line, index) => parseLine(line, index + 1, isCompact));
   if (/\{\{|\{\s*(?:send|accept)\s*\}/.test(text) && lines.flat().every((part) => typeof part === 'string'))
     throw unusable('the template has braces, but neither {{send}} nor {{accept}}');
   return lines;
 }
 
 /** Errors quote nothing but misspelled names, because a template may contain other secrets. */
-function parseLine(
-  line: string,
-  number: number,
-  isCompact: boolean,
-  isOurOthers: (match: RegExpExecArray) => boolean,
-): Line {
+function parseLine(line: string, number: number, isCompact: boolean): Line {
   const parts: Line[number][] = [];
   let end = 0;
   for (const match of line.matchAll(BRACED)) {
     const [whole, literal, name = '', pipeline = '', closing] = match;
-    const meant = isOurOthers(match) ? name : meantBy(name);
+    const meant = meantBy(name);
     if (literal === undefined) {
       if (meant === undefined || (name === 'version' && isCompact && whole !== '{{version}}')) continue;
       // Beside `{{send}}`, a similar word in another style belongs to the program.
@@ -167,28 +152,29 @@ function parseLine(
           `line ${number}: write {{${name}}}, {{${name} | FILTER}} or {{${name} | FILTER "TEXT"}}, with at most 8 filters`,
         );
     }
-    parts.push(line.slice(end, match.index), literal ?? { name, steps: parseSteps(pipeline, number) });
+    parts.push(line.slice(end, match.index), literal ?? parsePlaceholder(name, pipeline, number));
     end = match.index + whole.length;
   }
   const repeating = placeholdersOf(parts).filter(repeatsLine);
   if (repeating.some(({ name }) => name !== repeating[0]?.name))
-    throw unusable(`line ${number}: {{accept}} and {{others}} each repeat the line; give each its own`);
+    throw unusable(`line ${number}: {{accept}} and {{accept | others}} each repeat the line; give each its own`);
   return [...parts, line.slice(end)];
+}
+
+/** The filter `others` chooses tokens instead of changing them, so it counts as a name. */
+function parsePlaceholder(name: string, pipeline: string, number: number): Placeholder {
+  const rest = name === 'accept' ? pipeline.replace(/^\|\s*others\s*(?=\||$)/, '') : pipeline;
+  return { name: rest === pipeline ? name : 'others', steps: parseSteps(rest, number) };
 }
 
 function parseSteps(pipeline: string, number: number): Placeholder['steps'] {
   return [...pipeline.matchAll(STEP)].map(([, name = '', argument]) => {
-    const [filter, mistake] = [filters.get(name), findMistake(name, argument)];
-    if (filter === undefined || mistake !== undefined) throw unusable(`line ${number}: ${mistake}`);
+    const filter = filters.get(name);
+    if (filter === undefined) throw unusable(`line ${number}: unknown filter; use ${[...filters.keys()].join(', ')}`);
+    if ((filter.takesArgument === true) !== (argument !== undefined))
+      throw unusable(`line ${number}: ${name} takes ${argument === undefined ? 'a text in double quotes' : 'no text'}`);
     return { ...filter, argument: argument ?? '' };
   });
-}
-
-function findMistake(name: string, argument: string | undefined): string | undefined {
-  const filter = filters.get(name);
-  if (filter === undefined) return `unknown filter; use ${[...filters.keys()].join(', ')}`;
-  if ((filter.takesArgument === true) === (argument !== undefined)) return undefined;
-  return `${name} takes ${argument === undefined ? 'a text in double quotes' : 'no text'}`;
 }
 
 /** Close to our names, but more likely a keyword or variable of another program. */
