@@ -51,7 +51,14 @@ async function type(line = '', refusal = ''): Promise<void> {
 async function deploy(secret: string, ...flags: string[]): Promise<void> {
   await daemon?.kill('SIGTERM');
   const script = 'echo "$SECRET_KEY $SECRET_KEY_FALLBACKS"; exec sleep 600';
-  daemon = start(`rollcall run --secret ${secret} --restart --start-timeout 1s`, ...flags, '--', 'sh', '-c', script);
+  daemon = start(
+    `rollcall run --secret ${secret} --name web --restart --start-timeout 1s`,
+    ...flags,
+    '--',
+    'sh',
+    '-c',
+    script,
+  );
   await expect.poll(() => daemon?.stdout(), WAIT).not.toBe('');
 }
 

@@ -91,9 +91,12 @@ function checkCombination(options: RunOptions): void {
   }
 }
 
-export function readKeyCommands({ reencrypt, verify, acceptFile }: RunOptions): RunPlan['keyCommands'] {
+export function readKeyCommands({ reencrypt, verify, acceptFile, name }: RunOptions): RunPlan['keyCommands'] {
   if (reencrypt === undefined && verify === undefined) return undefined;
   if (acceptFile !== undefined) throw usageError('--reencrypt needs an agent on this host', 'Remove --accept-file.');
+  // The hub remembers data by this name, and programs that start through `python3` would share their default.
+  if (name === undefined)
+    throw usageError('--reencrypt requires --name', 'Name the service that has the data: --name web.');
   if (reencrypt?.trim() && verify?.trim()) return { reencrypt, verify };
   throw usageError(
     '--reencrypt and --verify each need a command',

@@ -1,6 +1,8 @@
 /** Runs `--reencrypt` and `--verify` beside the program, with its user, directory, variables and other secrets. */
+
 import { type Reencryption, readOrder } from '@rollcall/core/internal/run';
 import { chooseToken } from '../../credentials/choose-token.ts';
+import { MARK_VARIABLE } from '../../credentials/marks.ts';
 import type { RunPlan, RunSecret, Tokens } from '../../plan.ts';
 import { type CommandRun, OrderedReencryption } from '../../reencrypt/reencrypt.ts';
 import type { Ending } from '../../supervisor/state.ts';
@@ -52,17 +54,14 @@ export class KeyCommands {
     if (this.#isClosed) throw new Error('the program has ended');
     if (command === 'reencrypt' && !this.#plan.isQuiet) say(`re-encrypting the data of ${key.secret}`);
     const script = `exec </dev/null${mayFail ? ' >/dev/null 2>&1' : ''}; ${this.#commands[command]}`;
+    // With the same marks, nothing would tell the orphans of a command from those of the program.
+    const variables = { [MARK_VARIABLE]: [process.env[MARK_VARIABLE] ?? [], command].flat().join() };
     const ended = Promise.withResolvers<Ending>();
     const taken: HeldCredential[] = [];
     try {
       for (const secret of this.#plan.secrets) taken.push(takeCredential(secret));
       const credentials = taken.map((one) => (one.path === key.path ? withKeys(one, keys) : one));
-      this.#program.start(
-        COMMAND_RUN,
-        { command: ['/bin/sh', '-c', script], variables: {} },
-        credentials,
-        ended.resolve,
-      );
+      this.#program.start(COMMAND_RUN, { command: ['/bin/sh', '-c', script], variables }, credentials, ended.resolve);
     } catch (thrown) {
       for (const { claims } of taken) claims.close();
       throw thrown;

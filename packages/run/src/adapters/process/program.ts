@@ -44,7 +44,8 @@ export class Program {
     onEnd: (ending: Ending) => void,
   ): void {
     for (const other of this.#runs.values()) this.#findFamily(other);
-    const env = { ...process.env, ...variables, ...environmentOf(credentials, process.env[MARK_VARIABLE]) };
+    const inherited = { ...process.env, ...variables };
+    const env = { ...inherited, ...environmentOf(credentials, inherited[MARK_VARIABLE]) };
     for (const { claims } of credentials) claims.setInherited(true);
     const child = spawn(file, args, { env, stdio: 'inherit' });
     for (const { claims } of credentials) claims.setInherited(false);
