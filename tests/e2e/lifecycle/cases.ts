@@ -1,6 +1,6 @@
 /** The life of a credential. Each case begins and ends with no rotation running. */
 import { existsSync } from 'node:fs';
-import type { Capability } from '@rollcall/core/internal/capabilities';
+import { type Capability, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import type { Calendar, RehearsalReport, RotationStatus } from '@rollcall/protocol';
 import { expect } from 'vitest';
 import type { Credential } from './credential.ts';
@@ -15,14 +15,16 @@ export interface Case {
 const YEARLY = '0 0 1 1 *';
 const fromNow = (ms: number): string => new Date(Date.now() + ms).toISOString();
 
+const whyNotRotated = ({ kind }: Credential): string | undefined => whyUnsupported(kind.declaredAs, 'rotate')?.code;
+
 export const cases: Readonly<Record<Capability, Case>> = {
   plan: {
     async supported(credential) {
       const before = await credential.held();
       await credential.eventually('has a plan without obstacles', async () => {
         const { kind, senders, blockers, refusal } = await credential.plan();
-        expect(JSON.stringify([kind, senders, blockers, refusal])).toBe(
-          JSON.stringify([credential.kind.declaredAs, credential.world.hosts, [], undefined]),
+        expect(JSON.stringify([kind, senders, blockers, refusal?.code])).toBe(
+          JSON.stringify([credential.kind.declaredAs, credential.world.hosts, [], whyNotRotated(credential)]),
         );
       });
       expect(await credential.rotations()).toEqual([]);
@@ -41,6 +43,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       await credential.advanceTo('done');
       await expectReplaced(credential, old);
     },
+    refused: expectNoStart,
   },
 
   rehearse: {
@@ -96,6 +99,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       await credential.expectSettled();
     },
     async refused(credential, code) {
+      if (whyNotRotated(credential)) return expectNoStart(credential, code);
       await credential.start();
       await credential.advanceTo('observe');
       await expectRefused(credential, code, `rotations/${credential.secret}/rollback`, { reason: 'a program broke' });
@@ -107,6 +111,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
   leak: {
     async supported(credential) {
       const leaked = await credential.outgoing();
+      if (credential.kind.declaredAs === 'encryption_key') return reencryptAfterLeak(credential, leaked);
       await credential.start({ reason: 'leak', deadline: fromNow(3_600_000) });
       await credential.reach('observe');
       await expect(credential.steer('rollback', { reason: 'a mistake' })).rejects.toThrow('no_rollback');
@@ -121,6 +126,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       expect(cutOff).toEqual([]);
       await expectReplaced(credential, leaked);
     },
+    refused: (credential, code) => expectNoStart(credential, code, { reason: 'leak', deadline: fromNow(3_600_000) }),
   },
 
   restore: {
@@ -128,6 +134,11 @@ export const cases: Readonly<Record<Capability, Case>> = {
       const { world, driver } = credential;
       const backedUp = await credential.outgoing();
       await together(() => world.backUp());
+      if (whyNotRotated(credential)) {
+        await together(() => world.restore());
+        await credential.expectSettled();
+        return credential.expectWorks(backedUp, true);
+      }
       await credential.rotate();
       await expectReplaced(credential, backedUp);
       const lost = await credential.held();
@@ -168,6 +179,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       });
       await expectReplaced(credential, old);
     },
+    refused: expectNoStart,
   },
 
   delete: {
@@ -202,6 +214,22 @@ export const cases: Readonly<Record<Capability, Case>> = {
 export async function expectReplaced(credential: Credential, old: string): Promise<void> {
   await credential.expectWorks(old, false);
   await credential.expectSettled();
+}
+
+/** Data needs the leaked key until it is re-encrypted, so no deadline applies, and the hub keeps that key. */
+async function reencryptAfterLeak(credential: Credential, leaked: string): Promise<void> {
+  await credential.start({ reason: 'leak', deadline: fromNow(3_600_000), auto: 'to_disable' });
+  await credential.reach('observe');
+  await expect(credential.steer('deadline', { until: fromNow(5_000), exclude: [] })).rejects.toThrow(
+    'key_has_no_deadline',
+  );
+  const { rotation } = await credential.advanceTo('done');
+  await expectReplaced(credential, leaked);
+  expect((await credential.show())?.versions.find(({ version }) => version === rotation.from)?.state).toBe('disabled');
+}
+
+function expectNoStart(credential: Credential, code: string, terms: object = {}): Promise<void> {
+  return expectRefused(credential, code, 'rotations', { secret: credential.secret, ...terms });
 }
 
 /** The request itself fails, and leaves nothing that could start later. */

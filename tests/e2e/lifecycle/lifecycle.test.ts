@@ -1,4 +1,5 @@
 /** Runs every kind of credential through every case. The kinds go through each case side by side, in one fleet. */
+
 import { type Capability, capabilities, credentialKinds, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { cases } from './cases.ts';
@@ -7,6 +8,7 @@ import type { Kind } from './driver.ts';
 import { authMethod } from './kinds/auth-method.ts';
 import { authority } from './kinds/authority.ts';
 import { databaseLogins, issuedByCommand, issuedByHand } from './kinds/issued.ts';
+import { encryptionKey, fixedValue, signingKey } from './kinds/keys.ts';
 import { masterKey } from './kinds/master-key.ts';
 import { sharedToken, tokenInStore } from './kinds/tokens.ts';
 import { runSideBySide, type Together } from './side-by-side.ts';
@@ -15,6 +17,9 @@ import { World } from './world.ts';
 const kinds = [
   sharedToken,
   tokenInStore,
+  signingKey,
+  encryptionKey,
+  fixedValue,
   issuedByCommand,
   ...databaseLogins,
   issuedByHand,
