@@ -1,9 +1,9 @@
 /** `.ci/run` runs this early, so that the tests of the Debian package and the field suite find their roots in the cache. */
 import { prepareImage } from '../../field/harness/image.ts';
-import { members } from '../../field/members.ts';
+import { testedMembers } from '../../field/members.ts';
 import { bootstrapDebian, canBootMachines } from './machines.ts';
 
 if (canBootMachines) {
   await bootstrapDebian('bookworm');
-  for (const member of members.values()) await prepareImage(member);
+  for (const [, member] of testedMembers) await prepareImage(member);
 }

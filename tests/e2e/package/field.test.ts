@@ -1,9 +1,9 @@
-/** One rotation of each member of `npm run field`. */
+/** One rotation of the members of `npm run field`. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { members } from '../../field/members.ts';
+import { testedMembers } from '../../field/members.ts';
 import { root } from '../harness/child.ts';
 import { runTool } from '../harness/tool.ts';
 import { canBootMachines } from './machines.ts';
@@ -12,7 +12,7 @@ import { linkReleaseFiles } from './release-files.ts';
 const LIMIT_MS = 1_200_000;
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
-it.skipIf(!canBootMachines).for([...members.keys()])(
+it.skipIf(!canBootMachines).for(testedMembers.map(([name]) => name))(
   'rotates the secrets of %s under traffic',
   { timeout: LIMIT_MS },
   async (name, { onTestFinished }) => {
