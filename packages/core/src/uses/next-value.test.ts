@@ -68,8 +68,11 @@ it.each([
   expect(() => generate(format, 'a-short-one')).toThrow(expect.objectContaining({ code }));
 });
 
-it('replaces a guessable key with a token, and announces that', () => {
-  expect(generateNext({ use: 'signs' }, 'dev', random)).toMatch(/^rcf_/);
-  expect(findFormatChange({ use: 'signs' }, 'dev')).toBe('rcf');
+it('gives a guessable key another format only on request, and announces that', () => {
+  expect(() => generateNext({ use: 'signs' }, 'dev', random)).toThrow(
+    expect.objectContaining({ code: 'format_guessable' }),
+  );
+  expect(generateNext({ use: 'signs', format: 'rcf' }, 'dev', random)).toMatch(/^rcf_/);
+  expect(findFormatChange({ use: 'signs', format: 'rcf' }, 'dev')).toBe('rcf');
   expect(findFormatChange({ use: 'signs' }, generate('uuid'))).toBeUndefined();
 });

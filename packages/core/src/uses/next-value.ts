@@ -14,14 +14,17 @@ export function canKeepFormat(value: string): boolean {
   return !isListOfKeys(value) && !isGuessable(inferFormat(value));
 }
 
+function formatOf(declared: Declaration): string {
+  return declared.format ?? (isKey(declared) ? 'keep' : 'rcf');
+}
+
 /** `present` is absent for a new secret. Throws `format_invalid` or `format_guessable`. */
 export function chooseFormat(declared: Declaration, present: string | undefined): Format | 'rcf' | 'keep' {
-  const { format: text = isKey(declared) ? 'keep' : 'rcf' } = declared;
+  const text = formatOf(declared);
   if (text === 'rcf') return text;
   if (text === 'keep') {
     if (present === undefined || isOwnToken(present)) return 'rcf';
     if (canKeepFormat(present)) return text;
-    if (declared.format === undefined) return 'rcf';
     throw new RollcallError('format_guessable');
   }
   const format = parseFormat(text);
@@ -38,7 +41,7 @@ export function generateNext(declared: Declaration, present: string | undefined,
 
 /** The format of the next value, if that will not look like the present one. */
 export function findFormatChange(declared: Declaration, present: string): string | undefined {
-  const format = declared.format === 'keep' ? 'keep' : chooseFormat(declared, present);
+  const format = formatOf(declared) === 'keep' ? 'keep' : chooseFormat(declared, present);
   const isAlike = format === 'keep' || (format === 'rcf' ? isOwnToken(present) : hasFormat(present, format));
-  return isAlike ? undefined : (declared.format ?? 'rcf');
+  return isAlike ? undefined : formatOf(declared);
 }
