@@ -86,7 +86,7 @@ join: /etc/rollcall/join-token
 #    # reload_unit: web.service  # Unit for `systemctl reload`.
 #    # reload_command: [/usr/sbin/web, --reload]  # Command to run, without a shell.
 #    # reload_haproxy_socket: /run/haproxy/admin.sock  # Stats socket of HAProxy, with level admin. The agent changes the map of the running HAProxy.
-#    # restart_unit: web.service  # For a program that cannot reload: unit for `systemctl restart`. Needs a probe or send_only.
+#    # restart_unit: web.service  # For a program that cannot reload: unit for `systemctl restart`. For a token that is sent, add a probe or send_only.
 #    # restart_command: [/usr/local/bin/restart-web]  # Command that restarts the program. Needs a probe or send_only.
 #    # max_unavailable: 25%  # How many hosts may restart the program at the same time: a number or a share; 1 by default.
 #    # drain_command: [/usr/local/bin/drain-web]  # Command to run before restart_unit or restart_command, for example to stop new requests.
@@ -94,7 +94,7 @@ join: /etc/rollcall/join-token
 #    # restart_timeout: 5m  # The agent aborts a restart that takes longer; by default reload_timeout if that is set, or else 5m.
 #    # drain_timeout: 10m  # The agent aborts a drain that takes longer; by default reload_timeout if that is set, or else 10m.
 #    variable: NODE_TOKEN  # Name of the variable in the file env; NODE_TOKEN by default.
-#    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, base64 and more: docs/guides/token-files.md.
+#    # template: /etc/web/tokens.conf.tmpl  # Template with {{send}}, {{accept}} and {{version}}, for programs that need a custom format. Filters write lists, bcrypt hashes and more: docs/guides/token-files.md.
 #    # send_only: true  # For a program that sends the token and never checks it. The agent writes only the token to send, and reloads or restarts the program only when that token changes.
 #    # run: environment  # Set by `rollcall run`: proxy with --listen, and otherwise environment. The agent then tracks the processes that have each version.
 #    probe_url: http://127.0.0.1:8080/nodes  # For a program that verifies the token: a URL without side effects. The agent probes it to learn which tokens the program accepts. With identity: where the program serves that certificate.
