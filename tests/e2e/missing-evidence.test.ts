@@ -187,7 +187,12 @@ it('keeps naming one of two curl jobs at an address after the other has switched
   await rotation('start', '--auto');
   await reaches('observe');
   await fleet().waitUntil('the phase is proven without the jobs', async () => (await status()).verdict === 'proven');
-  await during(4_000, async () => void [await call(old), await call(token())], 300);
+  const callBoth = async () => void [await call(token()), await call(old)];
+  await callBoth();
+  // The hub dates a call by its report. Two programs are proven if the old token follows the new one by 3.6 seconds.
+  await fleet().waitUntil('the hub knows of both calls', async () => (await status()).oldUses.count);
+  await during(4_000, callBoth, 300);
+  await callBoth();
   await during(2_500, async () => void (await call(token())), 300);
   await stopsAt('observe', ['jobs-host/app caller_ambiguous'], () => call(token()));
   expect((await status()).callersBehind).toMatchObject([

@@ -90,13 +90,24 @@ function mergeHistories(earlier: History, later: History): History {
   const all = [...earlier.runs, ...later.runs].sort((a, b) => a.untilMs - b.untilMs);
   const kinds = [...Map.groupBy(all.toReversed(), kindOf).values()].reverse();
   const runs = kinds.flatMap((same) => joinRuns(same, later.breakMs)).sort((a, b) => a.untilMs - b.untilMs);
-  const lastRetiring = runs.findLast(({ wasRetiring }) => wasRetiring);
   const reports = [...later.reports, ...earlier.reports].sort((a, b) => b.atMs - a.atMs);
   return {
     ...(all.at(-1) === later.runs.at(-1) ? { ...earlier, ...later } : { ...later, ...earlier }),
-    runs: runs.filter((run, at) => at >= runs.length - RUNS_KEPT || run === lastRetiring),
+    runs: keepRuns(runs),
     reports: [...Map.groupBy(reports, reporterOf).values()].flatMap((same) => same.slice(0, 1)).slice(0, 2),
   };
+}
+
+/**
+ * Keeps the latest runs, and the last one with a retiring version. Until that rotation ends, its runs before that one stay
+ * too, because only they show that two programs have alternated.
+ */
+function keepRuns(runs: readonly Run[]): Run[] {
+  const lastRetiring = runs.findLastIndex(({ wasRetiring }) => wasRetiring);
+  const tag = runs.at(-1)?.during;
+  const isEvidence = ({ during }: Run, at: number): boolean =>
+    tag !== undefined && during === tag && at < lastRetiring && at > lastRetiring - RUNS_KEPT;
+  return runs.filter((run, at) => at >= runs.length - RUNS_KEPT || at === lastRetiring || isEvidence(run, at));
 }
 
 /** Each kind of caller has its own room, so that neither a flood of names nor the pods of a deployment displace a job. */

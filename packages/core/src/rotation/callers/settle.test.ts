@@ -361,3 +361,11 @@ it('does not take a weekly job for a pod because the window is short', () => {
   const after = (days: number): string[] => holders(world, history, inWindows(world, days));
   expect([after(7), after(9)]).toEqual([[`${job} asks`], []]);
 });
+
+it.each(['curl/8', 'shop'])('remembers a second %s at an address, however often the first one runs', (name) => {
+  const world = { timing: { quietWindowMs: 3_600_000, heartbeatMs: 10_000 }, isUnattended: false };
+  const history = [...calls(job, name, [1, inWindows(world, 37), 6]), ...weekly(name, [10], 0, 1)];
+  const after = (days: number): string[] => holders(world, history, inWindows(world, days));
+  for (const days of [1, 3, 4, 5, 34]) expect(after(days), `after ${days} days`).toEqual([`${job} waits`]);
+  expect(record(world, history, inWindows(world, 34))[0]?.runs).toHaveLength(15);
+});
