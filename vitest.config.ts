@@ -16,7 +16,7 @@ const productSources = /\/packages\/(?!dashboard)[^/]+\/src\/.*(?<!\.test|\.fixt
 // Workers inherit this. Without it, each of them strips the types of all sources again.
 process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, '.bootstrap/compile-cache');
 
-/** These measure rates under their own load, so no other test runs beside them. */
+/** These measure rates under their own load, or need a whole core, so no other test runs beside them. */
 const alone = 'tests/e2e/**/*.alone.test.ts';
 /** These wait for deadlines, which a busy machine would miss. Together they need about one core. */
 const timed = 'tests/e2e/**/*.timed.test.ts';

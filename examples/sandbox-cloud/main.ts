@@ -18,6 +18,7 @@ import type { ApiError } from './shared/http.ts';
 import { CONTROL_PLANE, daemonIdentity } from './shared/identities.ts';
 
 const HOSTS = ['host-1', 'host-2', 'host-3'];
+const STATUS_EVERY_MS = 25_000;
 const options = readOptions();
 const dir = realpathSync(mkdtempSync(join(tmpdir(), 'sandbox-cloud-')));
 const cloud = new LocalCloud(dir, options.runtime);
@@ -104,13 +105,14 @@ async function rotateToken(): Promise<void> {
   const tokenFile = join(dir, 'old-token');
   copyFileSync(api.endpoint.tokenFile, tokenFile);
   await rollcall('rotation start user-token --auto');
-  await until('users have the new token', async () => (await terminal.phase('user-token')) === 'observe');
+  const hasSwitched = async () => (await terminal.phase('user-token')) === 'observe';
+  await watch('user-token', 'users have the new token', hasSwitched);
   await checkTraffic();
   show('  The rotation waits for these streams, which still use the old token. Their users now start new sessions.');
   await Promise.all(traffic.splice(0).map((each) => each.stop()));
   await openStreams();
-  await until('the old token is unused', async () => !(await terminal.isBlocked('user-token')));
-  await onceAllowed('rotation advance user-token --from observe --yes');
+  await watch('user-token', 'the old token is unused', async () => !(await terminal.isBlocked('user-token')));
+  await onceAllowed('user-token', 'rotation advance user-token --from observe --yes');
   await untilDone('user-token');
   const status = await new Api({ ...api.endpoint, tokenFile })
     .hosts()
@@ -124,7 +126,7 @@ async function rotateMaster(): Promise<void> {
   await checkSignOn();
   await rollcall('rotation start master');
   await checkSignOn();
-  await onceAllowed('rotation retire --now --yes');
+  await onceAllowed('master', 'rotation retire --now --yes');
   await untilDone('master');
   show('  The old master key is retired.');
   await checkSignOn();
@@ -188,11 +190,23 @@ function rollcall(line: string): Promise<string> {
 }
 
 /** The hub refuses to end an old version while it is in use. */
-function onceAllowed(line: string): Promise<void> {
+function onceAllowed(secret: string, line: string): Promise<void> {
   show(`$ rollcall ${line}`);
-  return until(`the hub allows ${line}`, async () => (await terminal.run(...line.split(' '))).exit === 0);
+  return watch(secret, `the hub allows ${line}`, async () => (await terminal.run(...line.split(' '))).exit === 0);
 }
 
 function untilDone(secret: string): Promise<void> {
-  return until(`the rotation of ${secret} is done`, async () => (await terminal.phase(secret)) === 'done');
+  return watch(secret, `the rotation of ${secret} is done`, async () => (await terminal.phase(secret)) === 'done');
+}
+
+/** During a long wait, shows what holds the rotation. */
+function watch(secret: string, what: string, isDone: () => Promise<boolean>): Promise<void> {
+  let shownAtMs = performance.now();
+  return until(what, async () => {
+    if (await isDone()) return true;
+    if (performance.now() - shownAtMs < STATUS_EVERY_MS) return false;
+    show(`$ rollcall rotation status ${secret}`, (await terminal.run('rotation', 'status', secret)).text.trimEnd());
+    shownAtMs = performance.now();
+    return false;
+  });
 }

@@ -1,4 +1,7 @@
-/** Follows the README of the sandbox cloud. faults.test.ts shows that the demo's check notices a dropped stream. */
+/**
+ * Follows the README of the sandbox cloud. faults.test.ts shows that the demo's check notices a dropped stream.
+ * The demo's ten processes and their traffic need a whole core. With less, every step takes several times as long.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -24,11 +27,17 @@ describe.runIf(process.platform === 'linux')('npm run sandbox-cloud', { timeout:
       await closed;
     });
     let printed = '';
-    for (const stream of [demo.stdout, demo.stderr]) stream.on('data', (chunk: Buffer) => (printed += chunk));
-    const story = () => printed;
+    let withTimes = '';
+    const beganMs = performance.now();
+    const keep = (chunk: Buffer) => {
+      printed += chunk;
+      withTimes += `[${Math.round((performance.now() - beganMs) / 1_000)} s] ${chunk}`;
+    };
+    for (const stream of [demo.stdout, demo.stderr]) stream.on('data', keep);
+    const story = () => withTimes;
     const isOver = () => printed.includes('export ROLLCALL_HUB') || demo.exitCode !== null;
     await waitUntil('the rotations are over', isOver, { withinMs: 240_000, story });
-    expect(demo.exitCode, printed).toBeNull();
+    expect(demo.exitCode, withTimes).toBeNull();
     for (const host of ['host-1', 'host-2', 'host-3']) expect(printed).toContain(`${host}  running`);
     expect(printed.match(/6 streams open/g)).toHaveLength(5);
     expect(printed.match(/signs in directly/g)).toHaveLength(3);
