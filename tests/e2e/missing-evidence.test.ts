@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { RotationReport } from '@rollcall/core/internal/report';
 import type { PlanAnswer, RotationStatus } from '@rollcall/protocol';
-import { afterAll, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { root } from './harness/child.ts';
 import { freePort } from './harness/fleet.ts';
 import { findTool } from './harness/tool.ts';
@@ -15,8 +15,8 @@ import { during } from './harness/wait-until.ts';
 const fleet = useFleet({ hubFlags: ['--heartbeat', '200ms', '--quiet-window', '1s'] });
 const run = promisify(execFile);
 const children: ChildProcess[] = [];
-afterAll(() => {
-  for (const child of children) child.kill('SIGKILL');
+afterEach(() => {
+  for (const child of children.splice(0)) child.kill('SIGKILL');
 });
 
 /** A secret with its own host, which has the token file `app`. */
@@ -27,7 +27,8 @@ async function setUp(secret: string, settings: object = {}, callers: readonly st
     join: write(`${host}.join`, await addHost(host)),
     token_files: [{ name: 'app', path, secret, ...settings }],
   };
-  startAgent(host, '--config', write(`${host}.yaml`, JSON.stringify(config)));
+  const running = startAgent(host, '--config', write(`${host}.yaml`, JSON.stringify(config)));
+  onTestFinished(async () => void (await running.kill()));
   await ask('POST', '/v1/secrets', { name: secret, usedBy: [host, ...callers] });
   await waitUntil('the token file exists', () => existsSync(join(path, 'send')));
   const status = () => ask<RotationStatus>('GET', `/v1/rotations/${secret}`);
