@@ -16,10 +16,11 @@ export function onPersisted(before: AgentState, now: Moment): TickResult {
   const { diskProblem, checksDisk: _checksDisk, toRedeem, keyToJoin, ...rest } = before;
   const isBegun = toRedeem === undefined || writing.next.joining?.token === toRedeem.token;
   const erasedKeys = before.durable.hostKeys.length - writing.next.hostKeys.length;
+  const hasDropped = writing.secrets.some((secret) => writing.next.assignments.get(secret)?.send === NOTHING);
   const state: AgentState = {
     ...rest,
-    // The other slot still has the erased keys, so the next response must cause a write too.
-    ...(erasedKeys > 0 ? { checksDisk: true as const } : {}),
+    // The other slot still has the erased keys or the removed secret, so the next response must cause a write too.
+    ...(erasedKeys > 0 || hasDropped ? { checksDisk: true as const } : {}),
     durable: writing.next,
     narrowed: narrowAfterWrite(before, writing, writing.next.assignments),
     onDisk: true,
