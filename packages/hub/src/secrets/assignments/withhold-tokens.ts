@@ -54,6 +54,8 @@ export function findLaterVersions(
   const accept = file !== undefined && running !== null ? shown : [...wanted.accept, ...shown];
   const own = { secret, epoch: held.epoch, revision: held.revision, send, accept };
   const newest = Math.max(...shown);
+  // A rollback withdraws a version before it disables it.
+  if (wanted.refuse.includes(newest)) return undefined;
   // The hub has rolled that version back, or an operator has overwritten it.
   const isPassed = hub.secrets
     .versions(secret)
