@@ -1,4 +1,5 @@
 /** `secret declare`: stores what a secret is for, what its values look like, and when it expires. */
+
 import { RollcallError } from '@rollcall/core/errors';
 import { type CredentialKind, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import {
@@ -22,6 +23,7 @@ import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Basics, Using } from '../../hub.ts';
+import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { hasFields, listReplicasOf, textOf } from '../../secrets/issuers/check-start.ts';
 import { kindOfToken } from '../../secrets/issuers/credential-kind.ts';
 import { findIssuer } from '../../secrets/issuers/issuer-record.ts';
@@ -75,7 +77,7 @@ export async function storeDeclaration(
   if (isDamaged ? after.use === 'fixed' : changesUse || (changesList && before.list !== undefined))
     await assertAtRest(hub, tx, secret);
   const concernsHosts = isDamaged || changesUse || changesList;
-  if (concernsHosts) await assertMayChange(hub, tx, secret);
+  if (concernsHosts) await assertHostsKnown(hub, tx, secret);
   if ((isDamaged || keepsVersions(before)) && !keepsVersions(after)) assertConfirmed(secret, versions, body);
 
   await writeDeclaration(tx, hub.vault, secret, record);
@@ -170,6 +172,13 @@ async function assertSchedulesFit(db: Db, secret: string, kind: CredentialKind):
     const hint = `Remove it first: \`rollcall rotation unschedule ${secret}${only}\`.`;
     throw new RollcallError('declaration_scheduled', { secret, hint });
   }
+}
+
+/** A new revision would take the later key from a host that is ahead, also if the hub has not noticed its own restore. */
+async function assertHostsKnown(hub: Using<'evidence'>, db: Db, secret: string): Promise<void> {
+  await assertMayChange(hub, db, secret);
+  const hosts = (await listHostsAhead(hub)).get(secret);
+  if (hosts !== undefined) throw new RollcallError('hosts_ahead', { hosts });
 }
 
 async function assertAtRest({ vault }: Basics, db: Db, secret: string): Promise<void> {

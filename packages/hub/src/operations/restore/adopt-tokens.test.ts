@@ -181,3 +181,9 @@ it.each([
   await stepRotations(hub);
   expect(hub.secrets.accepts('fleet').toSorted((x, y) => x - y)).toEqual([3, 4]);
 });
+
+it('declares no use while hosts are ahead, because the new assignment would replace their key', async () => {
+  const declare = () => codeOf(declareSecret(hub, 'fleet', { use: 'encrypts' }, operator));
+  await report([a, b, c], lost);
+  expect([await declare(), await adopt(lost), await declare()]).toEqual(['hosts_ahead', 'done', 'done']);
+});
