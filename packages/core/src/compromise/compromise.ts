@@ -96,6 +96,8 @@ export interface Knowledge {
 export interface SecretFacts {
   /** The secret encrypts, so its rotation ends only when the data is re-encrypted. */
   readonly hasNoDeadline?: boolean;
+  /** The hub cannot rotate a fixed value, or a vendor's key. */
+  readonly needsPerson?: 'fixed' | 'vendor' | undefined;
   readonly highest: number;
   /** The versions that have not ended. */
   readonly valid: readonly number[];

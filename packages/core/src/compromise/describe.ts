@@ -121,6 +121,16 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
         'The intruder may have a version that still works, and its rotation is paused.',
         `Run \`rollcall rotation resume ${name}\``,
       );
+    case 'fixed':
+      return open(
+        'The intruder may have this fixed value, which Rollcall never rotates.',
+        `Move its programs to a new secret as their manual says, or accept the risk. Then run \`rollcall host compromised ${compromise.host} --done ${idOf(item)}\``,
+      );
+    case 'vendor':
+      return open(
+        'The intruder may have this key, which works until you revoke it at its vendor.',
+        `Get a new one, run ${start(' --value-file FILE --expires DATE')}, and then revoke the old one`,
+      );
     case 'canceled':
       return open('The rotation ended without a new version.', `Run ${start()}`);
     case 'rotating': {
@@ -134,11 +144,6 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
     default: {
       if (refusal === 'issuer_value_missing')
         return open('Only you can create the new version.', `Then run ${start(' --value-file FILE')}`);
-      if (refusal === 'secret_fixed')
-        return open(
-          'The intruder may have this fixed value, which Rollcall never rotates.',
-          `Change it in its programs, and import it anew. Or declare another use, and the hub rotates it: \`rollcall secret declare ${name} --use sent\``,
-        );
       if (refusal !== undefined)
         return open(
           `The rotation cannot start: ${errorTable[refusal as ErrorCode]?.text ?? refusal}`,

@@ -12,16 +12,19 @@ export type SecretStep =
   | { readonly kind: 'rotating'; readonly deadlineMs: number | null; readonly isLast: boolean }
   | { readonly kind: 'unconfirmed' }
   | { readonly kind: 'paused' }
+  | { readonly kind: 'fixed' }
+  | { readonly kind: 'vendor' }
   | { readonly kind: 'canceled' };
 
 /** Time passes between this decision and the check of the deadline. */
 const MARGIN_MS = 5_000;
 
 export function decideSecretStep(compromise: Compromise, item: SecretItem, facts: Facts): SecretStep {
-  const { running, highest = 0, valid = [], hasNoDeadline } = facts.secrets.get(item.name) ?? {};
+  const { running, highest = 0, valid = [], hasNoDeadline, needsPerson } = facts.secrets.get(item.name) ?? {};
   if (valid.every((version) => version > item.upTo)) return { kind: 'unconfirmed' };
   const items = compromise.items.filter((other) => isOpen(other) && comesBefore(other, item.name));
   if (items.length > 0) return { kind: 'wait', items };
+  if (needsPerson !== undefined && running === undefined) return { kind: needsPerson };
   const isMaster = item.name === 'master';
   const share = (isWhole: boolean): number =>
     Math.max(Math.ceil(compromise.windowMs / (isWhole ? 1 : 2)), shortestDeadlineMs(facts.heartbeatMs) + MARGIN_MS);

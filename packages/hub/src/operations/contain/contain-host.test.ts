@@ -26,6 +26,7 @@ import { unbanHost } from '../manage-hosts/suspend-host.ts';
 import { issuePoolToken } from '../manage-pools/issue-pool-token.ts';
 import { addPool } from '../manage-pools/manage-pools.ts';
 import { changeParticipants, createSecret } from '../manage-secrets/create-secret.ts';
+import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { setIssuer } from '../manage-secrets/set-issuer.ts';
 import { acceptFirstUse } from '../pin-keys/accept-first-use.ts';
 import { confirmPin } from '../pin-keys/decide-pin.ts';
@@ -354,4 +355,16 @@ it('keeps a pool token that ended the others after the host was locked out', asy
   expect(statesOf(await report())).toEqual({ 'secret:api': 'running' });
   expect(await codeOf(join('web-4', next))).toBe('done');
   expect((await report({}, 'web-1')).changes.revokedPoolTokens).toEqual(['web']);
+});
+
+it.each([
+  [{ use: 'fixed' }, '--done secret:api'],
+  [{ expires: 'never' }, 'revoke the old one'],
+] as const)('promises no rotation of a secret with %j, and leaves it to a person', async (declared, advice) => {
+  await declareSecret(hub, 'api', declared, operator);
+  const { changes, items } = await report({ dryRun: true });
+  expect(changes.rotated).toEqual([]);
+  expect(items).toContainEqual(expect.objectContaining({ state: 'open', next: expect.stringContaining(advice) }));
+  await report();
+  expect(statesOf(await report({ done: ['secret:api'] }))).toMatchObject({ 'secret:api': 'done' });
 });

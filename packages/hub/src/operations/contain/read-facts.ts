@@ -57,10 +57,11 @@ export async function readFacts(
     const highest = await readHighest(db, name);
     if (highest === 0) continue;
     const found = await awaitOrUnreadable(readSecretFacts(hub, db, name));
-    const hasNoDeadline = hub.secrets.declaration(name).use === 'encrypts';
+    const { use, expiries } = hub.secrets.declaration(name);
     secrets.set(name, {
       highest,
-      hasNoDeadline,
+      hasNoDeadline: use === 'encrypts',
+      needsPerson: use === 'fixed' ? 'fixed' : expiries && 'vendor',
       ...(found === 'unreadable' ? { valid: [1], unconfirmed: [] } : found),
     });
   }
