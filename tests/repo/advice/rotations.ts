@@ -18,10 +18,8 @@ const byAddress = testsIn('packages/platforms/src/issuers/postgres/hba.long.test
 const ofAuthority = testsIn('packages/hub/src/operations/rotate/authority-kind.test.ts', false);
 const serverFixed = ofAuthority('holds the rotation until its probe shows the new certificate');
 const serverProbed = ofAuthority('stops a strict hub until it has a new agent and a probe');
-const listDeclared = testsIn(
-  'packages/hub/src/operations/rotate/key-kind.test.ts',
-  false,
-)('stops until a program has the key, and gets it as a list');
+const ofKeys = testsIn('packages/hub/src/operations/rotate/key-kind.test.ts', false);
+const listDeclared = ofKeys('stops until a program has the key, and gets it as a list');
 const withKeys = testsIn('tests/e2e/run/keys.test.ts', false);
 const commandsFixed = withKeys('keeps the old encryption key until the commands prove that no data needs it');
 const RUN = 'tests/e2e/run/run.test.ts';
@@ -104,6 +102,7 @@ export const rotations: Ledger = {
   list_missing: listDeclared,
   reencryption_pending: wait,
   reencryption_running: wait,
+  reencryption_partial: ofKeys('stops until every instance of a service can re-encrypt'),
   reencryption_missing: commandsFixed,
   reencryption_stopped: commandsFixed,
   reencryption_failed: commandsFixed,

@@ -27,7 +27,7 @@ export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult
   const { world, instances } = site;
   const writings = new Writings(site);
   world.checks = [...world.checks, { onStep: () => writings.check() }];
-  for (const instance of instances.slice(0, 2))
+  for (const instance of instances)
     instance.keyCommands = { secret: ENCRYPTS, run: (run) => runKeyCommand(world, writings, instance.host, run) };
   return runIn(world, seed, async () => {
     await setUp(site, (hub, name) => {

@@ -38,7 +38,7 @@ export function attackerFacts(status: RotationStatus, nowMs: number): readonly L
   const acceptedUntilMs = verifyUntil === null ? null : Date.parse(verifyUntil);
   if (rotation.secret === AUTHORITY) return whatAttackerCanStillDo(AUTHORITY, acceptedUntilMs, nowMs);
   const facts = whatAttackerCanStillDo(rotation.terms === undefined ? 'master' : 'token', acceptedUntilMs, nowMs);
-  if (status.issuer === undefined) return facts;
+  if (status.issuer === undefined && status.expires === undefined) return facts;
   // Only another system checks this credential, and it knows nothing of the deadline.
   const isRefused = isRefusedAtIssuer(status);
   return facts.map((fact) => {
@@ -50,8 +50,9 @@ export function attackerFacts(status: RotationStatus, nowMs: number): readonly L
 export function formatAttacker(status: RotationStatus, view: View): string[] {
   const { rotation, verifyUntil } = status;
   const facts = attackerFacts(status, view.nowMs);
+  const words = status.use === 'signs' ? { ...sentences, use_token: 'forge sessions and other signatures' } : sentences;
   const listed = (verdict: LeakFact['verdict']) => {
-    const texts = new Set(facts.filter((fact) => fact.verdict === verdict).map(({ act }) => sentences[act]));
+    const texts = new Set(facts.filter((fact) => fact.verdict === verdict).map(({ act }) => words[act]));
     return [...texts].flatMap((text) => bullet(text.replace('{new}', String(rotation.to)), view));
   };
   const can = listed('can');

@@ -27,15 +27,16 @@ function formatNextSteps(secret: SecretRow): string[] {
   return [
     ...(list === undefined
       ? [
-          'During a rotation, programs need two keys. Say where they read the second:',
-          `  rollcall secret declare ${name} --list VARIABLE=comma`,
+          'During a rotation, programs need two keys. Look up where they read the second,',
+          'and whether its format is comma, space or json:',
+          `  rollcall secret declare ${name} --list VARIABLE=FORMAT`,
         ]
       : []),
     ...(use === 'signs'
       ? ['Start each program that has the key with:', `${run} --restart -- PROGRAM`]
       : [
-          'Start the program that has the data with:',
-          `${run} --restart \\`,
+          'Start each program that has data with:',
+          `${run} --name NAME --restart \\`,
           '    --reencrypt COMMAND --verify COMMAND -- PROGRAM',
         ]),
     'See docs/guides/rotate-a-key.md.',

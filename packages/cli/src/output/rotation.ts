@@ -2,6 +2,7 @@
 
 import { disabledBy, disablings } from '@rollcall/core/auth-methods';
 import { describeEarlierDeadline } from '@rollcall/core/internal/leak-wording';
+import { isKey } from '@rollcall/core/internal/uses';
 import { AUTHORITY, isRehearsal, type Phase, phases } from '@rollcall/core/rotation';
 import {
   countOf,
@@ -15,6 +16,7 @@ import {
 } from '@rollcall/core/wording';
 import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import { unverifiedOf } from '../legacy/old-hubs.ts';
+import { formatLikelyKey } from './declaration.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatIssuer, formatIssuerNotes, isRefusedAtIssuer } from './issuer.ts';
@@ -59,11 +61,11 @@ export function formatRotation(
     ['phase', formatPhase(rotation)],
     ['started', `${formatInstant(rotation.startedAt, view.nowMs)}, reason: ${rotation.reason}`],
     ...(isAdvancing(rotation.phase) ? [['progress', formatProgress(status)] as const] : []),
-    ...(isVerbose && assumedSenders.length > 0 ? [['not probed', assumed] as const] : []),
+    ...(isVerbose && !isKey(status) && assumedSenders.length > 0 ? [['not probed', assumed] as const] : []),
     ...formatIssuer(status.issuer, view),
     windowField(status, view),
     // The hub drops usage counts when a rotation ends, so showing zero would be misleading.
-    ...(isEnded(rotation.phase) ? [] : formatOldUses(status, view)),
+    ...(isEnded(rotation.phase) || isKey(status) ? [] : formatOldUses(status, view)),
     ...(asleep.length === 0 ? [] : [['asleep', `${formatNames(asleep)} (will update on return)`] as const]),
     ...formatExceptions(status, view),
     ...(status.policy?.owner === undefined ? [] : [['owner', status.policy.owner] as const]),
@@ -80,6 +82,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...formatFields([...fields, ...formatIssuerNotes(status, view), ...reportField(rotation)], view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
+    ...(isAdvancing(rotation.phase) ? formatLikelyKey(rotation.secret, status, view) : []),
     ...formatVerdict(status, view, detail),
     ...formatEarlierDeadline(rotation, view),
     ...(isEnded(rotation.phase) ? [] : formatOutlook(status, view)),
@@ -186,7 +189,8 @@ export function isDisabling({ secret }: RotationRow): boolean {
   return disablings.includes(secret);
 }
 
-function formatProgress({ rotation, progress, unverified = [] }: RotationStatus): string {
+function formatProgress(status: RotationStatus): string {
+  const { rotation, progress, unverified = [] } = status;
   const { switched, proven, total, accepting } = progress;
   if (isDisabling(rotation)) {
     const stronger = disabledBy(rotation) === 'host-token' ? 'a certificate' : 'a host token';
@@ -197,7 +201,7 @@ function formatProgress({ rotation, progress, unverified = [] }: RotationStatus)
   const probed = unverified.some(({ code }) => code === 'no_service')
     ? 'no service is probed'
     : `${who} ${accepts} both`;
-  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to); ${probed}`;
+  return `${proven} of ${countOf(total, 'host')} switched (${switched} told to)${isKey(status) ? '' : `; ${probed}`}`;
 }
 
 function formatPause(because: NonNullable<RotationRow['pausedBecause']>): string {
@@ -238,7 +242,8 @@ export function formatBrief(status: RotationStatus): string {
     phase === 'accept' ? `${progress.accepting} accept both` : `${progress.proven} of ${progress.total} switched`;
   const { verdict, unverified } = judgePhase(status);
   const canEnd = verdict === 'proven' || (verdict === 'unverified' && unverified.length === 0);
-  const counts = isAdvancing(phase) ? `, ${summary}` : '';
+  // A key has no probes to count.
+  const counts = isAdvancing(phase) && !(phase === 'accept' && isKey(status)) ? `, ${summary}` : '';
   const running = isEnded(phase) ? '' : `${counts}, ${canEnd ? 'can end' : verdict}`;
   const paused = rotation.pausedBecause === null ? '' : ', paused';
   const names = cutOff.length === 0 ? '' : `: ${cutOff.join(', ')}`;
@@ -258,6 +263,13 @@ function formatPhase(rotation: RotationRow): string {
   return order.includes(phase) ? order.map((each) => (each === phase ? `[${each}]` : each)).join(' → ') : `[${phase}]`;
 }
 
+/** What ends the old version if there is no deadline. */
+function describeEnd({ rotation, use }: RotationStatus): string {
+  if (rotation.secret === AUTHORITY) return 'is trusted until the disable phase';
+  if (use === 'signs') return 'is accepted until its signatures have expired';
+  return `is accepted until ${use === 'encrypts' ? 'its data is re-encrypted' : 'callers stop sending it'}`;
+}
+
 function formatWindow(status: RotationStatus, view: View): string {
   const { rotation, verifyUntil, ahead, oldRevoked, issuer } = status;
   if (oldRevoked === true && isOldAccepted(rotation)) return `${rotation.from} is no longer accepted by the hub`;
@@ -268,15 +280,14 @@ function formatWindow(status: RotationStatus, view: View): string {
     return `${rotation.from} is accepted until ${formatInstant(verifyUntil, view.nowMs)}, or longer if the new version is late`;
   if (isRefusedAtIssuer(status)) return `${rotation.from} was refused in the issuer’s test`;
   if (ROLLBACK_PHASES.includes(rotation.phase)) return `${rotation.from} stays accepted`;
+  if (issuer === undefined && status.expires !== undefined)
+    return `${rotation.from} works until you revoke it at its vendor`;
   if (issuer !== undefined && !isOldAccepted(rotation))
     return `${rotation.from} works until the issuer has disabled it`;
   // A token's old version can be disabled before its deadline.
   if (rotation.terms !== undefined && !isOldAccepted(rotation))
     return `${rotation.from} is no longer accepted${rotation.secret === AUTHORITY ? '' : ' by the hub'}`;
-  if (verifyUntil === null && rotation.terms !== undefined) {
-    if (rotation.secret === AUTHORITY) return `${rotation.from} is trusted until the disable phase`;
-    return `${rotation.from} is accepted until callers stop sending it`;
-  }
+  if (verifyUntil === null && rotation.terms !== undefined) return `${rotation.from} ${describeEnd(status)}`;
   if (verifyUntil === null) return `${rotation.from} is no longer accepted`;
   const isOver = Date.parse(verifyUntil) <= view.nowMs;
   return `${rotation.from} ${isOver ? 'expired at' : 'is accepted until'} ${formatInstant(verifyUntil, view.nowMs)}`;

@@ -1,8 +1,11 @@
-/** What Rollcall cannot verify in the rotation of a key. */
-import { isExcluded, type Participant, serviceId } from '../rotation/model/participant.ts';
+/** How the unverified items and the plan of a key differ from those of a shared token. */
+import type { Blocker } from '../rotation/model/blocker.ts';
+import { isExcluded, type Participant, serviceId, type TokenFileState } from '../rotation/model/participant.ts';
 import type { Rotation } from '../rotation/model/phases.ts';
 import { isEvicted } from '../rotation/model/registry.ts';
-import { listReencrypters } from './end-of-key.ts';
+
+type Item = { readonly who: string; readonly code: string; readonly place?: string };
+type NamedFile = TokenFileState & { readonly who: string };
 
 const ABOUT_REQUESTS: ReadonlySet<string> = new Set([
   'no_service',
@@ -20,20 +23,39 @@ export function concernsKey({ code }: { readonly code: string }): boolean {
 export function findKeyItems(
   { secret, excluded }: Pick<Rotation, 'secret' | 'excluded'>,
   participants: readonly Participant[],
-): { readonly who: string; readonly code: string; readonly place?: string }[] {
+  encrypts = false,
+): Item[] {
   const left = new Set(excluded);
   const files = participants
     .filter((participant) => !isEvicted(participant))
     .flatMap(({ id, tokenFiles }) => (tokenFiles ?? []).map((file) => ({ ...file, who: serviceId(id, file.name) })));
   if (files.length === 0) return [{ who: secret, code: 'no_program' }];
-  const single = files.filter(({ who, hasList }) => hasList !== true && !isExcluded(who, left));
-  const unproven = listReencrypters(participants, excluded).filter(({ state }) => state === 'unproven');
-  return [
-    ...single.map(({ who }) => ({ who, code: 'list_missing' })),
-    ...unproven.map(({ host, tokenFile, service: place }) => ({
-      who: serviceId(host, tokenFile),
-      code: 'reencryption_unproven',
-      place,
-    })),
-  ];
+  const awaited = files.filter(({ who }) => !isExcluded(who, left));
+  const single = awaited.filter(({ hasList }) => hasList !== true).map(({ who }) => ({ who, code: 'list_missing' }));
+  return encrypts ? [...single, ...findUncoveredData(awaited)] : single;
+}
+
+/** If one instance of a service has data, each other one may have its own. */
+function findUncoveredData(files: readonly NamedFile[]): Item[] {
+  const withData = new Set(files.flatMap(({ reencrypters = [] }) => reencrypters.map(({ service }) => service)));
+  return files.flatMap(({ who, programs = [], reencrypters = [] }) => {
+    const skipped = programs.filter(
+      ({ service }) => withData.has(service) && !reencrypters.some((one) => one.service === service),
+    );
+    const unproven = reencrypters.filter(({ state }) => state === 'unproven');
+    return [
+      ...skipped.map(({ service: place }) => ({ who, code: 'reencryption_partial', place })),
+      ...unproven.map(({ service: place }) => ({ who, code: 'reencryption_unproven', place })),
+    ];
+  });
+}
+
+/** Files that the last search found, which would block the first phase. A process may still get its list in that phase. */
+export function predictCopies(participants: readonly Participant[], version: number, nowMs: number): Blocker[] {
+  return participants.flatMap((host): Blocker[] => {
+    const [first, ...others] =
+      host.scan?.copies.filter((copy) => copy.version === version && copy.pid === undefined) ?? [];
+    if (first === undefined || host.kind !== 'host' || isEvicted(host)) return [];
+    return [{ who: host.id, sinceMs: nowMs, code: 'copy_found', version, place: first.place, more: others.length }];
+  });
 }

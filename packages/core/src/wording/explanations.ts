@@ -133,7 +133,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   reencryption_missing: [
     'Data may still need {version}, and no program can re-encrypt it.',
-    'Add `--name NAME --reencrypt COMMAND --verify COMMAND` to the `rollcall run` of the program that has the data, and restart it.',
+    'Add `--name NAME --reencrypt COMMAND --verify COMMAND` to the `rollcall run` of each program that has data, and restart it.',
   ],
   reencryption_stopped: [
     'The service {place} is not running, so it cannot re-encrypt its data.',

@@ -22,6 +22,7 @@ export interface Plan {
   readonly senders: readonly string[];
   readonly assumedSenders: readonly string[];
   readonly callers: readonly { readonly userAgent: string; readonly address: string }[];
+  readonly reencrypts?: readonly string[];
   readonly restarts?: readonly PlannedRestart[];
   readonly blockers: readonly { readonly code: string }[];
   readonly unverified: readonly { readonly code: string }[];
@@ -75,6 +76,7 @@ export function describePlan(
   ] as const;
   const fields = [
     ...(isOnlyHeld(plan) ? ([['held by', list(senders) || 'no host']] as const) : roles),
+    ['re-encrypts', plan.reencrypts?.length ? `only the data of ${list(plan.reencrypts)}` : ''],
     ...(plan.restarts ?? []).map((one, at) => [at === 0 ? 'restarts' : '', describeRestart(one)] as const),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],

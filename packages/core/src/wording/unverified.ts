@@ -23,7 +23,11 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   list_missing: [
     'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',
-    'Name the variable in which they expect further keys: `rollcall secret declare SECRET --list VARIABLE=comma`. For templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',
+    'Look up in which variable they read further keys, and whether as comma, space or json: `rollcall secret declare SECRET --list VARIABLE=FORMAT`. For templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',
+  ],
+  reencryption_partial: [
+    'Unlike other instances of the service {place}, this one cannot re-encrypt. Data that only it has would become unreadable.',
+    'Give it the same `--reencrypt` and `--verify`, and restart it. Shared data is still re-encrypted only once.',
   ],
   reencryption_unproven: [
     'The `--verify` of the service {place} also succeeds with the wrong key, so it proves nothing.',

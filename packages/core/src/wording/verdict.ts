@@ -31,6 +31,7 @@ export function describeVerdict(status: {
 const periods: Readonly<Record<string, string>> = {
   quiet_window: 'late uses of the old credential',
   pool_hosts_returning: 'hosts that joined after the backup',
+  signatures_valid: 'signatures to expire',
   deadline_pending: 'the deadline',
   old_certificates_valid: 'old certificates',
 };
@@ -39,6 +40,8 @@ const steps: Readonly<Record<string, string>> = {
   switch_pending: 'switch',
   version_unused: 'switch',
   scan_pending: 'search for copies',
+  reencryption_running: 're-encrypt',
+  reencryption_pending: 'get the turn to re-encrypt',
   restart_waiting: 'restart',
   token_file_not_reloaded: 'reload',
   token_file_outdated: 'reload',

@@ -1,4 +1,5 @@
 import { describeLeg } from '@rollcall/core/internal/leg-wording';
+import { isKey } from '@rollcall/core/internal/uses';
 import type { RotationStatus } from '@rollcall/protocol';
 import { useQuery } from '../api/use-query.ts';
 import { links } from '../app/address.ts';
@@ -128,7 +129,7 @@ function Evidence({ status }: { readonly status: RotationStatus }) {
       {/* The hub does not count uses of certificates. */}
       {kindOf(rotation) !== 'authority' && (
         <div class="halves">
-          <OldVersionUsers status={status} />
+          {!isKey(status) && <OldVersionUsers status={status} />}
           <WithCharts>{({ OldVersionChart }) => <OldVersionChart status={status} />}</WithCharts>
         </div>
       )}

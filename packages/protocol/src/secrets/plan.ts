@@ -44,6 +44,8 @@ export const planAnswer = Type.Object({
       Type.Object({ host: sentence(200), name: sentence(limits.placeCharacters), ports: Type.Array(count(1)) }),
     ),
   ),
+  /** For an encryption key: the programs that re-encrypt their data, as `HOST/SERVICE`. */
+  reencrypts: Type.Optional(Type.Array(sentence(400))),
   /** The services that Rollcall would restart. Absent if there are none. */
   restarts: Type.Optional(
     Type.Array(

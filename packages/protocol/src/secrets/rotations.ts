@@ -264,6 +264,9 @@ export const rotationStatus = Type.Object({
   cutOff: Type.Array(participant()),
   /** Hosts that the deadline will lock out unless they update. Empty until halfway to the deadline. */
   wouldCutOff: Type.Array(participant()),
+  use: declaration.properties.use,
+  likelyUse,
+  expires: declaration.properties.expires,
 });
 export type RotationStatus = Static<typeof rotationStatus>;
 
@@ -271,8 +274,6 @@ export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
   /** The id of the running rotation or rehearsal that this one replaced. */
   superseded: Type.Optional(word()),
-  likelyUse,
-  expires: declaration.properties.expires,
   /** Only after a leak. */
   openAccess: Type.Optional(openAccess),
   /** Where the rotation will first stop despite `auto`. With `isSelfReported`, it waits in observe in any case. */

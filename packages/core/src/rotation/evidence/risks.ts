@@ -62,6 +62,7 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['usage_unreported', 'verifier'],
   ['probe_missing', 'service'],
   ['list_missing', 'service'],
+  ['reencryption_partial', 'service'],
   ['reencryption_unproven', 'service'],
   ['certificate_unprobed', 'service'],
   ['certificate_unreported', 'host'],

@@ -85,6 +85,7 @@ export interface TokenFileState {
   /** For a key: its programs get every accepted version. */
   readonly hasList?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;
+  readonly programs?: readonly { readonly service: string }[] | undefined;
   /** Each of its programs waits for a turn to restart. */
   readonly takesTurns?: boolean | undefined;
   /** Readers that may not see what the agent writes. */

@@ -5,11 +5,14 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import type { StartInput } from '../../secrets/rotation/kind.ts';
+import { containHost } from '../contain/contain-host.ts';
+import { continueCompromises } from '../contain/continue-compromises.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { destroyDisabledVersion, enableVersion } from '../manage-secrets/disabled-versions.ts';
 import { pauseRotation, resumeRotation } from './change-rotation.ts';
 import { observeRotations } from './observe-rotations.ts';
+import { planRotation } from './plan.ts';
 import { probeHub, rotateSecret } from './rotation.fixture.ts';
 import { rollBackRotation, stepRotations } from './rotation.ts';
 import { showRotation } from './show-rotation.ts';
@@ -212,4 +215,41 @@ it('searches a host after its restart, and takes a process with both keys for no
   expect(await settle()).toBe('accept, a copy_found');
   [a.host.scan, a.host.copies] = ['each time', [old, { ...old, version: 2 }]];
   expect(await settle()).toBe('observe, key signatures_valid');
+});
+
+it('stops until every instance of a service can re-encrypt', async () => {
+  b.file = {
+    programs: [{ id: 'run-2', service: 'web', state: 'up', isBehind: false, handover: 'holds', budget: '1' }],
+  };
+  await create(ENCRYPTS);
+  expect(await planRotation(hub, 'key')).toMatchObject({
+    reencrypts: ['a/web'],
+    unverified: [{ code: 'reencryption_partial' }],
+  });
+  await start();
+  expect(await settle()).toBe('accept, b/run reencryption_partial');
+  b.file = {};
+  expect(await settle()).toBe('done');
+});
+
+it('names a known copy in the plan', async () => {
+  await create(SIGNS);
+  expect((await planRotation(hub, 'key')).blockers).toEqual([]);
+  a.host.copies = [{ secret: 'key', version: 1, place: '/etc/app.env' }];
+  await beat(a);
+  expect((await planRotation(hub, 'key')).blockers).toMatchObject([{ who: 'a', code: 'copy_found' }]);
+});
+
+it('gives a running rotation no deadline for a compromised host, and starts another after it', async () => {
+  await create(ENCRYPTS);
+  a.result = 'running';
+  await start();
+  await settle();
+  await containHost(hub, 'b', {}, operator);
+  await containHost(hub, 'b', { trust: ['a'] }, operator);
+  expect(hub.secrets.rotation('key')).toMatchObject({ to: 2, terms: { deadlineMs: null } });
+  a.result = 'passed';
+  expect(await settle([a])).toBe('done');
+  await continueCompromises(hub);
+  expect([await settle([a]), states()]).toEqual(['done', ['disabled', 'disabled', 'current']]);
 });

@@ -2,7 +2,7 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
-import { concernsKey } from '@rollcall/core/internal/key-rotation';
+import { concernsKey, listReencrypters, predictCopies } from '@rollcall/core/internal/key-rotation';
 import { withoutAccepted } from '@rollcall/core/internal/risks';
 import { predictStop } from '@rollcall/core/internal/unverified';
 import {
@@ -120,6 +120,8 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const roles = findRoles(evidence.participants);
   const predicted = predictBlockers(evidence.participants, nowMs);
   const blockers = withoutAccepted(evidence.isKey ? predicted.filter(concernsKey) : predicted, evidence);
+  if (evidence.isKey)
+    blockers.push(...predictCopies(evidence.participants, hub.secrets.stateOf(secret).current, nowMs));
   blockers.push(...predictIssuerBlockers(hub, evidence.issuer, nowMs));
   if (roles.senders.length === 0) blockers.push({ who: secret, code: 'token_unassigned', sinceMs: nowMs });
   const { unreported = [], ahead = [] } = await showRestoreGap(hub, secret);
@@ -147,6 +149,9 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...roles,
     callers: newest.map(({ address, userAgent, atMs }) => ({ address, userAgent, at: toTime(atMs) })),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
+    ...(evidence.encrypts && {
+      reencrypts: listReencrypters(evidence.participants, []).map(({ host, service }) => `${host}/${service}`),
+    }),
     ...(restarts.length > 0 && { restarts }),
     blockers: sortBlockers(blockers).map(toJudgedRow),
     unverified: predictUnverified(secret, evidence, nowMs).map(toUnverifiedRow),

@@ -10,7 +10,6 @@ import type { Using } from '../../hub.ts';
 import { awaitAdoption } from '../../secrets/adoption/await-adoption.ts';
 import { retireRotation } from '../../secrets/master-key/retire.ts';
 import { listRotations } from '../../secrets/rotation/rotations.ts';
-import { showDeclaration } from '../manage-secrets/show-declaration.ts';
 import { showAccessToSecret } from '../show-access/open-access.ts';
 import { acceptUnverified } from './accept-unverified.ts';
 import { awaitCheck, awaitValue } from './await-issuer.ts';
@@ -52,9 +51,7 @@ export function registerRotationRoutes(
       hub.log.warn('the first step of a rotation failed; the hub retries', { job: 'rotation', ...cause });
     });
     const access = reason === 'leak' && (await showAccessToSecret(hub, body.secret));
-    const { likelyUse, expires: date } = await showDeclaration(hub, hub.db, body.secret);
-    const declared = { ...(likelyUse && { likelyUse }), ...(date !== undefined && { expires: date }) };
-    const status = { ...access, ...declared, ...(await showRotation(hub, id)), ...(await showStop(hub, body.secret)) };
+    const status = { ...access, ...(await showRotation(hub, id)), ...(await showStop(hub, body.secret)) };
     return supersedes === null ? status : { ...status, superseded: supersedes };
   };
   on(routes.startRotation, ({ body, actor }) => start(body, actor));

@@ -27,6 +27,7 @@ import { MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 import { showUnassigned } from '../manage-secrets/scan-hosts.ts';
+import { showDeclaration } from '../manage-secrets/show-declaration.ts';
 import { judgeRefused } from '../manage-secrets/show-secret.ts';
 import { hostsDeadlineWouldCutOff, kindOf } from './kind-of.ts';
 import { showRunPolicy } from './policy-kind.ts';
@@ -42,8 +43,12 @@ export async function showRotation(
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
   const toRow = (one: Blocker): BlockerRow => toJudgedRow(withStores(hub, rotation.secret, one));
+  const { use, likelyUse, expires } = await showDeclaration(hub, hub.db, rotation.secret);
   const status: RotationStatus = {
     rotation: toRotationRow(view.rotation),
+    ...(use && { use }),
+    ...(likelyUse && { likelyUse }),
+    ...(expires && { expires }),
     blockers: await listRows(hub, view.blockers, perKind, toRow),
     unverified: await listRows(hub, view.unverified ?? [], perKind, toUnverifiedRow),
     ...(Number.isFinite(perKind) && {

@@ -232,6 +232,7 @@ function toTokenFile(
     checksTokens,
     hasList: file.hasList,
     reencrypters: file.reencrypters,
+    programs: file.programs,
     restartsAtSwitch,
     gaps,
     isCurrent: running === null || holds === stayingVersion(running),

@@ -90,6 +90,7 @@ export async function readEvidence(
     participants: participants.map((one) => judgeLostPods(withNamedSources(one, pods), rotation, quietWindowMs)),
     issuer,
     isKey: isKey(hub.secrets.declaration(secret)),
+    encrypts: hub.secrets.declaration(secret).use === 'encrypts',
     callersBehind: unsettled,
     excused,
     hasLostCallers: hasLost,
