@@ -76,7 +76,10 @@ describe.skipIf(!isInstalled('bash'))('bash completes', () => {
       ['rotation', 'start', 'master', '--reason', ''],
       ['planned', 'leak'],
     ],
-    [['--json', 'rotation', 'start', 'master', '--ex'], ['--exclude']],
+    [
+      ['--json', 'rotation', 'start', 'master', '--ex'],
+      ['--exclude', '--expires'],
+    ],
     [['rotation', 'start', 'master', '--reason', 'l'], ['leak']],
     [
       ['pin', 'accept-first-use', 'o'],

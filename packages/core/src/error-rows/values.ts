@@ -21,7 +21,7 @@ export const valueRows = {
   declaration_unsupported: [409, 1, 'The declaration does not fit this kind of secret.', 'The master key takes no declaration. A credential with an issuer or with fields is always sent, and has no format.'],
   declaration_scheduled: [409, 1, 'The secret has a schedule that could not run with this declaration.', 'Remove it first: `rollcall rotation unschedule SECRET`.'],
   declaration_unconfirmed: [409, 1, 'With this use, the hub destroys old versions 30 days after they were disabled. Data that needs them becomes unreadable.', 'If nothing needs them, run `rollcall secret declare SECRET --use USE --yes`.'],
-  declaration_ignored: [409, 1, 'The hub is too old for a declaration, and ignored it.', 'Upgrade the hub, then run `rollcall secret declare`.'],
+  declaration_ignored: [409, 1, 'The hub is too old for a declaration, and ignored it.', 'Upgrade the hub, then run `rollcall secret declare SECRET`.'],
   format_invalid: [400, 2, 'Invalid format.', 'Use keep, rcf, uuid, hex:BYTES, base64:BYTES, base64url:BYTES, alphanumeric:LENGTH or chars:LENGTH:ALPHABET, with a size up to 512. A prefix goes first, as in whsec_+base64:24. See docs/reference/formats.md.'],
   format_guessable: [400, 2, 'Values of this format could be guessed.', 'A format needs 120 random bits and 22 characters. Declare a longer one, such as `--format hex:32` or `--format alphanumeric:32`.'],
 } as const;

@@ -22,7 +22,7 @@ export async function loadBcrypt(beforeLoad?: () => void): Promise<void> {
 export function bcrypt(value: string, saltSeed: string): string {
   if (library === undefined) throw new TypeError('templates: bcrypt is not loaded');
   const salt =
-    SETTINGS + library.encodeBase64(hash('sha256', `rollcall bcrypt salt ${saltSeed}`, 'buffer'), SALT_BYTES);
+    SETTINGS + library.encodeBase64(hash('sha256', `rollcall/bcrypt-salt/v1 ${saltSeed}`, 'buffer'), SALT_BYTES);
   const key = hash('sha256', salt + value);
   if (remembered.size >= MAX_REMEMBERED) remembered.clear();
   const result = remembered.get(key) ?? library.hashSync(value, salt);

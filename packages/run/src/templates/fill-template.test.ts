@@ -93,9 +93,9 @@ it('hashes as libxcrypt does, with a salt that does not depend on the token', as
     fillTemplate(text, [{ version, token }], { saltSeed: 'fleet' });
   // From Python's crypt.crypt(TOKEN, SALT).
   expect([hashOf('abc'), hashOf('x'.repeat(72)), hashOf('abc', 2)]).toEqual([
-    '$2a$10$smuVZihnSuC.e2MdSJJv8u2knjAWtFGJ7kSnseUJcU9O9v9HHUNTy',
-    '$2a$10$smuVZihnSuC.e2MdSJJv8uoBFdWC7UEMcUCl47trMwIf6j0CFel5G',
-    '$2a$10$45F5XFOkm0cWdPfUGJh2Vu6mwK0PhdLz6KmJEPi4/JZUy7PH18vQW',
+    '$2a$10$uOh9XQcy4cZYUHIcFBqNtO8mRqXtLx5ddNcHHYCj83oHp0Qtix4C6',
+    '$2a$10$uOh9XQcy4cZYUHIcFBqNtO27QX.yyOQTnlP.lB6YP9SL6jiYyJoGO',
+    '$2a$10$z513OpwsO0mFWsD.ORyvi.pCvkhN2JoFfZR6UTSgTykgda4q/WAfm',
   ]);
   expect(() => hashOf('x'.repeat(73))).toThrow(unusable('72 bytes'));
   expect(() => fill(text, 'x'.repeat(73))).toThrow(unusable('72 bytes'));
