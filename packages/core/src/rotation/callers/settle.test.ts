@@ -151,6 +151,13 @@ describe('no false alarm:', () => {
     );
   });
 
+  it('a replaced pod stays steady across a late report, also with a window that is shorter than a heartbeat', () => {
+    const world = { timing: { quietWindowMs: 300, heartbeatMs: 1_000 } };
+    const replaced = [...calls(job, 'shop/1.0', [-0.4, -0.4, 1]), ...calls('b', 'shop/1.0', [-0.2, 40, 1])];
+    expect(holders(world, [...calls(job, 'shop/1.0', [-40, -11, 1]), ...replaced], 40)).toEqual([]);
+    expect(holders(world, replaced, 40)).toEqual([`${job} asks`]);
+  });
+
   it('a job that was fixed needs no person, if it keeps its address or has a name of its own', () => {
     const input = fc.record({
       world: fc.record({ timing, isUnattended: fc.boolean() }),

@@ -205,7 +205,7 @@ function isSteady({ history, workload, call, run, late }: OldCaller, terms: Call
     return one.pauseMs <= breakMs(history.verifier, terms) && untilMs - sinceMs > terms.quietWindowMs;
   };
   // An outage of the hub or of a verifier splits a run, so the runs shortly before count too.
-  const earliestMs = run.fromMs - PATIENT_WINDOWS * terms.quietWindowMs;
+  const earliestMs = run.fromMs - PATIENT_WINDOWS * breakMs(history.verifier, terms);
   return workload.runs.get(history)?.some((one) => one.untilMs >= earliestMs && isLong(one)) === true;
 }
 
