@@ -32,12 +32,19 @@ const PID = /\[(\d{1,10})|\b[\da-f]{8}\.([\da-f]{1,8})\b/;
 /** A longer line is a statement. */
 const LONGEST_LINE = 4_096;
 const REMEMBERED_LOGINS = 10_000;
+/** A health check connects and never logs in, so the oldest are dropped. */
+const UNFINISHED_LOGINS = 100;
 
-type Started = Pick<LoggedLogin, 'address' | 'method' | 'hbaLine'>;
+export type Started = Pick<LoggedLogin, 'address' | 'method' | 'hbaLine'>;
 
-/** The lines of a login share only the process id. A role with NOLOGIN gives a login first, and then a refusal. */
-export function createLoginParser(): (line: string) => LoggedLogin | undefined {
-  let newer = new Map<number | undefined, Started>();
+/**
+ * The lines of a login share only the process id. A role with NOLOGIN gives a login first, and then a refusal.
+ * The parser keeps `unfinished` current, so that another parser can continue in the middle of a login.
+ */
+export function createLoginParser(
+  unfinished: Map<number, Started> = new Map(),
+): (line: string) => LoggedLogin | undefined {
+  let newer = new Map<number | undefined, Started>(unfinished);
   let older = new Map<number | undefined, Started>();
   return (line) => {
     if (line.length > LONGEST_LINE || !RELEVANT.test(line)) return undefined;
@@ -47,11 +54,15 @@ export function createLoginParser(): (line: string) => LoggedLogin | undefined {
     const { address } = started;
     const remember = (next: Started): void => {
       if (newer.size >= REMEMBERED_LOGINS) [older, newer] = [newer, new Map()];
-      if (pid !== undefined) newer.set(pid, next);
+      if (pid === undefined) return;
+      newer.set(pid, next);
+      unfinished.set(pid, next);
+      if (unfinished.size > UNFINISHED_LOGINS) unfinished.delete(unfinished.keys().next().value ?? 0);
     };
     const [, user, database, application = ''] = AUTHORIZED.exec(message) ?? [];
     if (user !== undefined) {
       remember({ address });
+      unfinished.delete(pid ?? 0);
       return { ...started, user, database, application, pid };
     }
     for (const [refusal, pattern] of REFUSALS) {

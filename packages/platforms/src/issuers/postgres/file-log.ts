@@ -1,10 +1,9 @@
 /** A server log on the issuer's host. */
 import { codeOf } from '../../error-text.ts';
-import type { UsageCursor } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import type { LogFollower } from '../../log-follower.ts';
-import { createLoginParser, type LoggedLogin } from './connection-log.ts';
-import type { LogSource } from './log-source.ts';
+import { createLoginParser, type LoggedLogin, type Started } from './connection-log.ts';
+import type { LogSource, PostgresCursor } from './log-source.ts';
 
 /** The logging collector writes a moment after the login. */
 const LOG_DELAY_MS = 2_000;
@@ -13,14 +12,15 @@ const POLL_MS = 50;
 
 export function createFileLog(ports: IssuerContext, path: string): LogSource {
   const { clock, signal } = ports;
-  const parse = createLoginParser();
+  let unfinished = new Map<number, Started>();
   let follower: LogFollower | undefined;
   let onLogin = (_login: LoggedLogin): void => undefined;
 
-  /** Reads to the end of the log, and further until `isDone`. Returns a reason if the log cannot serve as evidence. */
-  const read = async (cursor: UsageCursor, isDone: () => boolean): Promise<string | undefined> => {
+  const follow = (cursor: PostgresCursor): LogFollower => {
+    unfinished = new Map(cursor.unfinished);
+    const parse = createLoginParser(unfinished);
     const miss = () => void Object.assign(cursor, { hasMissed: true });
-    follower ??= ports.followLog({
+    return ports.followLog({
       path,
       from: cursor.log,
       now: () => clock.now(),
@@ -31,10 +31,16 @@ export function createFileLog(ports: IssuerContext, path: string): LogSource {
         if (login !== undefined) onLogin(login);
       },
     });
+  };
+
+  /** Reads to the end of the log, and further until `isDone`. Returns a reason if the log cannot serve as evidence. */
+  const read = async (cursor: PostgresCursor, isDone: () => boolean): Promise<string | undefined> => {
+    follower ??= follow(cursor);
     for (const startMs = clock.monotonic(); !signal.aborted && clock.monotonic() - startMs < CATCH_UP_MS; ) {
       const isLate = clock.monotonic() - startMs > LOG_DELAY_MS;
       const isAtEnd = await follower.read().catch((error: unknown) => codeOf(error));
       cursor.log = follower.position();
+      cursor.unfinished = [...unfinished];
       if (isAtEnd === true && isDone()) return undefined;
       if (isAtEnd === true && isLate) return `the issuer's own login is missing from ${path}`;
       if (typeof isAtEnd === 'string' && isLate) return `${isAtEnd} for ${path}`;

@@ -1,6 +1,6 @@
 /** A server's log. Only a marked login of the issuer proves that it is the right one, and that it has logins in a known form. */
 import type { UsageCursor } from '../../issuer.ts';
-import type { LoggedLogin } from './connection-log.ts';
+import type { LoggedLogin, Started } from './connection-log.ts';
 
 export interface Marker {
   /** The application name of the login. */
@@ -9,6 +9,8 @@ export interface Marker {
 }
 
 export interface PostgresCursor extends UsageCursor {
+  /** By process id, the logins whose first lines are before the position in the log file. */
+  unfinished?: [number, Started][];
   /** For each server with a fetched log: the last marker that it has shown, and the later ones. */
   markers?: Record<string, { seen?: Marker; awaited: Marker[] }>;
   /** For each server, when its sessions were last read, by its own clock. */
