@@ -17,6 +17,7 @@ const OF_OTHER_COMMANDS: ReadonlySet<string> = new Set([
   'run_listen_failed',
   'run_mount_unusable',
   'run_not_granted',
+  'run_port_unguarded',
   'run_program_unusable',
   'run_secret_missing',
   'run_secret_withdrawn',

@@ -197,6 +197,9 @@ export const rotations: Ledger = {
   run_backend_exposed: wrapperGaps,
   run_backend_unknown: wrapperGaps,
   run_token_misplaced: wrapperGaps,
+  run_others_refused: { unfollowed: 'It needs a program with logins of its own.' },
+  run_callers_dropped: { unfollowed: 'It needs a program that derives credentials from the secret.' },
+  run_requests_unread: { unfollowed: 'The fix is a change to the caller.' },
   run_not_running: testsIn(
     RUN,
     false,

@@ -33,7 +33,21 @@ const kinds = [
   'reencrypts',
   /** From the agent: the program `id` may re-encrypt now. `version` is the order. */
   'order',
+  /** The wrapper on the port `id` has refused requests that the program might have accepted. */
+  'declines',
+  /** The program behind the port `id` has accepted callers with other credentials. */
+  'shares',
+  /** Since its restart with another version, the program behind the port `id` refuses some of those callers. */
+  'drops',
+  /** The program behind the port `id` has accepted a request in which the wrapper could not look for the secret. */
+  'unread',
 ] as const;
+
+/**
+ * The offset has four bits for the kind. All kinds from `order` on share the last value, which an agent of 0.4.0 ignores.
+ * The bits of `detail` tell them apart, so they have no detail of their own.
+ */
+const LAST_SLOT = 15;
 
 export interface Claim {
   readonly kind: (typeof kinds)[number];
@@ -50,12 +64,15 @@ export const CLAIMS_END: bigint = 1n << 62n;
 
 /** Offsets are even, because the kernel merges adjacent locks. */
 export function encodeClaim({ kind, version, id, detail = 0 }: Claim): bigint {
-  return (BigInt(kinds.indexOf(kind)) << 58n) | (BigInt(version) << 32n) | (BigInt(detail) << 23n) | (BigInt(id) << 1n);
+  const index = kinds.indexOf(kind);
+  const [slot, rest] = index < LAST_SLOT ? [index, detail] : [LAST_SLOT, index - LAST_SLOT];
+  return (BigInt(slot) << 58n) | (BigInt(version) << 32n) | (BigInt(rest) << 23n) | (BigInt(id) << 1n);
 }
 
 /** `undefined` for a kind that a later release has added. */
 export function decodeClaim(offset: bigint): Claim | undefined {
   const read = (from: bigint, bits: number): number => Number(BigInt.asUintN(bits, offset >> from));
-  const kind = kinds[read(58n, 4)];
-  return kind && { kind, version: read(32n, 26), id: read(1n, 22), detail: read(23n, 9) };
+  const [slot, rest] = [read(58n, 4), read(23n, 9)];
+  const [kind, detail] = slot < LAST_SLOT ? [kinds[slot], rest] : [kinds[slot + rest], 0];
+  return kind && { kind, version: read(32n, 26), id: read(1n, 22), detail };
 }
