@@ -54,6 +54,8 @@ export interface VerbOptions {
   readonly description: string;
   readonly choices?: readonly string[];
   readonly required?: boolean;
+  /** Gives a list. Unlike `<value...>`, each flag takes one word, so an argument may follow it. */
+  readonly repeats?: boolean;
 }
 
 export interface Verb {
@@ -99,12 +101,13 @@ export function addVerb(
 ): Command {
   const description = [`${verb.summary}.`, verb.details ?? []].flat().join(' ');
   const command = parent.command(verb.usage).summary(verb.summary).description(description);
-  for (const { flags, description, choices, required } of verb.options) {
+  for (const { flags, description, choices, required, repeats } of verb.options) {
     const option = new Option(flags, required === true ? `${description} (required)` : description).makeOptionMandatory(
       required === true,
     );
     if (flags.endsWith(HOSTS))
       option.argParser((text, earlier: string[] | undefined) => [...(earlier ?? []), ...splitHosts(text)]);
+    if (repeats) option.argParser((text, earlier: string[] | undefined) => [...(earlier ?? []), text]);
     command.addOption(choices === undefined ? option : option.choices(choices));
   }
   command.addHelpText(

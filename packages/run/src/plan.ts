@@ -1,6 +1,5 @@
 /** What the command line hands to the wrapper of `rollcall run`. It contains no secret. */
 import type { KeyList } from '@rollcall/core/internal/uses';
-import type { TokenPlacement } from '@rollcall/protocol/internal/network';
 
 export interface RunPlan {
   readonly command: readonly [string, ...string[]];
@@ -41,20 +40,44 @@ export interface Address {
   readonly host: string;
   readonly port: number;
   readonly text: string;
+  /** A Unix socket, in place of host and port. */
+  readonly path?: string;
 }
 
-export interface PortPlan {
+/** For the header `Host` of the wrapper's own requests. */
+export function hostOf({ path, text }: Address): string {
+  return path === undefined ? text : 'localhost';
+}
+
+export interface Port {
   /** Without a host, all addresses. `fd` is the socket that systemd has opened there. */
   readonly listen: { readonly host?: string; readonly port: number; readonly fd?: number | undefined };
   /** Without it, each process gets a port of its own in place of `{port}`, and starts before the old one stops. */
   readonly to: Address | undefined;
   readonly readyPath: string | undefined;
+}
+
+export interface PortPlan {
+  readonly ports: readonly [Port, ...Port[]];
   readonly holdLimit: number;
   readonly holdTimeoutMs: number;
 }
 
-export interface ProxyPlan extends PortPlan, TokenPlacement {
-  readonly readyPath: string;
+/** Where requests have the secret. Each field is a flag of the command line. */
+export interface Places {
+  readonly header?: readonly string[] | undefined;
+  readonly basicUser?: readonly string[] | undefined;
+  readonly queryParameter?: readonly string[] | undefined;
+  readonly cookie?: readonly string[] | undefined;
+  readonly bodyField?: readonly string[] | undefined;
+  readonly jwt?: boolean | undefined;
+  readonly hmacHeader?: readonly string[] | undefined;
+}
+
+export interface ProxyPlan extends PortPlan {
+  readonly places: Places;
+  /** A request without the secret passes too. */
+  readonly sharesPort?: boolean | undefined;
   readonly exemptPaths: readonly string[];
   readonly trustedProxies: readonly string[];
   readonly tls?: { readonly cert: string; readonly key: string } | undefined;

@@ -106,7 +106,7 @@ async function notGranted(
   const dynamicUser = await findDynamicUser({ io });
   const flags = Object.entries({
     secret,
-    ...(service && { listen: options.listen, name: options.name, 'tls-identity': service.identity }),
+    ...(service && { listen: options.listen?.at(-1), name: options.name, 'tls-identity': service.identity }),
     grant: dynamicUser ?? (isAccount(io.user) ? io.user : String(io.configFiles.uid)),
   }).flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${shellWord(value)}`));
   const command = `\`rollcall run ${flags.join(' ')}${choiceFlags(options)}\``;

@@ -2,28 +2,39 @@
 import { basename, resolve } from 'node:path';
 import { BUDGET_PATTERN, DEFAULT_BUDGET } from '@rollcall/core/internal/run';
 import { parseListenAddress, tokenFileList } from '@rollcall/protocol';
-import type { Address, PortPlan, ProxyPlan, RunPlan } from '@rollcall/run/internal/launch';
+import type { Address, Port, RunPlan } from '@rollcall/run/internal/launch';
 import type { AgentChoice } from '../services/local-agent.ts';
 import { durationOption } from '../time-option.ts';
 import { usageError } from '../usage-error.ts';
 
 /** The flags that need --listen, those that need any port, and those that need any restart. */
-const proxyTexts = ['acceptFile', 'header', 'basicUser', 'queryParameter', 'tlsCert', 'tlsKey', 'tlsIdentity'] as const;
-const portTexts = ['to', 'readyPath', 'holdLimit', 'holdTimeout'] as const;
+const proxyTexts = ['acceptFile', 'tlsCert', 'tlsKey', 'tlsIdentity'] as const;
+const proxyLists = [
+  'header',
+  'basicUser',
+  'queryParameter',
+  'cookie',
+  'bodyField',
+  'hmacHeader',
+  'exemptPath',
+  'trustedProxy',
+] as const;
+const portTexts = ['holdLimit', 'holdTimeout'] as const;
+const portLists = ['to', 'readyPath'] as const;
 const daemonTexts = ['name', 'maxUnavailable', 'startTimeout', 'reencrypt', 'verify'] as const;
 type TextFlag = (typeof proxyTexts | typeof portTexts | typeof daemonTexts)[number];
+type ListFlag = (typeof proxyLists | typeof portLists)[number] | 'secret' | 'listen' | 'hold';
 
-export interface RunOptions extends AgentChoice, Partial<Readonly<Record<TextFlag, string>>> {
-  readonly secret?: readonly string[];
+export interface RunOptions
+  extends AgentChoice,
+    Partial<Readonly<Record<TextFlag, string> & Record<ListFlag, readonly string[]>>> {
   readonly install?: string;
   readonly restart?: boolean;
-  readonly listen?: string;
-  readonly hold?: string;
+  readonly sharePort?: boolean;
+  readonly jwt?: boolean;
   readonly template?: string;
   readonly grant?: string;
   readonly drainTimeout?: string;
-  readonly exemptPath?: readonly string[];
-  readonly trustedProxy?: readonly string[];
 }
 
 export interface WantedSecret {
@@ -44,7 +55,6 @@ export interface Grant {
 
 export const DEFAULTS = { timeout: '30s', holdTimeout: '90s', holdLimit: '1000' } as const;
 const MAX_TIMEOUT_MS = 86_400_000;
-const TO_HINT = 'Let the program listen on loopback, and name that address: --to 127.0.0.1:8081.';
 const NAME_CHARACTERS = 64;
 
 export function readSecrets(options: RunOptions): WantedSecret[] {
@@ -80,8 +90,8 @@ function checkCombination(options: RunOptions): void {
       '--listen checks the token of each request, and --hold does not.',
     );
   const needs = [
-    [[...proxyTexts, 'exemptPath', 'trustedProxy'], listen !== undefined, '--listen'],
-    [portTexts, (listen ?? hold) !== undefined, '--listen or --hold'],
+    [[...proxyTexts, ...proxyLists, 'jwt', 'sharePort'], listen !== undefined, '--listen'],
+    [[...portTexts, ...portLists], (listen ?? hold) !== undefined, '--listen or --hold'],
     [daemonTexts, isDaemon(options), '--restart, --listen or --hold'],
   ] as const;
   for (const [keys, isMet, needed] of needs) {
@@ -129,8 +139,9 @@ export function readService(options: RunOptions, program: string): Pick<RunPlan,
 
 function serviceNameOf({ name, listen, hold }: RunOptions, program = ''): string {
   if (name !== undefined) return name;
-  if (listen !== undefined) return `port-${readListen('--listen', listen).port}`;
-  if (hold !== undefined) return `port-${readListen('--hold', hold).port}`;
+  // In 0.4.0 only the last address counted, and grants have that name.
+  const address = (listen ?? hold)?.at(-1);
+  if (address !== undefined) return `port-${readListen(listen ? '--listen' : '--hold', address).port}`;
   const words = basename(program)
     .toLowerCase()
     .match(/[a-z0-9]+/g) ?? ['program'];
@@ -163,85 +174,18 @@ export function isAccount(name: string): boolean {
   return tokenFileList.items['owner']?.kind.parse(name) !== undefined;
 }
 
-export function readProxy(options: RunOptions, args: readonly string[] = []): ProxyPlan | undefined {
-  const { header, basicUser, queryParameter, tlsCert, tlsKey, readyPath = '/' } = options;
-  const { exemptPath: exemptPaths = [], trustedProxy: trustedProxies = [] } = options;
-  if (options.listen === undefined) return undefined;
-  const port = readPort('--listen', options.listen, options, args);
-  if ([header, basicUser, queryParameter].filter((one) => one !== undefined).length > 1)
-    throw usageError('specify only one of --header, --basic-user and --query-parameter');
-  check('header', '--header', header);
-  check('basic_user', '--basic-user', basicUser);
-  check('query_parameter', '--query-parameter', queryParameter);
-  check('trusted_proxies', '--trusted-proxy', trustedProxies);
-  for (const path of exemptPaths) checkPath(path);
-  if (
-    (tlsCert === undefined) !== (tlsKey === undefined) ||
-    (tlsCert !== undefined && options.tlsIdentity !== undefined)
-  )
-    throw usageError('specify either --tls-cert with --tls-key, or --tls-identity');
-  return {
-    ...port,
-    basicUser,
-    queryParameter,
-    exemptPaths,
-    readyPath,
-    trustedProxies,
-    header: header ?? (basicUser === undefined ? 'X-Node-Token' : 'Authorization'),
-    tls: tlsCert === undefined ? undefined : { cert: resolve(tlsCert), key: resolve(tlsKey ?? '') },
-  };
-}
-
-export function readHold(options: RunOptions, args: readonly string[] = []): PortPlan | undefined {
-  return options.hold === undefined ? undefined : readPort('--hold', options.hold, options, args);
-}
-
-function readPort(flag: string, address: string, options: RunOptions, args: readonly string[]): PortPlan {
-  const { readyPath, holdLimit = DEFAULTS.holdLimit } = options;
-  const listen = readListen(flag, address);
-  if (options.to === undefined && !args.some((text) => text.includes('{port}')))
-    throw usageError(
-      `${flag} requires --to, or {port} in the arguments of the program`,
-      `${TO_HINT} If it can run twice, let it listen at 127.0.0.1:{port} instead.`,
-    );
-  const to = options.to === undefined ? undefined : readTo(options.to);
-  if (listen.port === to?.port && [undefined, '0.0.0.0', '::', 'localhost', to.host].includes(listen.host))
-    throw usageError(
-      `${flag} and --to are the same address`,
-      'Move the program to another port, and name that in --to.',
-    );
-  if (readyPath !== undefined) checkPath(readyPath);
-  if (!/^\d{1,6}$/.test(holdLimit)) throw usageError('--hold-limit must be a whole number below a million');
-  const holdTimeoutMs = readTimeout('--hold-timeout', options.holdTimeout ?? DEFAULTS.holdTimeout);
-  return { listen, to, readyPath, holdLimit: Number(holdLimit), holdTimeoutMs };
-}
-
-function checkPath(path: string): void {
-  if (!/^\/[!-~]*$/.test(path) || /[?#*]/.test(path))
-    throw usageError(
-      'a path must start with /, and have no query, space or wildcard',
-      'Write it as callers send it: /healthz.',
-    );
-}
-
 export function readTimeout(flag: string, text: string = DEFAULTS.timeout): number {
   const ms = durationOption(flag, text);
   if (ms > MAX_TIMEOUT_MS) throw usageError(`${flag} must be at most 24h`);
   return ms;
 }
 
-function readListen(flag: string, text: string): PortPlan['listen'] {
+export function readListen(flag: string, text: string): Port['listen'] {
   const { host, port } = readAddress(flag, text);
   return /^:?\d+$/.test(text) ? { port } : { host, port };
 }
 
-function readTo(text: string): Address {
-  const to = readAddress('--to', text.replace(/^http:\/\/(.*?)\/?$/, '$1').replace(/^localhost:/, ':'));
-  if (!/^(?:127\.[\d.]+|::1)$/.test(to.host)) throw usageError('--to must be a loopback address', TO_HINT);
-  return to;
-}
-
-function readAddress(flag: string, text: string): Address {
+export function readAddress(flag: string, text: string): Address {
   try {
     const address = parseListenAddress(text.replace(/^:?(?=\d+$)/, '127.0.0.1:'));
     if (address.port > 0) return address;
@@ -252,7 +196,7 @@ function readAddress(flag: string, text: string): Address {
 }
 
 /** Applies the rule of a token file's setting. */
-function check(key: string, what: string, value: unknown, hint?: string): void {
+export function check(key: string, what: string, value: unknown, hint?: string): void {
   const kind = Object.values(tokenFileList.items).find((row) => row.key === key)?.kind;
   if (value !== undefined && kind?.parse(value) === undefined) throw usageError(`${what} ${kind?.accepts}`, hint);
 }

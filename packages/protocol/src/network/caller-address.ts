@@ -5,6 +5,7 @@ import { forwardedAddresses } from './network.ts';
 export interface CallerAddress {
   /** `connection` is the peer address of the connection. */
   of(connection: string, forwardedFor: string): string;
+  isProxy(connection: string): boolean;
   /** The rightmost address that is not a trusted proxy, or `undefined` if the header has no address. */
   forwarded(forwardedFor: string): string | undefined;
 }
@@ -28,11 +29,12 @@ export function createCallerAddress(trustedProxies: readonly string[]): CallerAd
     }
     return nearest;
   };
+  const isProxy = (address: string): boolean => trustedProxies.length > 0 && isIP(address) !== 0 && isTrusted(address);
   return {
+    isProxy,
     of: (connection, forwardedFor) => {
       const address = plainAddress(connection);
-      const isProxy = isIP(address) !== 0 && isTrusted(address);
-      return (isProxy ? forwarded(forwardedFor) : undefined) ?? address;
+      return (isProxy(address) ? forwarded(forwardedFor) : undefined) ?? address;
     },
     forwarded,
   };

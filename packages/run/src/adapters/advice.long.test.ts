@@ -82,12 +82,17 @@ it.each([
 });
 
 it('has no gaps once /proc/net is readable, the program is on loopback, and its caller uses the header', async () => {
+  const expectedHeader = 'X-Node-Token';
   const proxy: ProxyPlan = {
-    listen: { host: '127.0.0.1', port: 8080 },
-    to: { host: '127.0.0.1', port: 8081, text: '127.0.0.1:8081' },
-    header: 'X-Node-Token',
+    ports: [
+      {
+        listen: { host: '127.0.0.1', port: 8080 },
+        to: { host: '127.0.0.1', port: 8081, text: '127.0.0.1:8081' },
+        readyPath: '/',
+      },
+    ],
+    places: { header: [expectedHeader] },
     exemptPaths: [],
-    readyPath: '/',
     trustedProxies: [],
     holdLimit: 9,
     holdTimeoutMs: WAIT.timeout,
@@ -97,11 +102,11 @@ it('has no gaps once /proc/net is readable, the program is on loopback, and its 
   const call = (header: string): string => `curl -sf --noproxy '*' -o /dev/null -H "${header}: $KEY" 127.0.0.1:8080`;
   for (const [procOptions, address, header, expected] of [
     ['subset=pid', '0.0.0.0', 'X-Key', ['unlisted', 'misplaced']],
-    ['rw', '0.0.0.0', proxy.header, ['exposed']],
-    ['rw', '127.0.0.1', proxy.header, []],
+    ['rw', '0.0.0.0', expectedHeader, ['exposed']],
+    ['rw', '127.0.0.1', expectedHeader, []],
   ] as const) {
     // The wrapper renews its claims five times a second.
-    const script = `python3 '${DAEMON}' KEY 8081 0 ${address} & ${call(header)}; ${call(proxy.header)} && sleep 0.5 && echo up; wait`;
+    const script = `python3 '${DAEMON}' KEY 8081 0 ${address} & ${call(header)}; ${call(expectedHeader)} && sleep 0.5 && echo up; wait`;
     const stop = await start(script, { proxy }, procOptions);
     await expect.poll(gaps, WAIT).toEqual(expected);
     await stop();

@@ -57,15 +57,16 @@ async function main(): Promise<void> {
 
 /** Each is loaded only if it is needed, to save memory. */
 async function createFront({ proxy, hold, secrets }: RunPlan): Promise<Front | undefined> {
-  if (proxy === undefined) return hold && new (await import('./front/tcp-front.ts')).TcpFront(withPassedSocket(hold));
+  if (proxy === undefined) return hold && new (await import('./front/tcp-front.ts')).TcpFront(withPassedSockets(hold));
   return new (await import('./front/token-front.ts')).TokenFront(
-    withPassedSocket(proxy),
+    withPassedSockets(proxy),
     secrets[0]?.acceptPath !== undefined,
   );
 }
 
-function withPassedSocket<Plan extends PortPlan>(plan: Plan): Plan {
-  return { ...plan, listen: { ...plan.listen, fd: takePassedSocket(plan.listen) } };
+function withPassedSockets<Plan extends PortPlan>(plan: Plan): Plan {
+  const ports = plan.ports.map((port) => ({ ...port, listen: { ...port.listen, fd: takePassedSocket(port.listen) } }));
+  return { ...plan, ports };
 }
 
 function fail({ code, cause }: WrapperError): never {

@@ -7,7 +7,7 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { CLAIM_IDS, describeStartFailure, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { chooseToken } from '../credentials/choose-token.ts';
-import { type Address, PORT_PLACEHOLDER, type PortPlan, type RunPlan, type Token } from '../plan.ts';
+import { type Address, PORT_PLACEHOLDER, type Port, type RunPlan, type Token } from '../plan.ts';
 import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
 import { CANNOT_START, waitLimitMs } from '../supervisor/restart.ts';
 import type {
@@ -43,7 +43,7 @@ const FROM_TERMINAL: readonly Signal[] = ['SIGINT', 'SIGQUIT', 'SIGWINCH'];
 
 export class Wrapper {
   readonly #plan: RunPlan;
-  readonly #port: PortPlan | undefined;
+  readonly #ports: readonly Port[];
   readonly #front: Front | undefined;
   readonly #witness: StopWitness | undefined;
   readonly #template: ProcessTemplate | undefined;
@@ -67,7 +67,7 @@ export class Wrapper {
 
   constructor(plan: RunPlan, front: Front | undefined, witness: StopWitness | undefined, template?: ProcessTemplate) {
     this.#plan = plan;
-    this.#port = plan.proxy ?? plan.hold;
+    this.#ports = (plan.proxy ?? plan.hold)?.ports ?? [];
     this.#front = front;
     this.#witness = witness;
     this.#template = template;
@@ -79,8 +79,8 @@ export class Wrapper {
 
   /** Resolves when the program has ended for good. Rejects only before its first start. */
   async run(): Promise<Exit> {
-    if (this.#port?.to !== undefined && (await isListening(this.#port.to)))
-      throw new RollcallError('run_backend_taken');
+    for (const { to } of this.#ports)
+      if (to !== undefined && (await isListening(to))) throw new RollcallError('run_backend_taken');
     await this.#front?.listen();
     this.#hasBegun = true;
     this.#front?.look(this.#state.files[0]);
@@ -177,7 +177,7 @@ export class Wrapper {
       case 'log_restart':
         return this.#plan.isQuiet ? undefined : say(`restarted the program with ${this.#describeVersions()}`);
       case 'log_silence':
-        return say(describeSilence(this.#backends.get(this.#state.run.id)?.to, this.#port));
+        return say(describeSilence(this.#backends.get(this.#state.run.id)?.to, this.#ports));
       case 'log_failure':
         return warn(
           action.cause.kind === 'refused' ? 'run_token_refused' : 'run_restart_failed',
@@ -218,8 +218,9 @@ export class Wrapper {
     const tokens = credentials.map(({ version, token, other }) => ({ version, token, ...(other && { other }) }));
     this.#tell({ type: 'started', tokens });
     try {
-      const to = this.#port && (this.#port.to ?? (await pickAddress()));
-      const command = commandOf(this.#plan, this.#port?.to === undefined ? to : undefined);
+      const [port] = this.#ports;
+      const to = port && (port.to ?? (await pickAddress()));
+      const command = commandOf(this.#plan, port?.to === undefined ? to : undefined);
       const rendering = credentials[0] && this.#template?.open(credentials[0], command);
       if (rendering !== undefined) this.#renderings.set(run, rendering);
       const invocation = this.#unit.handOver(rendering?.command ?? command);
@@ -256,6 +257,7 @@ export class Wrapper {
       const elapsedMs = this.#clock.monotonic() - startedAtMs;
       const found = await front.probe(backend, startTimeoutMs, elapsedMs >= startTimeoutMs).catch(warnAbout);
       if (found === 'taken') this.#tell({ type: 'port_taken', run });
+      else if (found === 'unguarded') this.#tell({ type: 'aborted', error: { code: 'run_port_unguarded' } });
       else if (found === 'ready' || found === 'worse') this.#tell({ type: 'ready', run, isWorse: found === 'worse' });
       else await this.#clock.sleep(Math.min(1_000, ASK_MS + elapsedMs / 20));
     }
@@ -309,7 +311,7 @@ export class Wrapper {
 }
 
 function settingsOf(plan: RunPlan): Settings {
-  const port = plan.proxy ?? plan.hold;
+  const port = (plan.proxy ?? plan.hold)?.ports[0];
   const handover = port === undefined ? 'closes' : port.to === undefined ? 'overlaps' : 'holds';
   return { ...plan, secrets: plan.secrets.map(({ secret }) => secret), id: randomInt(CLAIM_IDS), handover };
 }
@@ -318,6 +320,7 @@ function commandOf({ command: [file, ...args] }: RunPlan, picked: Address | unde
   return [file, ...args.map((text) => (picked ? text.replaceAll(PORT_PLACEHOLDER, `${picked.port}`) : text))];
 }
 
-function describeSilence(to: Address | undefined, port: PortPlan | undefined): string {
-  return `the program does not answer at ${to?.text}; check ${port?.to ? '--to' : PORT_PLACEHOLDER} and --ready-path`;
+function describeSilence(to: Address | undefined, ports: readonly Port[]): string {
+  const addresses = new Set(ports.map((port) => (port.to ?? to)?.text));
+  return `the program does not answer at ${[...addresses].join(' or ')}; check ${ports[0]?.to ? '--to' : PORT_PLACEHOLDER} and --ready-path`;
 }

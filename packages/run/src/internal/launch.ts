@@ -5,4 +5,4 @@ export { listRunFiles, type UsableRunFile } from '../adapters/files/usable-files
 export { installExecutable } from '../adapters/install.ts';
 export { exitOnSignals, findProgram, launch } from '../adapters/launch.ts';
 export { mayBeDynamic } from '../adapters/system/dynamic-users.ts';
-export type { Address, PortPlan, ProxyPlan, RunPlan, RunSecret } from '../plan.ts';
+export type { Address, Places, Port, PortPlan, ProxyPlan, RunPlan, RunSecret } from '../plan.ts';

@@ -57,3 +57,14 @@ function isWorse(now: ProgramAnswers, before: ProgramAnswers): boolean {
 export function isRefusal(status: number): boolean {
   return status === 401 || status === 403;
 }
+
+/** Leaves out redirects, which may lead to a login page. */
+export function isSuccess(status: number): boolean {
+  return status < 300 || status === 304;
+}
+
+/** Programs also refuse with a redirect, 400 or 500. `withToken` is `undefined` if no GET can have the token. */
+export function refusesWrongToken(status: number, withToken: number | undefined): boolean {
+  if (isRefusal(status)) return true;
+  return withToken === undefined ? status === 400 || status === 500 : !isSuccess(status) && status !== withToken;
+}

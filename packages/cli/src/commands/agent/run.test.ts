@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { readHold, readProxy, readSecrets, readService } from '../../run/read-options.ts';
+import { readSecrets, readService } from '../../run/read-options.ts';
+import { readHold, readProxy } from '../../run/read-ports.ts';
 import { transcript } from '../../transcript.fixture.ts';
 
 it.each([
@@ -23,7 +24,14 @@ it.each([
   ['--listen :80 --to 192.0.2.1:81 -- job', 'loopback'],
   ['--listen :80 --to :81 --exempt-path /a/* -- job', 'wildcard'],
   ['--listen :80 --to :81 --tls-cert a -- job', '--tls-key'],
-  ['--listen :80 --to :81 --header A --basic-user b -- job', 'only one of'],
+  ['--listen :80 --to :81 --body-field a --hmac-header B -- job', 'either --body-field or'],
+  ['--listen :80 --to :81 --body-field params[0] -- job', 'params.0'],
+  ['--listen :80 --to :81 --cookie a=b -- job', '--cookie must be'],
+  ['--hold :80 --to :81 --share-port -- job', '--share-port requires --listen'],
+  ['--listen :80 --listen :82 --to :81 --to :80 -- job', 'the same address'],
+  ['--listen :80 --listen :82 --listen :84 --to :81 --to :83 -- job', 'once for each --listen'],
+  // The flag takes one word, so this has a program.
+  [`--listen :80 --to /${'a'.repeat(107)} job`, 'at most 107 bytes'],
 ])('refuses %s', async (words, reason) => {
   expect(await transcript(['run', '--secret', 'fleet', ...words.split(' ')], {})).toMatchObject({
     exit: 2,
@@ -32,7 +40,7 @@ it.each([
 });
 
 it.each(['81', ':81', 'localhost:81', 'http://127.0.0.1:81/'])('takes --to %s', (to) => {
-  expect(readProxy({ secret: ['fleet'], listen: ':80', to })).toMatchObject({
+  expect(readProxy({ secret: ['fleet'], listen: [':80'], to: [to] })?.ports[0]).toMatchObject({
     listen: { port: 80 },
     to: { text: '127.0.0.1:81' },
   });
@@ -41,8 +49,8 @@ it.each(['81', ':81', 'localhost:81', 'http://127.0.0.1:81/'])('takes --to %s', 
 it.each([
   [{ restart: true }, '/opt/bin/My_Worker.py', 'my-worker-py'],
   [{ restart: true }, './_', 'program'],
-  [{ hold: '127.0.0.1:8000' }, 'gunicorn', 'port-8000'],
-  [{ listen: ':80', name: 'web' }, 'gunicorn', 'web'],
+  [{ hold: ['127.0.0.1:8000'] }, 'gunicorn', 'port-8000'],
+  [{ listen: [':80'], name: 'web' }, 'gunicorn', 'web'],
 ])('with %j, names the service of %s %s', (options, program, service) => {
   expect(readService({ ...options, maxUnavailable: '25%' }, program)).toEqual({
     restarts: true,
@@ -52,10 +60,32 @@ it.each([
 });
 
 it('keeps the shared token file for a named program that checks no token', () => {
-  expect(readSecrets({ secret: ['fleet'], hold: ':80', name: 'web' })).toEqual([{ secret: 'fleet' }]);
+  expect(readSecrets({ secret: ['fleet'], hold: [':80'], name: 'web' })).toEqual([{ secret: 'fleet' }]);
 });
 
 it('picks the port only without --to', () => {
-  expect(readHold({ hold: ':80' }, ['--port={port}'])).toMatchObject({ to: undefined, readyPath: undefined });
-  expect(readHold({ hold: ':80', to: ':81' }, ['{port}'])).toMatchObject({ to: { port: 81 } });
+  expect(readHold({ hold: [':80'] }, ['--port={port}'])?.ports[0]).toMatchObject({
+    to: undefined,
+    readyPath: undefined,
+  });
+  expect(readHold({ hold: [':80'], to: [':81'] }, ['{port}'])?.ports[0]).toMatchObject({ to: { port: 81 } });
+});
+
+it('pairs ports in their order, and lets a single value serve all', () => {
+  expect(
+    readProxy({ listen: [':80', ':82'], to: [':81', 'unix:/run/a.sock'], readyPath: ['/a?b'] })?.ports,
+  ).toMatchObject([
+    { listen: { port: 80 }, to: { port: 81 }, readyPath: '/a?b' },
+    { listen: { port: 82 }, to: { path: '/run/a.sock' }, readyPath: '/a?b' },
+  ]);
+});
+
+it.each([
+  [{}, ['X-Node-Token']],
+  [{ jwt: true }, ['Authorization']],
+  [{ jwt: true, cookie: ['session'] }, []],
+  [{ hmacHeader: ['X-Signature'] }, []],
+  [{ header: ['A', 'B'], basicUser: ['b'], bodyField: ['params.*.0', 'user[token]'] }, ['A', 'B']],
+])('with %j, reads the headers %j', (places, header) => {
+  expect(readProxy({ listen: [':80'], to: [':81'], ...places })?.places).toEqual({ ...places, header });
 });

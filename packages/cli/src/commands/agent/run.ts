@@ -11,14 +11,13 @@ import {
   type Grant,
   type RunOptions,
   readGrant,
-  readHold,
   readKeyCommands,
-  readProxy,
   readSecrets,
   readService,
   readTemplatePath,
   readTimeout,
 } from '../../run/read-options.ts';
+import { readHold, readProxy } from '../../run/read-ports.ts';
 import { register, TLS_SUFFIX, tokenFileNameOf } from '../../run/register.ts';
 import { choiceFlags, readSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
@@ -28,7 +27,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
   usage: 'run [program...]',
   summary: 'Start a program with current credentials',
   details:
-    'A job holds a rotation until it ends. A daemon restarts in its turn. With --listen or --hold, its callers wait meanwhile. With {port} in its arguments instead of --to, the new process starts before the old one stops. Exits as the program does.',
+    'A job holds a rotation until it ends. A daemon restarts in its turn. With --listen or --hold, its callers wait meanwhile. With {port} in its arguments instead of --to, the new process starts before the old one stops. Repeat a flag for several ports, or for several places of the token. Exits as the program does.',
   examples: [
     'rollcall run --secret fleet-token -- ./nightly-report',
     'rollcall run --secret API_KEY=billing --secret app-db --restart -- ./worker',
@@ -49,9 +48,9 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       description: 'render this with the first secret; its path replaces {template} in the arguments',
     },
     { flags: '--restart', description: 'restart the program when its host switches' },
-    { flags: '--listen <address>', description: 'also accept callers here, and check the first secret' },
-    { flags: '--hold <address>', description: 'or accept any TCP connection here, and check no token' },
-    { flags: '--to <address>', description: 'loopback address of the program' },
+    { flags: '--listen <address>', description: 'also accept callers here, and check the first secret', repeats: true },
+    { flags: '--hold <address>', description: 'or accept any TCP connection here, and check no token', repeats: true },
+    { flags: '--to <address>', description: 'loopback address of the program, or unix:PATH', repeats: true },
     { flags: '--accept-file <file>', description: 'accepted tokens in a mounted Secret, with --secret VARIABLE=/FILE' },
     {
       flags: '--name <name>',
@@ -64,13 +63,28 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     {
       flags: '--header <name>',
       description: 'header with the token; in Authorization, after Bearer or another word (default: X-Node-Token)',
+      repeats: true,
     },
-    { flags: '--basic-user <user>', description: 'the token is the Basic password of this user' },
-    { flags: '--query-parameter <name>', description: 'the token is in this query parameter' },
+    { flags: '--basic-user <user>', description: 'the token is the Basic password of this user', repeats: true },
+    { flags: '--query-parameter <name>', description: 'the token is in this query parameter', repeats: true },
+    { flags: '--cookie <name>', description: 'the token is in this cookie', repeats: true },
+    {
+      flags: '--body-field <field>',
+      description: 'the token is in this field of a form or of JSON, such as params.0',
+      repeats: true,
+    },
+    { flags: '--jwt', description: 'those places, or else Authorization, have a JWT that the secret signs' },
+    {
+      flags: '--hmac-header <name>',
+      description: 'the secret signs the body, and this header has the HMAC',
+      repeats: true,
+    },
+    { flags: '--share-port', description: 'pass on requests without the secret, for the program to judge' },
     { flags: '--exempt-path <path...>', description: 'exact path that needs no token' },
     {
       flags: '--ready-path <path>',
       description: 'harmless path that shows that the program has started (default: / with --listen)',
+      repeats: true,
     },
     { flags: '--trusted-proxy <network...>', description: 'proxy whose X-Forwarded-For names the caller' },
     { flags: '--tls-cert <file>', description: 'serve TLS with this certificate' },

@@ -1,13 +1,20 @@
 /** One request that the proxy has admitted: how it reaches the program, and when it is sent again. */
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Client } from 'undici';
+import { Socket } from 'node:net';
+import { RollcallError } from '@rollcall/core/errors';
+import { limits } from '@rollcall/core/limits';
+import type { KnownTokens } from '../../places/known-tokens.ts';
+import type { RequestText } from '../../places/place.ts';
+import { replaceSecret } from '../../places/replace.ts';
+import type { Finding, Search } from '../../places/search.ts';
 import type { Address, ProxyPlan, Token } from '../../plan.ts';
 import type { Gate, Passage } from '../../proxy/gate.ts';
-import type { KnownTokens } from '../../proxy/known-tokens.ts';
-import { isRefusal, noteAnswer, type ProgramAnswers, routeOf } from '../../proxy/program-answers.ts';
-import { type ReadRequest, replaceToken } from '../../proxy/request-token.ts';
-import { TokenEcho } from '../../proxy/token-echo.ts';
-import { type Exchange, fail, forwardExactly, HEADER_BYTES, PlainForward } from './forward.ts';
+import type { Notices } from '../../proxy/notices.ts';
+import type { OtherCallers } from '../../proxy/other-callers.ts';
+import { isRefusal, isSuccess, noteAnswer, type ProgramAnswers, routeOf } from '../../proxy/program-answers.ts';
+import { warnAbout } from '../system/log.ts';
+import type { Connection } from './connection.ts';
+import { WRONG_TOKEN } from './examine.ts';
+import type { Exchange, Watcher } from './http/exchange.ts';
 
 /** A process of the program that is ready for requests. */
 export interface Target {
@@ -16,70 +23,81 @@ export interface Target {
   readonly answers: ProgramAnswers;
   /** The token that the program had before this restart, if it differs. */
   readonly previous: Token | undefined;
+  /** Set if the port is shared, and this process has refused a wrong token. */
+  readonly others?: OtherCallers | undefined;
 }
 
 /** The proxy as a call sees it. Tokens and target can change while the call is held or running. */
 export interface ProxyState {
   readonly plan: ProxyPlan;
+  readonly search: Search;
   readonly gate: Gate<Call>;
   readonly tokens: KnownTokens;
+  readonly notices: Notices;
   /** The process that gets new requests. `undefined` while the program starts or restarts. */
   readonly target: Target | undefined;
   readonly isStopping: boolean;
-  closePort(): void;
+  countUse(version: number, caller: Caller): void;
+  closePorts(): void;
 }
 
-interface Caller {
+export interface Caller {
   readonly connection: Connection;
   readonly address: string;
-  /** The caller's own token. `replaceToken` overwrites the one in `read`. */
-  readonly presented: string | undefined;
-  /** The version of the caller's token. `undefined` at an exempt path without an accepted token. */
-  readonly version: number | undefined;
+  readonly userAgent: string;
+}
+
+interface Admitted {
+  readonly caller: Caller;
+  readonly request: RequestText;
+  readonly findings: readonly Finding[];
+  readonly versions: readonly number[];
   /** The path needs no token. */
   readonly isExempt: boolean;
+  /** For a request without our secret on a shared port. */
+  readonly other: { readonly credential: string; readonly unread: string | undefined } | undefined;
 }
 
 const BROKEN_CONNECTION: ReadonlySet<string | undefined> = new Set(['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']);
 
-export class Call implements Exchange, Passage {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  readonly read: ReadRequest;
-  readonly head: Buffer | undefined;
+export class Call implements Watcher, Passage {
+  readonly exchange: Exchange;
   readonly method: string;
   readonly url: string;
   readonly userAgent: string;
   readonly caller: Caller;
-  isStream = false;
-  echo: TokenEcho | undefined;
-  abort: (() => void) | undefined;
+  readonly secretHeaders: readonly string[];
   onConnect: (() => void) | undefined;
-  /** The process that the request was last sent to. */
+  /** The process that the request was last sent to, and the caller's versions that were accepted then. */
   sentTo: Target | undefined;
+  versions: readonly number[] = [];
   ranAtLastReport = false;
   readonly #proxy: ProxyState;
+  readonly #admitted: Admitted;
   /** A request is sent again after a broken connection, but only once for each process. */
   #mayRetry = true;
   /** The process that has refused the request, and gets it again with the previous token. */
   #refusedBy: ProgramAnswers | undefined;
 
-  constructor(proxy: ProxyState, caller: Caller, received: Pick<Exchange, 'request' | 'response' | 'read' | 'head'>) {
+  constructor(proxy: ProxyState, exchange: Exchange, admitted: Admitted) {
     this.#proxy = proxy;
-    this.caller = caller;
-    this.request = received.request;
-    this.response = received.response;
-    this.read = received.read;
-    this.head = received.head;
-    this.method = received.request.method ?? '';
-    this.url = received.request.url ?? '';
-    this.userAgent = received.read.userAgent;
+    this.#admitted = admitted;
+    this.exchange = exchange;
+    this.caller = admitted.caller;
+    this.method = exchange.method;
+    this.url = exchange.url;
+    this.userAgent = admitted.caller.userAgent;
+    this.secretHeaders = proxy.search.headers;
+  }
+
+  get isStream(): boolean {
+    return this.exchange.isStream;
   }
 
   /** The gate then calls `pass`, at once or after a restart, or else `turnAway`. */
   start(): void {
     this.caller.connection.calls.add(this);
-    this.response.on('close', () => this.end());
+    this.exchange.onEnd(() => this.end());
     this.#proxy.gate.enter(this);
   }
 
@@ -87,18 +105,16 @@ export class Call implements Exchange, Passage {
     this.onConnect = undefined;
     if (onConnect !== undefined) this.#leaveQueue(onConnect);
     const { plan, tokens, target } = this.#proxy;
-    // The version may have been disabled while the request was held.
-    if (this.caller.version !== undefined && !tokens.accepts(this.caller.version)) {
-      refuse(plan, this.read, this.response);
-      return;
-    }
+    // A version may have been disabled while the request was held.
+    this.versions = this.#admitted.versions.filter((version) => tokens.accepts(version));
     this.sentTo = target;
     if (target === undefined) this.turnAway();
-    else this.#send(target);
+    else if (this.versions.length > 0 || this.#admitted.isExempt || target.others !== undefined) this.#send(target);
+    else refuse(plan, this.exchange);
   }
 
   turnAway(): void {
-    fail(this.response, 503, { 'Retry-After': '1' });
+    this.exchange.fail(503, { 'Retry-After': '1' });
   }
 
   /**
@@ -117,6 +133,7 @@ export class Call implements Exchange, Passage {
   }
 
   onStatus(status: number): void {
+    if (this.#admitted.other !== undefined) this.#noteOther(this.#admitted.other, status);
     const answers = this.#judgedTarget()?.answers;
     if (answers === undefined) return;
     if (this.#refusedBy === answers && status < 400) answers.hasKeptToken = true;
@@ -124,36 +141,38 @@ export class Call implements Exchange, Passage {
   }
 
   onFailure(code: string | undefined): void {
-    if (code === 'UND_ERR_INVALID_ARG') fail(this.response, 400);
+    if (code?.startsWith('HPE_')) warnAbout(new RollcallError('run_response_malformed', { cause: code }));
+    if (code === 'UND_ERR_INVALID_ARG') this.exchange.fail(400);
     else if (BROKEN_CONNECTION.has(code) && this.#mayRetry && this.#isRepeatable()) {
       // A restart has cut a long poll, or the program has closed an idle connection just as the request left.
       this.#mayRetry = false;
       this.#repeat();
     } else if (this.#proxy.isStopping) {
-      if (code === 'ECONNREFUSED') this.#proxy.closePort();
+      if (code === 'ECONNREFUSED') this.#proxy.closePorts();
       // Load balancers retry after a broken connection, but not after 502.
-      this.request.socket.destroy();
-    } else fail(this.response, 502);
+      this.exchange.cut();
+    } else this.exchange.fail(502);
   }
 
   /** A stream would keep the process from stopping. Another request may be sent again to the next process. */
   onProcessStop(): void {
     this.#mayRetry = true;
-    if (this.isStream) this.request.socket.destroy();
+    if (this.isStream) this.exchange.cut();
   }
 
   end(): void {
     const { connection } = this.caller;
     if (!connection.calls.delete(this)) return;
-    this.abort?.();
-    if (connection.closesWhenIdle && connection.calls.size === 0) connection.closeClient();
+    this.exchange.abort();
+    if (connection.closesWhenIdle && connection.calls.size === 0) connection.closeUplink();
     this.#proxy.gate.leave(this);
   }
 
   /** Held requests leave the queue in turn, so that they do not flood a program that has just started. */
   #leaveQueue(releaseNext: () => void): void {
     const { connection } = this.caller;
-    connection.closesWhenIdle = true;
+    // HTTP/2 needs one connection for any number of requests.
+    connection.closesWhenIdle = this.exchange.carrier instanceof Socket;
     // A pipelined request waits for the one before it, which may be a long poll. The queue must not wait for that.
     const [first] = connection.calls;
     if (first === this) this.onConnect = releaseNext;
@@ -161,31 +180,35 @@ export class Call implements Exchange, Passage {
   }
 
   #send(target: Target): void {
-    const { plan } = this.#proxy;
-    const { presented, version } = this.caller;
-    if (version !== undefined && presented !== undefined) {
-      const needsPrevious = this.#refusedBy === target.answers || target.answers.hasKeptToken === true;
-      const { token } = needsPrevious ? (target.previous ?? target) : target;
-      replaceToken(plan, this.read, token);
-      if (plan.queryParameter !== undefined)
-        this.echo = token === presented ? undefined : new TokenEcho(token, presented);
-    }
+    const { request, findings } = this.#admitted;
+    const needsPrevious = this.#refusedBy === target.answers || target.answers.hasKeptToken === true;
+    const { token } = needsPrevious ? (target.previous ?? target) : target;
+    // The program may still have a disabled version. With a wrong one, it gives its usual answer, such as a login page.
+    const sent = replaceSecret(request, findings, (version) => (this.versions.includes(version) ? token : WRONG_TOKEN));
     try {
-      if (this.read.isPlain) new PlainForward(this, this.caller.connection.clientFor(target)).start();
-      else forwardExactly(this, target.to, plan.header);
+      this.exchange.forward(sent, this.caller.connection.uplinkTo(target), this);
     } catch {
-      fail(this.response, 400);
+      this.exchange.fail(400);
     }
   }
 
-  /** A response shows whether the program knows its token only if the path needs one, and the process is the current one. */
+  #noteOther({ credential, unread }: NonNullable<Admitted['other']>, status: number): void {
+    const { notices } = this.#proxy;
+    const caller = `${this.caller.address} ${this.userAgent.slice(0, limits.userAgentCharacters)}`.trim();
+    this.sentTo?.others?.note({ caller, route: routeOf(this.method, this.url), credential }, status);
+    if (!isSuccess(status)) return;
+    notices.hasOtherLogins ||= credential !== '';
+    notices.unread ??= unread && `${unread} from ${this.caller.address}`;
+  }
+
+  /** A response shows whether the current process knows its token only if the request had it, and the path needs it. */
   #judgedTarget(): Target | undefined {
-    return !this.caller.isExempt && this.sentTo === this.#proxy.target ? this.sentTo : undefined;
+    const isTelling = !this.#admitted.isExempt && this.versions.length > 0 && this.sentTo === this.#proxy.target;
+    return isTelling ? this.sentTo : undefined;
   }
 
   #isRepeatable(): boolean {
-    const { method, read, response } = this;
-    return (method === 'GET' || method === 'HEAD') && read.isPlain && !read.hasBody && !response.headersSent;
+    return (this.method === 'GET' || this.method === 'HEAD') && this.exchange.isUntouched;
   }
 
   #repeat(): void {
@@ -193,54 +216,6 @@ export class Call implements Exchange, Passage {
   }
 }
 
-export function refuse({ basicUser }: ProxyPlan, { hasBody }: ReadRequest, response: ServerResponse): void {
-  // Otherwise anyone could keep the proxy reading an endless body.
-  if (hasBody) response.shouldKeepAlive = false;
-  fail(response, 401, basicUser === undefined ? {} : { 'WWW-Authenticate': 'Basic realm="service"' });
-}
-
-const clientOptions: Client.Options = {
-  headersTimeout: 0,
-  bodyTimeout: 0,
-  // A program with a short backlog accepts the held requests slowly.
-  connectTimeout: 0,
-  maxHeaderSize: HEADER_BYTES,
-  // Shorter than the idle time of common servers, so that no request meets a connection that is closing.
-  keepAliveTimeout: 900,
-  keepAliveMaxTimeout: 900,
-};
-
-/** A caller's connection. Each has its own client for the program, because a pool would starve a program with one thread. */
-export class Connection {
-  readonly address: string;
-  readonly calls: Set<Call> = new Set();
-  /** Set after a hold, which would otherwise leave more idle connections than the program allows. */
-  closesWhenIdle = false;
-  /** The process that the client connects to. */
-  target: Target | undefined;
-  #client: Client | undefined;
-
-  constructor(address: string) {
-    this.address = address;
-  }
-
-  clientFor(target: Target): Client {
-    if (this.#client !== undefined && this.target !== target) this.closeClient();
-    this.target = target;
-    this.#client ??= new Client(`http://${target.to.text}`, clientOptions);
-    return this.#client;
-  }
-
-  /** Running requests still finish. */
-  closeClient(): void {
-    this.#client?.close(() => undefined);
-    this.#client = undefined;
-    this.closesWhenIdle = false;
-  }
-
-  onCallerGone(): void {
-    // A response that waits behind another one gets no `close` event of its own.
-    for (const call of this.calls) call.end();
-    this.#client?.destroy(() => undefined);
-  }
+export function refuse({ places }: ProxyPlan, exchange: Exchange): void {
+  exchange.fail(401, { 'WWW-Authenticate': `${places.basicUser === undefined ? 'Bearer' : 'Basic'} realm="service"` });
 }

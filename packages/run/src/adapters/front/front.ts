@@ -5,14 +5,18 @@ import type { UseLog } from '../../proxy/use-log.ts';
 
 /** One process of the program. */
 export interface Backend {
+  /** Its first port. */
   readonly to: Address;
   /** The token of the program's first secret. */
   readonly token: Token;
   readonly isWayBack: boolean;
 }
 
-/** `worse`: it is ready, but refuses what the previous process accepted. `taken`: another user has its port. */
-export type Readiness = 'waiting' | 'ready' | 'worse' | 'taken';
+/**
+ * `worse`: it is ready, but judges tokens worse than the previous process. `taken`: another user has its port.
+ * `unguarded`: the first process does not refuse a wrong token, so its port cannot be shared.
+ */
+export type Readiness = 'waiting' | 'ready' | 'worse' | 'taken' | 'unguarded';
 
 export interface Front {
   /** In a pod, where the agent comes to ask. */

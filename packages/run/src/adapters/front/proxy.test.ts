@@ -44,7 +44,7 @@ async function start(settings: Partial<ProxyPlan> = {}) {
   program.on('upgrade', (request, socket) => {
     if (request.url === '/no') return void socket.end('HTTP/1.1 404 No\r\nContent-Length: 0\r\n\r\n');
     socket.write(
-      `HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n${String(request.headers['x-node-token'])}`,
+      `HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n${String(request.headers['x-node-token']).toUpperCase()}`,
     );
     socket.on('error', () => undefined).pipe(socket);
   });
@@ -57,11 +57,9 @@ async function start(settings: Partial<ProxyPlan> = {}) {
     { host: '127.0.9.2', port, text: `127.0.9.2:${port}` },
   ];
   const proxy = new TokenProxy({
-    listen,
-    to,
-    header: 'X-Node-Token',
+    ports: [{ listen, to: undefined, readyPath: '/' }],
+    places: { header: ['X-Node-Token'] },
     exemptPaths: ['/healthz'],
-    readyPath: '/',
     trustedProxies: [],
     holdLimit: 9,
     holdTimeoutMs: 60_000,
@@ -114,16 +112,13 @@ it.each([
   expect(seen[1]).toEqual(seen[0]);
 });
 
-it.each<[Partial<ProxyPlan>, (token: string) => string]>([
-  [{ header: 'Authorization' }, (token) => head('GET /', `Authorization: bearer ${token}`)],
-  [
-    { header: 'Authorization', basicUser: 'ops' },
-    (token) => head('GET /', `Authorization: Basic ${btoa(`ops:${token}`)}`),
-  ],
-  [{ header: 'Authorization' }, (token) => head('GET /', `Authorization: token ${token}`)],
-  [{ queryParameter: 'key' }, (token) => head(`GET /?a=%20+&key=${token}&monkey=new`)],
-])('replaces a token placed as %j', async (placement, request) => {
-  const { send, seen, to } = await start(placement);
+it.each<[ProxyPlan['places'], (token: string) => string]>([
+  [{ header: ['Authorization'] }, (token) => head('GET /', `Authorization: bearer ${token}`)],
+  [{ basicUser: ['ops'] }, (token) => head('GET /', `Authorization: Basic ${btoa(`ops:${token}`)}`)],
+  [{ header: ['Authorization'] }, (token) => head('GET /', `Authorization: token ${token}`)],
+  [{ queryParameter: ['key'] }, (token) => head(`GET /?a=%20+&key=${token}&monkey=new`)],
+])('replaces a token placed as %j', async (places, request) => {
+  const { send, seen, to } = await start({ places });
   await send(request('old'), to).gets('done');
   await send(request('new')).gets('done');
   await send(request('bad')).gets(' 401 ');
@@ -159,15 +154,29 @@ it('carries a WebSocket until its version ends, and no refused upgrade', async (
   await send(valid('GET /no', ...upgrade)).gets(/ 404 .*Connection: close/s);
   await send(valid('GET /', 'Connection: Upgrade', 'Upgrade: h2c')).gets('done');
   const { socket, gets } = send(valid('GET /', ...upgrade));
-  await gets(/ 101 .*old$/s);
+  await gets(/ 101 .*OLD$/s);
   socket.write('ping');
-  await gets('oldping');
+  await gets('OLDping');
   await expect
     .poll(() => {
       proxy.update({ ...both, accept: both.accept.slice(1) });
       return socket.destroyed;
     }, WAIT)
     .toBe(true);
+});
+
+it('ends a WebSocket before it shows the program’s version to a caller with another', async () => {
+  const { send } = await start();
+  const [same, other] = ['old', 'new'].map((token) =>
+    send(head('GET /', `X-Node-Token: ${token}`, 'Connection: Upgrade', 'Upgrade: websocket')),
+  );
+  for (const caller of [same, other]) {
+    await caller?.gets('OLD');
+    caller?.socket.write('old');
+  }
+  await same?.gets('OLDold');
+  await expect.poll(() => other?.socket.destroyed, WAIT).toBe(true);
+  await other?.gets(/OLD$/);
 });
 
 it('sends the headers of a stream at once, and ends it when the caller leaves', async () => {
@@ -233,7 +242,7 @@ it('serves the callers of a program that has kept its previous token, and tells 
 });
 
 it.each(['', 'Content-Length: 0\r\n'])('returns only the caller’s token in links, with %j', async (header) => {
-  const { send, serve, waiting, seen } = await start({ queryParameter: 'key' });
+  const { send, serve, waiting, seen } = await start({ places: { queryParameter: ['key'] } });
   serve('next+1');
   const { gets } = send(`GET /wait?key=old HTTP/1.0\r\nHost: a\r\nAccept-Encoding: gzip\r\n${header}\r\n`);
   await expect.poll(() => waiting.length, WAIT).toBe(1);
@@ -245,7 +254,7 @@ it.each(['', 'Content-Length: 0\r\n'])('returns only the caller’s token in lin
 });
 
 it('returns only the caller’s token after it has sent a request again', async () => {
-  const { send, serve, stop, waiting, seen } = await start({ queryParameter: 'key' });
+  const { send, serve, stop, waiting, seen } = await start({ places: { queryParameter: ['key'] } });
   const { gets } = send(head('GET /wait?key=new'));
   await expect.poll(() => waiting.length, WAIT).toBe(1);
   await stop(10);
@@ -327,5 +336,5 @@ it.each([
 ])('refuses %j, and finds a valid token in %s', async (request, place) => {
   const { send, proxy } = await start();
   await send(request).gets(' 401 ');
-  expect(proxy.misplaced?.place).toBe(place);
+  expect(proxy.notices.misplaced?.place).toBe(place);
 });

@@ -12,13 +12,13 @@ import { TcpFront } from './tcp-front.ts';
 const WAIT = { timeout: 20_000 };
 
 /** The front and the program use the number of a port that stays reserved, each at its own address. */
-async function start(settings: Partial<PortPlan> = {}) {
+async function start({ readyPath, ...settings }: Partial<PortPlan> & { readyPath?: string } = {}) {
   const reserved = createServer().listen(0, '127.0.0.1');
   await once(reserved, 'listening');
   const { port } = reserved.address() as AddressInfo;
   const listen = { host: '127.0.9.1', port };
   const to = { host: '127.0.9.2', port, text: `127.0.9.2:${port}` };
-  const front = new TcpFront({ listen, to, readyPath: undefined, holdLimit: 9, holdTimeoutMs: 60_000, ...settings });
+  const front = new TcpFront({ ports: [{ listen, to, readyPath }], holdLimit: 9, holdTimeoutMs: 60_000, ...settings });
   await front.listen();
   onTestFinished(async () => {
     reserved.close();

@@ -1,12 +1,13 @@
 /** The front of `--hold`: plain TCP, for any protocol. It checks no token. */
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { createServer } from 'node:net';
 import type { Claim } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import type { PortPlan } from '../../plan.ts';
 import { ConnectionGate, type Wait } from '../../proxy/connection-gate.ts';
-import { acceptsConnection, askWithoutToken, inspectBackend, readBacklog } from './backend.ts';
+import { acceptsConnection, inspectBackend, readBacklog } from './backend.ts';
+import { examine } from './examine.ts';
 import type { Backend, Front, Readiness } from './front.ts';
-import { closeAfter, openPort } from './port.ts';
+import { OpenPorts } from './port.ts';
 import { type LinkOwner, TcpLink } from './tcp-link.ts';
 
 const CONNECT_AGAIN_MS = 100;
@@ -19,30 +20,30 @@ export class TcpFront implements Front {
   readonly #plan: PortPlan;
   readonly #clock = createSystemClock();
   readonly #gate: ConnectionGate<TcpLink>;
-  readonly #server: Server;
+  readonly #ports = new OpenPorts();
   /** The process that gets new connections. */
   #backend: Backend | undefined;
-  #address: AddressInfo | undefined;
   #isStopping = false;
 
   constructor(plan: PortPlan) {
     this.#plan = plan;
     this.#gate = new ConnectionGate(this.#clock, plan);
-    const owner: LinkOwner = {
-      now: () => this.#clock.monotonic(),
-      backend: () => this.#backend,
-      onRefused: (link) => this.#passAgain(link),
-      onClose: (link) => this.#gate.leave(link),
-    };
-    this.#server = createServer(
-      { allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
-      (socket) => this.#gate.enter(new TcpLink(socket, owner)),
-    );
   }
 
-  async listen(): Promise<void> {
-    await openPort(this.#server, this.#plan.listen);
-    this.#address = this.#server.address() as AddressInfo;
+  listen(): Promise<void> {
+    return this.#ports.open(this.#plan.ports, ({ to }) => {
+      const owner: LinkOwner = {
+        to,
+        now: () => this.#clock.monotonic(),
+        backend: () => this.#backend,
+        onRefused: (link) => this.#passAgain(link),
+        onClose: (link) => this.#gate.leave(link),
+      };
+      return createServer(
+        { allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
+        (socket) => this.#gate.enter(new TcpLink(socket, owner)),
+      );
+    });
   }
 
   look(): void {
@@ -57,13 +58,18 @@ export class TcpFront implements Front {
     return false;
   }
 
-  async probe({ to }: Backend, timeoutMs: number): Promise<Readiness> {
-    const { readyPath } = this.#plan;
-    const listener = await inspectBackend(to, this.#address);
-    if (listener === 'foreign') return 'taken';
-    if (listener === 'none') return 'waiting';
-    if (readyPath === undefined) return (await acceptsConnection(to, timeoutMs)) ? 'ready' : 'waiting';
-    return ((await askWithoutToken(to, readyPath, timeoutMs)) ?? 500) < 500 ? 'ready' : 'waiting';
+  async probe(backend: Backend, timeoutMs: number): Promise<Readiness> {
+    for (const { to = backend.to, readyPath: path } of this.#plan.ports) {
+      const listener = await inspectBackend(to, this.#ports.addresses);
+      if (listener === 'foreign') return 'taken';
+      if (listener === 'none') return 'waiting';
+      const isReady =
+        path === undefined
+          ? await acceptsConnection(to, timeoutMs)
+          : ((await examine({ to, path, timeoutMs }, []))?.status ?? 500) < 500;
+      if (!isReady) return 'waiting';
+    }
+    return 'ready';
   }
 
   serve(backend: Backend): void {
@@ -97,12 +103,12 @@ export class TcpFront implements Front {
   async followStop(): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
-    await closeAfter(this.#server, this.#backend?.to);
+    await this.#ports.closeAfter(this.#backend?.to);
   }
 
   async close(): Promise<void> {
     this.#isStopping = true;
-    this.#server.close();
+    this.#ports.close();
     this.#gate.close();
     this.#gate.expire(Number.POSITIVE_INFINITY);
     const untilMs = this.#clock.monotonic() + LAST_BYTES_MS;
@@ -117,7 +123,8 @@ export class TcpFront implements Front {
   }
 
   async #watchBacklog({ to }: Backend, timeoutMs: () => number, act: (wait: Wait) => Promise<void>): Promise<void> {
-    const read = async (): Promise<boolean> => ((await readBacklog(to)) ?? 0) > 0;
+    const read = async (): Promise<boolean> =>
+      (await Promise.all(this.#plan.ports.map((port) => readBacklog(port.to ?? to)))).some(Boolean);
     let hasBacklog = await read();
     const done = new AbortController();
     const acting = act({ timeoutMs, hasBacklog: () => hasBacklog }).finally(() => done.abort());

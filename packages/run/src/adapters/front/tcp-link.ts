@@ -5,6 +5,8 @@ import { Conversation } from '../../proxy/conversation.ts';
 import type { Backend } from './front.ts';
 
 export interface LinkOwner {
+  /** The fixed address of the program for this port. */
+  readonly to: Backend['to'] | undefined;
   now(): number;
   /** The process that has the traffic. */
   backend(): Backend | undefined;
@@ -42,8 +44,7 @@ export class TcpLink implements Link {
       this.turnAway();
       return;
     }
-    const { host, port } = this.backend.to;
-    const program = connect({ host, port, allowHalfOpen: true, noDelay: true });
+    const program = connect({ ...(this.#owner.to ?? this.backend.to), allowHalfOpen: true, noDelay: true });
     const onRefused = (): void => this.#owner.onRefused(this);
     this.#program = program;
     program.once('error', onRefused).once('connect', () => {

@@ -1,12 +1,15 @@
 /** The front of `--listen`: the proxy, and what its requests say about each process of the program. */
+import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import type { Claim } from '@rollcall/core/internal/run';
-import type { ProxyPlan, Token, Tokens } from '../../plan.ts';
+import type { Address, Port, ProxyPlan, Token, Tokens } from '../../plan.ts';
 import type { ListenerVerdict } from '../../proxy/judge-listeners.ts';
-import { judgeAnswers, type ProgramAnswers } from '../../proxy/program-answers.ts';
+import { OtherCallers } from '../../proxy/other-callers.ts';
+import { isRefusal, judgeAnswers, type ProgramAnswers } from '../../proxy/program-answers.ts';
 import type { UseLog } from '../../proxy/use-log.ts';
-import { warn } from '../system/log.ts';
-import { askBackend, inspectBackend } from './backend.ts';
+import { warn, warnAbout } from '../system/log.ts';
+import { inspectBackend } from './backend.ts';
 import type { Target } from './call.ts';
+import { type Examined, examine, isGuarded } from './examine.ts';
 import type { Backend, Front, Readiness } from './front.ts';
 import { TokenProxy } from './proxy.ts';
 
@@ -15,12 +18,20 @@ interface Earlier {
   readonly answers: ProgramAnswers;
 }
 
+interface ProbedPort extends Examined {
+  readonly to: Address;
+  readonly listener: Exclude<ListenerVerdict, 'foreign'>;
+  readonly isUnguarded: boolean;
+}
+
 interface Answered extends Target {
   readonly backend: Backend;
-  readonly listener: ListenerVerdict;
+  readonly ports: readonly ProbedPort[];
   /** The process before the switch. */
   readonly before: Earlier | undefined;
 }
+
+const LOGGED_CALLERS = 10;
 
 export class TokenFront implements Front {
   readonly log: UseLog | undefined;
@@ -30,8 +41,7 @@ export class TokenFront implements Front {
   /** The last process that got the traffic. */
   #last: Answered | undefined;
   #isServing = false;
-  #isMisplaced = false;
-  #hasWarned = false;
+  readonly #warned = new Set<ErrorCode>();
 
   constructor(plan: ProxyPlan, isMounted: boolean) {
     this.#plan = plan;
@@ -45,20 +55,30 @@ export class TokenFront implements Front {
 
   look(tokens: Tokens | undefined): void {
     if (tokens !== undefined) this.#proxy.update(tokens);
-    const place = this.#proxy.misplaced?.place;
-    if (place !== undefined && !this.#isMisplaced) warn('run_token_misplaced', `it was in ${place}`);
-    this.#isMisplaced = place !== undefined;
-    if (this.#hasWarned || !this.#hasOnlyRefused() || this.isWorse()) return;
-    this.#hasWarned = true;
-    warn('run_token_refused');
+    const { misplaced, declined, unread } = this.#proxy.notices;
+    this.#warnOnce('run_token_misplaced', misplaced && `it was in ${misplaced.place}`);
+    this.#warnOnce('run_others_refused', declined);
+    this.#warnOnce('run_requests_unread', unread);
+    for (const caller of this.#findDropped().slice(0, LOGGED_CALLERS))
+      warnAbout(new RollcallError('run_callers_dropped', { cause: caller.replaceAll(/[^ -~]/g, '?') }));
+    if (this.#hasOnlyRefused() && !this.isWorse()) this.#warnOnce('run_token_refused', '');
   }
 
   claims(): Claim[] {
     const last = this.#last;
+    const { misplaced, declined, unread, hasOtherLogins } = this.#proxy.notices;
     const all: Claim[] = [{ kind: 'proxies', version: 0, id: this.#proxy.id }];
-    if (last !== undefined && last.listener !== 'loopback')
-      all.push({ kind: last.listener === 'exposed' ? 'exposed' : 'unlisted', version: 0, id: last.to.port });
-    if (this.#isMisplaced) all.push({ kind: 'misplaced', version: 0, id: this.#plan.listen.port });
+    for (const { listener, to } of last?.ports ?? [])
+      if (listener !== 'loopback')
+        all.push({ kind: listener === 'exposed' ? 'exposed' : 'unlisted', version: 0, id: to.port });
+    const noticed = [
+      ['misplaced', misplaced],
+      ['declines', declined],
+      ['unread', unread],
+      ['shares', hasOtherLogins],
+      ['drops', this.#findDropped().length],
+    ] as const;
+    for (const [kind, isSo] of noticed) if (isSo) all.push({ kind, version: 0, id: this.#plan.ports[0].listen.port });
     if (last !== undefined && this.#hasOnlyRefused())
       all.push({ kind: 'refused', version: last.backend.token.version, id: process.pid });
     return all;
@@ -70,17 +90,28 @@ export class TokenFront implements Front {
 
   async probe(backend: Backend, timeoutMs: number, isLate: boolean): Promise<Readiness> {
     const { to, token } = backend;
-    const listener = await inspectBackend(to, this.#proxy.address);
-    if (listener === 'foreign') return 'taken';
-    if (listener === 'none') return 'waiting';
-    const status = await askBackend(this.#plan, to, token.token, timeoutMs);
     const before = this.#findEarlier(backend);
-    // 503 usually means that the program is still loading. Some always answer so at this path.
-    if (status === undefined || (status === 503 && before?.answers.readyStatus !== 503 && !isLate)) return 'waiting';
-    if (listener !== 'loopback' && listener !== this.#last?.listener) warn(`run_backend_${listener}`);
-    const answers = { readyStatus: status, routes: new Map(), hasPassed: false };
+    const ports: ProbedPort[] = [];
+    for (const [at, port] of this.#plan.ports.entries()) {
+      // 503 usually means that the program is still loading. Some always answer so at this path.
+      const probed = await this.#probePort(port, backend, timeoutMs, isLate || this.#last?.ports[at]?.status === 503);
+      if (typeof probed === 'string') return probed;
+      ports.push(probed);
+    }
+    const isUnguarded = ports.some((port) => port.isUnguarded);
+    if (isUnguarded && this.#last === undefined) return 'unguarded';
+    if (isUnguarded) warn('run_port_unguarded');
+    for (const [at, { listener }] of ports.entries())
+      if (listener !== 'loopback' && listener !== this.#last?.ports[at]?.listener) warn(`run_backend_${listener}`);
+    const statuses = ports.map(({ status }) => status);
+    const answers = {
+      readyStatus: statuses.find(isRefusal) ?? Math.min(...statuses),
+      routes: new Map(),
+      hasPassed: false,
+    };
     const previous = before?.token.token === token.token ? undefined : before?.token;
-    const answered = { backend, to, token: token.token, answers, previous, listener, before };
+    const others = this.#plan.sharesPort && !isUnguarded ? this.#otherCallersOf(token) : undefined;
+    const answered = { backend, to, token: token.token, answers, previous, others, ports, before };
     this.#answered.set(backend, answered);
     return isWorse(answered) ? 'worse' : 'ready';
   }
@@ -90,6 +121,7 @@ export class TokenFront implements Front {
     if (answered === undefined) return;
     this.#last = answered;
     this.#isServing = true;
+    this.#proxy.http2Ports = new Set(this.#plan.ports.filter((_, at) => answered.ports[at]?.needsHttp2));
     this.#proxy.serve(answered);
   }
 
@@ -120,6 +152,44 @@ export class TokenFront implements Front {
     return this.#proxy.close(isOrderly);
   }
 
+  async #probePort(
+    port: Port,
+    backend: Backend,
+    timeoutMs: number,
+    takes503: boolean,
+  ): Promise<ProbedPort | 'taken' | 'waiting'> {
+    const { to = backend.to, readyPath: path = '/' } = port;
+    const { ports, search } = this.#proxy;
+    const listener = await inspectBackend(to, ports.addresses);
+    if (listener === 'foreign') return 'taken';
+    if (listener === 'none') return 'waiting';
+    const examined = await examine({ to, path, timeoutMs }, search.present(backend.token.token));
+    if (examined === undefined || (examined.status === 503 && !takes503)) return 'waiting';
+    const isSafe = !this.#plan.sharesPort || (await isGuarded({ to, path, timeoutMs }, search, examined));
+    return isSafe === undefined ? 'waiting' : { ...examined, to, listener, isUnguarded: !isSafe };
+  }
+
+  /** A restart for another secret leaves what the program has derived from this one. */
+  #otherCallersOf({ token, version }: Token): OtherCallers {
+    const last = this.#last;
+    return (last?.token === token && last.others) || new OtherCallers(version, last?.others);
+  }
+
+  /** They matter while there is a way back. */
+  #findDropped(): readonly string[] {
+    const others = this.#last?.others;
+    return others !== undefined && this.#proxy.tokens.accepts(others.previousVersion) ? others.dropped : [];
+  }
+
+  /** Warns again only after a time without a cause. */
+  #warnOnce(code: ErrorCode, cause: string | undefined): void {
+    if (cause === undefined) this.#warned.delete(code);
+    else if (!this.#warned.has(code)) {
+      this.#warned.add(code);
+      warn(code, cause);
+    }
+  }
+
   /** The way back is not compared with the process that has failed. */
   #findEarlier({ isWayBack, token }: Backend): Earlier | undefined {
     const last = this.#last;
@@ -132,6 +202,6 @@ export class TokenFront implements Front {
   }
 }
 
-function isWorse({ answers, before }: Answered): boolean {
-  return judgeAnswers(answers, before?.answers) === 'worse';
+function isWorse({ answers, before, ports }: Answered): boolean {
+  return ports.some(({ isUnguarded }) => isUnguarded) || judgeAnswers(answers, before?.answers) === 'worse';
 }

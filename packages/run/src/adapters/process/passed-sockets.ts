@@ -1,7 +1,7 @@
 /** The sockets that systemd passed to the wrapper. Layouts are those of Linux on x64 and arm64. */
 import { closeSync } from 'node:fs';
 import { SocketAddress } from 'node:net';
-import type { PortPlan } from '../../plan.ts';
+import type { Port } from '../../plan.ts';
 import { F_DUPFD_CLOEXEC, libc } from '../system/libc.ts';
 
 const FIRST_FD = 3;
@@ -12,7 +12,7 @@ const ALL_ADDRESSES = [undefined, '0.0.0.0', '::'];
  * Returns the descriptor of the socket that occupies `listen`, and hides that socket from the program. Takes none of
  * several, because callers of the others would bypass the wrapper.
  */
-export function takePassedSocket(listen: PortPlan['listen']): number | undefined {
+export function takePassedSocket(listen: Port['listen']): number | undefined {
   const { env } = process;
   const count = env['LISTEN_PID'] === `${process.pid}` ? Number(env['LISTEN_FDS']) : 0;
   const passed = Array.from({ length: count }, (_, at) => FIRST_FD + at);
@@ -30,7 +30,7 @@ export function takePassedSocket(listen: PortPlan['listen']): number | undefined
   return taken;
 }
 
-function occupies(fd: number, { host, port }: PortPlan['listen']): boolean {
+function occupies(fd: number, { host, port }: Port['listen']): boolean {
   const bound = readListener(fd);
   if (bound?.port !== port) return false;
   return bound.address === host || [bound.address, host].some((one) => ALL_ADDRESSES.includes(one));

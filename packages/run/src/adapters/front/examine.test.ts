@@ -2,8 +2,7 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import type { ProxyPlan } from '../../plan.ts';
-import { askBackend } from './backend.ts';
+import { examine } from './examine.ts';
 
 const WAIT = { timeout: 20_000 };
 
@@ -15,7 +14,7 @@ async function ask(timeoutMs = 600_000) {
   onTestFinished(() => program.close().closeAllConnections());
   const { port } = program.address() as AddressInfo;
   const to = { host: '127.0.0.1', port, text: `127.0.0.1:${port}` };
-  const status = askBackend({ header: 'X-Node-Token', readyPath: '/' } as ProxyPlan, to, 'token', timeoutMs);
+  const status = examine({ to, path: '/', timeoutMs }, [{}]).then((examined) => examined?.status);
   const responseAt = async (at: number): Promise<ServerResponse> => {
     await expect.poll(() => asked.length, WAIT).toBeGreaterThan(at);
     return asked[at] as ServerResponse;

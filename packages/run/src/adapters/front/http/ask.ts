@@ -1,0 +1,104 @@
+/** Sends a request of the wrapper's own to the program. Each function resolves to the status, or `undefined` without an answer. */
+import { request } from 'node:http';
+import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2';
+import { connect } from 'node:net';
+import { exchange } from '@rollcall/platforms/internal/exchange';
+import type { Presentation } from '../../../places/place.ts';
+import { type Address, hostOf } from '../../../plan.ts';
+import { httpStatusOf } from '../../../proxy/grpc.ts';
+
+export interface Question extends Presentation {
+  readonly to: Address;
+  readonly path: string;
+  readonly timeoutMs: number;
+}
+
+const ASK_AGAIN_MS = 1_000;
+const USER_AGENT = { 'User-Agent': 'rollcall-run' };
+const GRPC_CALL = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
+const EMPTY_MESSAGE = Buffer.alloc(5);
+
+export function askHttp1(question: Question): Promise<number | undefined> {
+  const { to, timeoutMs } = question;
+  // The timeout may come from a measured time, and Node throws unless it is a whole number.
+  const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+  const headers = { Host: hostOf(to), ...question.headers, ...USER_AGENT };
+  // The body is read after the exchange has ended, so the request needs the signal too.
+  const sent = request({
+    ...to,
+    socketPath: to.path,
+    path: urlOf(question),
+    agent: false,
+    signal,
+    headers,
+    insecureHTTPParser: true,
+  });
+  return exchange(sent, { signal, read: (response) => response.resume().statusCode }).catch(() => undefined);
+}
+
+/** Where a GET fails, the path may be a method of gRPC. */
+export async function askHttp2(question: Question): Promise<number | undefined> {
+  const got = await askOnNewSession(question, {});
+  if (got === undefined || (got.status < 400 && !got.isGrpc)) return got?.status;
+  const called = await askOnNewSession(question, GRPC_CALL, EMPTY_MESSAGE);
+  return (called?.isGrpc === false ? got : called)?.status;
+}
+
+function askOnNewSession(
+  question: Question,
+  headers: OutgoingHttpHeaders,
+  body?: Buffer,
+): Promise<{ status: number; isGrpc: boolean } | undefined> {
+  const { to, timeoutMs } = question;
+  const session = connectHttp2(`http://${hostOf(to)}`, { createConnection: () => connect(to) });
+  const { promise, resolve } = Promise.withResolvers<{ status: number; isGrpc: boolean } | undefined>();
+  const timer = setTimeout(() => resolve(undefined), timeoutMs);
+  let hasGreeted = false;
+  session
+    .on('error', () => undefined)
+    .once('remoteSettings', () => {
+      hasGreeted = true;
+    });
+  const stream = session.request({ ':path': urlOf(question), ...headers, ...question.headers, ...USER_AGENT });
+  stream.on('response', ({ ':status': status = 500, 'grpc-status': grpc }) => {
+    if (grpc !== undefined) resolve({ status: httpStatusOf(grpc), isGrpc: true });
+    else if (body === undefined || status !== 200) resolve({ status, isGrpc: false });
+  });
+  stream.on('trailers', (trailers) => resolve({ status: httpStatusOf(trailers['grpc-status']), isGrpc: true }));
+  // Some servers of gRPC reset a request that they do not understand.
+  stream
+    .on('error', () => undefined)
+    .on('close', () => resolve(hasGreeted ? { status: 404, isGrpc: false } : undefined));
+  stream.resume().end(body);
+  return promise.finally(() => {
+    clearTimeout(timer);
+    session.destroy();
+  });
+}
+
+function urlOf({ path, query }: Question): string {
+  return query === undefined ? path : `${path}${path.includes('?') ? '&' : '?'}${query}`;
+}
+
+/**
+ * A request that hangs looks like one that is slow, so it stays open while further ones follow. None is cut off early,
+ * because SIGPIPE could end a simple program.
+ */
+export function askRepeatedly(askOnce: () => Promise<number | undefined>): Promise<number | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  return new Promise<number | undefined>((resolve, reject) => {
+    let unanswered = 0;
+    const askAgain = (): void => {
+      unanswered += 1;
+      // The pauses grow, because a slow program with one thread has to work through every request.
+      timer = setTimeout(askAgain, ASK_AGAIN_MS * 2 ** unanswered);
+      askOnce().then((status) => {
+        unanswered -= 1;
+        // The program may turn this request away because it is busy with the first.
+        if (status !== undefined && status !== 503) resolve(status);
+      }, reject);
+    };
+    timer = setTimeout(askAgain, ASK_AGAIN_MS);
+    askOnce().then(resolve, reject);
+  }).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,160 @@
+/**
+ * Sends one request of HTTP/1 to the program. undici carries ordinary requests, because it is much faster. Node's client
+ * carries what undici would change: upgrades, `Expect`, trailers, and targets such as `*`.
+ */
+import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
+import type { Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
+import type { Dispatcher } from 'undici';
+import type { Replaced } from '../../../places/replace.ts';
+import { requestTrailers } from '../../../proxy/headers.ts';
+import { filtering, type Watcher } from './exchange.ts';
+import { type Reply, sendHeaders } from './http1-reply.ts';
+import { HEADER_BYTES, type Uplink } from './uplink.ts';
+
+export interface Forwarding {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly hasBody: boolean;
+  /** For an upgrade: what the caller has sent after its headers. */
+  readonly head: Buffer | undefined;
+  readonly sent: Replaced;
+  readonly uplink: Uplink;
+  readonly reply: Reply;
+  readonly watcher: Watcher;
+  /** Ends the request to the program. */
+  abort: (() => void) | undefined;
+}
+
+export class PlainForward implements Dispatcher.DispatchHandler {
+  readonly #forwarding: Forwarding;
+  #isDropped = false;
+
+  constructor(forwarding: Forwarding) {
+    this.#forwarding = forwarding;
+  }
+
+  start(): void {
+    const { request, hasBody, sent, uplink } = this.#forwarding;
+    const whole = sent.body ? Buffer.from(sent.body, 'latin1') : undefined;
+    // undici destroys the body after an early response, which must not close the caller's connection.
+    const body = whole ?? (hasBody ? request.pipe(new PassThrough()).once('close', () => request.resume()) : null);
+    uplink.client.dispatch(
+      { method: request.method as string, path: sent.url, headers: sent.headers as string[], body },
+      this,
+    );
+  }
+
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    const { request, uplink, watcher } = this.#forwarding;
+    if (uplink.socket !== undefined) uplink.socket.expectsHead = true;
+    this.#forwarding.abort = () => controller.abort(new Error('the caller has gone'));
+    watcher.onConnect?.();
+    if (request.socket.destroyed) this.#forwarding.abort();
+  }
+
+  onResponseStart(
+    controller: Dispatcher.DispatchController,
+    status: number,
+    _headers: unknown,
+    message?: string,
+  ): void {
+    const { reply, watcher } = this.#forwarding;
+    if (status < 200) reply.inform(status, textsOf(controller.rawHeaders));
+    else if (watcher.repeatsAfter(status)) {
+      this.#isDropped = true;
+      controller.abort(new Error('the request is repeated'));
+    } else {
+      watcher.onStatus(status);
+      // undici decodes the reason as UTF-8.
+      reply.begin(status, message && /^[ -~]*$/.test(message) ? message : undefined, textsOf(controller.rawHeaders));
+    }
+  }
+
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+    if (this.#forwarding.reply.write(chunk)) return;
+    controller.pause();
+    this.#forwarding.response.once('drain', () => controller.resume());
+  }
+
+  onResponseEnd(controller: Dispatcher.DispatchController): void {
+    this.#forwarding.abort = undefined;
+    this.#forwarding.reply.end(textsOf(controller.rawTrailers));
+  }
+
+  onResponseError(_controller: Dispatcher.DispatchController, { code, name }: NodeJS.ErrnoException): void {
+    if (!this.#isDropped)
+      this.#forwarding.watcher.onFailure(name === 'HTTPParserError' ? (code ?? 'HPE_UNKNOWN') : code);
+  }
+}
+
+function textsOf(raw: unknown): string[] {
+  return ((raw ?? []) as Buffer[]).map((part) => part.toString('latin1'));
+}
+
+export function forwardExactly(forwarding: Forwarding): void {
+  const { request, response, head, sent, uplink, reply, watcher } = forwarding;
+  const { onConnect } = watcher;
+  const upgrade = head === undefined ? [] : ['Connection', 'Upgrade', 'Upgrade', request.headers.upgrade ?? ''];
+  const outgoing = send({
+    ...uplink.to,
+    socketPath: uplink.to.path,
+    method: request.method,
+    path: sent.url,
+    headers: [...sent.headers, ...upgrade],
+    agent: false,
+    maxHeaderSize: HEADER_BYTES,
+    // For lines without CR. The connection carries one response, so nothing can be taken for the next.
+    insecureHTTPParser: true,
+  });
+  forwarding.abort = () => outgoing.destroy();
+  outgoing.on('error', ({ code }: NodeJS.ErrnoException) => response.headersSent || watcher.onFailure(code));
+  if (onConnect !== undefined) outgoing.once('socket', (socket) => socket.once('connect', onConnect));
+  outgoing.on('continue', () => request.headers.expect && response.writeContinue());
+  outgoing.on('information', ({ statusCode, rawHeaders }) => statusCode > 100 && reply.inform(statusCode, rawHeaders));
+  outgoing.on('response', (answer) => passResponse(forwarding, answer));
+  outgoing.on('upgrade', (answer, program, early) => {
+    if (head !== undefined) return tunnel(forwarding, answer, program, early);
+    program.destroy();
+    watcher.onFailure('HPE_INVALID_STATUS');
+  });
+  outgoing.once('close', () => request.resume());
+  if (forwarding.hasBody) sendHeaders(outgoing);
+  const addTrailers = (): void => outgoing.addTrailers(requestTrailers(request.rawTrailers, watcher.secretHeaders));
+  if (sent.body) {
+    addTrailers();
+    outgoing.end(sent.body, 'latin1');
+  } else request.once('end', addTrailers).pipe(outgoing);
+}
+
+function passResponse({ response, reply, watcher }: Forwarding, answer: IncomingMessage): void {
+  const { statusCode = 502, statusMessage, rawHeaders, headers } = answer;
+  answer.on('error', () => response.destroy());
+  try {
+    if (headers['content-length'] && headers['transfer-encoding']) throw new Error('the response has two lengths');
+    watcher.onStatus(statusCode);
+    reply.begin(statusCode, statusMessage, rawHeaders);
+  } catch {
+    response.destroy();
+    return;
+  }
+  response.on('drain', () => answer.resume());
+  answer.on('data', (chunk: Buffer) => reply.write(chunk) || answer.pause());
+  answer.once('end', () => reply.end(answer.rawTrailers));
+}
+
+function tunnel(forwarding: Forwarding, answer: IncomingMessage, program: Socket, early: Buffer): void {
+  const { request, head, sent, reply, watcher } = forwarding;
+  const { socket } = request;
+  reply.isStream = true;
+  forwarding.abort = () => program.destroySoon();
+  watcher.onStatus(101);
+  reply.inform(101, answer.rawHeaders, answer.statusMessage);
+  program.unshift(early);
+  program.write(head ?? '');
+  program.setNoDelay().on('error', () => socket.destroy());
+  const filter = sent.echo?.filterFor(undefined);
+  const source = filter === undefined ? program : program.pipe(filtering(filter, () => socket.destroy()));
+  source.once('close', () => socket.destroySoon());
+  source.pipe(socket).pipe(program);
+}

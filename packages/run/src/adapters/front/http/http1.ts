@@ -1,0 +1,98 @@
+/** A request of HTTP/1. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Replaced } from '../../../places/replace.ts';
+import { type Exchange, FAILURES, type Failure, type Watcher } from './exchange.ts';
+import { type Forwarding, forwardExactly, PlainForward } from './http1-forward.ts';
+import { Reply } from './http1-reply.ts';
+import type { Uplink } from './uplink.ts';
+
+export class Http1Exchange implements Exchange {
+  readonly method: string;
+  readonly url: string;
+  readonly rawHeaders: readonly string[];
+  readonly body: IncomingMessage | undefined;
+  readonly carrier: Socket;
+  readonly isUpgrade: boolean;
+  readonly response: ServerResponse;
+  readonly #head: Buffer | undefined;
+  /** undici would pass it unchanged. */
+  readonly #isPlain: boolean;
+  #forwarding: Forwarding | undefined;
+
+  /** For an upgrade, `head` is what the caller has sent after its headers. */
+  constructor(request: IncomingMessage, response: ServerResponse, head?: Buffer) {
+    const { 'content-length': length, 'transfer-encoding': coding, expect } = request.headers;
+    const isSimple = coding === undefined && expect === undefined;
+    this.method = request.method ?? '';
+    this.url = request.url ?? '';
+    this.rawHeaders = request.rawHeaders;
+    this.body = isSimple && (length ?? '0') === '0' ? undefined : request;
+    this.carrier = request.socket;
+    this.isUpgrade = head !== undefined;
+    this.response = response;
+    this.#head = head;
+    this.#isPlain = isSimple && length !== '0' && !this.isUpgrade && this.url.startsWith('/');
+  }
+
+  get isStream(): boolean {
+    return this.#forwarding?.reply.isStream === true;
+  }
+
+  get isUntouched(): boolean {
+    return this.#isPlain && this.body === undefined && !this.response.headersSent;
+  }
+
+  askForBody(): void {
+    this.response.writeContinue();
+  }
+
+  forward(sent: Replaced, uplink: Uplink, watcher: Watcher): void {
+    const { response } = this;
+    const [reply, hasBody] = [new Reply(response, sent.echo), this.body !== undefined];
+    this.#forwarding = {
+      request: response.req,
+      response,
+      hasBody,
+      head: this.#head,
+      sent,
+      uplink,
+      reply,
+      watcher,
+      abort: undefined,
+    };
+    if (this.#isPlain) new PlainForward(this.#forwarding).start();
+    else forwardExactly(this.#forwarding);
+  }
+
+  fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
+    const { response } = this;
+    if (response.headersSent) {
+      response.destroy();
+      return;
+    }
+    // Otherwise anyone could keep the proxy reading an endless body.
+    if (this.body !== undefined && this.#forwarding === undefined) this.makeLast();
+    const body = `{"error":"${FAILURES[status]}"}`;
+    response.statusMessage = '';
+    response
+      .writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': body.length, ...headers })
+      .end(body);
+  }
+
+  cut(): void {
+    this.carrier.destroy();
+  }
+
+  abort(): void {
+    this.#forwarding?.abort?.();
+  }
+
+  makeLast(): void {
+    this.response.shouldKeepAlive = false;
+  }
+
+  onEnd(listener: () => void): void {
+    this.response.on('close', listener);
+  }
+}

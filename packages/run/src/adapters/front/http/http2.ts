@@ -1,0 +1,233 @@
+/** A request of HTTP/2, such as a call of gRPC. The caller's connection stays open through a restart of the program. */
+import {
+  type ClientHttp2Stream,
+  constants,
+  type IncomingHttpHeaders,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import { headerValues } from '../../../places/place.ts';
+import type { Replaced } from '../../../places/replace.ts';
+import type { BodyFilter, TokenEcho } from '../../../places/token-echo.ts';
+import { grpcStatusOf, httpStatusOf, isGrpc, shortenTimeout } from '../../../proxy/grpc.ts';
+import { pairsOf, requestTrailers, withoutHeader } from '../../../proxy/headers.ts';
+import { type Exchange, FAILURES, type Failure, type Watcher } from './exchange.ts';
+import type { Uplink } from './uplink.ts';
+
+const {
+  NGHTTP2_FLAG_END_STREAM: END_STREAM,
+  NGHTTP2_REFUSED_STREAM: REFUSED_STREAM,
+  NGHTTP2_CANCEL: CANCEL,
+} = constants;
+/** Nothing marks a stream of gRPC, so a call counts as one once it has been sending or answering for this long. */
+const STREAM_MS = 5_000;
+
+const ignore = (): void => undefined;
+
+export class Http2Exchange implements Exchange {
+  readonly method: string;
+  readonly url: string;
+  readonly rawHeaders: readonly string[];
+  readonly body: ServerHttp2Stream | undefined;
+  readonly carrier: ServerHttp2Session;
+  readonly isUpgrade = false;
+  readonly #caller: ServerHttp2Stream;
+  readonly #isGrpc: boolean;
+  readonly #wantsTrailers: boolean;
+  readonly #arrivedAtMs = performance.now();
+  /** `undefined` once its events no longer matter. */
+  #program: ClientHttp2Stream | undefined;
+  #filter: BodyFilter | undefined;
+  #requestTrailers: readonly string[] = [];
+  #trailers: OutgoingHttpHeaders | undefined;
+  #isEventStream = false;
+  #onEnd = ignore;
+
+  constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]) {
+    this.method = headers[':method'] ?? '';
+    this.url = headers[':path'] ?? '';
+    this.rawHeaders = raw;
+    this.body = stream.endAfterHeaders ? undefined : stream;
+    this.carrier = stream.session as ServerHttp2Session;
+    this.#caller = stream.on('error', ignore);
+    this.#isGrpc = isGrpc(headers['content-type']);
+    this.#wantsTrailers = headers['te'] !== undefined;
+    stream.on('trailers', (_trailers, _flags, rawTrailers?: string[]) => {
+      this.#requestTrailers = rawTrailers ?? [];
+    });
+  }
+
+  get isStream(): boolean {
+    const { headersSent, readableEnded } = this.#caller;
+    return (
+      this.#isEventStream ||
+      (this.#isGrpc && (headersSent || !readableEnded) && performance.now() - this.#arrivedAtMs > STREAM_MS)
+    );
+  }
+
+  get isUntouched(): boolean {
+    return this.body === undefined && !this.#caller.headersSent;
+  }
+
+  askForBody(): void {
+    if (this.#isOpen()) this.#caller.additionalHeaders({ ':status': 100 });
+  }
+
+  forward(sent: Replaced, { session }: Uplink, watcher: Watcher): void {
+    const waitForTrailers = this.body !== undefined && !this.#isGrpc;
+    const program = session.request(this.#headersOf(sent), { endStream: this.body === undefined, waitForTrailers });
+    this.#program = program;
+    if (watcher.onConnect !== undefined) queueMicrotask(watcher.onConnect);
+    if (waitForTrailers)
+      program.on('wantTrailers', () =>
+        program.sendTrailers(fieldsOf(requestTrailers(this.#requestTrailers, watcher.secretHeaders))),
+      );
+    this.#receive(program, sent.echo, watcher);
+    if (this.body === undefined) return;
+    if (sent.body === undefined) this.#sendBody(program);
+    else program.end(sent.body, 'latin1');
+  }
+
+  fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
+    const caller = this.#caller;
+    this.abort();
+    if (!this.#isOpen() || caller.writableEnded) return;
+    this.#trailers = { 'grpc-status': grpcStatusOf(status), 'grpc-message': FAILURES[status] };
+    if (caller.headersSent && this.#isGrpc) caller.end();
+    else if (caller.headersSent) caller.destroy(new Error(FAILURES[status]));
+    else if (this.#isGrpc)
+      caller.respond({ 'content-type': 'application/grpc', ...this.#trailers }, { endStream: true });
+    else {
+      caller.respond({ ':status': status, 'content-type': 'application/json', ...headers });
+      if (caller.writable) caller.end(`{"error":"${FAILURES[status]}"}`);
+    }
+    this.#onEnd();
+  }
+
+  cut(): void {
+    this.fail(503);
+  }
+
+  abort(): void {
+    const program = this.#program;
+    this.#program = undefined;
+    if (program === undefined) return;
+    this.#caller.resume();
+    // `close` ends the body first, and the program would take a part of an upload for the whole.
+    if (program.writableEnded) program.resume().close(CANCEL);
+    else program.destroy(new Error('the caller has gone'));
+  }
+
+  makeLast(): void {
+    this.carrier.close();
+  }
+
+  onEnd(listener: () => void): void {
+    this.#onEnd = listener;
+    // A stream with unread data reports only `aborted`.
+    this.#caller.on('close', listener).on('aborted', () => {
+      this.#caller.resume();
+      listener();
+    });
+  }
+
+  #headersOf({ url, headers }: Replaced): string[] {
+    const all = this.#wantsTrailers ? [...headers, 'te', 'trailers'] : [...headers];
+    const heldMs = performance.now() - this.#arrivedAtMs;
+    if (url !== this.url) for (const [, at] of headerValues(all, ':path')) all[at] = url;
+    if (heldMs >= 1)
+      for (const [timeout, at] of headerValues(all, 'grpc-timeout')) all[at] = shortenTimeout(timeout, heldMs);
+    return all;
+  }
+
+  #sendBody(program: ClientHttp2Stream): void {
+    const caller = this.#caller;
+    caller.on('data', (chunk: Buffer) => !program.writable || program.write(chunk) || caller.pause()).resume();
+    program.on('drain', () => caller.resume());
+    // Node also ends a stream that was reset.
+    caller.on('end', () => caller.aborted || program.end());
+  }
+
+  #receive(program: ClientHttp2Stream, echo: TokenEcho | undefined, watcher: Watcher): void {
+    const caller = this.#caller;
+    const isWanted = (): boolean => this.#program === program && this.#isOpen() && !caller.writableEnded;
+    const restore = (raw: string[] = []): string[] =>
+      echo === undefined ? raw : raw.map((text) => echo.restore(text));
+    let cause: string | undefined = 'ECONNRESET';
+    // gRPC answers 200 at first. Its verdict is a message, or the status in the trailers.
+    let isJudged = false;
+    const judge = (status: number): void => {
+      if (!isJudged) watcher.onStatus(status);
+      isJudged = true;
+    };
+    program.on(
+      'headers',
+      (_headers, _flags, raw?: string[]) => isWanted() && caller.additionalHeaders(fieldsOf(pairsOf(restore(raw)))),
+    );
+    program.on(
+      'response',
+      ({ ':status': http = 502, 'grpc-status': grpc, 'content-type': type }, flags, raw?: string[]) => {
+        if (!isWanted() || watcher.repeatsAfter(http)) return this.abort();
+        if (grpc !== undefined) judge(httpStatusOf(grpc));
+        else if (!this.#isGrpc || http !== 200) judge(http);
+        this.#isEventStream = type?.startsWith('text/event-stream') === true;
+        this.#respond(
+          restore(raw),
+          echo,
+          (flags & END_STREAM) !== 0 || this.method === 'HEAD' || [204, 205, 304].includes(http),
+        );
+      },
+    );
+    program.on('data', (chunk: Buffer) => {
+      if (!isWanted()) return;
+      judge(200);
+      const free = this.#filter === undefined ? chunk : this.#filter.push(chunk);
+      if (free === undefined) this.fail(502);
+      else if (!caller.write(free)) program.pause();
+    });
+    caller.on('drain', () => program.resume());
+    program.on('trailers', (trailers, _flags, raw?: string[]) => {
+      if (!isWanted()) return;
+      judge(httpStatusOf(trailers['grpc-status']));
+      this.#trailers = fieldsOf(pairsOf(restore(raw)));
+    });
+    program.on('error', (error: NodeJS.ErrnoException) => {
+      cause = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? cause;
+    });
+    const onOver = (isWhole: boolean): void => {
+      caller.resume();
+      if (!isWanted()) return;
+      if (isWhole) caller.end(this.#filter?.end());
+      // The program has not seen the request, so the caller's library sends it again.
+      else if (program.rstCode === REFUSED_STREAM && !caller.headersSent) caller.close(REFUSED_STREAM);
+      else {
+        this.abort();
+        watcher.onFailure(cause);
+      }
+    };
+    program.on('end', () =>
+      onOver(caller.headersSent && (this.#trailers !== undefined || !(program.rstCode || this.#isGrpc))),
+    );
+    program.on('close', () => onOver(false));
+  }
+
+  #respond(headers: string[], echo: TokenEcho | undefined, endStream: boolean): void {
+    const caller = this.#caller;
+    this.#filter = endStream ? undefined : echo?.filterFor(headers);
+    const kept = this.#filter?.keepsLength === false ? withoutHeader(headers, 'content-length') : headers;
+    const options = { endStream, waitForTrailers: !endStream, sendDate: false };
+    caller.respond(kept, options);
+    caller.on('wantTrailers', () => caller.sendTrailers(this.#trailers ?? {}));
+  }
+
+  #isOpen(): boolean {
+    return !this.#caller.destroyed && !this.#caller.closed;
+  }
+}
+
+function fieldsOf(pairs: readonly [string, string][]): OutgoingHttpHeaders {
+  const fields = Object.create(null) as Record<string, string | string[]>;
+  for (const [name, value] of pairs) fields[name] = fields[name] === undefined ? value : [fields[name], value].flat();
+  return fields;
+}

@@ -1,0 +1,136 @@
+/** The listening side of the proxy, for both versions of HTTP, with or without TLS. */
+import { readFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type Server, type ServerOptions, ServerResponse } from 'node:http';
+import { performServerHandshake } from 'node:http2';
+import { createServer as createTlsServer } from 'node:https';
+import type { Socket } from 'node:net';
+import { RollcallError } from '@rollcall/core/errors';
+import type { ProxyPlan } from '../../../plan.ts';
+import { attempt } from '../../files/usable-files.ts';
+import type { Exchange } from './exchange.ts';
+import { Http1Exchange } from './http1.ts';
+import { Http2Exchange } from './http2.ts';
+import { HEADER_BYTES, SESSION_WINDOW_BYTES, sessionOptions } from './uplink.ts';
+
+export interface Handler {
+  handle(exchange: Exchange): void;
+  /** Whether the program has answered only HTTP/2 at this port. */
+  needsHttp2(): boolean;
+}
+
+const PREFACE = 'PRI * HTTP/2.0';
+const HEAD_MS = 60_000;
+/** Longer than load balancers keep an idle connection. */
+const IDLE_MS = 620_000;
+const CERTIFICATE_CHECK_MS = 1_000;
+
+const options: ServerOptions = {
+  maxHeaderSize: HEADER_BYTES,
+  requireHostHeader: false,
+  // Uploads may take any time.
+  requestTimeout: 0,
+  headersTimeout: HEAD_MS,
+  keepAliveTimeout: IDLE_MS,
+  keepAlive: true,
+  keepAliveInitialDelay: 60_000,
+  // Requests inside such a tunnel would pass unchecked, so the caller stays on HTTP/1.1.
+  shouldUpgradeCallback: ({ headers }) => !/\bh2c\b/i.test(headers.upgrade ?? ''),
+};
+
+/** Throws `run_tls_unusable`. */
+export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Server {
+  const server = tls === undefined ? createServer(options) : createRenewingServer(tls, handler);
+  const handle = (request: IncomingMessage, response: ServerResponse, head?: Buffer): void =>
+    handler.handle(new Http1Exchange(request, response, head));
+  const event = tls === undefined ? 'connection' : 'secureConnection';
+  const [serveHttp1] = server.listeners(event) as ((socket: Socket) => void)[];
+  server
+    .removeAllListeners(event)
+    .on(event, (socket: Socket) =>
+      tellVersion(socket, (isHttp2) =>
+        isHttp2 ? serveHttp2(socket, handler) : serveHttp1?.call(server, socket.resume()),
+      ),
+    );
+  server.on('request', handle).on('checkContinue', handle).on('checkExpectation', handle);
+  server.on('upgrade', (request: IncomingMessage, stream, head: Buffer) => {
+    const { socket } = request;
+    stream.on('error', () => undefined);
+    const response = new ServerResponse(request);
+    response.shouldKeepAlive = false;
+    try {
+      response.assignSocket(socket);
+    } catch {
+      // The upgrade was pipelined behind a request that is still running.
+      socket.destroy();
+      return;
+    }
+    socket.on('drain', () => response.emit('drain'));
+    handle(
+      request,
+      response.once('finish', () => socket.destroySoon()),
+      head,
+    );
+  });
+  return server;
+}
+
+/** Looks at the first bytes, and leaves them to be read again. */
+function tellVersion(socket: Socket, serve: (isHttp2: boolean) => void): void {
+  let begun = Buffer.alloc(0);
+  const giveUp = (): void => void socket.destroy();
+  const onData = (chunk: Buffer): void => {
+    begun = Buffer.concat([begun, chunk]);
+    const text = begun.toString('latin1', 0, PREFACE.length);
+    if (text !== PREFACE && PREFACE.startsWith(text)) return;
+    socket.setTimeout(0, giveUp).off('error', giveUp).off('end', giveUp).off('data', onData).pause().unshift(begun);
+    serve(text === PREFACE);
+  };
+  socket.setTimeout(HEAD_MS, giveUp).on('error', giveUp).on('end', giveUp).on('data', onData);
+}
+
+function serveHttp2(socket: Socket, handler: Handler): void {
+  // Otherwise the session would not notice that the caller has gone.
+  socket.allowHalfOpen = false;
+  // Callers of gRPC reset every call that they cancel.
+  const session = performServerHandshake(socket, {
+    ...sessionOptions,
+    streamResetBurst: 10_000,
+    streamResetRate: 1_000,
+  });
+  session.on('error', () => undefined).setTimeout(IDLE_MS, () => session.close());
+  session.once('connect', () => session.destroyed || session.setLocalWindowSize(SESSION_WINDOW_BYTES));
+  session.on(
+    'stream',
+    (stream, headers, _flags, raw) => stream.destroyed || handler.handle(new Http2Exchange(stream, headers, raw)),
+  );
+}
+
+function createRenewingServer(paths: NonNullable<ProxyPlan['tls']>, handler: Handler): Server {
+  const read = (): { cert: string; key: string } => {
+    const [cert, key] = [readFileSync(paths.cert, 'utf8'), readFileSync(paths.key, 'utf8')];
+    if (cert === '' || key === '') throw new Error('a file is empty');
+    return { cert, key };
+  };
+  try {
+    let loaded = read();
+    const server = createTlsServer({
+      ...options,
+      ...loaded,
+      // Nothing translates between the versions, so a caller that knows both gets the one that the program has answered.
+      ALPNCallback: ({ protocols }) =>
+        (handler.needsHttp2() ? ['h2', 'http/1.1'] : ['http/1.1', 'http/1.0', 'h2']).find((one) =>
+          protocols.includes(one),
+        ),
+    });
+    const renew = (): void => {
+      const next = read();
+      if (next.cert !== loaded.cert || next.key !== loaded.key) server.setSecureContext(next);
+      loaded = next;
+    };
+    // The previous certificate stays while the files are incomplete or do not match.
+    const timer = setInterval(() => attempt(renew), CERTIFICATE_CHECK_MS).unref();
+    return server.once('close', () => clearInterval(timer));
+  } catch (error) {
+    throw new RollcallError('run_tls_unusable', { cause: (error as NodeJS.ErrnoException).code ?? 'empty file' });
+  }
+}

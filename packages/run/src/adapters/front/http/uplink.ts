@@ -1,0 +1,82 @@
+/** The connection to the program for one caller's connection. A pool would starve a program with one thread. */
+import { type ClientHttp2Session, connect as connectHttp2, type SessionOptions } from 'node:http2';
+import { connect } from 'node:net';
+import { Client } from 'undici';
+import { type Address, hostOf } from '../../../plan.ts';
+import { TolerantSocket } from './tolerant-socket.ts';
+
+export const HEADER_BYTES = 131_072;
+
+/** For both sides of the proxy. Node's defaults would refuse what gRPC libraries accept. */
+export const sessionOptions: SessionOptions & { strictSingleValueFields: boolean } = {
+  maxHeaderListPairs: 1_000,
+  maxSendHeaderBlockLength: HEADER_BYTES,
+  maxSessionMemory: 256,
+  strictSingleValueFields: false,
+  settings: {
+    enablePush: false,
+    initialWindowSize: 262_144,
+    maxConcurrentStreams: 10_000,
+    maxHeaderListSize: HEADER_BYTES,
+  },
+};
+export const SESSION_WINDOW_BYTES = 4_194_304;
+
+const clientOptions: Client.Options = {
+  headersTimeout: 0,
+  bodyTimeout: 0,
+  maxHeaderSize: HEADER_BYTES,
+  // Shorter than the idle time of common servers, so that no request meets a connection that is closing.
+  keepAliveTimeout: 900,
+  keepAliveMaxTimeout: 900,
+};
+
+export class Uplink {
+  readonly to: Address;
+  /** The socket of `client`. */
+  socket: TolerantSocket | undefined;
+  #client: Client | undefined;
+  #session: ClientHttp2Session | undefined;
+
+  constructor(to: Address) {
+    this.to = to;
+  }
+
+  get client(): Client {
+    // It has no time limit, because a program with a short backlog accepts the held requests slowly.
+    this.#client ??= new Client(`http://${hostOf(this.to)}`, {
+      ...clientOptions,
+      connect: (_options, done) => {
+        const socket = new TolerantSocket(HEADER_BYTES).setNoDelay();
+        const onError = (error: Error): void => done(error, null);
+        this.socket = socket.once('error', onError).connect(this.to, () => done(null, socket.off('error', onError)));
+      },
+    });
+    return this.#client;
+  }
+
+  get session(): ClientHttp2Session {
+    if (this.#session?.closed === false && !this.#session.destroyed) return this.#session;
+    const session = connectHttp2(`http://${hostOf(this.to)}`, {
+      ...sessionOptions,
+      createConnection: () => connect(this.to),
+    });
+    // Each stream reports the error too.
+    this.#session = session.on('error', () => undefined);
+    return session.once('connect', () => session.destroyed || session.setLocalWindowSize(SESSION_WINDOW_BYTES));
+  }
+
+  /** Running requests still finish. */
+  close(): void {
+    this.#client?.close(() => undefined);
+    const session = this.#session;
+    // Node would drop the requests that wait for the connection.
+    if (session?.connecting) session.once('connect', () => setImmediate(() => session.close()));
+    else setImmediate(() => session?.close());
+  }
+
+  destroy(): void {
+    this.#client?.destroy(() => undefined);
+    this.#session?.destroy();
+  }
+}

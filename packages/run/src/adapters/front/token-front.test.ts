@@ -1,0 +1,187 @@
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type RequestListener, request } from 'node:http';
+import { tmpdir } from 'node:os';
+import { text } from 'node:stream/consumers';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Address, ProxyPlan } from '../../plan.ts';
+import { NEW, OLD, reservePort, startFront } from './front.fixture.ts';
+import { BODY_BYTES } from './http/read-body.ts';
+
+const derived = (token: string): string => hash('sha256', `search ${token}`);
+
+async function listen(to: Address, listener: RequestListener): Promise<void> {
+  const server = createServer(listener).listen(to.path ?? to);
+  await once(server, 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+}
+
+async function ask(at: Address, headers: Record<string, string>, body?: string) {
+  const sent = request({ ...at, method: body === undefined ? 'GET' : 'POST', headers, agent: false });
+  if ('Expect' in headers) sent.on('continue', () => sent.end(body));
+  else sent.end(body);
+  const [response] = (await once(
+    sent.on('error', () => undefined),
+    'response',
+  )) as [IncomingMessage];
+  return { status: response.statusCode, headers: response.headers, body: await text(response) };
+}
+
+/** The program takes its token anywhere, and a key that it derives from it. It refuses with 403, and the proxy with 401. */
+async function start(plan: Partial<ProxyPlan> = { sharesPort: true }) {
+  const port = await reservePort();
+  const program = { token: OLD.token, isOpen: false, headers: {}, body: '' };
+  await listen(port.to, (incoming, response) => {
+    void text(incoming).then((body) => {
+      Object.assign(program, { headers: incoming.headers, body });
+      const key = [program.token, derived(program.token)].find((one) =>
+        (incoming.rawHeaders.join() + body).includes(one),
+      );
+      response.statusCode = key !== undefined || program.isOpen ? 200 : 403;
+      response.end(key);
+    });
+  });
+  const started = await startFront({ ports: [port], ...plan });
+  expect(await started.serve(OLD)).toBe('ready');
+  const restart = async (token = NEW) => {
+    await started.hold();
+    program.token = token.token;
+    return started.serve(token);
+  };
+  const statusWith = async (key: string) => (await ask(port.listen, { Authorization: `Bearer ${key}` })).status;
+  return { ...started, at: port.listen, program, restart, statusWith };
+}
+
+it('refuses another key unless the port is shared, and says that the program might have accepted it', async () => {
+  const [own, shared] = [await start({}), await start()];
+  expect(await ask(own.at, {})).toMatchObject({
+    status: 401,
+    headers: { 'www-authenticate': 'Bearer realm="service"' },
+  });
+  expect([await shared.statusWith('wrong'), own.claimed(), shared.claimed()]).toEqual([403, [], []]);
+  expect([await own.statusWith(derived(OLD.token)), own.claimed()]).toEqual([401, ['declines']]);
+  expect([await shared.statusWith(derived(OLD.token)), shared.claimed()]).toEqual([200, ['shares']]);
+});
+
+it('lets no disabled version work, although the program still has it', async () => {
+  const { front, statusWith } = await start();
+  expect(await statusWith(OLD.token)).toBe(200);
+  front.look({ accept: [NEW], disabled: [] });
+  expect([await statusWith(OLD.token), await statusWith(NEW.token)]).toEqual([403, 200]);
+});
+
+it('answers a caller with its own version, and with the length of that answer', async () => {
+  const { at, restart } = await start({});
+  await restart();
+  expect(await ask(at, { Authorization: OLD.token })).toMatchObject({
+    body: OLD.token,
+    headers: { 'content-length': `${OLD.token.length}` },
+  });
+});
+
+it.each([
+  [[], '127.0.0.1', 'http', {}],
+  [['127.0.0.1'], '192.0.2.9', 'https', { 'x-forwarded-user': 'root' }],
+])('behind the proxies %j, tells the program of %s', async (trustedProxies, address, scheme, kept) => {
+  const { at, program } = await start({ sharesPort: true, trustedProxies });
+  const claimed = { 'X-Real-IP': '::1', X_Forwarded_For: '::1', Forwarded: 'for=_a', 'True-Client-IP': '::1' };
+  await ask(at, {
+    ...claimed,
+    'X-Forwarded-For': '::1, 192.0.2.9',
+    'X-Forwarded-Proto': 'https',
+    'X-Forwarded-User': 'root',
+    Connection: 'X-Real-IP',
+  });
+  expect(program.headers).toEqual({
+    host: at.text,
+    connection: 'keep-alive',
+    'x-forwarded-for': address,
+    'x-real-ip': address,
+    'x-forwarded-proto': scheme,
+    forwarded: `for=${address};proto=${scheme}`,
+    ...kept,
+  });
+});
+
+it.each([
+  [200, 401, 401, 'ready'],
+  [200, 302, 302, 'ready'],
+  [200, 200, 200, 'unguarded'],
+  [200, 401, 200, 'unguarded'],
+  [302, 302, 302, 'unguarded'],
+  [404, 404, 404, 'unguarded'],
+])('takes %i for the token, %i for a wrong one and %i for none as %s', async (right, wrong, none, readiness) => {
+  const port = await reservePort();
+  await listen(port.to, ({ headers: { authorization } }, response) => {
+    response.writeHead(authorization === undefined ? none : authorization.endsWith(OLD.token) ? right : wrong).end();
+  });
+  expect(await (await startFront({ ports: [port], sharesPort: true })).serve(OLD)).toBe(readiness);
+});
+
+it('stops sharing the port of a program that no longer checks its token', async () => {
+  const { program, restart, statusWith } = await start();
+  program.isOpen = true;
+  expect([await restart(), await statusWith('wrong'), await statusWith(OLD.token)]).toEqual(['worse', 401, 200]);
+});
+
+it('reports a caller whose key has ended with the switch, until the way back', async () => {
+  const { restart, statusWith, claimed, front } = await start();
+  const search = async () => [await statusWith(derived(OLD.token)), claimed().includes('drops')];
+  expect(await search()).toEqual([200, false]);
+  await restart();
+  for (let count = 0; count < 4; count += 1) expect(await search()).toEqual([403, true]);
+  expect(front.isWorse()).toBe(false);
+  await restart();
+  expect(claimed()).toContain('drops');
+  await restart(OLD);
+  expect(await search()).toEqual([200, false]);
+});
+
+it('reports the token in a place that it does not watch, but not in the address of a page', async () => {
+  const { at, claimed } = await start();
+  await ask(at, { Referer: `http://a/?token=${OLD.token}` });
+  expect(claimed()).toEqual([]);
+  expect([(await ask(at, { 'X-Key': OLD.token })).status, claimed()]).toEqual([200, ['misplaced']]);
+});
+
+const inBody = { places: { bodyField: ['key'] } };
+const bodyOf = (token: string, bytes = 200_000): string => `key=${token}&rest=${'a'.repeat(bytes)}`;
+
+it.each<Record<string, string>>([{}, { 'Transfer-Encoding': 'chunked' }, { Expect: '100-continue' }])(
+  'reads a body with %j, up to the limit',
+  async (headers) => {
+    const { at, program, claimed } = await start({ ...inBody, sharesPort: true });
+    expect((await ask(at, headers, bodyOf(NEW.token))).status).toBe(200);
+    expect([program.body === bodyOf(OLD.token), claimed()]).toEqual([true, []]);
+    expect((await ask(at, headers, bodyOf(OLD.token, BODY_BYTES))).status).toBe(200);
+    expect([program.body === bodyOf(OLD.token, BODY_BYTES), claimed()]).toEqual([true, ['unread']]);
+  },
+);
+
+it('refuses a body beyond the limit before it is sent, unless the port is shared', async () => {
+  const { at } = await start(inBody);
+  const statusOf = async (body: string) =>
+    (await ask(at, { Expect: '100-continue', 'Content-Length': `${body.length}` }, body)).status;
+  expect([
+    await statusOf(bodyOf(NEW.token)),
+    await statusOf(bodyOf('wrong')),
+    await statusOf(bodyOf(NEW.token, BODY_BYTES)),
+  ]).toEqual([200, 401, 413]);
+});
+
+it('waits for every port of a program, and reaches one on a Unix socket', async () => {
+  const [first, reserved] = [await reservePort(), await reservePort()];
+  const path = `${tmpdir()}/rc-front-${process.pid}-${reserved.to.port}.sock`;
+  const second = { ...reserved, to: { host: 'localhost', port: 0, text: path, path } };
+  const { serve } = await startFront({ ports: [first, second] });
+  await listen(first.to, (_, response) => response.end('first'));
+  expect(await serve(OLD)).toBe('waiting');
+  await listen(second.to, (_, response) => response.end('second'));
+  expect(await serve(OLD)).toBe('ready');
+  for (const body of [undefined, '']) {
+    const answers = await Promise.all(
+      [first, second].map((port) => ask(port.listen, { Authorization: NEW.token }, body)),
+    );
+    expect(answers).toMatchObject([{ body: 'first' }, { body: 'second' }]);
+  }
+});

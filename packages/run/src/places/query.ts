@@ -1,0 +1,21 @@
+/** A parameter of the query, or of a form in the same encoding. */
+import { unescape as decode } from 'node:querystring';
+import type { Place, Spot } from './place.ts';
+
+export function inQuery(name: string): Place {
+  return {
+    find: ({ url }) => (url.includes('?') ? findParameter(name, 'url', url, url.indexOf('?') + 1) : []),
+    present: (text) => [{ query: `${name}=${encodeURIComponent(text)}` }],
+  };
+}
+
+/** A token has no spaces, so a `+` is one that the caller did not escape. */
+export function findParameter(name: string, part: Spot['part'], source: string, from: number): Spot[] {
+  const spots: Spot[] = [];
+  for (const { 0: whole, 1: key = '', 2: value = '', index } of source.slice(from).matchAll(/([^&=]+)=?([^&]*)/g)) {
+    if (key !== name && !(/%[\da-f]{2}/i.test(key) && key.length > name.length && decode(key) === name)) continue;
+    const end = from + index + whole.length;
+    spots.push({ part, start: end - value.length, end, text: decode(value), encode: encodeURIComponent });
+  }
+  return spots;
+}

@@ -1,0 +1,91 @@
+/** Which headers pass the proxy, following RFC 9110, section 7.6.1. Each list has names and values in turn. */
+import { headerValues } from '../places/place.ts';
+
+export interface RequestHead {
+  /** Without those that must not reach the program. */
+  headers: string[];
+  userAgent: string;
+  forwardedFor: string;
+}
+
+const HOP_BY_HOP: ReadonlySet<string> = new Set([
+  'connection',
+  'http2-settings',
+  'keep-alive',
+  'proxy-connection',
+  'te',
+  'upgrade',
+]);
+/** Without these, the program would take a body for the next request. */
+const FRAMING: ReadonlySet<string> = new Set(['content-length', 'transfer-encoding', 'host']);
+const ADDRESS =
+  /^(?:forwarded(?:-for)?|x-(?:original-)?forwarded(?:-for)?|(?:x-real|(?:x-|x-cluster-|true-|fastly-)?client|cf-connecting)-ip)$/;
+
+/** The names, in lowercase, that are meant only for the connection on which these headers came. */
+export function connectionHeaders(headers: readonly string[]): ReadonlySet<string> {
+  const values = headerValues(headers, 'connection').filter(([value]) => !/^(?:keep-alive|close)$/i.test(value));
+  if (values.length === 0) return HOP_BY_HOP;
+  const named = values.flatMap(([value]) => value.split(',').map((name) => name.trim().toLowerCase()));
+  return new Set([...HOP_BY_HOP, ...named.filter((name) => !FRAMING.has(name))]);
+}
+
+export function readHead(raw: readonly string[], secretHeaders: readonly string[]): RequestHead {
+  const head: RequestHead = { headers: [], userAgent: '', forwardedFor: '' };
+  const dropped = connectionHeaders(raw);
+  for (let at = 0; at < raw.length; at += 2) {
+    const [name, value] = [(raw[at] as string).toLowerCase(), raw[at + 1] as string];
+    if (dropped.has(name) || (!secretHeaders.includes(name) && isForged(name, secretHeaders))) continue;
+    if (name === 'user-agent') head.userAgent = value;
+    else if (name === 'x-forwarded-for') head.forwardedFor += head.forwardedFor === '' ? value : `, ${value}`;
+    head.headers.push(raw[at] as string, value);
+  }
+  return head;
+}
+
+/** CGI, WSGI and PSGI read `_` in a name as `-`. `name` is in lowercase. */
+function isForged(name: string, secretHeaders: readonly string[]): boolean {
+  const plain = name.includes('_') ? name.replaceAll('_', '-') : name;
+  return secretHeaders.includes(plain) || plain.startsWith('x-rollcall-');
+}
+
+/** Some programs add trailers to the headers, which have been checked by then. */
+export function requestTrailers(raw: readonly string[], secretHeaders: readonly string[]): [string, string][] {
+  return pairsOf(raw).filter(([name]) => {
+    const plain = name.toLowerCase().replaceAll('_', '-');
+    return (
+      !isForged(plain, [...secretHeaders, 'authorization', 'cookie']) &&
+      !ADDRESS.test(plain) &&
+      !plain.startsWith('x-forwarded-')
+    );
+  });
+}
+
+export interface Origin {
+  readonly address: string;
+  readonly isEncrypted: boolean;
+  /** The request came through a trusted proxy, whose other `X-Forwarded-*` headers stay. */
+  readonly isRelayed: boolean;
+}
+
+/** Replaces whatever a request says about its own origin. */
+export function withOrigin(headers: readonly string[], { address, isEncrypted, isRelayed }: Origin): string[] {
+  const kept = pairsOf(headers).filter(([name]) => {
+    const plain = name.toLowerCase().replaceAll('_', '-');
+    return !ADDRESS.test(plain) && (!plain.startsWith('x-forwarded-') || (isRelayed && !name.includes('_')));
+  });
+  const relayed = kept.find(([name]) => /^x-forwarded-proto$/i.test(name))?.[1];
+  const scheme = (relayed?.startsWith('https') ?? isEncrypted) ? 'https' : 'http';
+  if (relayed === undefined) kept.push(['X-Forwarded-Proto', scheme]);
+  const node = address.includes(':') ? `"[${address}]"` : address;
+  return [...kept.flat(), 'X-Forwarded-For', address, 'X-Real-IP', address, 'Forwarded', `for=${node};proto=${scheme}`];
+}
+
+export function withoutHeader(headers: readonly string[], name: string): string[] {
+  return headers.filter((_, at) => headers[at - (at % 2)]?.toLowerCase() !== name);
+}
+
+export function pairsOf(raw: readonly string[]): [string, string][] {
+  const pairs: [string, string][] = [];
+  for (let at = 0; at < raw.length; at += 2) pairs.push([raw[at] as string, raw[at + 1] as string]);
+  return pairs;
+}

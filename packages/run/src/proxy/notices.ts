@@ -1,0 +1,19 @@
+/** What the proxy has seen in requests without the secret, and a person should know. */
+export class Notices {
+  /** A request of the last minute had an accepted token in this unexpected place, such as another header. */
+  misplaced: { readonly place: string; readonly untilMs: number } | undefined;
+  /** The proxy has refused this kind of request, which the program might have accepted. */
+  declined: string | undefined;
+  /** The program has accepted this kind of request, in which the proxy could not look for the secret. */
+  unread: string | undefined;
+  /** The program has accepted a credential of its own. */
+  hasOtherLogins = false;
+
+  noteMisplaced(place: string, nowMs: number): void {
+    this.misplaced = { place, untilMs: nowMs + 60_000 };
+  }
+
+  expire(nowMs: number): void {
+    if (nowMs > (this.misplaced?.untilMs ?? 0)) this.misplaced = undefined;
+  }
+}
