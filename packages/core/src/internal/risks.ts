@@ -3,3 +3,4 @@ export { decideRisks, risksOf } from '../rotation/evidence/accept.ts';
 export { withoutAccepted } from '../rotation/evidence/accepted-blockers.ts';
 export { judgeLostPods, withoutStalledWindows } from '../rotation/evidence/lost-pods.ts';
 export { findRiskIn, findRiskProblem, lastingScope, MAX_RISKS, riskCodes } from '../rotation/evidence/risks.ts';
+export { isOpenDrop } from '../rotation/model/verdict.ts';

@@ -41,7 +41,8 @@ export function nextEnding(
 ): KeyEnding | undefined {
   const { rotation, participants, blockers } = view;
   if (blockers.some((blocker) => showsWriter(blocker, use))) return undefined;
-  if (blockers.length > 0) return ending;
+  // Callers of a wrapper may carry old signatures throughout the lifetime, so they must not delay its start.
+  if (blockers.some(({ code }) => code !== 'quiet_window' && code !== 'old_version_used')) return ending;
   if (ending === undefined) return { sinceMs: nowMs };
   if (use !== 'encrypts' || rotation.pausedBecause !== null) return ending;
   return nextTurn(listReencrypters(participants, rotation.excluded), ending);

@@ -13,6 +13,7 @@ const ABOUT_REQUESTS: ReadonlySet<string> = new Set([
   'usage_unreported',
   'usage_incomplete',
   'hosts_vanished',
+  'callers_forgotten',
 ]);
 
 /** Whether a blocker or unverified item of a shared token also applies to a key, which needs no probe and has no callers. */
@@ -26,13 +27,32 @@ export function findKeyItems(
   encrypts = false,
 ): Item[] {
   const left = new Set(excluded);
-  const files = participants
-    .filter((participant) => !isEvicted(participant))
-    .flatMap(({ id, tokenFiles }) => (tokenFiles ?? []).map((file) => ({ ...file, who: serviceId(id, file.name) })));
+  const files = listFiles(participants);
   if (files.length === 0) return [{ who: secret, code: 'no_program' }];
   const awaited = files.filter(({ who }) => !isExcluded(who, left));
-  const single = awaited.filter(({ hasList }) => hasList !== true).map(({ who }) => ({ who, code: 'list_missing' }));
+  const wrapped = encrypts ? [] : listWrapped(participants);
+  // Without a wrapper, any of the supposed signers may be the program that verifies.
+  const needsNone = new Set(wrapped.length === 0 ? [] : [...wrapped, ...listSigners(participants)]);
+  const single = awaited
+    .filter(({ who, hasList }) => hasList !== true && !needsNone.has(who))
+    .map(({ who }) => ({ who, code: 'list_missing' }));
   return encrypts ? [...single, ...findUncoveredData(awaited)] : single;
+}
+
+/** The services whose wrapper verifies each accepted version for them. */
+export function listWrapped(participants: readonly Participant[]): string[] {
+  return participants.filter((one) => one.wrapper !== undefined && !isEvicted(one)).map(({ id }) => id);
+}
+
+/** The token files whose programs are assumed to verify nothing. */
+export function listSigners(participants: readonly Participant[]): string[] {
+  return listFiles(participants).flatMap(({ who, onlySigns, checksTokens }) => (onlySigns && !checksTokens ? who : []));
+}
+
+function listFiles(participants: readonly Participant[]): NamedFile[] {
+  return participants
+    .filter((participant) => !isEvicted(participant))
+    .flatMap(({ id, tokenFiles }) => (tokenFiles ?? []).map((file) => ({ ...file, who: serviceId(id, file.name) })));
 }
 
 /** If one instance of a service has data, each other one may have its own. */

@@ -27,7 +27,11 @@ export function describeLikelyKey(secret: string, likely: LikelyUse): string {
 
 export function adviseDeclaring(secret: string, likely: LikelyUse): string {
   const use = { encrypts: 'encrypts', signs: 'signs --lifetime DURATION', key: 'USE' }[likely];
-  return `${describeLikelyKey(secret, likely)} Declare it as signs, encrypts, fixed or sent: \`rollcall secret declare ${secret} --use ${use}\`.`;
+  const oneKey =
+    likely === 'signs'
+      ? ' A program with only one key can run behind --listen with --jwt or --hmac-header: see docs/guides/rotate-a-key.md.'
+      : '';
+  return `${describeLikelyKey(secret, likely)} Declare it as signs, encrypts, fixed or sent: \`rollcall secret declare ${secret} --use ${use}\`.${oneKey}`;
 }
 
 export function describeDamaged(secret: string): string {

@@ -1,8 +1,11 @@
 /** The plan of a rotation in words, for the command line and the dashboard. */
 
+import { runRows } from '../error-rows/run.ts';
+import type { WrapperNotes } from '../run/port-claims.ts';
 import { judgePlan } from '../summary/summary.ts';
 import { formatSpan } from './age.ts';
 import { countOf } from './phrases.ts';
+import { describeRefusals, describeRestart, type PlannedRestart } from './plan-restarts.ts';
 import { printable } from './printable.ts';
 import { nameOf, type Problem } from './problems.ts';
 import { readinessWords } from './summary.ts';
@@ -18,6 +21,8 @@ export interface Plan {
   readonly issuer?: { readonly kind?: string; readonly warnings?: readonly string[] };
   readonly originalLogin?: { readonly name: string; readonly returns: boolean; readonly legs: number };
   readonly services: readonly string[];
+  readonly wrapped?: readonly (WrapperNotes & { readonly who: string })[];
+  readonly assumedSigners?: readonly string[];
   readonly listeners: readonly string[];
   readonly senders: readonly string[];
   readonly assumedSenders: readonly string[];
@@ -31,16 +36,8 @@ export interface Plan {
     readonly largestBatch?: number;
     readonly switchMs: number;
     readonly observeMs: number;
+    readonly quietMs?: number;
   };
-}
-
-interface PlannedRestart {
-  readonly service: string;
-  readonly instances: number;
-  readonly atOnce: number;
-  readonly times: number;
-  readonly handover: string;
-  readonly restartMs?: number;
 }
 
 export function describeOutcome(plan: Plan): string {
@@ -65,7 +62,17 @@ export function describePlan(
   plan: Plan,
   formatNames: (names: readonly string[]) => string,
 ): (readonly [label: string, text: string])[] {
-  const { destroys = [], services, listeners, senders, assumedSenders, callers } = plan;
+  const {
+    destroys = [],
+    restarts = [],
+    wrapped = [],
+    assumedSigners = [],
+    services,
+    listeners,
+    senders,
+    assumedSenders,
+    callers,
+  } = plan;
   const list = (names: readonly string[]): string => formatNames(names.map(nameOf));
   const roles = [
     ['checked by', list(isOfAgents(plan) ? listeners : services) || 'no service that Rollcall knows'],
@@ -74,10 +81,17 @@ export function describePlan(
     ['', assumedSenders.length === 0 ? '' : `assumed to only send: ${list(assumedSenders)}`],
     ['callers seen', formatNames(callers.map(({ userAgent, address }) => `${userAgent || 'a program'} at ${address}`))],
   ] as const;
+  const holders = [
+    ['held by', list(senders) || 'no host'],
+    ['', assumedSigners.length === 0 ? '' : `assumed to only sign: ${list(assumedSigners)}`],
+    ['checked by', list(wrapped.map(({ who }) => who))],
+  ] as const;
   const fields = [
-    ...(isOnlyHeld(plan) ? ([['held by', list(senders) || 'no host']] as const) : roles),
+    ...(isOnlyHeld(plan) ? holders : roles),
     ['re-encrypts', plan.reencrypts?.length ? `only the data of ${list(plan.reencrypts)}` : ''],
-    ...(plan.restarts ?? []).map((one, at) => [at === 0 ? 'restarts' : '', describeRestart(one)] as const),
+    ...labeled('restarts', restarts.flatMap(describeRestart)),
+    ...labeled('refused', plan.kind === 'shared_token' ? describeRefusals(restarts, plan.duration.switchMs) : []),
+    ...describeWrappers(plan, list),
     ['login', describeLogin(plan)],
     ['', plan.originalLogin?.legs === 2 && plan.issuer?.kind === 'postgres' ? SECOND_LEG : ''],
     ['duration', `${plan.originalLogin?.legs === 2 ? 'for each leg, ' : ''}${describeDuration(plan)}`],
@@ -98,18 +112,23 @@ function describeFormatChange({ secret, formatChange }: Plan): string {
   return `${to === 'rcf' ? 'rcf_…' : to}, unlike the present one. If programs need a format: \`${command}\``;
 }
 
-function describeRestart({ service, instances, atOnce, times, handover, restartMs }: PlannedRestart): string {
-  const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
-  const often = times === 1 ? '' : `, ${times} times each`;
-  const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
-  const effect =
-    handover === 'overlaps'
-      ? 'The new process starts first, so no request is lost'
-      : handover === 'holds'
-        ? 'Requests wait meanwhile'
-        : 'If it serves requests, those are lost meanwhile';
-  return `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`;
+function labeled(label: string, texts: readonly string[]): (readonly [string, string])[] {
+  return texts.map((text, at) => [at === 0 ? label : '', text]);
 }
+
+function describeWrappers({ wrapped = [] }: Plan, list: (names: readonly string[]) => string): [string, string][] {
+  const say = (note: keyof WrapperNotes, text: string): string => {
+    const names = wrapped.filter((one) => one[note]).map(({ who }) => who);
+    return names.length === 0 ? '' : `${list(names)}: ${text}`;
+  };
+  return [
+    ['other logins', say('hasOtherLogins', OTHER_LOGINS)],
+    ['warning', say('refusesOthers', runRows.run_others_refused.slice(2).join(' '))],
+  ];
+}
+
+const OTHER_LOGINS =
+  'the program checks further credentials itself. Any that it derives from this secret end when it restarts';
 
 const SECOND_LEG =
   'the second leg follows with `--auto all`, an unattended policy or the issuer’s `alternate: false`. Otherwise programs stay on the second login until the next rotation';
@@ -143,23 +162,26 @@ function describeStart(plan: Plan): string {
 function describeDuration({
   secret,
   kind,
-  duration: { batch, largestBatch = batch, switchMs, observeMs },
+  duration: { batch, largestBatch = batch, switchMs, observeMs, quietMs },
 }: Plan): string {
   if (kind === 'fixed') return '';
   const window =
     secret === 'master' ? 'grace period' : kind === 'signing_key' ? 'signatures’ lifetime' : 'quiet window';
-  // In days, the default of 50 hours would be rounded down.
-  const span =
-    observeMs > DAY_MS && observeMs % DAY_MS !== 0
-      ? `${Math.ceil((24 * observeMs) / DAY_MS)} h`
-      : formatSpan(observeMs);
   const pace =
     largestBatch > batch ? `batches grow to ${countOf(largestBatch, 'host')}` : `${countOf(batch, 'host')} at a time`;
-  const wait = kind === 'encryption_key' ? 'the time to re-encrypt the data' : `the ${window} of ${span}`;
-  return `about ${formatSpan(Math.max(switchMs, 1_000))} to switch (${pace}), then ${wait}`;
+  const wait =
+    kind === 'encryption_key' ? 'the time to re-encrypt the data' : `the ${window} of ${formatWindow(observeMs)}`;
+  const quiet =
+    quietMs === undefined ? '' : `, and a quiet window of ${formatWindow(quietMs)} after the last old signature`;
+  return `about ${formatSpan(Math.max(switchMs, 1_000))} to switch (${pace}), then ${wait}${quiet}`;
 }
 
 const DAY_MS = 86_400_000;
+
+/** In days, the default of 50 hours would be rounded down. */
+function formatWindow(ms: number): string {
+  return ms > DAY_MS && ms % DAY_MS !== 0 ? `${Math.ceil((24 * ms) / DAY_MS)} h` : formatSpan(ms);
+}
 
 /** The result of a rehearsal in words, for the command line and the dashboard. */
 export function resultOf({ outcome, found }: { readonly outcome: string | null; readonly found: number }): string {

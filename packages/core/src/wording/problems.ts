@@ -5,6 +5,7 @@ import { runRows } from '../error-rows/run.ts';
 import { storeRows } from '../error-rows/stores.ts';
 import { VERIFIER_PREFIX } from '../keys/participant.ts';
 import type { HostProblemCode, Reason } from '../rotation/index.ts';
+import { portGaps } from '../run/port-claims.ts';
 import { formatAge, formatInstant } from './age.ts';
 import { explanations, serviceExplanations } from './explanations.ts';
 import { fixAfterLeak } from './leak.ts';
@@ -77,8 +78,8 @@ function usualTemplatesOf({ code, names, problem = '', place, until }: Problem):
     const [, , text, hint] = runRows[problem as keyof typeof runRows];
     return [place === undefined ? text : `${text.slice(0, -1)} ({tokenFile}: {place}).`, hint];
   }
-  if (code === 'backend_exposed' || code === 'backend_unknown' || code === 'token_misplaced')
-    return [runRows[`run_${code}`][2], runRows[`run_${code}`][3]];
+  const [, ofPort] = portGaps.find(([, gap]) => gap === code) ?? [];
+  if (ofPort !== undefined) return [runRows[`run_${ofPort}`][2], runRows[`run_${ofPort}`][3]];
   if (Object.hasOwn(unverifiedExplanations, code)) return unverifiedExplanations[code] ?? [];
   // A newer hub may know more codes.
   if (!Object.hasOwn(explanations, code)) return [`${code.replaceAll('_', ' ')}: see the documentation of the hub.`];

@@ -11,7 +11,7 @@ const staysListed = 'This stays listed until the rotation ends, so check the job
 export const unverifiedExplanations: Readonly<Record<string, readonly [sentence: string, fix: string]>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    'Start each program that checks the token with `rollcall run --secret SECRET --listen ADDRESS --to NEW_PORT -- PROGRAM`. For a proxy or a library, use `rollcall service add`: see docs/guides/connect-a-service.md. For an adopted Kubernetes Secret, set `rollcall/probe`.',
+    'Start each program that checks the token with `rollcall run --secret SECRET --listen ADDRESS --to NEW_PORT -- PROGRAM`. If it does not speak HTTP, use --hold, and accept this item. For a proxy or a library, use `rollcall service add`: see docs/guides/connect-a-service.md. For an adopted Kubernetes Secret, set `rollcall/probe`.',
   ],
   probe_missing: [
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',
@@ -23,7 +23,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   list_missing: [
     'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',
-    'Look up in which variable they read further keys, and whether as comma, space or json: `rollcall secret declare SECRET --list VARIABLE=FORMAT`. For templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',
+    'Look up in which variable they read further keys, and whether as comma, space or json: `rollcall secret declare SECRET --list VARIABLE=FORMAT`. Accept the item for a program that only signs. For a verifier with one key, templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',
   ],
   reencryption_partial: [
     'Unlike other instances of the service {place}, this one cannot re-encrypt. Data that only it has would become unreadable.',

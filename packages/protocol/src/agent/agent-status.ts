@@ -3,6 +3,7 @@ import { auditAlarms } from '@rollcall/core/audit';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { count, pinState, position, signedAuditCheckpoint, tokenFileReport } from '../heartbeat/heartbeat.ts';
+import { wrapperNotes } from '../heartbeat/host-reports.ts';
 import { agentLease } from '../heartbeat/leases.ts';
 import { nullable } from '../schema/nullable.ts';
 import { fingerprint, hostId, name, networkAddress, sentence, time, word } from '../schema/text-kinds.ts';
@@ -41,6 +42,7 @@ const serviceStatus = Type.Object({
   reports: nullable(Type.Boolean()),
   /** Whether it has reported every accepted request of the latest probe. */
   reportedLastProbe: Type.Optional(Type.Boolean()),
+  wrapper: Type.Optional(wrapperNotes),
   problem: nullable(word()),
   /** What a failed probe sent and got, without the token. */
   detail: Type.Optional(sentence(3 * limits.probeUrlCharacters)),

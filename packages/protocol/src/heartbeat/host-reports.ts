@@ -126,6 +126,8 @@ export const tokenFileReport = Type.Object({
   checksTokens: Type.Optional(Type.Boolean()),
   /** For a key that signs or encrypts: its programs get every accepted version. */
   hasList: Type.Optional(Type.Boolean()),
+  /** For a key without a list: the file has `send_only`, or only jobs of `rollcall run` read it. */
+  onlySigns: Type.Optional(Type.Boolean()),
   /** A program restarts when the host switches, and in no other phase. Older agents do not say. */
   restartsAtSwitch: Type.Optional(Type.Boolean()),
   /** The programs that take turns to restart. Absent before 0.5, and if the file can have none. */
@@ -140,6 +142,14 @@ export const tokenFileReport = Type.Object({
 });
 export type TokenFileReport = Static<typeof tokenFileReport>;
 
+/** Present for a service behind `rollcall run --listen`. Neither field holds a rotation. */
+export const wrapperNotes = Type.Object({
+  /** The wrapper has refused other credentials or CORS preflights, because it does not share its port. */
+  refusesOthers: Type.Optional(Type.Boolean()),
+  /** The program has accepted callers with credentials of its own. */
+  hasOtherLogins: Type.Optional(Type.Boolean()),
+});
+
 /** A program on the host that checks a shared token, declared with `probe_url` of its token file. */
 export const serviceReport = Type.Object({
   /** The name of its token file. */
@@ -149,6 +159,7 @@ export const serviceReport = Type.Object({
   probe: Type.Union([probeReport, Type.Null()]),
   /** The version that the proxy sends to the service as its fixed inner token. */
   innerVersion: Type.Optional(count(1)),
+  wrapper: Type.Optional(wrapperNotes),
   /** Why the probe failed. */
   problem: Type.Optional(word()),
   /** Who called the service, and with which version; `null`: currently unknown. */

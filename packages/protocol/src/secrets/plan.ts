@@ -2,6 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
+import { wrapperNotes } from '../heartbeat/host-reports.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
 import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
 import { likelyUse } from './declaration.ts';
@@ -30,6 +31,10 @@ export const planAnswer = Type.Object({
   originalLogin: Type.Optional(Type.Object({ name: sentence(), returns: Type.Boolean(), legs: count(1) })),
   /** Probed programs that check the secret. */
   services: names(),
+  /** Those of them that run behind `rollcall run --listen`. */
+  wrapped: Type.Optional(Type.Array(Type.Object({ who: sentence(200), ...wrapperNotes.properties }))),
+  /** For a signing key: the token files without a list that are assumed to only sign. */
+  assumedSigners: Type.Optional(names()),
   /** The hub, and hosts whose agent has a listener. */
   listeners: names(),
   /** Hosts and declared callers. */
@@ -58,6 +63,8 @@ export const planAnswer = Type.Object({
         times: count(1),
         /** `closes`: requests are lost. `holds`: they wait. `overlaps`: the new process starts first. */
         handover: word(),
+        /** `listen` or `hold`: the flag with which `rollcall run` keeps its port. */
+        front: Type.Optional(word()),
         /** The longest of the instances' last restarts or starts. */
         restartMs: Type.Optional(count()),
       }),
@@ -83,6 +90,8 @@ export const planAnswer = Type.Object({
     largestBatch: Type.Optional(count(1)),
     switchMs: count(),
     observeMs: count(),
+    /** For a key behind a wrapper: the quiet window, which may follow the lifetime in `observeMs`. */
+    quietMs: Type.Optional(count()),
     totalMs: count(),
   }),
 });

@@ -42,7 +42,7 @@ const formsOf = {
   verifier: ['service:NAME', 'pool:NAME', 'pool:NAME/SERVICE', 'HOST', 'HOST/SERVICE', 'verifier:NAME'],
 } as const;
 
-/** Only what Rollcall cannot see. A code that shows a fault, or a caller of the old version, must not be here. */
+/** Only what Rollcall cannot see or cannot prevent. A code that shows a fault, or a caller of the old version, must not be here. */
 const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['no_service', 'secret'],
   ['no_program', 'secret'],
@@ -69,6 +69,8 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['mounts_hidden', 'service'],
   ['backend_exposed', 'service'],
   ['backend_unknown', 'service'],
+  ['requests_unread', 'service'],
+  ['callers_dropped', 'service'],
   ['store_unread', 'service'],
   ['connections_open', 'service'],
   ['connections_unknown', 'service'],

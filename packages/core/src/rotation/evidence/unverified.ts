@@ -1,7 +1,7 @@
 /** Finds what the rotation of a shared token depends on, but Rollcall cannot see. */
 
 import { POOL_PREFIX } from '../../keys/participant.ts';
-import { concernsKey, findKeyItems } from '../../uses/key-items.ts';
+import { concernsKey, findKeyItems, listWrapped } from '../../uses/key-items.ts';
 import type { Blocker } from '../model/blocker.ts';
 import {
   type CoverageGap,
@@ -15,6 +15,7 @@ import { isRunning, type Phase, type Rotation } from '../model/phases.ts';
 import { isEvicted } from '../model/registry.ts';
 import { findBlindSpot } from './accepted-blockers.ts';
 import type { Caller } from './callers.ts';
+import { findDrops } from './dropped-callers.ts';
 import { forOldIssuer, ofUntestedLogin } from './login-items.ts';
 import {
   describeRule,
@@ -81,12 +82,15 @@ type Item = Omit<Unverified, 'sinceMs'> & Pick<OrphanItem, 'warning'>;
 /** An ended rotation keeps only the gaps about connections that may still be open, and the dependents that it has cut off. */
 export function findUnverified(rotation: Rotation, evidence: TokenEvidence): readonly Unverified[] {
   const claim = claimOf[rotation.phase];
-  if (claim === null) return [];
+  const drops = findDrops(rotation, evidence.participants);
+  if (claim === null)
+    return drops.length === 0 ? [] : markAccepted(byPool(drops, evidence), evidence, rotation.phaseStartedAtMs);
   const retiring = retiringVersion(rotation);
 
   // After a leak, a connection that outlasts the old version may be the attacker's.
   const isContaining = rotation.reason === 'leak' && claim === 'ended';
   const items = findItems(claim, rotation, evidence).filter(({ code, version }) => {
+    if (code === 'callers_dropped') return false;
     if (code === 'sessions_unseen') return isContaining;
     return version === undefined ? isRunning(rotation) || code === 'connections_unknown' : version === retiring;
   });
@@ -95,7 +99,7 @@ export function findUnverified(rotation: Rotation, evidence: TokenEvidence): rea
   );
   const judged = { ...evidence, acceptances };
   return markAccepted(
-    [...byPool(items, judged), ...findOrphanItems(evidence, rotation)],
+    [...byPool([...drops, ...items], judged), ...findOrphanItems(evidence, rotation)],
     judged,
     rotation.phaseStartedAtMs,
   );
@@ -167,8 +171,12 @@ export function toAcceptedItem({ who, code, place = '', address, userAgent }: It
 function findItems(claim: Claim, rotation: Pick<Rotation, 'secret' | 'excluded'>, evidence: TokenEvidence): Item[] {
   if (evidence.isKey !== true) return findTokenItems(claim, rotation, evidence);
   if (claim === 'ended') return findTokenItems(claim, rotation, evidence).filter(concernsKey);
+  const wrapped = new Set(evidence.encrypts ? [] : listWrapped(evidence.participants));
+  const callersBehind = evidence.callersBehind.filter(({ verifier }) => claim === 'unused' && wrapped.has(verifier));
   // An unseen holder of a key fails at the switch already, and not only when the old version ends.
-  const unseen = findTokenItems('unused', rotation, { ...evidence, callersBehind: [] }).filter(concernsKey);
+  const unseen = findTokenItems('unused', rotation, { ...evidence, callersBehind }).filter(
+    (item) => concernsKey(item) || wrapped.has(item.who),
+  );
   return [...unseen, ...findKeyItems(rotation, evidence.participants, evidence.encrypts)];
 }
 
@@ -309,7 +317,9 @@ export function markAccepted(
         findRisk('hosts_vanished', who))
       : undefined;
   const judged = hasOldIssuer ? items.map(forOldIssuer) : items;
-  return judged.map(({ warning: reason = warnsBecause && warningReasons[warnsBecause], ...item }) => {
+  return judged.map(({ warning, ...item }) => {
+    const mayWarn = warnsBecause !== undefined && item.code !== 'callers_dropped';
+    const reason = warning ?? (mayWarn ? warningReasons[warnsBecause] : undefined);
     const accepted =
       decisions.get(keyOf(item.code, toAcceptedItem(item))) ?? findRisk(item.code, item.who) ?? forPool(item);
     if (accepted !== undefined) return { ...item, sinceMs, accepted };

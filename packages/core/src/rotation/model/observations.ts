@@ -26,6 +26,8 @@ export interface EvidencePolicy {
   readonly quietWindowMs: number;
   /** The secret signs or encrypts. */
   readonly isKey?: boolean;
+  /** It is a key that only signs. */
+  readonly signs?: boolean;
   /** The maximum age of the last report of a verifier. */
   readonly reportedWithinMs: number;
   /** Callers whose uses of the retiring version need no fix, by `callerKey`. Those uses still restart the quiet window. */

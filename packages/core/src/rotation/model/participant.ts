@@ -1,5 +1,6 @@
 /** A participant in the rotation of a shared token: a verifier, a caller, or both. */
 
+import type { WrapperNotes } from '../../run/port-claims.ts';
 import type { Reencrypter } from '../../run/reencryption.ts';
 import type { Evidence } from '../evidence/evidence.ts';
 import { awaitsValue } from './awaited-value.ts';
@@ -37,6 +38,8 @@ export interface Participant extends RegisteredHost {
   readonly reportsUsage?: boolean;
   /** Uses of this service that its evidence may be missing. */
   readonly gaps?: readonly CoverageGap[] | undefined;
+  /** Set for a service behind `rollcall run --listen`. */
+  readonly wrapper?: WrapperNotes | undefined;
   /** Why the service could not be probed. */
   readonly problem?: string;
   /** The error code of the hub's last probe of this verifier, if that got no usable answer. */
@@ -84,6 +87,8 @@ export interface TokenFileState {
   readonly restartsAtSwitch?: boolean | undefined;
   /** For a key: its programs get every accepted version. */
   readonly hasList?: boolean | undefined;
+  /** For a key: the file has `send_only`, or only jobs read it. */
+  readonly onlySigns?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;
   readonly programs?: readonly { readonly service: string }[] | undefined;
   /** Each of its programs waits for a turn to restart. */

@@ -20,6 +20,11 @@ export interface Judgment<B, U> {
   readonly accepted: readonly U[];
 }
 
+/** A program refuses callers since its restart. Unlike other unverified items, this needs a person before the phase could end. */
+export function isOpenDrop({ code, accepted }: { readonly code: string; readonly accepted?: unknown }): boolean {
+  return code === 'callers_dropped' && accepted === undefined;
+}
+
 /** Takes the hub's own lists, or those in its response. */
 export function judgePhase<B extends Coded, U extends Coded & { readonly accepted?: unknown }>(phase: {
   readonly blockers: readonly B[];
@@ -29,8 +34,9 @@ export function judgePhase<B extends Coded, U extends Coded & { readonly accepte
   const blocked = blockers.filter(needsFix);
   const waiting = blockers.filter((blocker) => !needsFix(blocker));
   const unblocked = items.length > 0 ? 'unverified' : 'proven';
+  const unfinished = items.some(isOpenDrop) ? 'blocked' : 'waiting';
   return {
-    verdict: blocked.length > 0 ? 'blocked' : waiting.length > 0 ? 'waiting' : unblocked,
+    verdict: blocked.length > 0 ? 'blocked' : waiting.length > 0 ? unfinished : unblocked,
     blocked,
     waiting,
     unverified: items.filter(({ accepted }) => accepted === undefined),

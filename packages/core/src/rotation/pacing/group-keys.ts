@@ -44,7 +44,7 @@ function describe(one: Subject): string {
   // A store's host may have taken it over from a lost one, so every sample must include that host.
   const files = one.tokenFiles?.map((file) => [flagsOf(file), file.problem, file.gaps?.length, file.store && id]);
   const probed = [probedBy, probe?.accepts, 'refuses', probe?.refuses, probe?.randomRefused, problem, probeError];
-  const gaps = [one.gaps?.length, one.scan?.gaps?.length];
+  const gaps = [one.gaps?.length, one.scan?.gaps?.length, one.wrapper && 'wrapped'];
   return [flagsOf(one), status, pin, provenVersion, refusal, unreadable, probed, gaps, files].join();
 }
 

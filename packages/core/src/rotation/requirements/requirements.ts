@@ -21,6 +21,7 @@ import {
   everyVerifierAcceptsBoth,
   everyVerifierQuiet,
   everyVerifierRefusesRetiring,
+  everyWrapperQuiet,
   noCallerAtSilentVerifier,
 } from './token-requirements.ts';
 
@@ -64,14 +65,15 @@ const ofRehearsal: Table<Participant> = { ...ofToken, switch: [everyCallerSwitch
 
 /**
  * Every holder of a key may read what any other has written. So all need the new version before the first switch, and a
- * stray copy shows one that would not get it. `uses/end-of-key.ts` takes the place of the quiet window.
+ * stray copy shows one that would not get it. `uses/end-of-key.ts` takes the place of the quiet window, except
+ * behind a wrapper, where both apply.
  */
 const ofKey: Table<Participant> = {
   ...ofToken,
   accept: [everyVerifierAcceptsBoth, everyHostHasBoth, everyTokenFileReloaded, everyHostSearched],
   switch: [everyCallerSwitched, everyTokenFileReloaded],
-  observe: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched],
-  reverting: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched],
+  observe: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched, everyWrapperQuiet],
+  reverting: [everyCallerSwitched, everyTokenFileReloaded, everyHostSearched, everyWrapperQuiet],
 };
 
 /** Everything that is missing before the phase can end, not sorted. */

@@ -177,6 +177,20 @@ export function everyVerifierQuiet(
   });
 }
 
+/** Of the verifiers of a signing key, only a wrapper sees which version has signed a request. */
+export function everyWrapperQuiet(
+  rotation: Rotation,
+  observations: Observations,
+  policy: EvidencePolicy,
+  nowMs: number,
+): Requirement<Participant> {
+  return {
+    ...everyVerifierQuiet(rotation, observations, policy, nowMs),
+    appliesTo: ({ wrapper }) => policy.signs === true && wrapper !== undefined,
+    ifNoneApplies: null,
+  };
+}
+
 /** Keeps naming the last caller of the retiring version while `everyVerifierQuiet` reports another problem. */
 export function noCallerAtSilentVerifier(
   rotation: Rotation,
@@ -249,7 +263,7 @@ export function everyTokenFileCurrent(rotation: Rotation): Requirement<Participa
 export function everyHostSearched(
   rotation: Rotation,
   _observations: Observations,
-  { isKey }: EvidencePolicy,
+  { isKey, signs }: EvidencePolicy,
   nowMs: number,
 ): Requirement<Participant> {
   const dueMs = scanDueMs(rotation, nowMs);
@@ -258,7 +272,11 @@ export function everyHostSearched(
     findMissing: (participant) => {
       const { scan } = participant;
       if (scan === null || scan.askedAtMs < dueMs) return reasonOf(participant, { code: 'scan_pending' });
-      return findCopy(rotation, isKey ? withoutLists(rotation, scan) : scan) ?? findScanGap(scan);
+      // A program without a list rightly has only the old version until the switch. The search in observe covers processes.
+      const keepsOld =
+        signs && rotation.phase === 'accept' && participant.tokenFiles?.some(({ hasList }) => hasList === false);
+      const found = keepsOld ? { ...scan, copies: scan.copies.filter(({ pid }) => pid === undefined) } : scan;
+      return findCopy(rotation, isKey ? withoutLists(rotation, found) : found) ?? findScanGap(scan);
     },
     ifNoneApplies: null,
   };

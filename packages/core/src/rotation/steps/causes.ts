@@ -4,7 +4,7 @@
  */
 import type { Unverified } from '../evidence/unverified.ts';
 import { type Blocker, isActionable } from '../model/blocker.ts';
-import { judgePhase, needsFix } from '../model/verdict.ts';
+import { isOpenDrop, judgePhase, needsFix } from '../model/verdict.ts';
 
 export type Symptom = Pick<Unverified, 'who' | 'code' | 'tokenFile' | 'address' | 'userAgent' | 'atMs' | 'place'>;
 
@@ -61,7 +61,7 @@ export function findHoldups(
     }),
   });
   const toFix = blocked.filter((item) => !mayReturn(item));
-  const toDecide = unverified.filter(({ untilMs }) => untilMs === undefined);
+  const toDecide = unverified.filter((item) => item.untilMs === undefined && !isOpenDrop(item));
   // These should need only time. If they last, something hangs without an error.
   const slow = view.blockers.filter((item) => !needsFix(item) && isActionable(item) && !QUEUED.has(item.code));
   const broken = holdup('blocked', toFix, healingMs);
@@ -70,6 +70,7 @@ export function findHoldups(
   // Such a caller restarts the quiet window with each run, so the phase never comes to a decision.
   const ambiguous = needsDecision ? [] : toDecide.filter(({ code }) => code === 'caller_ambiguous');
   return [
+    holdup('unverified', unverified.filter(isOpenDrop), 0),
     { ...broken, causes: [...broken.causes, ...onAnyHost] },
     holdup('unverified', ambiguous, healingMs),
     holdup('unverified', toDecide, needsDecision ? healingMs : Infinity),

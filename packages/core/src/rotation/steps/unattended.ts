@@ -3,7 +3,7 @@
 import type { Unverified } from '../evidence/unverified.ts';
 import type { Blocker } from '../model/blocker.ts';
 import { type Rotation, refusingVerifier } from '../model/phases.ts';
-import { judgePhase } from '../model/verdict.ts';
+import { isOpenDrop, judgePhase } from '../model/verdict.ts';
 
 export interface Attention {
   readonly reason: 'paused' | 'blocked' | 'unverified' | 'ready';
@@ -28,6 +28,7 @@ export function findAttention(
     return 'host' in pause ? { reason: 'paused', items: [{ who: pause.host, code: pause.problem }] } : null;
   const { blocked, waiting, unverified } = judgePhase(view);
   if (blocked.length > 0) return { reason: 'blocked', items: blocked };
+  if (unverified.some(isOpenDrop)) return { reason: 'unverified', items: unverified.filter(isOpenDrop) };
   if (waiting.length > 0 || continuesAutomatically || view.heldUntilMs !== undefined) return null;
   if (unverified.length === 0) return { reason: 'ready', items: [] };
   // Until that time, the hub expects evidence that settles the item.

@@ -1,0 +1,47 @@
+/** What the restarts of a rotation mean for callers, in words. */
+import { formatSpan } from './age.ts';
+import { countOf } from './phrases.ts';
+import { printable } from './printable.ts';
+
+export interface PlannedRestart {
+  readonly service: string;
+  readonly instances: number;
+  readonly atOnce: number;
+  readonly times: number;
+  readonly handover: string;
+  readonly restartMs?: number;
+  readonly front?: string;
+}
+
+export function describeRestart(restart: PlannedRestart): string[] {
+  const { service, instances, atOnce, times, handover, restartMs, front } = restart;
+  const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
+  const often = times === 1 ? '' : `, ${times} times each`;
+  const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
+  const effect =
+    handover === 'overlaps'
+      ? 'The new process starts first, so no request is lost'
+      : handover === 'holds'
+        ? `${front === 'hold' ? 'New connections' : 'Requests'} wait meanwhile`
+        : 'If it serves requests, those are lost meanwhile';
+  const open = front === 'hold' ? 'connections' : 'streams';
+  return [
+    `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
+    ...(front === undefined ? [] : [`Its open ${open} end, and it loses what it keeps only in memory`]),
+  ];
+}
+
+/**
+ * For a shared token. `--hold` reads no traffic, so Rollcall cannot tell whether the program checks the token or only
+ * sends it. Hosts switch in any order, so each refusal can last as long as the whole switch.
+ */
+export function describeRefusals(restarts: readonly PlannedRestart[], switchMs: number): string[] {
+  const held = restarts.filter(({ front }) => front === 'hold').map(({ service }) => printable(service));
+  if (held.length === 0) return [];
+  return [
+    `only if ${held.join(' or ')} checks this token, because --hold gives a program one version at a time:`,
+    'the new version, from a caller’s switch until the instance restarts',
+    'the old version, from that restart until the caller switches',
+    `Expect up to ${formatSpan(Math.max(switchMs, 1_000))} of this, and again in a rollback. A caller that Rollcall does not update stays refused, and is not named`,
+  ];
+}
