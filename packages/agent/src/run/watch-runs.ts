@@ -1,6 +1,6 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
-import { type Claim, holdingOf, judgeProcesses } from '@rollcall/core/internal/run';
+import { type Claim, dateHolders, hasOnlyJobs, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -35,6 +35,7 @@ export interface TokenFilesWithRuns extends TokenFiles {
 interface Watched {
   readonly config: TokenFileConfig;
   readonly programs: WrappedPrograms;
+  holders?: ReadonlyMap<number, number>;
   prepared?: string | undefined;
   /** The revision for which no process was behind, according to both claims and marks. */
   clearAt?: number | null | undefined;
@@ -43,12 +44,6 @@ interface Watched {
   announced?: string;
   seen?: Pick<TokenFileState, 'revision'> & Partial<TokenFileState>;
 }
-
-const GAPS = [
-  ['misplaced', 'token_misplaced'],
-  ['exposed', 'backend_exposed'],
-  ['unlisted', 'backend_unknown'],
-] as const;
 
 const LOOK_MS = 250;
 const MARKS_MAX_AGE_MS = 2_000;
@@ -115,6 +110,7 @@ export function withRuns(
     one.prepared = JSON.stringify({ variable });
     const claims = ports.readClaims(file.path);
     one.programs.read(claims);
+    one.holders = dateHolders(one.holders, claims, clock.monotonic());
     ports.setClaims(file.path, one.programs.answer());
     const accept = acceptedOf(file.secret);
     let verdict = judgeProcesses(claims, wantedOf(file), accept);
@@ -127,7 +123,7 @@ export function withRuns(
     }
     const { isBehind, ...problem } = verdict;
     one.clearAt = isBehind ? undefined : file.revision;
-    const gaps = GAPS.flatMap(([kind, code]) => {
+    const gaps = portGaps.flatMap(([kind, code]) => {
       const claim = claims.find((found) => found.kind === kind);
       return claim === undefined ? [] : [{ code, place: `port ${claim.id}` }];
     });
@@ -135,7 +131,8 @@ export function withRuns(
       state: isBehind ? 'unreloaded' : 'reloaded',
       restartsAtSwitch: file.hasList !== true && claims.some(({ kind }) => kind === 'restarts'),
       ...problem,
-      ...(gaps.length > 0 && { gaps: [...gaps, ...(file.gaps ?? [])].slice(0, 2) }),
+      ...(gaps.length > 0 && { gaps: [...gaps, ...(file.gaps ?? [])].slice(0, Math.max(2, gaps.length)) }),
+      ...(file.hasList === false && hasOnlyJobs(one.holders, claims, clock.monotonic()) && { onlySigns: true }),
     };
   }
 
@@ -152,8 +149,8 @@ export function withRuns(
         return { state: 'unreloaded', problem: 'run_processes_unknown', cause: causeOf(error) };
       });
       one.seen = { ...found, revision: file.revision };
-      const { state, revision, problem, restartsAtSwitch, programs } = withProcesses(file);
-      const news = JSON.stringify([state, revision, problem, restartsAtSwitch, programs]);
+      const { state, revision, problem, restartsAtSwitch, programs, gaps } = withProcesses(file);
+      const news = JSON.stringify([state, revision, problem, restartsAtSwitch, programs, gaps]);
       if (news !== one.announced) changed.notify();
       one.announced = news;
     }
@@ -174,6 +171,7 @@ export function withRuns(
     const known = {
       ...file,
       isRun: true as const,
+      ...(one.seen?.onlySigns && { onlySigns: true }),
       restartsAtSwitch: one.seen?.restartsAtSwitch ?? file.hasList !== true,
     };
     if (!isWritten(file)) return known;

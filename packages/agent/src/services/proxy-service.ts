@@ -5,6 +5,7 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
+import { toWrapperNotes, type WrapperNotes } from '@rollcall/core/internal/run';
 import { type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
@@ -66,17 +67,15 @@ export function createProxyService(
   let sockets: ServiceSockets | undefined;
   let socketError: ErrorCode | undefined;
   let isClosed = false;
+  let notes: WrapperNotes = {};
   let announced = '';
 
   function look(): void {
     let present: ReadonlySet<number>;
     try {
-      present = new Set(
-        ports
-          .readClaims?.(config.path)
-          .filter(({ kind }) => kind === 'proxies')
-          .map(({ id }) => id),
-      );
+      const claims = ports.readClaims?.(config.path) ?? [];
+      present = new Set(claims.filter(({ kind }) => kind === 'proxies').map(({ id }) => id));
+      notes = toWrapperNotes(claims.map(({ kind }) => kind));
       hasLooked = true;
     } catch {
       // The token file reports the cause.
@@ -194,7 +193,7 @@ export function createProxyService(
     report() {
       look();
       const code = problem();
-      return { name, secret, probe: judge()?.probe ?? null, ...(code && { problem: code }) };
+      return { name, secret, probe: judge()?.probe ?? null, wrapper: notes, ...(code && { problem: code }) };
     },
     usage: (room) => usage.report(room),
     gaps: () => usage.gaps(),
@@ -209,6 +208,7 @@ export function createProxyService(
         url,
         passed,
         reports: isReporting() || null,
+        wrapper: notes,
         problem: problem() ?? (passed === false ? 'service_probe_failed' : null),
       };
     },

@@ -254,6 +254,7 @@ export function createService(
       reportedLastProbe: proof.hasSeenLastProbe(),
       problem,
       ...(detail && { detail }),
+      ...pods?.notes(),
     };
   };
 
@@ -286,9 +287,9 @@ export function createService(
       const probe = lastProbe();
       const problem = socketProblem() ?? pods?.problem() ?? probes.problem();
       if (probe === undefined || (probe.passed && pods?.isOutdated()))
-        return { name, secret, probe: null, ...(problem === undefined ? {} : { problem }) };
+        return { name, secret, probe: null, ...pods?.notes(), ...(problem === undefined ? {} : { problem }) };
       const { passed: _passed, ...found } = probe;
-      return { name, secret, probe: found, ...(problem === undefined ? {} : { problem }) };
+      return { name, secret, probe: found, ...pods?.notes(), ...(problem === undefined ? {} : { problem }) };
     },
     usage: (room) => usage.report(room),
     gaps: () => [

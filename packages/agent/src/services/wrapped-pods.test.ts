@@ -170,3 +170,10 @@ it('reports for how many hours pods have been killed, but only within one rotati
   agent.hold({ secret: 'api', send: 2, accept } as Partial<Assignment> as Assignment);
   expect([await killAfter(24), await killAfter(24)]).toEqual([[], []]);
 });
+
+it('reports other credentials as notes, and only dropped or unread callers as gaps', async () => {
+  expect(agent.notes()).toEqual({ wrapper: {} });
+  pod.log.claims = (['declines', 'shares', 'drops', 'unread'] as const).map((kind) => ({ kind, version: 0, id: 1 }));
+  expect(await collect()).toEqual(['callers_dropped', 'requests_unread']);
+  expect(agent.notes()).toEqual({ wrapper: { refusesOthers: true, hasOtherLogins: true } });
+});

@@ -1,5 +1,6 @@
 /** Collects the callers from the pods of a Service in which `rollcall run` reads a mounted Secret. */
 import { hash } from 'node:crypto';
+import { portGaps, toWrapperNotes, type WrapperNotes } from '@rollcall/core/internal/run';
 import type { Clock } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import type { CoverageGap } from '@rollcall/protocol';
@@ -29,12 +30,6 @@ const FRESH_MS = 5_000;
 const ASK_AGAIN_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
-const GAPS = [
-  ['misplaced', 'token_misplaced'],
-  ['exposed', 'backend_exposed'],
-  ['unlisted', 'backend_unknown'],
-] as const;
-
 interface Pod {
   endpoint: Endpoint;
   askedAtMs: number;
@@ -54,10 +49,12 @@ export class WrappedPods {
   #held: Assignment | undefined;
   /** The pods that have ended without a last answer, since the version to send changed in this rotation. */
   #lost: { readonly firstMs: number; readonly hours: number; readonly last: string } | undefined;
+  #isWrapped: boolean;
   #collecting: Promise<void> | undefined;
 
   constructor(clock: Pick<Clock, 'monotonic'>, source: ServicePods, sink: UseSink, kept: readonly KeptPod[] = []) {
     this.#kept = kept;
+    this.#isWrapped = kept.length > 0;
     this.#clock = clock;
     this.#source = source;
     this.#sink = sink;
@@ -105,6 +102,11 @@ export class WrappedPods {
     return flags.includes('refused') ? 'run_token_refused' : undefined;
   }
 
+  /** Empty until a wrapper has answered. It then outlasts the pods, so that a deployment does not change what the hub requires. */
+  notes(): { readonly wrapper?: WrapperNotes } {
+    return this.#isWrapped ? { wrapper: toWrapperNotes(this.#answers().flatMap(({ flags }) => flags)) } : {};
+  }
+
   gaps(): CoverageGap[] {
     if (this.#kept.length > 0) return [{ code: 'log_behind' }];
     const pods = [...this.#pods.values()];
@@ -118,7 +120,7 @@ export class WrappedPods {
       // The hub waits at this gap, and asks no operator.
       ...gapAt('log_behind', (pod) => this.#isBehind(pod)),
       ...gapAt('usage_incomplete', ({ isUnwrapped, endpoint }) => isUnwrapped && endpoint.isReady),
-      ...GAPS.flatMap(([flag, code]) => gapAt(code, ({ answer }) => answer?.flags.includes(flag) === true)),
+      ...portGaps.flatMap(([flag, code]) => gapAt(code, ({ answer }) => answer?.flags.includes(flag) === true)),
       // The hub ignores this gap unless the quiet window has stalled.
       ...(this.#lost?.hours ? [{ code: 'pods_lost', count: this.#lost.hours, place: `pod/${this.#lost.last}` }] : []),
     ];
@@ -196,6 +198,7 @@ export class WrappedPods {
     pod.askedAtMs = nowMs;
     pod.isUnwrapped = answer === 'unwrapped';
     if (answer === 'unwrapped' || answer.run !== run) this.#forget(pod);
+    this.#isWrapped = answer !== 'unwrapped' || this.#answers().length > 0;
     if (answer === 'unwrapped') return;
     pod.answer = answer;
     if (answer.flags.includes('lost')) this.#sink.interrupt();

@@ -11,6 +11,8 @@ export const gapErrors = {
   backend_exposed: 'run_backend_exposed',
   backend_unknown: 'run_backend_unknown',
   token_misplaced: 'run_token_misplaced',
+  callers_dropped: 'run_callers_dropped',
+  requests_unread: 'run_requests_unread',
   token_too_long: 'token_file_token_too_long',
 } as const satisfies Record<string, ErrorCode>;
 
@@ -27,6 +29,7 @@ export interface TokenFileState
     | 'state'
     | 'checksTokens'
     | 'hasList'
+    | 'onlySigns'
     | 'restartsAtSwitch'
     | 'programs'
     | 'skipsTurns'

@@ -130,6 +130,7 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
   const program = {
     checksTokens,
     ...list,
+    ...(tokenFile.onlySigns && { onlySigns: true }),
     ...cause,
     restartsAtSwitch: tokenFile.restartsAtSwitch === true,
     ...programs,

@@ -69,7 +69,7 @@ it('takes an unprobed program for one that checks tokens, and trusts only its te
   expect(agent.tokenFiles.states()).toMatchObject([
     { checksTokens: true, hasList: false },
     { checksTokens: true, hasList: true },
-    { checksTokens: false, hasList: false },
+    { checksTokens: false, hasList: false, onlySigns: true },
   ]);
 });
 

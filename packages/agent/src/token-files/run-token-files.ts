@@ -227,6 +227,7 @@ export function createTokenFiles(
           // A restarted program counts as a sender only with `send_only`, whatever its template lists.
           checksTokens: checksTokens || (program !== undefined && !config.sendOnly),
           ...(assignment?.isKey && { hasList: givesList(config, assignment, checksTokens) }),
+          ...(assignment?.isKey && config.sendOnly && config.store === undefined && { onlySigns: true }),
           ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
         };
       }),
