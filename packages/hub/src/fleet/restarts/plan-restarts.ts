@@ -9,7 +9,13 @@ import { hasToken } from '../../secrets/assignments/assignment-entries.ts';
 import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 
 type PlannedRestart = NonNullable<PlanAnswer['restarts']>[number];
-type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs'> & { readonly times: number };
+type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs'> & {
+  readonly times: number;
+  readonly front?: (typeof fronts)[number] | undefined;
+};
+
+/** The one that callers notice most comes first. */
+const fronts = ['hold', 'listen'] as const;
 
 /** A verifier restarts to accept the new version, to send it, and to refuse the old one. */
 const VERIFIER_RESTARTS = 3;
@@ -18,18 +24,21 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
   const all: Restarted[] = [];
   for (const entry of registry.entries()) {
     if (entry.status !== 'active' || !hasToken(entry, secret)) continue;
-    all.push(...filterBySecret(reports.of(entry.id, entry.incarnation).tokenFiles, secret).flatMap(listRestarted));
+    const { tokenFiles } = reports.of(entry.id, entry.incarnation);
+    all.push(...filterBySecret(tokenFiles, secret).flatMap((file) => listRestarted(file, tokenFiles)));
   }
   const services = [...Map.groupBy(all, ({ service }) => service)].map(([service, instances]): PlannedRestart => {
     const times = instances.some((one) => one.times > 1) ? VERIFIER_RESTARTS : 1;
     const budgets = [...new Set(instances.map(({ budget }) => sizeOfBudget(budget, instances.length)))];
     const restartMs = instances.reduce((longest, one) => Math.max(longest, one.restartMs ?? 0), 0);
+    const front = fronts.find((worst) => instances.some((one) => one.front === worst));
     return {
       service,
       instances: instances.length,
       atOnce: Math.max(Math.min(...budgets), times === 1 ? batch : 1),
       times,
       handover: handovers.find((worst) => instances.some(({ handover }) => handover === worst)) ?? 'closes',
+      ...(front && { front }),
       ...(restartMs > 0 && { restartMs }),
     };
   });
@@ -62,10 +71,18 @@ export function predictDownInstances(
   });
 }
 
-function listRestarted(file: TokenFileReport): Restarted[] {
+/** With `--listen`, one of the program's token files checks tokens, though perhaps those of another secret. */
+function frontOf({ id, handover }: Program, onHost: readonly TokenFileReport[]): Restarted['front'] {
+  if (handover === 'closes') return undefined;
+  return onHost.some((file) => file.checksTokens && file.programs?.some((one) => one.id === id)) ? 'listen' : 'hold';
+}
+
+function listRestarted(file: TokenFileReport, onHost: readonly TokenFileReport[]): Restarted[] {
   const { name, programs = [], restartsAtSwitch = false, checksTokens, store } = file;
   const times = restartsAtSwitch ? 1 : VERIFIER_RESTARTS;
-  const running = programs.filter(({ endedAtMs }) => endedAtMs === undefined).map((one) => ({ ...one, times }));
+  const running = programs
+    .filter(({ endedAtMs }) => endedAtMs === undefined)
+    .map((one) => ({ ...one, times, front: frontOf(one, onHost) }));
   // Earlier agents and wrappers say only that something restarts.
   const isUnnamed =
     file.skipsTurns === true || (restartsAtSwitch && file.programs === undefined && store === undefined);

@@ -307,3 +307,15 @@ it('lists the restarts in the plan, with their losses and their time', async () 
   );
   expect(plan.duration.switchMs).toBeGreaterThan(2 * 37_000);
 });
+
+it('says in the plan what a program behind --hold refuses, but only of a token that it may check', async () => {
+  const read = async (changes: object = {}) =>
+    describePlan({ ...(await planRotation(hub, 'db')), ...changes }, String).join('\n');
+  expect(await read()).not.toMatch(/refused|Its open/);
+  for (const machine of machines) machine.program = { handover: 'holds' };
+  await settle();
+  expect(await read()).toMatch(/Its open connections end.*\nrefused,only if web checks this token/);
+  expect(await read({ kind: 'issued' })).not.toContain('refused');
+  const restarts = (await planRotation(hub, 'db')).restarts?.map((one) => ({ ...one, front: 'listen' }));
+  expect(await read({ restarts })).toMatch(/Its open streams end.*memory\nduration/);
+});

@@ -1,6 +1,6 @@
 /** Keys at a real hub. The test plays two agents, each with one program. */
 
-import type { CreateSecretBody, TokenFileReport } from '@rollcall/protocol';
+import type { CreateSecretBody, ServiceReport, TokenFileReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
@@ -24,12 +24,14 @@ interface Played {
   /** How the program answers an order. */
   result: string;
   order: number;
+  /** Set if the program runs behind a wrapper: the uses of version 1, and who has made one since the last report. */
+  wrapper?: { uses: number; caller?: string | undefined };
 }
 
 let hub: TestHub;
 let [a, b] = [] as unknown as [Played, Played];
 beforeEach(async () => {
-  hub = await createTestHub({ ask: { replica: (text) => probeHub(hub, text) } });
+  hub = await createTestHub({ settings: { quietWindowMs: 60_000 }, ask: { replica: (text) => probeHub(hub, text) } });
   const play = async (id: string): Promise<Played> => ({
     host: await joinNew(hub, id),
     file: {},
@@ -55,7 +57,22 @@ async function beat(one: Played): Promise<void> {
   const tokenFiles = one.file
     ? [{ ...file, checksTokens: false, hasList: list !== undefined, programs: [program], ...one.file }]
     : [];
-  one.order = (await one.host.heartbeat(hub, { body: { tokenFiles } })).reencrypt?.[0]?.order ?? one.order;
+  one.order =
+    (await one.host.heartbeat(hub, { body: { tokenFiles, ...reportWrapper(one) } })).reencrypt?.[0]?.order ?? one.order;
+}
+
+function reportWrapper({ host, wrapper }: Played): { services?: ServiceReport[] } {
+  if (wrapper === undefined) return {};
+  const { revision = 0, accept = [], refuse = [] } = host.tokens.get('key') ?? {};
+  const [accepts = [], refuses = []] = [accept, refuse].map((all) => all.map(({ version }) => version));
+  const at = new Date(hub.clock.now()).toISOString();
+  const samples = wrapper.caller
+    ? [{ at, address: '192.0.2.7', userAgent: wrapper.caller, route: '', host: null, version: 1 }]
+    : [];
+  [wrapper.uses, wrapper.caller] = [wrapper.uses + samples.length, undefined];
+  const usage = { secret: 'key', counter: 'A'.repeat(22), uses: [{ version: 1, count: wrapper.uses }], samples };
+  const probe = { secret: 'key', revision, accepts, refuses, randomRefused: true, at };
+  return { services: [{ name: 'run', secret: 'key', wrapper: {}, probe, usage }] };
 }
 
 /** Goes on until the rotation stands still, and returns its phase with what holds it. */
@@ -252,4 +269,49 @@ it('gives a running rotation no deadline for a compromised host, and starts anot
   expect(await settle([a])).toBe('done');
   await continueCompromises(hub);
   expect([await settle([a]), states()]).toEqual(['done', ['disabled', 'disabled', 'current']]);
+});
+
+describe('a signing key behind a wrapper', () => {
+  const ONE_KEY = { use: 'signs', lifetime: '2h' } as const;
+  async function later(ms: number, caller?: string): Promise<string> {
+    await hub.wall.advance(ms);
+    a.wrapper = { uses: 0, ...a.wrapper, caller };
+    return settle();
+  }
+
+  it('needs no list for the wrapped program or a signer, but for any other', async () => {
+    [a.file, b.file] = [{ checksTokens: true }, { onlySigns: true }];
+    await create(ONE_KEY);
+    await start();
+    expect(await settle()).toBe('accept, a/run list_missing, b/run list_missing');
+    b.file = {};
+    expect(await later(0)).toBe('accept, b/run list_missing');
+    b.file = { onlySigns: true };
+    expect(await settle()).toBe('observe, a/run quiet_window, key signatures_valid');
+    expect((await planRotation(hub, 'key')).assumedSigners).toEqual(['b/run']);
+  });
+
+  it('takes a process with the old version for a copy only after the switch', async () => {
+    b.file = null;
+    await create(ONE_KEY);
+    a.host.copies = [{ secret: 'key', version: 1, place: '/etc/app.env' }];
+    await start();
+    expect(await later(0)).toBe('accept, a copy_found');
+    a.host.copies = [{ secret: 'key', version: 1, place: 'api', pid: 7 }];
+    expect(await settle()).toMatch(/^observe, .*a copy_found/);
+  });
+
+  it.each([
+    [1, 'observe, a/run quiet_window, key signatures_valid', 'observe'],
+    [3, 'observe, a/run old_version_used, a/run caller_not_switched', 'observe, a/run caller_not_switched'],
+  ])('judges an old signature after %i h', async (hours, atOnce, afterWindow) => {
+    b.file = null;
+    await create(ONE_KEY);
+    await start();
+    await later(0);
+    expect(await later(hours * HOUR_MS, 'signer/1')).toBe(atOnce);
+    // The quiet window counts only time for which the service has reported.
+    for (let round = 0; round < 8; round += 1) await later(round === 0 ? 2 * HOUR_MS : 10_000);
+    expect(await settle()).toBe(afterWindow);
+  });
 });

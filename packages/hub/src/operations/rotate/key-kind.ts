@@ -1,7 +1,13 @@
 /** What a key that signs or encrypts adds to the rotation of a shared token. */
 
 import { RollcallError } from '@rollcall/core/errors';
-import { findEndingBlockers, isEndingKey, type KeyEnding, nextEnding } from '@rollcall/core/internal/key-rotation';
+import {
+  excuseValidSignatures,
+  findEndingBlockers,
+  isEndingKey,
+  type KeyEnding,
+  nextEnding,
+} from '@rollcall/core/internal/key-rotation';
 import { orderOf } from '@rollcall/core/internal/run';
 import { isKey } from '@rollcall/core/internal/uses';
 import { isRunning, type Rotation } from '@rollcall/core/rotation';
@@ -11,6 +17,7 @@ import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
 import type { Basics, Caches } from '../../hub.ts';
+import { timingOf } from '../../secrets/evidence/timing.ts';
 import type { RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
@@ -39,8 +46,14 @@ export function withKeys(kind: RotationKind<TokenView>): RotationKind<KeyView> {
       if (!isKey(terms) || !isEndingKey(rotation)) return view;
       const stored = await findEnding(hub, db, rotation);
       const ending = nextEnding(view, terms, stored, hub.clock.now());
-      const blockers = [...view.blockers, ...findEndingBlockers(view, terms, stored, hub.clock.now())];
-      return { ...view, blockers, ...(ending !== stored && { due: { ending } }) };
+      // Uses are dated when their report arrives.
+      const { reportedWithinMs } = timingOf(hub, rotation.secret);
+      const uses = excuseValidSignatures(
+        view,
+        (stored?.sinceMs ?? Infinity) + (terms.lifetimeMs ?? 0) + reportedWithinMs,
+      );
+      const blockers = [...uses.blockers, ...findEndingBlockers(view, terms, stored, hub.clock.now())];
+      return { ...view, ...uses, blockers, ...(ending !== stored && { due: { ending } }) };
     },
 
     async findOwnStep(hub, tx, view) {

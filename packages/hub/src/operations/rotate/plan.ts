@@ -2,7 +2,7 @@
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
-import { concernsKey, listReencrypters, predictCopies } from '@rollcall/core/internal/key-rotation';
+import { concernsKey, listReencrypters, listSigners, predictCopies } from '@rollcall/core/internal/key-rotation';
 import { withoutAccepted } from '@rollcall/core/internal/risks';
 import { predictStop } from '@rollcall/core/internal/unverified';
 import {
@@ -138,7 +138,17 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
   const observeMs = evidence.isKey ? (hub.secrets.declaration(secret).lifetimeMs ?? 0) : quietWindowOf(hub, secret);
   const pace = estimate(hub, hosts, batch, observeMs, restarting);
   const restartsMs = estimateRestartsMs(restarts);
-  const duration = { ...pace, switchMs: pace.switchMs + restartsMs, totalMs: pace.totalMs + restartsMs };
+  const wrapped = evidence.participants.flatMap((one) =>
+    one.wrapper && !isEvicted(one) ? { who: one.id, ...one.wrapper } : [],
+  );
+  const isWrappedKey = hub.secrets.declaration(secret).use === 'signs' && wrapped.length > 0;
+  const quietMs = isWrappedKey ? quietWindowOf(hub, secret) : 0;
+  const duration = {
+    ...pace,
+    switchMs: pace.switchMs + restartsMs,
+    ...(isWrappedKey && { quietMs }),
+    totalMs: pace.totalMs + restartsMs + quietMs,
+  };
   const hasObstacle =
     issuer?.evidence?.obstacle !== undefined && blockers.some(({ code }) => code === 'issuer_problem');
   return {
@@ -147,6 +157,8 @@ async function planToken(hub: Deps, secret: string, batch: number): Promise<Plan
     ...(originalLogin && { originalLogin }),
     ...(hasObstacle && { refusal: { ...OBSTACLE, hosts: [issuer.host] } }),
     ...roles,
+    ...(wrapped.length > 0 && { wrapped }),
+    ...(isWrappedKey && { assumedSigners: listSigners(evidence.participants) }),
     callers: newest.map(({ address, userAgent, atMs }) => ({ address, userAgent, at: toTime(atMs) })),
     ...(await findListeningProcesses(hub, secret, evidence.participants)),
     ...(evidence.encrypts && {

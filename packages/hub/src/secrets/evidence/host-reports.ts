@@ -4,6 +4,7 @@
  */
 
 import { type PodDirectory, PodNames } from '@rollcall/core/internal/callers';
+import type { WrapperNotes } from '@rollcall/core/internal/run';
 import type { CoverageGap, Probe, Revision } from '@rollcall/core/rotation';
 import type { SharedTables } from '../../continuity/replicas/updates.ts';
 import { upsertRows } from '../../database/batches.ts';
@@ -73,6 +74,7 @@ export interface ReportedService {
   readonly lastRefusal?: Probe;
   readonly problem: string | null;
   readonly innerVersion?: number;
+  readonly wrapper?: WrapperNotes;
   /** Whether the agent learns who calls the service. */
   readonly reportsUsage: boolean;
   /** The host no longer reports this service, but did so during the running rotation. */

@@ -1,6 +1,7 @@
 /** Records an agent's report on its listener, token files, services and their callers. */
 
 import { dateRefusal } from '@rollcall/core/internal/phase-evidence';
+import type { WrapperNotes } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { classifyAssignment, copyGap, mayHaveReverted, possiblyAccepted, serviceId } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
@@ -202,17 +203,30 @@ function followServices(
     if (isRotating(service.secret)) services.set(`${service.secret} ${service.name}`, { ...service, isGone: true });
   }
   const lastProbes = new Map(before.map((one) => [`${one.secret} ${one.name}`, one.probe ?? one.lastRefusal]));
-  for (const { name, secret, probe, problem = null, usage, gaps, innerVersion } of reported) {
+  for (const { name, secret, probe, problem = null, usage, gaps, innerVersion, wrapper } of reported) {
     if (!hasToken(entry, secret)) continue;
     const reportsUsage = usage !== null;
     const probed = followProbe(probe, lastProbes.get(`${secret} ${name}`), time.nowMs);
-    const service = { name, secret, ...probed, problem, reportsUsage, isGone: false };
+    const service = {
+      name,
+      secret,
+      ...probed,
+      problem,
+      reportsUsage,
+      isGone: false,
+      ...(wrapper && { wrapper: copyNotes(wrapper) }),
+    };
     const inner = innerVersion === undefined ? {} : { innerVersion };
     services.set(`${secret} ${name}`, { ...service, ...inner, ...(gaps && { gaps: gaps.map(copyGap) }) });
   }
   // Room to replace every service once. Changing names in each report gains a host no more.
   const room = Math.max(limits.servicesPerHost, before.length, 2 * reported.length);
   return [...services.values()].slice(0, room);
+}
+
+/** Drops the fields that this release does not know. */
+function copyNotes({ refusesOthers, hasOtherLogins }: WrapperNotes): WrapperNotes {
+  return { ...(refusesOthers && { refusesOthers }), ...(hasOtherLogins && { hasOtherLogins }) };
 }
 
 function followProbe(
@@ -333,6 +347,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     ...(checksTokens !== undefined && { checksTokens }),
     ...(restartsAtSwitch !== undefined && { restartsAtSwitch }),
     ...(file.hasList !== undefined && { hasList: file.hasList }),
+    ...(file.onlySigns && { onlySigns: true }),
     ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),
     ...(store && { store: copyStoreReport(store) }),

@@ -188,6 +188,7 @@ function toService(
     ...(problem === null ? {} : { problem }),
     reportsUsage,
     gaps: service.gaps,
+    wrapper: service.wrapper,
     readEvidence: () =>
       rotation !== null && isRunning(rotation) ? hub.evidence.of(id, secret, retiringVersion(rotation)) : null,
     tokenFiles: [],
@@ -231,6 +232,7 @@ function toTokenFile(
     takesTurns: file.programs !== undefined && file.skipsTurns !== true,
     checksTokens,
     hasList: file.hasList,
+    onlySigns: file.onlySigns,
     reencrypters: file.reencrypters,
     programs: file.programs,
     restartsAtSwitch,

@@ -1,5 +1,6 @@
 /** Services: programs on hosts that check a shared token, as their agents report them. */
 
+import { describePlan } from '@rollcall/core/internal/plan-wording';
 import { deriveReport, RecordSelection } from '@rollcall/core/internal/report';
 import { limits } from '@rollcall/core/limits';
 import type { ServiceReport, TokenReport } from '@rollcall/protocol';
@@ -13,6 +14,7 @@ import { showSecret } from '../../operations/manage-secrets/show-secret.ts';
 import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
 import { excludeRotation } from '../../operations/rotate/change-rotation.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
+import { planRotation } from '../../operations/rotate/plan.ts';
 import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
 import { advanceRotation, rollBackRotation, stepRotations } from '../../operations/rotate/rotation.ts';
 import { showRotation } from '../../operations/rotate/show-rotation.ts';
@@ -638,4 +640,61 @@ it('records first refusals and found copies for the report, across restarts of t
     { place: '/etc/old.bak', state: 'dismissed', by: operator.id, reason: 'unused' },
     { place: '/etc/cron.d/job', state: 'gone', names: ['cron-1'] },
   ]);
+});
+
+describe('a wrapper', () => {
+  const dropping = () => [api({ gaps: [{ code: 'callers_dropped', place: 'pod/api-1' }] })];
+
+  it('tells the plan about other credentials, and holds no rotation for them', async () => {
+    const noted = () => [api({ wrapper: { refusesOthers: true, hasOtherLogins: true } })];
+    const readPlan = async () => describePlan(await planRotation(hub, 'fleet'), String).join('\n');
+    expect(await readPlan()).not.toMatch(/derives|--share-port/);
+    await rounds(1, noted);
+    expect(await readPlan()).toMatch(/api on web-1: .*derives.*\nwarning,api on web-1: .*--share-port/);
+    await start();
+    await rounds(8 + quiet, noted);
+    expect(await showRotation(hub, 'fleet')).toMatchObject({ rotation: { phase: 'observe' }, verdict: 'proven' });
+  });
+
+  it.each([{}, { inAdvance: true, who: ['service:api'] }])(
+    'switches no further host until dropped callers are accepted: %j',
+    async (scope) => {
+      await start();
+      await rounds(8, dropping);
+      expect(await showRotation(hub, 'fleet')).toMatchObject({
+        rotation: { phase: 'switch' },
+        outlook: 'blocked',
+        progress: { switched: 1 },
+        unverified: [{ who: 'web-1/api', code: 'callers_dropped' }],
+      });
+      await acceptUnverified(hub, 'fleet', { code: 'callers_dropped', reason: 'sessions', ...scope }, operator);
+      await rounds(6, dropping);
+      expect(await phase()).toBe('observe');
+    },
+  );
+
+  it('holds no rollback for dropped callers', async () => {
+    await reachObserve();
+    await rounds(1, dropping);
+    expect((await showRotation(hub, 'fleet')).unverified).toMatchObject([{ code: 'callers_dropped' }]);
+    await rollBackRotation(hub, 'fleet', 'a test', operator);
+    await rounds(4 + quiet, dropping);
+    expect((await showRotation(hub, 'fleet')).verdict).toBe('proven');
+  });
+
+  it('only warns of dropped callers after a leak', async () => {
+    await rotateSecret(hub, {
+      secret: 'fleet',
+      reason: 'leak',
+      auto: 'all',
+      deadlineMs: hub.clock.now() + 5 * MINUTE_MS,
+    });
+    await rounds(8, dropping);
+    expect([await phase(), (await showRotation(hub, 'fleet')).unverified]).toMatchObject([
+      'observe',
+      [{ isWarning: true }],
+    ]);
+    await rounds(28, dropping);
+    expect(await phase()).toBe('done');
+  });
 });

@@ -1,5 +1,6 @@
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import type { RunPolicy } from '@rollcall/core/internal/policy';
+import { isOpenDrop } from '@rollcall/core/internal/risks';
 import { limits } from '@rollcall/core/limits';
 import {
   canaryMs,
@@ -108,7 +109,11 @@ export const tokenKind: RotationKind<TokenView> = {
 
   whyDisableNow: ({ rotation }, nowMs) => (isDisableDue(rotation, nowMs) ? 'deadline' : null),
 
-  planBatch({ rotation, participants, policy: run }: TokenView & { readonly policy?: RunPolicy }, nowMs, heartbeatMs) {
+  planBatch(
+    { rotation, participants, unverified, policy: run }: TokenView & { readonly policy?: RunPolicy },
+    nowMs,
+    heartbeatMs,
+  ) {
     if (waitsForUnprobedReaders(rotation, participants, nowMs, heartbeatMs))
       return { kind: 'switch', participants: [], canary: rotation.canary };
     const callers = participants.filter(({ sends, isReleased }) => sends && !isReleased);
@@ -129,7 +134,9 @@ export const tokenKind: RotationKind<TokenView> = {
     // A host that is ahead would lose its newer tokens.
     const switchable = callers.filter(({ isAhead, switched }) => switched || isAhead !== true);
     const policy = planGrowth(rotation, participants, nowMs, heartbeatMs);
-    return planBatch(rotation, switchable, { ...policy, isUnattended: run?.unattended === true });
+    // Each further switch could restart another instance, which would drop its callers too.
+    const isSettling = policy.isSettling === true || unverified.some(isOpenDrop);
+    return planBatch(rotation, switchable, { ...policy, isSettling, isUnattended: run?.unattended === true });
   },
 
   continuesAutomatically: ({ rotation, blockers, participants, unverified }) =>

@@ -126,7 +126,8 @@ function blockersOf(
   participants: readonly Participant[],
   excused?: ReadonlySet<string>,
 ): readonly Blocker[] {
-  const policy = { ...timingOf(hub, rotation.secret), excused, isKey: isKey(hub.secrets.declaration(rotation.secret)) };
+  const terms = hub.secrets.declaration(rotation.secret);
+  const policy = { ...timingOf(hub, rotation.secret), excused, isKey: isKey(terms), signs: terms.use === 'signs' };
   const observations = { hosts: [], participants, replicas: [], verifyUntilMs: null };
   return findBlockers(rotation, observations, policy, hub.clock.now());
 }
