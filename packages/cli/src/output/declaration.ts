@@ -39,6 +39,13 @@ function formatNextSteps(secret: SecretRow): string[] {
           `${run} --name NAME --restart \\`,
           '    --reencrypt COMMAND --verify COMMAND -- PROGRAM',
         ]),
+    ...(use === 'signs' && list === undefined
+      ? [
+          'A program that verifies JWTs or webhooks needs no list behind --jwt or',
+          '--hmac-header NAME:',
+          `${run} --listen PORT --to NEW_PORT --jwt -- PROGRAM`,
+        ]
+      : []),
     'See docs/guides/rotate-a-key.md.',
   ];
 }

@@ -13,6 +13,9 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
   const { blocked, waiting, unverified } = judgePhase(plan);
   const toFix =
     refusal?.code === 'rotation_running' ? blocked : blocked.map((row) => ({ ...row, start: startOf(plan) }));
+  // `--hold` reads no traffic.
+  const seesCallers =
+    plan.kind !== 'shared_token' || plan.services.length > 0 || !plan.restarts?.some(({ front }) => front === 'hold');
   return [
     view.style.bold(`${describeOutcome(plan)} Nothing was changed.`),
     ...formatFields([...describePlan(plan, formatNames), ...formatIssuerNotes(plan, view)], view),
@@ -25,7 +28,10 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
     ...(waiting.length === 0 ? [] : wrap(describeWaiting(waiting, view.nowMs), view.width)),
     ...(isOfAgents(plan) || isOnlyHeld(plan)
       ? []
-      : [...formatSuggestions(plan, view), 'The rotation itself finds forgotten callers and copies of the old token.']),
+      : [
+          ...formatSuggestions(plan, view),
+          `The rotation itself finds ${seesCallers ? 'forgotten callers and ' : ''}copies of the old token.`,
+        ]),
   ];
 }
 

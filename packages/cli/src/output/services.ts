@@ -1,6 +1,7 @@
 /** Formats an agent's services for `agent status` and `agent probe`. */
 import { printable } from '@rollcall/core/wording';
 import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus } from '@rollcall/protocol';
+import { warningsOf } from '../services/judge-service.ts';
 import type { View } from './page.ts';
 import { type Cell, formatTable } from './table.ts';
 
@@ -10,6 +11,7 @@ export function serviceFields(
 ): readonly [string, Cell][] {
   const fields = services.flatMap((service): [string, Cell][] => [
     ['service', serviceCell(service, lastAnswerAt !== null, view)],
+    ...warningsOf(service).map((text): [string, Cell] => ['', `Warning: ${text}`]),
     ...detailLines(service.detail, service.problem === 'socket_directory_unsafe' ? 'Socket' : 'Probe').map(
       (line): [string, Cell] => ['', line],
     ),

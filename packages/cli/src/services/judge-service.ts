@@ -1,6 +1,6 @@
 /** Decides from the agent's status and a probe whether a service is ready for a rotation. */
 import { type ErrorCode, errorTable } from '@rollcall/core/errors';
-import type { AgentProbeAnswer, AgentStatusAnswer, TokenFileStatus } from '@rollcall/protocol';
+import type { AgentProbeAnswer, AgentStatusAnswer, ServiceStatus, TokenFileStatus } from '@rollcall/protocol';
 
 /** `null` means unknown, or that the question does not apply to a program that is not probed. */
 export interface ServiceCheck {
@@ -63,8 +63,14 @@ export function judgeService(
     // Only an accepted request can show up in a report.
     reportsCallers: probe === undefined || probe.accepts.length === 0 ? null : reports,
     problem,
-    warnings: [],
+    warnings: warningsOf(service),
   };
+}
+
+/** Any port scanner can cause these, so they change no exit status. */
+export function warningsOf(service: ServiceStatus | undefined): string[] {
+  const { text, hint } = errorTable.run_others_refused;
+  return service?.wrapper?.refusesOthers ? [`${text} ${hint}`] : [];
 }
 
 function problemOfFile(file: TokenFileStatus, { host, held, hubReachable }: AgentStatusAnswer): Problem | null {

@@ -202,7 +202,12 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
     const services = checked.map(({ check: probed }) => {
       if (probed.url === null) return probed;
       const { problem, warnings } = siteOf(probed.name);
-      return { ...probed, ok: probed.ok && problem === null, problem: problem ?? probed.problem, warnings };
+      return {
+        ...probed,
+        ok: probed.ok && problem === null,
+        problem: problem ?? probed.problem,
+        warnings: [...probed.warnings, ...warnings],
+      };
     });
     const ok = services.every((one) => one.ok);
     return {

@@ -1,6 +1,7 @@
 /** Follows a rotation across hub restarts. Redraws in place on a terminal, and otherwise prints one line per change. */
 
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { isOpenDrop } from '@rollcall/core/internal/risks';
 import { limits } from '@rollcall/core/limits';
 import { isRehearsal, type Phase } from '@rollcall/core/rotation';
 import { encodeTime } from '@rollcall/core/time';
@@ -138,7 +139,8 @@ function createPlainDisplay(context: Context): Display {
       const { blocked, unverified, accepted, verdict } = judgePhase(status);
       const view = { ...viewNow(context), style };
       await advise(formatToFix(blocked.filter(isNew), copies, secret, view));
-      if (verdict === 'unverified') await advise(formatUnverified(unverified.filter(isNew), secret, view));
+      if (verdict === 'unverified' || unverified.some(isOpenDrop))
+        await advise(formatUnverified(unverified.filter(isNew), secret, view));
       // The end of the rotation retires these services, so its last status does not name them.
       const vanished = accepted.filter(({ code, who }) => code === 'service_vanished' && !shown.has(who));
       for (const { who } of vanished) shown.add(who);
