@@ -81,7 +81,8 @@ describe.each<[string, Places, (token: string) => RequestText]>([
   ['an HMAC in base64', signed, (key) => post(BODY, 'X-Sig', `HMAC ${hmac('sha512', key, 'base64')}`)],
 ])('%s', (_name, places, requestWith) => {
   const find = (request: RequestText) => new Search(places).find(request, tokens).findings;
-  const replace = (request: RequestText, token: string) => replaceSecret(request, find(request), () => token);
+  const replace = (request: RequestText, token: string) =>
+    replaceSecret(request, find(request), () => ({ token, isNewer: token === NEW }));
 
   it('tells each version, and no other value', () => {
     const versions = [ENDED, OLD, NEW, WRONG].map((token) => [
@@ -101,6 +102,7 @@ describe.each<[string, Places, (token: string) => RequestText]>([
       [url, ...headers.filter((text) => !/^\d+$/.test(text)), body].join(' ');
     const sent = replace(requestWith(OLD), NEW);
     expect(sent.echo?.restore(textOf(sent))).toBe(textOf(requestWith(OLD)));
+    expect(sent.echo?.restore(`the key is ${NEW}`)).not.toContain(NEW);
   });
 
   it('finds nothing in a damaged request that never had the secret', () => {
@@ -139,4 +141,18 @@ it('makes no request of its own with a key that signs', () => {
   expect([bearer, signed, { cookie: ['a'] }].map((places) => new Search(places).present(NEW).length)).toEqual([
     0, 0, 1,
   ]);
+});
+
+it.each(['utf8', 'base64', 'hex'] as const)('signs with a key of hex digits as the caller did, in %s', (encoding) => {
+  const [token, next] = [hash('sha256', 'old'), hash('sha256', 'new')];
+  const requestWith = (key: string) => get('/', 'Authorization', jwt(Buffer.from(key, encoding)));
+  const { findings } = new Search(bearer).find(requestWith(token), new KnownTokens([{ version: 1, token }], []));
+  expect(replaceSecret(requestWith(token), findings, () => ({ token: next, isNewer: true }))).toMatchObject(
+    requestWith(next),
+  );
+});
+
+it('finds the token behind a long key with many values', () => {
+  const body = JSON.stringify({ ['k'.repeat(30_000)]: Array.from({ length: 300_000 }, () => ''), params: [OLD] });
+  expect(new Search({ bodyField: ['params.0'] }).find(post(body), tokens).findings).toHaveLength(1);
 });

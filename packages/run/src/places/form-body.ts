@@ -1,6 +1,6 @@
 /** A field of a form, URL-encoded or multipart. */
 import { isJson } from './json-body.ts';
-import { firstHeader, type Place, type Spot, verbatim } from './place.ts';
+import { firstHeader, MOST_SPOTS, type Place, type Spot, verbatim } from './place.ts';
 import { findParameter } from './query.ts';
 
 export function inFormBody(name: string): Place {
@@ -20,7 +20,7 @@ export function inFormBody(name: string): Place {
 
 function findPart(disposition: RegExp, body: string, delimiter: string): Spot[] {
   let end = -delimiter.length;
-  return body.split(delimiter).flatMap((section): Spot[] => {
+  return body.split(delimiter, MOST_SPOTS).flatMap((section): Spot[] => {
     end += delimiter.length + section.length;
     const gap = section.indexOf('\r\n\r\n');
     if (gap === -1 || !disposition.test(section.slice(0, gap))) return [];

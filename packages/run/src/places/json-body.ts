@@ -2,7 +2,7 @@
  * A string in a JSON body, at a path such as `params.0`. It may follow a word and a colon. The body is scanned and not
  * parsed, because writing it again would change large numbers and the order of keys.
  */
-import type { Place, Spot } from './place.ts';
+import { MOST_SPOTS, type Place, type Spot } from './place.ts';
 
 /** An open string matches to the end, so that the scan stays linear. */
 const LEXEME = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{}[\],]/gs;
@@ -10,7 +10,7 @@ const STRING = /^"(?:[^"\\\0-\x1f]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/;
 const LONGEST_STRING = 32_768;
 const DEEPEST = 1_000;
 
-/** An index, a key as it is written, or `undefined` before the next key. */
+/** An index, a key, or `undefined` before the next key. */
 type Step = number | string | undefined;
 
 /** Goes by the content, because `curl -d` calls everything a form. */
@@ -30,9 +30,9 @@ function scan(body: string, wanted: readonly string[]): Spot[] {
     if (lexeme === '{' || lexeme === '[') path.push(lexeme === '[' ? 0 : undefined);
     else if (lexeme === '}' || lexeme === ']') path.pop();
     else if (lexeme === ',') path[path.length - 1] = typeof step === 'number' ? step + 1 : undefined;
-    else if (step === undefined) path[path.length - 1] = lexeme;
+    else if (step === undefined) path[path.length - 1] = readString(lexeme);
     else if (isWanted(path, wanted)) spots.push(...spotsOf(lexeme, index));
-    if (path.length > DEEPEST) break;
+    if (path.length > DEEPEST || spots.length >= MOST_SPOTS) break;
   }
   return spots;
 }
@@ -41,10 +41,7 @@ function scan(body: string, wanted: readonly string[]): Spot[] {
 function isWanted(path: readonly Step[], wanted: readonly string[]): boolean {
   const skipped = path.length - wanted.length;
   if (skipped !== 0 && !(skipped === 1 && typeof path[0] === 'number')) return false;
-  return wanted.every((name, at) => {
-    const step = path[at + skipped];
-    return name === '*' || name === (typeof step === 'string' ? readString(step) : String(step));
-  });
+  return wanted.every((name, at) => name === '*' || name === String(path[at + skipped]));
 }
 
 function spotsOf(lexeme: string, index: number): Spot[] {
@@ -61,5 +58,6 @@ function spotsOf(lexeme: string, index: number): Spot[] {
 
 /** Empty for a string that is malformed, or too long for a credential. */
 function readString(lexeme: string): string {
-  return lexeme.length <= LONGEST_STRING && STRING.test(lexeme) ? (JSON.parse(lexeme) as string) : '';
+  if (lexeme.length > LONGEST_STRING || !STRING.test(lexeme)) return '';
+  return lexeme.includes('\\') ? (JSON.parse(lexeme) as string) : lexeme.slice(1, -1);
 }

@@ -1,24 +1,21 @@
 /** A JWT that the secret has signed. Its header and claims stay as they are, and the program judges them. */
-import * as decode from '@rollcall/core/internal/decode';
-import { parseJson } from '@rollcall/core/json';
 import type { Form } from './place.ts';
 import { verifySignature } from './signature.ts';
 
-const jwtHeader = decode.object({ alg: decode.text(16) });
-
 export const jwt: Form = (text, tokens) => {
-  const [, content = '', header = '', presented] = /^(([\w-]{16,})\.[\w-]*)\.([\w-]{43,86})$/.exec(text) ?? [];
-  const bits = presented && readBits(header);
+  const [, header = '', claims = '', presented] = /^([\w-]{16,})\.([\w-]*)\.([\w-]{43,86})$/.exec(text) ?? [];
+  const bits = presented && /^HS(256|384|512)$/.exec(String(memberOf(header, 'alg')))?.[1];
   if (!presented || !bits) return undefined;
-  return verifySignature(
-    { algorithm: `sha${bits}`, content, presented, spell: (digest) => digest.toString('base64url') },
-    tokens,
-  );
+  const spell = (digest: Buffer): string => digest.toString('base64url');
+  const proof = verifySignature({ algorithm: `sha${bits}`, content: `${header}.${claims}`, presented, spell }, tokens);
+  const expiry = proof && memberOf(claims, 'exp');
+  return proof && typeof expiry === 'number' ? { ...proof, untilMs: expiry * 1_000 } : proof;
 };
 
-function readBits(header: string): string | undefined {
+function memberOf(part: string, name: string): string | number | undefined {
   try {
-    return /^HS(256|384|512)$/.exec(jwtHeader(parseJson(Buffer.from(header, 'base64url')), 'header').alg)?.[1];
+    const value = (JSON.parse(Buffer.from(part, 'base64url').toString()) as Record<string, unknown>)[name];
+    return typeof value === 'string' || typeof value === 'number' ? value : undefined;
   } catch {
     return undefined;
   }

@@ -38,12 +38,17 @@ export interface Proof {
   readonly version: number;
   /** The end of the spot's text, which depends on the secret. */
   readonly presented: string;
+  /** When a signed credential expires. */
+  readonly untilMs?: number;
   /** What the caller would have sent there with this token. */
   withToken(token: string): string;
 }
 
 /** `undefined` unless the text proves a known version. */
 export type Form = (text: string, tokens: KnownTokens, request: RequestText) => Proof | undefined;
+
+/** A body of a few megabytes could have a million. */
+export const MOST_SPOTS = 20_000;
 
 export const verbatim = (text: string): string => text;
 
@@ -64,4 +69,10 @@ export function headerValues(headers: readonly string[], name: string): [value: 
 
 export function firstHeader(headers: readonly string[], name: string): string | undefined {
   return headerValues(headers, name)[0]?.[0];
+}
+
+/** Unlike `decodeURIComponent`, it takes any text. */
+export function unescaped(text: string): string {
+  if (!text.includes('%')) return text;
+  return text.replaceAll(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
 }

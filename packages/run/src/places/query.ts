@@ -1,6 +1,5 @@
 /** A parameter of the query, or of a form in the same encoding. */
-import { unescape as decode } from 'node:querystring';
-import type { Place, Spot } from './place.ts';
+import { MOST_SPOTS, type Place, type Spot, unescaped } from './place.ts';
 
 export function inQuery(name: string): Place {
   return {
@@ -13,9 +12,10 @@ export function inQuery(name: string): Place {
 export function findParameter(name: string, part: Spot['part'], source: string, from: number): Spot[] {
   const spots: Spot[] = [];
   for (const { 0: whole, 1: key = '', 2: value = '', index } of source.slice(from).matchAll(/([^&=]+)=?([^&]*)/g)) {
-    if (key !== name && !(/%[\da-f]{2}/i.test(key) && key.length > name.length && decode(key) === name)) continue;
+    if (unescaped(key) !== name) continue;
     const end = from + index + whole.length;
-    spots.push({ part, start: end - value.length, end, text: decode(value), encode: encodeURIComponent });
+    spots.push({ part, start: end - value.length, end, text: unescaped(value), encode: encodeURIComponent });
+    if (spots.length >= MOST_SPOTS) break;
   }
   return spots;
 }

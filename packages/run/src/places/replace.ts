@@ -8,18 +8,25 @@ export interface Replaced extends RequestText {
   readonly echo?: TokenEcho;
 }
 
+export interface Replacement {
+  readonly token: string;
+  /** It may be newer than the caller's version, so the caller must not learn it. */
+  readonly isNewer: boolean;
+}
+
 /** The echo cannot read what these let the program compress. */
 const COMPRESSION = /^(?:accept-encoding|grpc-accept-encoding|sec-websocket-extensions)$/i;
 
 export function replaceSecret(
   request: RequestText,
   findings: readonly Finding[],
-  tokenFor: (version: number) => string,
+  versionFor: (version: number) => Replacement,
 ): Replaced {
   const edits = [];
   for (const { spot, proof } of findings) {
-    const sent = proof.withToken(tokenFor(proof.version));
-    if (sent !== proof.presented) edits.push({ spot, sent, presented: proof.presented });
+    const { token, isNewer } = versionFor(proof.version);
+    const sent = proof.withToken(token);
+    if (sent !== proof.presented) edits.push({ spot, sent, presented: proof.presented, token, isNewer });
   }
   if (edits.length === 0) return request;
 
@@ -27,13 +34,15 @@ export function replaceSecret(
     (typeof part === 'number' ? request.headers[part] : request[part]) ?? '';
   const written = new Map<Spot['part'], { text: string; end: number }>();
   const swaps = new Map<string, string>();
-  for (const { spot, sent, presented } of edits.sort((a, b) => a.spot.start - b.spot.start)) {
+  for (const { spot, sent, presented, token, isNewer } of edits.sort((a, b) => a.spot.start - b.spot.start)) {
     const { text, end } = written.get(spot.part) ?? { text: '', end: 0 };
     // Two places can name the same spot.
     if (spot.start < end) continue;
     const stretch = spot.encode(spot.text.slice(0, -presented.length) + sent);
     written.set(spot.part, { text: text + original(spot.part).slice(end, spot.start) + stretch, end: spot.end });
     swaps.set(sent, presented);
+    // The bearer of a signature may have no key at all, so it gets none back.
+    if (isNewer && sent !== token) swaps.set(token, 'x'.repeat(token.length));
     if (!stretch.includes(sent)) swaps.set(stretch, spot.encode(spot.text));
   }
   const edited = (part: Spot['part']): string => {
@@ -43,7 +52,14 @@ export function replaceSecret(
   const body = request.body && edited('body');
   const headers = request.headers.map((_, at) => edited(at));
   if (body) for (const [, at] of headerValues(headers, 'content-length')) headers[at] = String(body.length);
-  return { url: edited('url'), headers: withoutCompression(headers), body, echo: new TokenEcho(swaps) };
+  // A caller follows links. But one who saves a changed document would store its newer version for others to read.
+  const filtersBody = edits.some(({ spot, isNewer }) => isNewer || spot.part === 'url');
+  return {
+    url: edited('url'),
+    headers: filtersBody ? withoutCompression(headers) : headers,
+    body,
+    echo: new TokenEcho(swaps, filtersBody),
+  };
 }
 
 function withoutCompression(headers: readonly string[]): string[] {

@@ -39,9 +39,16 @@ interface Lookout {
   readonly isSingle: boolean;
 }
 
+/** Each costs an HMAC for every version, and a pass over the response. */
+const MOST_CREDENTIALS = 64;
+
 export class Search {
   /** The headers that may have the secret, in lowercase. */
   readonly headers: readonly string[];
+  /** The secret signs, or is in bodies. So the wrapper cannot make a valid request of its own. */
+  readonly isPassive: boolean;
+  /** How the secret stands in a request, apart from a signature of the body. */
+  readonly form: Form;
   readonly hasBodyFields: boolean;
   readonly #signatureHeaders: readonly string[];
   readonly #lookouts: readonly Lookout[];
@@ -65,6 +72,8 @@ export class Search {
     ];
     this.#signatureHeaders = hmacHeader.map((name) => name.toLowerCase());
     this.headers = [...header.map((name) => name.toLowerCase()), ...this.#signatureHeaders];
+    this.form = form;
+    this.isPassive = this.present('').length === 0;
     this.hasBodyFields = bodyField.length > 0;
   }
 
@@ -84,8 +93,11 @@ export class Search {
     for (const { place, form, isSingle } of this.#lookouts) {
       const spots = place.find(request);
       found.isAmbiguous ||= isSingle && spots.length > 1;
+      const proofs = new Map<string, Proof | undefined>();
       for (const spot of spots) {
-        const proof = form(spot.text, tokens, request);
+        if (!proofs.has(spot.text) && proofs.size < MOST_CREDENTIALS)
+          proofs.set(spot.text, form(spot.text, tokens, request));
+        const proof = proofs.get(spot.text);
         if (proof === undefined) found.others.push(spot.text);
         else found.findings.push({ spot, proof });
       }
@@ -93,7 +105,6 @@ export class Search {
     return found;
   }
 
-  /** Empty if the secret signs or is in the body: such a request would be one that no caller has made. */
   present(token: string): Presentation[] {
     return this.#lookouts.flatMap(({ place, form }) => (form === literal ? place.present(token) : []));
   }

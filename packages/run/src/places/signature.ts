@@ -10,14 +10,19 @@ export interface Signature {
   readonly spell: (digest: Buffer) => string;
 }
 
+/** Some programs decode their key. */
+const KEY_ENCODINGS = ['utf8', 'base64', 'hex'] as const;
+
 export function verifySignature(
   { algorithm, content, presented, spell }: Signature,
   tokens: KnownTokens,
 ): Proof | undefined {
   const [bytes, given] = [Buffer.from(content, 'latin1'), Buffer.from(presented)];
-  for (const keyOf of [asText, asEncodedBytes]) {
-    const withToken = (token: string): string => spell(createHmac(algorithm, keyOf(token)).update(bytes).digest());
+  for (const encoding of KEY_ENCODINGS) {
+    const withToken = (token: string): string =>
+      spell(createHmac(algorithm, Buffer.from(token, encoding)).update(bytes).digest());
     const signer = tokens.keys.find(({ token }) => {
+      if (!canDecode(token, encoding)) return false;
       const expected = Buffer.from(withToken(token));
       return expected.length === given.length && timingSafeEqual(expected, given);
     });
@@ -26,12 +31,7 @@ export function verifySignature(
   return undefined;
 }
 
-function asText(token: string): Buffer {
-  return Buffer.from(token);
-}
-
-/** Some programs decode their key. Node skips what it cannot decode, which would leave a key short enough to guess. */
-function asEncodedBytes(token: string): Buffer {
-  if (/^(?:[\da-f]{2}){16,}$/i.test(token)) return Buffer.from(token, 'hex');
-  return /^[\w+/-]{22,}={0,2}$/.test(token) ? Buffer.from(token, 'base64') : asText(token);
+/** Node skips what it cannot decode, which would leave a key short enough to guess. */
+function canDecode(token: string, encoding: (typeof KEY_ENCODINGS)[number]): boolean {
+  return encoding === 'utf8' || (encoding === 'hex' ? /^(?:[\da-f]{2}){16,}$/i : /^[\w+/-]{22,}={0,2}$/).test(token);
 }

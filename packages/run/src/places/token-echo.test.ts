@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { TokenEcho } from './token-echo.ts';
+import { type BodyFilter, TokenEcho } from './token-echo.ts';
 
 const NEXT = 'rcf_the-next-version';
-const echo = new TokenEcho(new Map([[NEXT, 'own']]));
+const echo = new TokenEcho(new Map([[NEXT, 'own']]), true);
 const pieces = fc.array(fc.constantFrom('r', 'rcf_', 'rcf_the-nex', ' ', '\xff', NEXT)).map((all) => all.join(''));
 
 function pass(type: string, text: string, size: number): { got: string; isBroken: boolean } {
-  const filter = echo.filterFor(['Content-Type', type]);
+  const filter = echo.filterFor(['Content-Type', type]) as BodyFilter;
   let got = '';
   for (let at = 0; at < text.length; at += size) {
     const free = filter.push(Buffer.from(text.slice(at, at + size), 'latin1'));
@@ -29,9 +29,11 @@ it('restores text, and breaks off anything else in time, wherever the chunks end
 });
 
 it('does not delay a binary message that ends as a token begins', () => {
-  expect(String(echo.filterFor(undefined).push(Buffer.from('pong r')))).toBe('pong r');
+  expect(String(echo.filterFor(undefined)?.push(Buffer.from('pong r')))).toBe('pong r');
 });
 
 it('escapes the caller’s token in a link', () => {
-  expect(new TokenEcho(new Map([[NEXT, 'a+b=']])).restore(`/?key=${NEXT} "${NEXT}"`)).toBe('/?key=a%2Bb%3D "a+b="');
+  expect(new TokenEcho(new Map([[NEXT, 'a+b=']]), true).restore(`/?key=${NEXT} "${NEXT}"`)).toBe(
+    '/?key=a%2Bb%3D "a+b="',
+  );
 });

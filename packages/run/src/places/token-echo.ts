@@ -28,8 +28,10 @@ const SPELLINGS: readonly ((text: string) => string)[] = [
 export class TokenEcho {
   /** From each spelling of what the program got to that of what the caller sent. */
   readonly #swaps = new Map<string, string>();
+  readonly #filtersBody: boolean;
 
-  constructor(swaps: ReadonlyMap<string, string>) {
+  constructor(swaps: ReadonlyMap<string, string>, filtersBody: boolean) {
+    this.#filtersBody = filtersBody;
     for (const [sent, presented] of swaps) {
       if (/^[\w.-]*$/.test(sent)) this.#swaps.set(sent, presented);
       else for (const spell of SPELLINGS) this.#swaps.set(spell(sent), spell(presented));
@@ -47,7 +49,8 @@ export class TokenEcho {
   }
 
   /** Text gets the caller's token back. Anything else would be damaged by that, and ends before the program's token. */
-  filterFor(headers: readonly string[] | undefined): BodyFilter {
+  filterFor(headers: readonly string[] | undefined): BodyFilter | undefined {
+    if (!this.#filtersBody) return undefined;
     const isText = headers !== undefined && isPlainText(headers);
     const tokens = [...this.#swaps.keys()];
     // The end of what has arrived, as far as it could begin a token, and how much of that has been passed on.

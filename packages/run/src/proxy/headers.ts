@@ -60,6 +60,9 @@ export function requestTrailers(raw: readonly string[], secretHeaders: readonly 
   });
 }
 
+/** RFC 7600 reserves it for a sender whose address is unknown. */
+const NO_ADDRESS = '192.0.0.8';
+
 export interface Origin {
   readonly address: string;
   readonly isEncrypted: boolean;
@@ -68,7 +71,12 @@ export interface Origin {
 }
 
 /** Replaces whatever a request says about its own origin. */
-export function withOrigin(headers: readonly string[], { address, isEncrypted, isRelayed }: Origin): string[] {
+export function withOrigin(headers: readonly string[], { address: known, isEncrypted, isRelayed }: Origin): string[] {
+  // A local proxy that nobody has named must not turn its strangers into local callers.
+  const isPassedOn =
+    /^(?:127\.|::1$)/.test(known) &&
+    pairsOf(headers).some(([name, value]) => ADDRESS.test(name.toLowerCase()) && value !== known);
+  const address = isPassedOn ? NO_ADDRESS : known;
   const kept = pairsOf(headers).filter(([name]) => {
     const plain = name.toLowerCase().replaceAll('_', '-');
     return !ADDRESS.test(plain) && (!plain.startsWith('x-forwarded-') || (isRelayed && !name.includes('_')));

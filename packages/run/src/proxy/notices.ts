@@ -2,18 +2,25 @@
 export class Notices {
   /** A request of the last minute had an accepted token in this unexpected place, such as another header. */
   misplaced: { readonly place: string; readonly untilMs: number } | undefined;
-  /** The proxy has refused this kind of request, which the program might have accepted. */
+  /** In the last day, the proxy has refused this kind of request, which the program might have accepted. */
   declined: string | undefined;
   /** The program has accepted this kind of request, in which the proxy could not look for the secret. */
   unread: string | undefined;
   /** The program has accepted a credential of its own. */
   hasOtherLogins = false;
+  #declinedUntilMs = 0;
 
   noteMisplaced(place: string, nowMs: number): void {
     this.misplaced = { place, untilMs: nowMs + 60_000 };
   }
 
+  noteDeclined(what: string, nowMs: number): void {
+    this.declined = what;
+    this.#declinedUntilMs = nowMs + 86_400_000;
+  }
+
   expire(nowMs: number): void {
+    if (nowMs > this.#declinedUntilMs) this.declined = undefined;
     if (nowMs > (this.misplaced?.untilMs ?? 0)) this.misplaced = undefined;
   }
 }

@@ -16,10 +16,10 @@ it.each([
   ['a route that the key never had', 'a:k:/:200', 'a:k:/admin:403', []],
   ['a key that ended before', 'a:k:/:200 a:k:/:401', 'a:k:/:401', []],
   ['a key that ends later', 'a:k:/:200', 'a:k:/:200 a:k:/:401', []],
-  ['a caller that gets a new key', 'a:k:/:200', 'a:k:/:401 a:n:/:200', []],
+  ['a caller that gets a new key', 'a:k:/:200 a:k:/b:200', 'a:k:/:401 a:k:/b:401 a:n:/:200', []],
   ['a key that works again', 'a:k:/:200', 'a:k:/:401 a:k:/:200', []],
   ['a neighbor with a lasting key', 'a:k:/:200 a:l:/:200', 'a:k:/:401 a:l:/:200', ['a']],
-  ['a public route', 'a:k:/:200', 'a:k:/:401 a:k:/health:200', ['a']],
+  ['a public route', 'a:k:/:200', 'a:k:/:401 a:k:/health:200 a::/health:200', ['a']],
 ])('judges %s', (_name, before, now, dropped) => {
   expect(after(now, after(before)).dropped).toEqual(dropped);
 });

@@ -23,32 +23,37 @@ export class OtherCallers {
   readonly #accepted = new Set<string>();
   /** The logins of the previous version, and whether this one has accepted them too. */
   readonly #earlier: Map<string, boolean>;
-  /** By route and caller. */
-  readonly #dropped = new Map<string, { readonly caller: string; readonly login: string }>();
+  readonly #earlierCredentials: ReadonlySet<string>;
+  /** For each caller, the login that was refused last. */
+  readonly #dropped = new Map<string, string>();
 
   constructor(version: number, previous?: OtherCallers) {
+    const logins = previous === undefined ? [] : [...previous.#accepted];
     this.version = version;
     this.previousVersion = previous?.version;
-    this.#earlier = new Map(Array.from(previous === undefined ? [] : previous.#accepted, (login) => [login, false]));
+    this.#earlier = new Map(logins.map((login) => [login, false]));
+    this.#earlierCredentials = new Set(logins.flatMap((login) => login.split(' ', 1)));
   }
 
   get dropped(): string[] {
-    return [...new Set(Array.from(this.#dropped.values(), ({ caller }) => caller))];
+    return [...this.#dropped.keys()];
   }
 
   note({ caller, route, credential }: OtherCall, status: number): void {
     if (!isRefusal(status) && !isSuccess(status)) return;
-    const [login, visit] = [hash('sha256', `${route} ${credential || caller}`, 'base64'), `${route} ${caller}`];
-    const hasSurvived = this.#earlier.get(login);
+    const digest = hash('sha256', credential || caller, 'base64');
+    const login = `${digest} ${hash('sha256', route, 'base64')}`;
+    const isUntried = this.#earlier.get(login) === false;
     this.#accepted.delete(login);
     if (isRefusal(status)) {
-      if (hasSurvived === false && this.#dropped.size < MOST_LOGINS) this.#dropped.set(visit, { caller, login });
+      if (isUntried && this.#dropped.size < MOST_LOGINS) this.#dropped.set(caller, login);
       return;
     }
     const [oldest] = this.#accepted.add(login);
     if (oldest !== undefined && this.#accepted.size > MOST_LOGINS) this.#accepted.delete(oldest);
-    if (hasSurvived === false) this.#earlier.set(login, true);
-    // Another old credential belongs to another program at that address.
-    if (hasSurvived === undefined || this.#dropped.get(visit)?.login === login) this.#dropped.delete(visit);
+    if (isUntried) this.#earlier.set(login, true);
+    // Another old credential belongs to another program at that address, or the route is public.
+    const isNew = credential !== '' && !this.#earlierCredentials.has(digest);
+    if (isNew || this.#dropped.get(caller) === login) this.#dropped.delete(caller);
   }
 }

@@ -34,6 +34,8 @@ export class UseLog {
   claims: readonly Claim[] = [];
   /** The tokens of the last question. They include the disabled ones, which the Secret lacks. */
   known: Tokens['disabled'] = [];
+  /** The true version of each of them. */
+  versions: ReadonlyMap<number, number> = new Map();
   /** A pod that no agent asks gets no turn, and needs none. */
   mayRestart = true;
   readonly #clock: Pick<Clock, 'monotonic' | 'sleep'>;
@@ -63,6 +65,11 @@ export class UseLog {
     else this.#waiting.set(key, { version, source, userAgent, count, atMs });
   }
 
+  /** A caller with a credential of the program's own keeps the pod serving too. */
+  noteOtherUse(): void {
+    this.#lastUseMs = this.#clock.monotonic();
+  }
+
   /** `undefined` unless the question proves an accepted token. */
   answer(question: PodQuestion, accept: Tokens['accept'], programToken: string | undefined): PodAnswer | undefined {
     // By digest, so that the time of the comparison reveals nothing.
@@ -70,9 +77,9 @@ export class UseLog {
     if (!accept.some(({ token }) => proofs.has(hash('sha256', proofOf(token))))) return undefined;
     this.mayRestart = question.mayRestart;
     this.known = question.versions.map(({ sha256 }) => ({ sha256, version: numberOf(sha256) }));
-    const versions = new Map(question.versions.map(({ sha256, version }) => [numberOf(sha256), version]));
+    this.versions = new Map(question.versions.map(({ sha256, version }) => [numberOf(sha256), version]));
     const versionOf = (token: { readonly version: number } | undefined): number =>
-      versions.get(token?.version ?? 0) ?? 0;
+      this.versions.get(token?.version ?? 0) ?? 0;
     const after =
       question.run === this.#run ? Math.min(question.after, this.#dropped + this.#logged.length) : this.#confirmed;
     this.#advance(after);

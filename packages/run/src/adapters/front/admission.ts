@@ -2,14 +2,15 @@
 import type { Clock } from '@rollcall/core/ports';
 import { type CallerAddress, createCallerAddress } from '@rollcall/protocol/internal/network';
 import { findMisplaced } from '../../places/misplaced.ts';
-import { firstHeader, headerValues, type RequestText } from '../../places/place.ts';
+import { firstHeader, headerValues, type Proof, type RequestText } from '../../places/place.ts';
 import type { Found } from '../../places/search.ts';
 import { readHead, withOrigin, withoutHeader } from '../../proxy/headers.ts';
-import { Call, type Caller, type ProxyState, refuse } from './call.ts';
+import { Call, type Caller, type OtherRequest, type ProxyState, refuse } from './call.ts';
 import type { Connection } from './connection.ts';
 import type { Exchange } from './http/exchange.ts';
 import { BODY_BYTES, BodyReader } from './http/read-body.ts';
 
+export const PROBE_AGENT = 'rollcall-probe';
 const LARGE_BODY = 'a body that was too large or too slow';
 
 export class Admission {
@@ -69,43 +70,58 @@ export class Admission {
     exchange.onEnd(() => readings.delete(free) && free());
   }
 
-  /** `unread` says what kept the proxy from looking everywhere. */
   #admit(exchange: Exchange, caller: Caller, request: RequestText, unread?: string): void {
     const proxy = this.#proxy;
     const { plan, tokens } = proxy;
     const found = proxy.search.find(request, tokens);
     const findings = found.isAmbiguous && !plan.sharesPort ? [] : found.findings;
-    const versions: number[] = [];
-    for (const { proof } of findings) if (!versions.includes(proof.version)) versions.push(proof.version);
-    for (const version of versions) proxy.countUse(version, caller);
-
     const isExempt = plan.exemptPaths.some((path) => request.url === path || request.url.startsWith(`${path}?`));
-    const isStranger = versions.length === 0 && !isExempt && !caller.userAgent.startsWith('rollcall-probe/');
-    const credential = isStranger ? this.#noteStranger(caller, request, found) : undefined;
-    if (isExempt || plan.sharesPort || versions.some((version) => tokens.accepts(version))) {
-      const other = credential === undefined ? undefined : { credential, unread };
-      new Call(proxy, exchange, { caller, request, findings, versions, isExempt, other }).start();
-    } else if (unread === LARGE_BODY) exchange.fail(413);
+    const isStranger = findings.length === 0 && !isExempt && !caller.userAgent.startsWith(PROBE_AGENT);
+    const misplaced = isStranger ? this.#findMisplaced(request) : undefined;
+    const proofs = misplaced && plan.sharesPort ? [misplaced] : findings.map(({ proof }) => proof);
+    const versions: number[] = [];
+    for (const { version } of proofs) if (!versions.includes(version)) versions.push(version);
+    const isExpired = proofs.every((proof) => this.#isExpired(proof));
+    if (!isExpired) for (const version of versions) proxy.countUse(version, caller);
+
+    const other =
+      isStranger && misplaced === undefined ? this.#describeOther(caller, request, found, unread) : undefined;
+    if (isExempt || plan.sharesPort || versions.some((version) => tokens.accepts(version)))
+      new Call(proxy, exchange, { caller, request, findings, versions, isExempt, isExpired, other }).start();
+    else if (unread === LARGE_BODY) exchange.fail(413);
     else refuse(plan, exchange);
   }
 
-  /** Returns the caller's own credential, which may be empty, unless it has ours in another place. */
-  #noteStranger(caller: Caller, request: RequestText, { others }: Found): string | undefined {
-    const { plan, tokens, notices } = this.#proxy;
-    const misplaced = findMisplaced(request, tokens);
-    if (misplaced !== undefined) {
-      notices.noteMisplaced(misplaced.place, this.#clock.monotonic());
-      if (plan.sharesPort) this.#proxy.countUse(misplaced.version, caller);
-      return undefined;
-    }
+  #isExpired({ untilMs }: Proof): boolean {
+    return untilMs !== undefined && untilMs < this.#clock.now();
+  }
+
+  #findMisplaced(request: RequestText): Proof | undefined {
+    const { tokens, search, notices } = this.#proxy;
+    const found = findMisplaced(request, tokens, search.form);
+    if (found === undefined || this.#isExpired(found.proof)) return undefined;
+    if (tokens.accepts(found.proof.version)) notices.noteMisplaced(found.place, this.#clock.monotonic());
+    return found.proof;
+  }
+
+  #describeOther(
+    { address }: Caller,
+    { headers, body }: RequestText,
+    { others }: Found,
+    unread?: string,
+  ): OtherRequest {
+    const { plan, search, notices } = this.#proxy;
     const read = (name: string): string =>
-      headerValues(request.headers, name)
+      headerValues(headers, name)
         .map(([value]) => value)
         .join();
     const credential = [...new Set(others)].join('') || read('authorization') || read('cookie');
-    if (plan.sharesPort) return credential;
-    if (credential !== '') notices.declined ??= `another credential from ${caller.address}`;
-    else if (read('access-control-request-method') !== '') notices.declined ??= `a preflight from ${caller.address}`;
-    return credential;
+    if (!plan.sharesPort && (credential || read('access-control-request-method')))
+      notices.noteDeclined(
+        `${credential ? 'another credential' : 'a preflight'} from ${address}`,
+        this.#clock.monotonic(),
+      );
+    const isSkipped = search.hasBodyFields && body === undefined && credential === '';
+    return { credential, unread: unread ?? (isSkipped ? 'a body of another type' : undefined) };
   }
 }

@@ -1,4 +1,5 @@
 /** One request that the proxy has admitted: how it reaches the program, and when it is sent again. */
+
 import { Socket } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -11,6 +12,7 @@ import type { Gate, Passage } from '../../proxy/gate.ts';
 import type { Notices } from '../../proxy/notices.ts';
 import type { OtherCallers } from '../../proxy/other-callers.ts';
 import { isRefusal, isSuccess, noteAnswer, type ProgramAnswers, routeOf } from '../../proxy/program-answers.ts';
+import type { UseLog } from '../../proxy/use-log.ts';
 import { warnAbout } from '../system/log.ts';
 import type { Connection } from './connection.ts';
 import { WRONG_TOKEN } from './examine.ts';
@@ -20,6 +22,7 @@ import type { Exchange, Watcher } from './http/exchange.ts';
 export interface Target {
   readonly to: Address;
   readonly token: string;
+  readonly version: number;
   readonly answers: ProgramAnswers;
   /** The token that the program had before this restart, if it differs. */
   readonly previous: Token | undefined;
@@ -37,6 +40,9 @@ export interface ProxyState {
   /** The process that gets new requests. `undefined` while the program starts or restarts. */
   readonly target: Target | undefined;
   readonly isStopping: boolean;
+  readonly log: UseLog | undefined;
+  /** The agent's probe has the plain token in the head of HTTP/1, which this program would not understand. */
+  readonly answersProbes: boolean;
   countUse(version: number, caller: Caller): void;
   closePorts(): void;
 }
@@ -47,6 +53,14 @@ export interface Caller {
   readonly userAgent: string;
 }
 
+/** A request without our secret. */
+export interface OtherRequest {
+  /** Empty if it has none that the proxy knows of. */
+  readonly credential: string;
+  /** What kept the proxy from looking everywhere. */
+  readonly unread: string | undefined;
+}
+
 interface Admitted {
   readonly caller: Caller;
   readonly request: RequestText;
@@ -54,8 +68,9 @@ interface Admitted {
   readonly versions: readonly number[];
   /** The path needs no token. */
   readonly isExempt: boolean;
-  /** For a request without our secret on a shared port. */
-  readonly other: { readonly credential: string; readonly unread: string | undefined } | undefined;
+  /** It has only expired JWTs. Their refusal says nothing about the key, and only their success is a use. */
+  readonly isExpired: boolean;
+  readonly other: OtherRequest | undefined;
 }
 
 const BROKEN_CONNECTION: ReadonlySet<string | undefined> = new Set(['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']);
@@ -133,11 +148,15 @@ export class Call implements Watcher, Passage {
   }
 
   onStatus(status: number): void {
-    if (this.#admitted.other !== undefined) this.#noteOther(this.#admitted.other, status);
+    const { other, isExpired, request } = this.#admitted;
+    if (other !== undefined) this.#noteOther(other, status);
+    if (isExpired && isSuccess(status)) for (const version of this.versions) this.#proxy.countUse(version, this.caller);
+    // A program that checks bodies refuses as it does for any other fault in them.
+    const isBodyRefused = Boolean(request.body) && this.#proxy.search.isPassive && (status === 400 || status === 500);
     const answers = this.#judgedTarget()?.answers;
     if (answers === undefined) return;
     if (this.#refusedBy === answers && status < 400) answers.hasKeptToken = true;
-    else noteAnswer(answers, routeOf(this.method, this.url), status);
+    else noteAnswer(answers, routeOf(this.method, this.url), isBodyRefused ? 401 : status);
   }
 
   onFailure(code: string | undefined): void {
@@ -182,9 +201,13 @@ export class Call implements Watcher, Passage {
   #send(target: Target): void {
     const { request, findings } = this.#admitted;
     const needsPrevious = this.#refusedBy === target.answers || target.answers.hasKeptToken === true;
-    const { token } = needsPrevious ? (target.previous ?? target) : target;
+    const { token, version: own } = needsPrevious ? (target.previous ?? target) : target;
     // The program may still have a disabled version. With a wrong one, it gives its usual answer, such as a login page.
-    const sent = replaceSecret(request, findings, (version) => (this.versions.includes(version) ? token : WRONG_TOKEN));
+    const sent = replaceSecret(request, findings, (version) =>
+      this.versions.includes(version)
+        ? { token, isNewer: !this.#isOlder(own, version) }
+        : { token: WRONG_TOKEN, isNewer: false },
+    );
     try {
       this.exchange.forward(sent, this.caller.connection.uplinkTo(target), this);
     } catch {
@@ -192,18 +215,28 @@ export class Call implements Watcher, Passage {
     }
   }
 
-  #noteOther({ credential, unread }: NonNullable<Admitted['other']>, status: number): void {
+  /** A pod learns the order of its versions from the agent. */
+  #isOlder(...pair: [number, number]): boolean {
+    const { log } = this.#proxy;
+    const [one = Number.NaN, other = Number.NaN] = log ? pair.map((version) => log.versions.get(version)) : pair;
+    return one < other;
+  }
+
+  #noteOther({ credential, unread }: OtherRequest, status: number): void {
     const { notices } = this.#proxy;
     const caller = `${this.caller.address} ${this.userAgent.slice(0, limits.userAgentCharacters)}`.trim();
     this.sentTo?.others?.note({ caller, route: routeOf(this.method, this.url), credential }, status);
-    if (!isSuccess(status)) return;
+    if (this.exchange.isUpgrade ? status !== 101 : !isSuccess(status)) return;
+    if (credential !== '') this.#proxy.log?.noteOtherUse();
     notices.hasOtherLogins ||= credential !== '';
     notices.unread ??= unread && `${unread} from ${this.caller.address}`;
   }
 
   /** A response shows whether the current process knows its token only if the request had it, and the path needs it. */
   #judgedTarget(): Target | undefined {
-    const isTelling = !this.#admitted.isExempt && this.versions.length > 0 && this.sentTo === this.#proxy.target;
+    const { isExempt, isExpired, findings } = this.#admitted;
+    const isTelling =
+      !isExempt && !isExpired && findings.length > 0 && this.versions.length > 0 && this.sentTo === this.#proxy.target;
     return isTelling ? this.sentTo : undefined;
   }
 

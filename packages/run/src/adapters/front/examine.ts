@@ -9,8 +9,11 @@ import { askHttp1, askHttp2, askRepeatedly, type Question } from './http/ask.ts'
 export interface Examined {
   /** With the token, where a GET can have it. */
   readonly status: number;
+  readonly ask: typeof askHttp1;
   readonly needsHttp2: boolean;
 }
+
+const GRPC_METHOD = /^\/\w+(?:\.\w+)+\/\w+$/;
 
 /** An address that is reserved for documentation, so no program trusts it. */
 const STRANGER = Object.fromEntries(
@@ -22,14 +25,19 @@ export const WRONG_TOKEN: string = randomBytes(32).toString('hex');
 
 /** `undefined` without an answer. */
 export async function examine(question: Question, ways: readonly Presentation[]): Promise<Examined | undefined> {
-  let needsHttp2 = false;
+  let found = { ask: askHttp1, needsHttp2: false };
   const status = await askRepeatedly(async () => {
     const first = await askEachWay(askHttp1, question, ways);
-    const answer = first ?? (await askEachWay(askHttp2, question, ways));
-    needsHttp2 = first === undefined && answer !== undefined;
-    return answer;
+    // One port can have both, with its methods only in HTTP/2.
+    const second =
+      first === undefined || GRPC_METHOD.test(question.path) ? await askEachWay(askHttp2, question, ways) : undefined;
+    found = {
+      ask: second === undefined ? askHttp1 : askHttp2,
+      needsHttp2: first === undefined && second !== undefined,
+    };
+    return second ?? first;
   });
-  return status === undefined ? undefined : { status, needsHttp2 };
+  return status === undefined ? undefined : { status, ...found };
 }
 
 async function askEachWay(
@@ -48,21 +56,18 @@ async function askEachWay(
   return status;
 }
 
-/** Whether the program would refuse a stranger who comes through a shared port. `undefined` without an answer. */
-export async function isGuarded(
+/** Says which request of a stranger the program has not refused, if any. */
+export async function findOpening(
   question: Question,
   search: Search,
-  { status, needsHttp2 }: Examined,
-): Promise<boolean | undefined> {
-  const withToken = search.present('').length > 0 ? status : undefined;
+  { status, ask }: Examined,
+): Promise<string | undefined> {
   for (const way of search.presentWrong(WRONG_TOKEN)) {
-    const wrong = await (needsHttp2 ? askHttp2 : askHttp1)({
-      ...question,
-      ...way,
-      headers: { ...way.headers, ...STRANGER },
-    });
-    if (wrong === undefined || wrong === 503) return undefined;
-    if (!refusesWrongToken(wrong, withToken)) return false;
+    const answer = await ask({ ...question, ...way, headers: { ...way.headers, ...STRANGER } });
+    if (answer !== undefined && answer !== 503 && refusesWrongToken(answer, search.isPassive ? undefined : status))
+      continue;
+    const how = (way.headers ?? way.query) ? 'with a wrong token' : 'without a token';
+    return `${how}, ${question.path.replace(/\?.*/, '')} at ${question.to.text} got ${answer ?? 'no answer'}`;
   }
-  return true;
+  return undefined;
 }

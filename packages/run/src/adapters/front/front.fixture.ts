@@ -23,24 +23,27 @@ export async function reservePort(readyPath = '/'): Promise<{ listen: Address; t
 interface StartedFront {
   readonly front: TokenFront;
   /** The program has started with this token. */
-  readonly serve: (token: Token) => Promise<Readiness>;
+  readonly serve: (token: Token, isLate?: boolean) => Promise<Readiness>;
   /** The program is about to stop. */
   readonly hold: () => Promise<void>;
   readonly claimed: () => string[];
 }
 
-export async function startFront(plan: Partial<ProxyPlan> & Pick<ProxyPlan, 'ports'>): Promise<StartedFront> {
+export async function startFront(
+  plan: Partial<ProxyPlan> & Pick<ProxyPlan, 'ports'>,
+  isInPod = false,
+): Promise<StartedFront> {
   const usual = { places: { header: ['Authorization'] }, exemptPaths: [], trustedProxies: [], holdLimit: 99 };
-  const front = new TokenFront({ ...usual, holdTimeoutMs: 60_000, ...plan }, false);
+  const front = new TokenFront({ ...usual, holdTimeoutMs: 60_000, ...plan }, isInPod);
   await front.listen();
   onTestFinished(() => front.close(true));
   front.look({ accept: [NEW, OLD], disabled: [] });
   let backend: Backend;
   return {
     front,
-    serve: async (token) => {
+    serve: async (token, isLate = true) => {
       backend = { to: plan.ports[0].to as Address, token, isWayBack: false };
-      const readiness = await front.probe(backend, WAIT.timeout, false);
+      const readiness = await front.probe(backend, WAIT.timeout, isLate);
       front.serve(backend);
       return readiness;
     },

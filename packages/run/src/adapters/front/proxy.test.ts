@@ -44,7 +44,7 @@ async function start(settings: Partial<ProxyPlan> = {}) {
   program.on('upgrade', (request, socket) => {
     if (request.url === '/no') return void socket.end('HTTP/1.1 404 No\r\nContent-Length: 0\r\n\r\n');
     socket.write(
-      `HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n${String(request.headers['x-node-token']).toUpperCase()}`,
+      `HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n${String(request.headers['x-node-token'])}`,
     );
     socket.on('error', () => undefined).pipe(socket);
   });
@@ -69,7 +69,13 @@ async function start(settings: Partial<ProxyPlan> = {}) {
   await once(program.listen(to), 'listening');
   proxy.update(both);
   const serve = (token: string, readyStatus = 200, previous?: Token, at = to): Target => {
-    const target = { to: at, token, previous, answers: { readyStatus, routes: new Map(), hasPassed: false } };
+    const target = {
+      to: at,
+      token,
+      version: token === 'old' ? 1 : 3,
+      previous,
+      answers: { readyStatus, routes: new Map(), hasPassed: false },
+    };
     proxy.serve(target);
     return target;
   };
@@ -154,9 +160,9 @@ it('carries a WebSocket until its version ends, and no refused upgrade', async (
   await send(valid('GET /no', ...upgrade)).gets(/ 404 .*Connection: close/s);
   await send(valid('GET /', 'Connection: Upgrade', 'Upgrade: h2c')).gets('done');
   const { socket, gets } = send(valid('GET /', ...upgrade));
-  await gets(/ 101 .*OLD$/s);
+  await gets(/ 101 .*old$/s);
   socket.write('ping');
-  await gets('OLDping');
+  await gets('oldping');
   await expect
     .poll(() => {
       proxy.update({ ...both, accept: both.accept.slice(1) });
@@ -165,18 +171,15 @@ it('carries a WebSocket until its version ends, and no refused upgrade', async (
     .toBe(true);
 });
 
-it('ends a WebSocket before it shows the program’s version to a caller with another', async () => {
-  const { send } = await start();
-  const [same, other] = ['old', 'new'].map((token) =>
+it('ends a WebSocket before it shows the program’s version to a caller with an older one', async () => {
+  const { send, serve } = await start();
+  serve('new');
+  const [same, other] = ['new', 'old'].map((token) =>
     send(head('GET /', `X-Node-Token: ${token}`, 'Connection: Upgrade', 'Upgrade: websocket')),
   );
-  for (const caller of [same, other]) {
-    await caller?.gets('OLD');
-    caller?.socket.write('old');
-  }
-  await same?.gets('OLDold');
+  await same?.gets(/new$/);
   await expect.poll(() => other?.socket.destroyed, WAIT).toBe(true);
-  await other?.gets(/OLD$/);
+  await other?.gets(/ 101 .*\r\n$/s);
 });
 
 it('sends the headers of a stream at once, and ends it when the caller leaves', async () => {

@@ -15,10 +15,9 @@ import { Search } from '../../places/search.ts';
 import type { Port, ProxyPlan, Tokens } from '../../plan.ts';
 import { Gate } from '../../proxy/gate.ts';
 import { Notices } from '../../proxy/notices.ts';
-import { parseQuestion, USES_HEADER } from '../../proxy/pod-messages.ts';
 import { UseLog } from '../../proxy/use-log.ts';
-import { attempt } from '../files/usable-files.ts';
 import { Admission } from './admission.ts';
+import { answerAgent } from './answer-agent.ts';
 import type { Call, Caller, ProxyState, Target } from './call.ts';
 import { Connection } from './connection.ts';
 import type { Exchange } from './http/exchange.ts';
@@ -63,6 +62,10 @@ export class TokenProxy implements ProxyState {
     this.gate = new Gate(this.#clock, plan);
     this.log = isMounted ? new UseLog(this.#clock, String(this.id)) : undefined;
     this.#admission = new Admission(this, this.#clock);
+  }
+
+  get answersProbes(): boolean {
+    return this.search.isPassive || this.http2Ports.size > 0;
   }
 
   /** Requests are held until `serve`. */
@@ -163,9 +166,8 @@ export class TokenProxy implements ProxyState {
   #receive(exchange: Exchange, port: Port): void {
     const connection = this.#connections.get(exchange.carrier) ?? this.#addConnection(exchange.carrier, port);
     if (!this.#keepsAlive) exchange.makeLast();
-    if (this.log !== undefined && exchange instanceof Http1Exchange && USES_HEADER in exchange.response.req.headers)
-      this.#answerAgent(this.log, exchange);
-    else this.#admission.receive(exchange, connection);
+    if (this.log !== undefined && exchange instanceof Http1Exchange && answerAgent(this, this.log, exchange)) return;
+    this.#admission.receive(exchange, connection);
   }
 
   #addConnection(carrier: Exchange['carrier'], { to }: Port): Connection {
@@ -193,19 +195,5 @@ export class TokenProxy implements ProxyState {
   async #report(isStopped: boolean): Promise<void> {
     if (this.#agentSocket === undefined) return;
     await this.#reports.send(this.#agentSocket, { id: this.id, accepts: this.tokens.acceptedVersions, isStopped });
-  }
-
-  #answerAgent(log: UseLog, exchange: Http1Exchange): void {
-    const { response } = exchange;
-    const { headers } = response.req;
-    // The agent connects directly. A caller from outside, through an ingress, must not see the list of callers.
-    const question = headers['x-forwarded-for']
-      ? undefined
-      : attempt(() => parseQuestion(String(headers[USES_HEADER])));
-    const answer = question && log.answer(question, this.tokens.accepted, this.target?.token);
-    response.shouldKeepAlive = false;
-    response.setHeader(USES_HEADER, '1').setHeader('Cache-Control', 'no-store');
-    if (answer === undefined) exchange.fail(401);
-    else response.setHeader('Content-Type', 'application/json').end(JSON.stringify(answer));
   }
 }

@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener, request } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -70,8 +70,9 @@ it('lets no disabled version work, although the program still has it', async () 
   expect([await statusWith(OLD.token), await statusWith(NEW.token)]).toEqual([403, 200]);
 });
 
-it('answers a caller with its own version, and with the length of that answer', async () => {
+it('changes a body only to keep a newer version from the caller, and corrects its length', async () => {
   const { at, restart } = await start({});
+  expect((await ask(at, { Authorization: NEW.token })).body).toBe(OLD.token);
   await restart();
   expect(await ask(at, { Authorization: OLD.token })).toMatchObject({
     body: OLD.token,
@@ -80,7 +81,7 @@ it('answers a caller with its own version, and with the length of that answer', 
 });
 
 it.each([
-  [[], '127.0.0.1', 'http', {}],
+  [[], '192.0.0.8', 'http', {}],
   [['127.0.0.1'], '192.0.2.9', 'https', { 'x-forwarded-user': 'root' }],
 ])('behind the proxies %j, tells the program of %s', async (trustedProxies, address, scheme, kept) => {
   const { at, program } = await start({ sharesPort: true, trustedProxies });
@@ -115,7 +116,8 @@ it.each([
   await listen(port.to, ({ headers: { authorization } }, response) => {
     response.writeHead(authorization === undefined ? none : authorization.endsWith(OLD.token) ? right : wrong).end();
   });
-  expect(await (await startFront({ ports: [port], sharesPort: true })).serve(OLD)).toBe(readiness);
+  const { serve } = await startFront({ ports: [port], sharesPort: true });
+  expect([await serve(OLD, false), await serve(OLD)]).toEqual([readiness.replace('unguarded', 'waiting'), readiness]);
 });
 
 it('stops sharing the port of a program that no longer checks its token', async () => {
@@ -184,4 +186,38 @@ it('waits for every port of a program, and reaches one on a Unix socket', async 
     );
     expect(answers).toMatchObject([{ body: 'first' }, { body: 'second' }]);
   }
+});
+
+function jwtUntil(untilMs: number): Record<string, string> {
+  const content = [{ alg: 'HS256' }, { exp: untilMs / 1_000 }]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+    .join('.');
+  return { Authorization: `${content}.${createHmac('sha256', OLD.token).update(content).digest('base64url')}` };
+}
+
+const signed = { places: { header: ['Authorization'], jwt: true } };
+
+it.each([
+  ['valid JWTs', signed, jwtUntil(4e12), undefined, 401, true],
+  ['expired JWTs', signed, jwtUntil(1e12), undefined, 401, false],
+  ['bodies', inBody, {}, bodyOf(OLD.token, 1), 400, true],
+  ['bodies beside a header', {}, { Authorization: OLD.token }, 'a', 400, false],
+])('judges a program that refuses %s after its switch', async (_name, plan, headers, body, refusal, isWorse) => {
+  const port = await reservePort();
+  let status = 200;
+  await listen(port.to, (_, response) => response.writeHead(status).end());
+  const { serve, front } = await startFront({ ports: [port], ...plan });
+  await serve(OLD);
+  expect((await ask(port.listen, headers, body)).status).toBe(200);
+  status = refusal;
+  expect(await serve(NEW)).toBe('ready');
+  for (let count = 0; count < 3; count += 1) await ask(port.listen, headers, body);
+  expect(front.isWorse()).toBe(isWorse);
+});
+
+it('answers the probe of a pod for a program that knows only signatures', async () => {
+  const port = await reservePort();
+  await startFront({ ports: [port], ...signed }, true);
+  const probe = (token: string) => ask(port.listen, { 'X-Node-Token': token, 'User-Agent': 'rollcall-probe/1' });
+  expect([await probe(NEW.token), await probe(`${NEW.token}x`)]).toMatchObject([{ status: 200 }, { status: 401 }]);
 });

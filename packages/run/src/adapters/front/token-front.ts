@@ -9,7 +9,7 @@ import type { UseLog } from '../../proxy/use-log.ts';
 import { warn, warnAbout } from '../system/log.ts';
 import { inspectBackend } from './backend.ts';
 import type { Target } from './call.ts';
-import { type Examined, examine, isGuarded } from './examine.ts';
+import { type Examined, examine, findOpening } from './examine.ts';
 import type { Backend, Front, Readiness } from './front.ts';
 import { TokenProxy } from './proxy.ts';
 
@@ -99,8 +99,9 @@ export class TokenFront implements Front {
       ports.push(probed);
     }
     const isUnguarded = ports.some((port) => port.isUnguarded);
+    // A program that is still loading may give everyone the same answer.
+    if (isUnguarded && !isLate) return 'waiting';
     if (isUnguarded && this.#last === undefined) return 'unguarded';
-    if (isUnguarded) warn('run_port_unguarded');
     for (const [at, { listener }] of ports.entries())
       if (listener !== 'loopback' && listener !== this.#last?.ports[at]?.listener) warn(`run_backend_${listener}`);
     const statuses = ports.map(({ status }) => status);
@@ -111,7 +112,17 @@ export class TokenFront implements Front {
     };
     const previous = before?.token.token === token.token ? undefined : before?.token;
     const others = this.#plan.sharesPort && !isUnguarded ? this.#otherCallersOf(token) : undefined;
-    const answered = { backend, to, token: token.token, answers, previous, others, ports, before };
+    const answered = {
+      backend,
+      to,
+      token: token.token,
+      version: token.version,
+      answers,
+      previous,
+      others,
+      ports,
+      before,
+    };
     this.#answered.set(backend, answered);
     return isWorse(answered) ? 'worse' : 'ready';
   }
@@ -165,8 +176,9 @@ export class TokenFront implements Front {
     if (listener === 'none') return 'waiting';
     const examined = await examine({ to, path, timeoutMs }, search.present(backend.token.token));
     if (examined === undefined || (examined.status === 503 && !takes503)) return 'waiting';
-    const isSafe = !this.#plan.sharesPort || (await isGuarded({ to, path, timeoutMs }, search, examined));
-    return isSafe === undefined ? 'waiting' : { ...examined, to, listener, isUnguarded: !isSafe };
+    const opening = this.#plan.sharesPort ? await findOpening({ to, path, timeoutMs }, search, examined) : undefined;
+    if (opening !== undefined) warnAbout(new RollcallError('run_port_unguarded', { cause: opening }));
+    return { ...examined, to, listener, isUnguarded: opening !== undefined };
   }
 
   /** A restart for another secret leaves what the program has derived from this one. */

@@ -135,8 +135,10 @@ it('passes a cancellation to the program, and a crash to the caller', async () =
   expect(await staying.ended).toMatchObject({ code: grpc.status.UNAVAILABLE });
 });
 
-it('gives no caller a message with another version', async () => {
-  const { ask } = await start();
-  expect(await ask(OLD.token, 'tell')).toMatchObject({ code: 0, got: [OLD.token] });
-  expect(await ask(NEW.token, 'tell')).toMatchObject({ code: grpc.status.UNAVAILABLE, got: [] });
+it('gives no caller a message with a newer version', async () => {
+  const { ask, stop, run } = await start();
+  await stop();
+  await run(NEW);
+  expect(await ask(NEW.token, 'tell')).toMatchObject({ code: 0, got: [NEW.token] });
+  expect(await ask(OLD.token, 'tell')).toMatchObject({ code: grpc.status.UNAVAILABLE, got: [] });
 });
