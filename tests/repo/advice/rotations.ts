@@ -14,6 +14,7 @@ const standbyListed = inTopology('standby_unseen, sessions_unseen: the standby i
 const atPostgres = testsIn('packages/platforms/src/issuers/postgres/contract.long.test.ts', true);
 /** The advice is a restart, which interrupts the program. */
 const wrapped = testsIn('packages/run/src/adapters/advice.long.test.ts', false);
+const atFront = testsIn('packages/run/src/adapters/front/token-front.test.ts', false);
 const byAddress = testsIn('packages/platforms/src/issuers/postgres/hba.long.test.ts', false);
 const ofAuthority = testsIn('packages/hub/src/operations/rotate/authority-kind.test.ts', false);
 const serverFixed = ofAuthority('holds the rotation until its probe shows the new certificate');
@@ -197,8 +198,10 @@ export const rotations: Ledger = {
   run_backend_exposed: wrapperGaps,
   run_backend_unknown: wrapperGaps,
   run_token_misplaced: wrapperGaps,
-  run_others_refused: { unfollowed: 'It needs a program with logins of its own.' },
-  run_callers_dropped: { unfollowed: 'It needs a program that derives credentials from the secret.' },
+  run_others_refused: atFront(
+    'refuses another key unless the port is shared, and says that the program might have accepted it',
+  ),
+  run_callers_dropped: atFront('reports a caller whose key has ended with the switch, until the way back'),
   run_requests_unread: { unfollowed: 'The fix is a change to the caller.' },
   run_not_running: testsIn(
     RUN,

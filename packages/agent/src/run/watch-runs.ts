@@ -1,6 +1,6 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
-import { type Claim, dateHolders, hasOnlyJobs, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
+import { type Claim, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
 import type { TokenFileConfig } from '@rollcall/protocol';
@@ -35,7 +35,6 @@ export interface TokenFilesWithRuns extends TokenFiles {
 interface Watched {
   readonly config: TokenFileConfig;
   readonly programs: WrappedPrograms;
-  holders?: ReadonlyMap<number, number>;
   prepared?: string | undefined;
   /** The revision for which no process was behind, according to both claims and marks. */
   clearAt?: number | null | undefined;
@@ -110,7 +109,6 @@ export function withRuns(
     one.prepared = JSON.stringify({ variable });
     const claims = ports.readClaims(file.path);
     one.programs.read(claims);
-    one.holders = dateHolders(one.holders, claims, clock.monotonic());
     ports.setClaims(file.path, one.programs.answer());
     const accept = acceptedOf(file.secret);
     let verdict = judgeProcesses(claims, wantedOf(file), accept);
@@ -132,7 +130,6 @@ export function withRuns(
       restartsAtSwitch: file.hasList !== true && claims.some(({ kind }) => kind === 'restarts'),
       ...problem,
       ...(gaps.length > 0 && { gaps: [...gaps, ...(file.gaps ?? [])].slice(0, Math.max(2, gaps.length)) }),
-      ...(file.hasList === false && hasOnlyJobs(one.holders, claims, clock.monotonic()) && { onlySigns: true }),
     };
   }
 
@@ -171,7 +168,6 @@ export function withRuns(
     const known = {
       ...file,
       isRun: true as const,
-      ...(one.seen?.onlySigns && { onlySigns: true }),
       restartsAtSwitch: one.seen?.restartsAtSwitch ?? file.hasList !== true,
     };
     if (!isWritten(file)) return known;

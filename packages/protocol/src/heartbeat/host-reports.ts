@@ -126,7 +126,7 @@ export const tokenFileReport = Type.Object({
   checksTokens: Type.Optional(Type.Boolean()),
   /** For a key that signs or encrypts: its programs get every accepted version. */
   hasList: Type.Optional(Type.Boolean()),
-  /** For a key without a list: the file has `send_only`, or only jobs of `rollcall run` read it. */
+  /** For a key without a list: the file has `send_only`. */
   onlySigns: Type.Optional(Type.Boolean()),
   /** A program restarts when the host switches, and in no other phase. Older agents do not say. */
   restartsAtSwitch: Type.Optional(Type.Boolean()),

@@ -87,7 +87,7 @@ export interface TokenFileState {
   readonly restartsAtSwitch?: boolean | undefined;
   /** For a key: its programs get every accepted version. */
   readonly hasList?: boolean | undefined;
-  /** For a key: the file has `send_only`, or only jobs read it. */
+  /** For a key: the file has `send_only`. */
   readonly onlySigns?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;
   readonly programs?: readonly { readonly service: string }[] | undefined;
