@@ -110,7 +110,7 @@ describe('npm test', () => {
     expect(long).toContain('long-e2e');
     expect(new Set(script.match(/(?<=--project=)[\w-]+/g))).toEqual(new Set(long));
     expect(script).toMatch(/^wait "\$preparing"$/m);
-    expect(script).toMatch(/^wait "\$testing_units"$/m);
+    expect(script).toMatch(/^npm run test:long -- --project=long-slow --project=long-unit$/m);
     expect(script).toMatch(/^wait "\$simulating"$/m);
   });
 });
