@@ -29,6 +29,11 @@ export function connectionHeaders(headers: readonly string[]): ReadonlySet<strin
   return new Set([...HOP_BY_HOP, ...named.filter((name) => !FRAMING.has(name))]);
 }
 
+export function endToEnd(raw: readonly string[]): string[] {
+  const dropped = connectionHeaders(raw);
+  return raw.filter((_, at) => !dropped.has((raw[at - (at % 2)] as string).toLowerCase()));
+}
+
 export function readHead(raw: readonly string[], secretHeaders: readonly string[]): RequestHead {
   const head: RequestHead = { headers: [], userAgent: '', forwardedFor: '' };
   const dropped = connectionHeaders(raw);
@@ -50,7 +55,7 @@ function isForged(name: string, secretHeaders: readonly string[]): boolean {
 
 /** Some programs add trailers to the headers, which have been checked by then. */
 export function requestTrailers(raw: readonly string[], secretHeaders: readonly string[]): [string, string][] {
-  return pairsOf(raw).filter(([name]) => {
+  return pairsOf(endToEnd(raw)).filter(([name]) => {
     const plain = name.toLowerCase().replaceAll('_', '-');
     return (
       !isForged(plain, [...secretHeaders, 'authorization', 'cookie']) &&

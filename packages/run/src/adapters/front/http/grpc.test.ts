@@ -1,12 +1,11 @@
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as grpc from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyPlan, Token } from '../../../plan.ts';
 import { NEW, OLD, reservePort, startFront, WAIT } from '../front.fixture.ts';
+import { createCertificate } from './http.fixture.ts';
 
 type Served = grpc.ServerDuplexStream<string, string>;
 
@@ -67,14 +66,6 @@ async function start(plan: Partial<ProxyPlan> = {}) {
     await new Promise((resolve) => server.tryShutdown(resolve));
   };
   return { ...started, server, served, run, open, ask, stop };
-}
-
-function createCertificate(): ProxyPlan['tls'] {
-  const folder = mkdtempSync(`${tmpdir()}/rc-grpc-`);
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const words = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=api.test -keyout key -out cert';
-  execFileSync('openssl', words.split(' '), { cwd: folder, stdio: 'ignore' });
-  return { cert: `${folder}/cert`, key: `${folder}/key` };
 }
 
 it.each([false, true])('passes messages and trailers for each version (TLS: %s)', async (hasTls) => {

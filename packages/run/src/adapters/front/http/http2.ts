@@ -11,8 +11,9 @@ import { headerValues } from '../../../places/place.ts';
 import type { Replaced } from '../../../places/replace.ts';
 import type { BodyFilter, TokenEcho } from '../../../places/token-echo.ts';
 import { grpcStatusOf, httpStatusOf, isGrpc, shortenTimeout } from '../../../proxy/grpc.ts';
-import { pairsOf, requestTrailers, withoutHeader } from '../../../proxy/headers.ts';
+import { endToEnd, pairsOf, requestTrailers, withoutHeader } from '../../../proxy/headers.ts';
 import { type Exchange, FAILURES, type Failure, type Watcher } from './exchange.ts';
+import { Http2Body } from './http2-body.ts';
 import type { Uplink } from './uplink.ts';
 
 const {
@@ -22,6 +23,7 @@ const {
 } = constants;
 /** Nothing marks a stream of gRPC, so a call counts as one once it has been sending or answering for this long. */
 const STREAM_MS = 5_000;
+const SENT_CHECK_MS = 50;
 
 const ignore = (): void => undefined;
 
@@ -33,6 +35,7 @@ export class Http2Exchange implements Exchange {
   readonly carrier: ServerHttp2Session;
   readonly isUpgrade = false;
   readonly #caller: ServerHttp2Stream;
+  readonly #upload: Http2Body;
   readonly #isGrpc: boolean;
   readonly #wantsTrailers: boolean;
   readonly #arrivedAtMs = performance.now();
@@ -51,6 +54,7 @@ export class Http2Exchange implements Exchange {
     this.body = stream.endAfterHeaders ? undefined : stream;
     this.carrier = stream.session as ServerHttp2Session;
     this.#caller = stream.on('error', ignore);
+    this.#upload = new Http2Body(stream, stream.endAfterHeaders || stream.state.remoteClose === 1);
     this.#isGrpc = isGrpc(headers['content-type']);
     this.#wantsTrailers = headers['te'] !== undefined;
     stream.on('trailers', (_trailers, _flags, rawTrailers?: string[]) => {
@@ -74,9 +78,9 @@ export class Http2Exchange implements Exchange {
     if (this.#isOpen()) this.#caller.additionalHeaders({ ':status': 100 });
   }
 
-  forward(sent: Replaced, { session }: Uplink, watcher: Watcher): void {
+  forward(sent: Replaced, uplink: Uplink, watcher: Watcher): void {
     const waitForTrailers = this.body !== undefined && !this.#isGrpc;
-    const program = session.request(this.#headersOf(sent), { endStream: this.body === undefined, waitForTrailers });
+    const program = uplink.openStream(this.#headersOf(sent), { endStream: this.body === undefined, waitForTrailers });
     this.#program = program;
     if (watcher.onConnect !== undefined) queueMicrotask(watcher.onConnect);
     if (waitForTrailers)
@@ -85,16 +89,21 @@ export class Http2Exchange implements Exchange {
       );
     this.#receive(program, sent.echo, watcher);
     if (this.body === undefined) return;
-    if (sent.body === undefined) this.#sendBody(program);
+    if (sent.body === undefined)
+      this.#upload.passTo(
+        program,
+        (chunk) => !program.writable || program.write(chunk),
+        () => program.end(),
+      );
     else program.end(sent.body, 'latin1');
   }
 
   fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
     const caller = this.#caller;
     this.abort();
-    if (!this.#isOpen() || caller.writableEnded) return;
+    if (!this.#isOpen()) return;
     this.#trailers = { 'grpc-status': grpcStatusOf(status), 'grpc-message': FAILURES[status] };
-    if (caller.headersSent && this.#isGrpc) caller.end();
+    if (caller.headersSent && this.#isGrpc && caller.writable) caller.end();
     else if (caller.headersSent) caller.destroy(new Error(FAILURES[status]));
     else if (this.#isGrpc)
       caller.respond({ 'content-type': 'application/grpc', ...this.#trailers }, { endStream: true });
@@ -102,6 +111,7 @@ export class Http2Exchange implements Exchange {
       caller.respond({ ':status': status, 'content-type': 'application/json', ...headers });
       if (caller.writable) caller.end(`{"error":"${FAILURES[status]}"}`);
     }
+    this.#stopUpload();
     this.#onEnd();
   }
 
@@ -114,6 +124,8 @@ export class Http2Exchange implements Exchange {
     this.#program = undefined;
     if (program === undefined) return;
     this.#caller.resume();
+    // A program that has answered early may still be reading.
+    if (program.readableEnded && program.writableEnded) return;
     // `close` ends the body first, and the program would take a part of an upload for the whole.
     if (program.writableEnded) program.resume().close(CANCEL);
     else program.destroy(new Error('the caller has gone'));
@@ -132,28 +144,23 @@ export class Http2Exchange implements Exchange {
     });
   }
 
-  #headersOf({ url, headers }: Replaced): string[] {
+  #headersOf({ url, headers }: Replaced): string[] | OutgoingHttpHeaders {
     const all = this.#wantsTrailers ? [...headers, 'te', 'trailers'] : [...headers];
     const heldMs = performance.now() - this.#arrivedAtMs;
     if (url !== this.url) for (const [, at] of headerValues(all, ':path')) all[at] = url;
     if (heldMs >= 1)
       for (const [timeout, at] of headerValues(all, 'grpc-timeout')) all[at] = shortenTimeout(timeout, heldMs);
-    return all;
-  }
-
-  #sendBody(program: ClientHttp2Stream): void {
-    const caller = this.#caller;
-    caller.on('data', (chunk: Buffer) => !program.writable || program.write(chunk) || caller.pause()).resume();
-    program.on('drain', () => caller.resume());
-    // Node also ends a stream that was reset.
-    caller.on('end', () => caller.aborted || program.end());
+    // To a list, Node would add the program's address as the authority, which overrides `Host`.
+    return all.includes(':authority') ? all : fieldsOf(pairsOf(all));
   }
 
   #receive(program: ClientHttp2Stream, echo: TokenEcho | undefined, watcher: Watcher): void {
     const caller = this.#caller;
-    const isWanted = (): boolean => this.#program === program && this.#isOpen() && !caller.writableEnded;
+    // The response to HEAD is never writable.
+    const isWanted = (): boolean =>
+      this.#program === program && this.#isOpen() && (caller.writable || !caller.headersSent);
     const restore = (raw: string[] = []): string[] =>
-      echo === undefined ? raw : raw.map((text) => echo.restore(text));
+      endToEnd(echo === undefined ? raw : raw.map((text) => echo.restore(text)));
     let cause: string | undefined = 'ECONNRESET';
     // gRPC answers 200 at first. Its verdict is a message, or the status in the trailers.
     let isJudged = false;
@@ -169,6 +176,8 @@ export class Http2Exchange implements Exchange {
       'response',
       ({ ':status': http = 502, 'grpc-status': grpc, 'content-type': type }, flags, raw?: string[]) => {
         if (!isWanted() || watcher.repeatsAfter(http)) return this.abort();
+        // Node cannot send these.
+        if (http < 200 || http > 599) return watcher.onFailure('HPE_INVALID_STATUS');
         if (grpc !== undefined) judge(httpStatusOf(grpc));
         else if (!this.#isGrpc || http !== 200) judge(http);
         this.#isEventStream = type?.startsWith('text/event-stream') === true;
@@ -179,14 +188,18 @@ export class Http2Exchange implements Exchange {
         );
       },
     );
-    program.on('data', (chunk: Buffer) => {
-      if (!isWanted()) return;
+    const write = (chunk: Buffer): boolean => {
+      if (!isWanted()) return true;
       judge(200);
       const free = this.#filter === undefined ? chunk : this.#filter.push(chunk);
       if (free === undefined) this.fail(502);
-      else if (!caller.write(free)) program.pause();
-    });
-    caller.on('drain', () => program.resume());
+      return free === undefined || caller.write(free);
+    };
+    new Http2Body(program, false).passTo(
+      caller,
+      write,
+      () => isWanted() && caller.headersSent && caller.end(this.#filter?.end()),
+    );
     program.on('trailers', (trailers, _flags, raw?: string[]) => {
       if (!isWanted()) return;
       judge(httpStatusOf(trailers['grpc-status']));
@@ -195,21 +208,24 @@ export class Http2Exchange implements Exchange {
     program.on('error', (error: NodeJS.ErrnoException) => {
       cause = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? cause;
     });
-    const onOver = (isWhole: boolean): void => {
+    program.on('close', () => {
+      if (this.#program !== program) return;
       caller.resume();
-      if (!isWanted()) return;
-      if (isWhole) caller.end(this.#filter?.end());
+      if (!isWanted()) this.#stopUpload();
       // The program has not seen the request, so the caller's library sends it again.
       else if (program.rstCode === REFUSED_STREAM && !caller.headersSent) caller.close(REFUSED_STREAM);
       else {
         this.abort();
         watcher.onFailure(cause);
       }
-    };
-    program.on('end', () =>
-      onOver(caller.headersSent && (this.#trailers !== undefined || !(program.rstCode || this.#isGrpc))),
-    );
-    program.on('close', () => onOver(false));
+    });
+  }
+
+  /** Nobody reads the rest. A reset would overtake the response, and no event tells when that has left. */
+  #stopUpload(): void {
+    if (this.#upload.isWhole || !this.#isOpen()) return;
+    if (this.#caller.state.localClose === 1) this.#caller.resume().close();
+    else setTimeout(() => this.#stopUpload(), SENT_CHECK_MS).unref();
   }
 
   #respond(headers: string[], echo: TokenEcho | undefined, endStream: boolean): void {

@@ -99,9 +99,8 @@ function serveHttp2(socket: Socket, handler: Handler): void {
   });
   session.on('error', () => undefined).setTimeout(IDLE_MS, () => session.close());
   session.once('connect', () => session.destroyed || session.setLocalWindowSize(SESSION_WINDOW_BYTES));
-  session.on(
-    'stream',
-    (stream, headers, _flags, raw) => stream.destroyed || handler.handle(new Http2Exchange(stream, headers, raw)),
+  session.on('stream', (stream, headers, _flags, raw) =>
+    stream.closed ? stream.on('error', () => undefined) : handler.handle(new Http2Exchange(stream, headers, raw)),
   );
 }
 

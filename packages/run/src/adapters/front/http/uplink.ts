@@ -1,5 +1,12 @@
 /** The connection to the program for one caller's connection. A pool would starve a program with one thread. */
-import { type ClientHttp2Session, connect as connectHttp2, type SessionOptions } from 'node:http2';
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  type ClientSessionRequestOptions,
+  connect as connectHttp2,
+  type OutgoingHttpHeaders,
+  type SessionOptions,
+} from 'node:http2';
 import { connect } from 'node:net';
 import { Client } from 'undici';
 import { type Address, hostOf } from '../../../plan.ts';
@@ -37,6 +44,8 @@ export class Uplink {
   socket: TolerantSocket | undefined;
   #client: Client | undefined;
   #session: ClientHttp2Session | undefined;
+  #streams = 0;
+  #isClosing = false;
 
   constructor(to: Address) {
     this.to = to;
@@ -55,10 +64,21 @@ export class Uplink {
     return this.#client;
   }
 
-  get session(): ClientHttp2Session {
+  openStream(headers: string[] | OutgoingHttpHeaders, options: ClientSessionRequestOptions): ClientHttp2Stream {
+    const stream = this.#openSession().request(headers, options);
+    this.#streams += 1;
+    return stream.on('close', () => {
+      this.#streams -= 1;
+      if (this.#isClosing) this.close();
+    });
+  }
+
+  #openSession(): ClientHttp2Session {
     if (this.#session?.closed === false && !this.#session.destroyed) return this.#session;
     const session = connectHttp2(`http://${hostOf(this.to)}`, {
       ...sessionOptions,
+      // Until the program has named its limit, beyond which it would refuse the held requests.
+      peerMaxConcurrentStreams: 1,
       createConnection: () => connect(this.to),
     });
     // Each stream reports the error too.
@@ -69,10 +89,9 @@ export class Uplink {
   /** Running requests still finish. */
   close(): void {
     this.#client?.close(() => undefined);
-    const session = this.#session;
-    // Node would drop the requests that wait for the connection.
-    if (session?.connecting) session.once('connect', () => setImmediate(() => session.close()));
-    else setImmediate(() => session?.close());
+    this.#isClosing = true;
+    // Node would drop the requests that wait for the connection or for a free stream.
+    if (this.#streams === 0) setImmediate(() => this.#session?.close());
   }
 
   destroy(): void {
