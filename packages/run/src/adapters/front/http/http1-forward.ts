@@ -3,13 +3,14 @@
  * carries what undici would change: upgrades, `Expect`, trailers, and targets such as `*`.
  */
 import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
-import type { Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import type { Dispatcher } from 'undici';
 import type { Replaced } from '../../../places/replace.ts';
-import { requestTrailers } from '../../../proxy/headers.ts';
+import { hostOf } from '../../../plan.ts';
+import { pairsOf, requestTrailers } from '../../../proxy/headers.ts';
 import { filtering, type Watcher } from './exchange.ts';
-import { type Reply, sendHeaders } from './http1-reply.ts';
+import { breakOff, isWritable, type Reply, sendHeaders } from './http1-reply.ts';
 import { HEADER_BYTES, type Uplink } from './uplink.ts';
 
 export interface Forwarding {
@@ -95,14 +96,12 @@ function textsOf(raw: unknown): string[] {
 export function forwardExactly(forwarding: Forwarding): void {
   const { request, response, head, sent, uplink, reply, watcher } = forwarding;
   const { onConnect } = watcher;
-  const upgrade = head === undefined ? [] : ['Connection', 'Upgrade', 'Upgrade', request.headers.upgrade ?? ''];
   const outgoing = send({
-    ...uplink.to,
-    socketPath: uplink.to.path,
+    // With `Expect`, Node writes the head in the socket's encoding.
+    createConnection: () => connect(uplink.to).setNoDelay().setDefaultEncoding('latin1'),
     method: request.method,
     path: sent.url,
-    headers: [...sent.headers, ...upgrade],
-    agent: false,
+    headers: headersOf(forwarding),
     maxHeaderSize: HEADER_BYTES,
     // For lines without CR. The connection carries one response, so nothing can be taken for the next.
     insecureHTTPParser: true,
@@ -127,20 +126,31 @@ export function forwardExactly(forwarding: Forwarding): void {
   } else request.once('end', addTrailers).pipe(outgoing);
 }
 
+function headersOf({ request, head, sent, uplink }: Forwarding): string[] {
+  // HTTP/1.0 needs no Host.
+  const headers = request.headers.host === undefined ? ['Host', hostOf(uplink.to)] : [];
+  // After a Content-Length, Node would recode the file name.
+  for (const pair of pairsOf(sent.headers))
+    headers[/^content-disposition$/i.test(pair[0]) ? 'unshift' : 'push'](...pair);
+  return head === undefined ? headers : [...headers, 'Connection', 'Upgrade', 'Upgrade', request.headers.upgrade ?? ''];
+}
+
 function passResponse({ response, reply, watcher }: Forwarding, answer: IncomingMessage): void {
-  const { statusCode = 502, statusMessage, rawHeaders, headers } = answer;
-  answer.on('error', () => response.destroy());
+  const { statusCode = 502, statusMessage = '', rawHeaders, headers } = answer;
+  const hasTwoLengths = headers['content-length'] && headers['transfer-encoding'];
   try {
-    if (headers['content-length'] && headers['transfer-encoding']) throw new Error('the response has two lengths');
+    if (statusCode < 200 || hasTwoLengths || !isWritable([...rawHeaders, 'reason', statusMessage]))
+      throw new Error('the head is malformed');
     watcher.onStatus(statusCode);
     reply.begin(statusCode, statusMessage, rawHeaders);
   } catch {
-    response.destroy();
+    watcher.onFailure('HPE_INVALID_HEADER_TOKEN');
     return;
   }
+  answer.on('error', () => breakOff(response));
   response.on('drain', () => answer.resume());
   answer.on('data', (chunk: Buffer) => reply.write(chunk) || answer.pause());
-  answer.once('end', () => reply.end(answer.rawTrailers));
+  answer.once('end', () => (isWritable(answer.rawTrailers) ? reply.end(answer.rawTrailers) : breakOff(response)));
 }
 
 function tunnel(forwarding: Forwarding, answer: IncomingMessage, program: Socket, early: Buffer): void {

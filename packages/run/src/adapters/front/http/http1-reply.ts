@@ -1,17 +1,22 @@
 /** Writes the program's response to a caller of HTTP/1. */
 import { type OutgoingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
+import { firstHeader } from '../../../places/place.ts';
 import type { BodyFilter, TokenEcho } from '../../../places/token-echo.ts';
-import { connectionHeaders, pairsOf } from '../../../proxy/headers.ts';
+import { connectionHeaders, endToEnd, pairsOf } from '../../../proxy/headers.ts';
+import { attempt } from '../../files/usable-files.ts';
+
+const FIRST_CHUNK_MS = 200;
 
 export class Reply {
   isStream = false;
+  hasBegun = false;
   readonly #response: ServerResponse;
   readonly #echo: TokenEcho | undefined;
   #filter: BodyFilter | undefined;
   #length = Number.NaN;
   #hasWritten = false;
   /** A head that waits for the first chunk, because the echo may change the length. */
-  #writeHead: ((length: number | undefined) => void) | undefined;
+  #waitingHead: { status: number; reason: string | undefined; headers: string[] } | undefined;
 
   constructor(response: ServerResponse, echo: TokenEcho | undefined) {
     this.#response = response;
@@ -21,7 +26,7 @@ export class Reply {
   /** For a status below 200. A pipelined response has no socket yet, and does without. */
   inform(status: number, raw: readonly string[], message: string = STATUS_CODES[status] ?? ''): void {
     const { req, socket } = this.#response;
-    const lines = pairsOf(raw).map(([name, value]) => `${name}: ${value}\r\n`);
+    const lines = pairsOf(status === 101 ? raw : endToEnd(raw)).map(([name, value]) => `${name}: ${value}\r\n`);
     if (req.httpVersionMinor > 0 || status === 101)
       socket?.write(this.#restore(`HTTP/1.1 ${status} ${message}\r\n${lines.join('')}\r\n`), 'latin1');
   }
@@ -31,31 +36,30 @@ export class Reply {
     const hasBody = response.req.method !== 'HEAD' && status !== 204 && status !== 304;
     this.#filter = hasBody ? this.#echo?.filterFor(raw) : undefined;
     const keepsLength = this.#filter?.keepsLength !== false;
-    const [headers, reason] = [this.#readHeaders(raw, keepsLength), message && this.#restore(message)];
+    const [headers, reason] = [this.#readHeaders(raw, hasBody, keepsLength), message && this.#restore(message)];
+    this.hasBegun = true;
     response.sendDate = false;
     if (keepsLength || Number.isNaN(this.#length)) response.writeHead(status, reason, headers);
-    else
-      this.#writeHead = (length) =>
-        response.writeHead(
-          status,
-          reason,
-          length === undefined ? headers : [...headers, 'Content-Length', `${length}`],
-        );
-    // A stream may send nothing for a long time.
-    if (Number.isNaN(this.#length)) queueMicrotask(() => this.#hasWritten || sendHeaders(response));
+    else if (isWritable(headers)) this.#waitingHead = { status, reason, headers };
+    else throw new Error('the head is malformed');
+    // The body may take a long time.
+    void Promise.resolve().then(() => {
+      if (this.#hasWritten) return;
+      if (this.#waitingHead === undefined) sendHeaders(response);
+      else setTimeout(() => response.headersSent || this.write(Buffer.alloc(0)), FIRST_CHUNK_MS);
+    });
   }
 
   /** Returns false if the next chunk should wait for the response's `drain`. */
   write(chunk: Buffer): boolean {
     const [response, filter] = [this.#response, this.#filter];
     const free = filter === undefined ? chunk : filter.push(chunk);
-    if (free === undefined) response.destroy();
+    if (free === undefined) breakOff(response);
     // Most responses arrive whole, and then need only one write.
     else if (chunk.length === this.#length)
       this.#finish(filter === undefined ? free : Buffer.concat([free, filter.end()]));
     else {
-      if (!this.#hasWritten) this.#writeHead?.(undefined);
-      this.#hasWritten = true;
+      this.#beginBody(undefined);
       return response.write(free);
     }
     return true;
@@ -68,12 +72,19 @@ export class Reply {
   }
 
   #finish(last: Buffer | undefined): void {
-    if (!this.#hasWritten) this.#writeHead?.(last?.length);
-    this.#hasWritten = true;
+    this.#beginBody(last?.length);
     this.#response.end(last);
   }
 
-  #readHeaders(raw: readonly string[], keepsLength: boolean): string[] {
+  #beginBody(length: number | undefined): void {
+    const head = this.#hasWritten ? undefined : this.#waitingHead;
+    this.#hasWritten = true;
+    if (head === undefined) return;
+    if (length !== undefined) head.headers.push('Content-Length', `${length}`);
+    this.#response.writeHead(head.status, head.reason, head.headers);
+  }
+
+  #readHeaders(raw: readonly string[], hasBody: boolean, keepsLength: boolean): string[] {
     const [headers, dropped]: [string[], ReadonlySet<string>] = [[], connectionHeaders(raw)];
     const hasChunks = this.#response.req.httpVersionMinor > 0;
     for (let at = 0; at < raw.length; at += 2) {
@@ -81,7 +92,9 @@ export class Reply {
       if (name === 'content-length') this.#length = Number(value);
       else if (name === 'content-type') this.isStream = value.startsWith('text/event-stream');
       if (dropped.has(name) || (!keepsLength && name === 'content-length')) continue;
-      if (!hasChunks && (name === 'transfer-encoding' || name === 'trailer')) continue;
+      if (!hasChunks && name === 'transfer-encoding') continue;
+      // Node throws if a response announces trailers that it cannot have.
+      if (name === 'trailer' && !(hasChunks && hasBody && firstHeader(raw, 'transfer-encoding'))) continue;
       // After a Content-Length, Node would recode the file name.
       headers[name === 'content-disposition' ? 'unshift' : 'push'](raw[at] as string, value);
     }
@@ -91,6 +104,18 @@ export class Reply {
   #restore(text: string): string {
     return this.#echo?.restore(text) ?? text;
   }
+}
+
+/** A lenient parser accepts fields on which Node would throw when it writes them. */
+export function isWritable(raw: readonly string[]): boolean {
+  return raw.every((text, at) => (at % 2 === 0 ? /^[\w!#$%&'*+.^`|~-]+$/ : /^[\t -~\x80-\xff]*$/).test(text));
+}
+
+/** A caller of HTTP/1.0 would take an orderly close for the end of the body. */
+export function breakOff(response: ServerResponse): void {
+  // Node cannot reset a connection with TLS.
+  if (response.req.httpVersionMinor === 0) attempt(() => response.socket?.resetAndDestroy());
+  response.destroy();
 }
 
 /** `flushHeaders` would encode bytes beyond ASCII a second time. */

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { Replaced } from '../../../places/replace.ts';
 import { type Exchange, FAILURES, type Failure, type Watcher } from './exchange.ts';
 import { type Forwarding, forwardExactly, PlainForward } from './http1-forward.ts';
-import { Reply } from './http1-reply.ts';
+import { breakOff, Reply } from './http1-reply.ts';
 import type { Uplink } from './uplink.ts';
 
 export class Http1Exchange implements Exchange {
@@ -40,7 +40,7 @@ export class Http1Exchange implements Exchange {
   }
 
   get isUntouched(): boolean {
-    return this.#isPlain && this.body === undefined && !this.response.headersSent;
+    return this.#isPlain && this.body === undefined && !this.response.headersSent && !this.#forwarding?.reply.hasBegun;
   }
 
   askForBody(): void {
@@ -68,7 +68,7 @@ export class Http1Exchange implements Exchange {
   fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
     const { response } = this;
     if (response.headersSent) {
-      response.destroy();
+      breakOff(response);
       return;
     }
     // Otherwise anyone could keep the proxy reading an endless body.
@@ -81,6 +81,7 @@ export class Http1Exchange implements Exchange {
   }
 
   cut(): void {
+    breakOff(this.response);
     this.carrier.destroy();
   }
 

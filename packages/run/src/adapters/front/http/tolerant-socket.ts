@@ -22,14 +22,20 @@ export class TolerantSocket extends Socket {
     if (chunk === null || !this.expectsHead) return super.push(chunk);
     const bytes = this.#begun === undefined ? chunk : Buffer.concat([this.#begun, chunk]);
     const head = findHead(bytes);
-    this.#begun = head === undefined && bytes.length <= this.#headBytes ? bytes : undefined;
+    this.#begun = head === undefined && bytes.length <= this.#headBytes && mayBeHttp(bytes) ? bytes : undefined;
     if (this.#begun !== undefined) return true;
     this.expectsHead = head !== undefined && bytes[STATUS_AT] === DIGIT_ONE;
     if (head === undefined || !(head.lacksCr || this.expectsHead)) return super.push(bytes);
-    const text = bytes.toString('latin1', 0, head.end);
-    if (!text.startsWith('100', STATUS_AT)) super.push(Buffer.from(text.replaceAll(/\r?\n/g, '\r\n'), 'latin1'));
+    const text = bytes.toString('latin1', 0, head.end).replaceAll(/\r?\n/g, '\r\n');
+    // undici would not wait for the final response.
+    const repaired = this.expectsHead ? text.replaceAll(/^(?:proxy-)?connection: *close\r\n/gim, '') : text;
+    if (!text.startsWith('100', STATUS_AT)) super.push(Buffer.from(repaired, 'latin1'));
     return head.end === bytes.length || this.push(bytes.subarray(head.end));
   }
+}
+
+function mayBeHttp(bytes: Buffer): boolean {
+  return 'HTTP/'.startsWith(bytes.toString('latin1', 0, 5));
 }
 
 function findHead(bytes: Buffer): { end: number; lacksCr: boolean } | undefined {
