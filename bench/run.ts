@@ -1,6 +1,7 @@
 /**
  * `rollcall run --listen` against the plain proxies of Caddy and nginx, each on one core, in front of the same nginx. The
- * backend and the load share another core, so rates are per second of the proxy's processor time.
+ * backend and the load share another core, so rates are per second of the proxy's processor time. gRPC follows in
+ * the same way, with processes of its own.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -8,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RotationStatus } from '@rollcall/protocol';
 import { type RealFleet, startFleet } from './fleet/real-fleet.ts';
 import { freePort } from './free-port.ts';
+import type { GrpcLoadAnswers } from './grpc/load.ts';
 import { startProcess, usableCores } from './heartbeat/process.ts';
 import type { HttpLoadAnswers } from './http-load.ts';
 import { cpuSeconds } from './libraries.ts';
@@ -25,28 +27,87 @@ const CALLERS = 16;
 const REST_MS = 60_000;
 const names = ['run', 'caddy', 'nginx'] as const;
 
-type Proxies = Readonly<Record<(typeof names)[number], { readonly port: number; readonly pid: number }>>;
+interface Listener {
+  readonly port: number;
+  readonly pid: number;
+}
+type Proxies = Readonly<Record<(typeof names)[number], Listener>>;
 
-export function benchRun(): Promise<BenchResult[]> {
-  return inWorkspace(async (workspace) => {
-    const settings = { heartbeatMs: 200, quietWindowMs: 2_000 };
-    const fleet = await startFleet(workspace, settings);
-    workspace.write('searched/notes', 'none');
-    await fleet.startAgent('web');
-    const proxies = await startProxies(workspace);
-    const token = fleet.read('web', 'send');
-    for (const name of names) await waitFor(`${name} serves`, () => isServed(proxies[name].port, token), 100);
-    await sleep(5_000);
-    const idle = atMost('run.idle_private', privateMb(proxies.run.pid), 'MB', 60);
-    const results = [...(await compare(workspace, proxies, token)), ...(await rotate(fleet, proxies.run.port))];
-    await sleep(REST_MS);
-    return [...results, idle, atMost('run.idle_private_after_load', privateMb(proxies.run.pid), 'MB', 60)];
-  });
+export async function benchRun(): Promise<BenchResult[]> {
+  return [...(await inWorkspace(benchHttp1)), ...(await inWorkspace(benchGrpc))];
 }
 
-async function startProxies({ dir, write, start, atEnd }: Workspace): Promise<Proxies> {
-  const [backend, run, caddy, nginx] = [await freePort(), await freePort(), await freePort(), await freePort()];
-  const [own = [], other = []] = usableCores().map((core) => ['taskset', '-c', String(core)]);
+async function benchHttp1(workspace: Workspace): Promise<BenchResult[]> {
+  const fleet = await startHost(workspace);
+  const proxies = await startProxies(workspace);
+  const token = fleet.read('web', 'send');
+  for (const name of names) await waitFor(`${name} serves`, () => isServed(proxies[name].port, token), 100);
+  await sleep(5_000);
+  const idle = atMost('run.idle_private', privateMb(proxies.run.pid), 'MB', 60);
+  const results = [...(await compare(workspace, proxies, token)), ...(await rotate(fleet, proxies.run.port))];
+  await sleep(REST_MS);
+  return [...results, idle, atMost('run.idle_private_after_load', privateMb(proxies.run.pid), 'MB', 60)];
+}
+
+async function benchGrpc(workspace: Workspace): Promise<BenchResult[]> {
+  const token = (await startHost(workspace)).read('web', 'send');
+  const backend = await freePort();
+  const proxies = {
+    run: await startWrapper(workspace, backend, [
+      process.execPath,
+      `${import.meta.dirname}/grpc/server.js`,
+      `${backend}`,
+    ]),
+    caddy: await startCaddy(workspace, `h2c://127.0.0.1:${backend}`, 'servers {\nprotocols h1 h2 h2c\n}\n'),
+  };
+  const load = startProcess<GrpcLoadAnswers>('../grpc/load.js', [], usableCores()[1]);
+  workspace.atEnd(() => load.end());
+  for (const [name, { port }] of Object.entries(proxies))
+    await waitFor(`${name} serves gRPC`, () => load.ask('open', { name, port, token }), 100);
+  const rounds = await measureRates(proxies, (name, ms) => load.ask('run', { name, ms }));
+  return [
+    ...(['run', 'caddy'] as const).map((name) =>
+      figure(`run.grpc_rate_of_${name}`, median(rounds.map((rates) => rates[name])), 'calls/s on one core'),
+    ),
+    figure('run.grpc_of_caddy', median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy'),
+  ];
+}
+
+async function startHost(workspace: Workspace): Promise<RealFleet> {
+  const settings = { heartbeatMs: 200, quietWindowMs: 2_000 };
+  const fleet = await startFleet(workspace, settings);
+  workspace.write('searched/notes', 'none');
+  await fleet.startAgent('web');
+  return fleet;
+}
+
+function onCore(index: number, words: readonly string[]): readonly string[] {
+  const core = usableCores()[index];
+  return core === undefined ? words : ['taskset', '-c', String(core), ...words];
+}
+
+async function startWrapper({ dir, start, atEnd }: Workspace, backend: number, daemon: string[]): Promise<Listener> {
+  const port = await freePort();
+  const flags = ['--config', `${dir}/web.yaml`, '--secret', 'api'];
+  const ports = ['--listen', `127.0.0.1:${port}`, '--to', `:${backend}`];
+  const wrapper = start(onCore(0, [process.execPath, command, 'run', ...flags, ...ports, '--', ...onCore(1, daemon)]));
+  // SIGKILL would leave the backend running.
+  atEnd(() => wrapper.kill() && once(wrapper, 'exit'));
+  return { port, pid: wrapper.pid ?? 0 };
+}
+
+async function startCaddy({ write, start }: Workspace, backend: string, options = ''): Promise<Listener> {
+  const port = await freePort();
+  const file = write(
+    'Caddyfile',
+    `{\nadmin off\n${options}}\nhttp://:${port} {\nbind 127.0.0.1\nreverse_proxy ${backend}\n}\n`,
+  );
+  return { port, pid: start(onCore(0, ['caddy', 'run', '--config', file, '--adapter', 'caddyfile'])).pid ?? 0 };
+}
+
+async function startProxies(workspace: Workspace): Promise<Proxies> {
+  const { dir, write, start } = workspace;
+  const [backend, nginx] = [await freePort(), await freePort()];
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
     .map((kind) => `${kind}_temp_path temp;`)
     .join(' ');
@@ -61,34 +122,14 @@ async function startProxies({ dir, write, start, atEnd }: Workspace): Promise<Pr
     `server { listen 127.0.0.1:${backend}; if ($http_x_node_token != "TOKEN") { return 401; } return 200 ok; }`,
   );
   const script = `sed "s/TOKEN/$NODE_TOKEN/" ${template} > ${dir}/live.conf; exec nginx -p ${dir} -e errors -c live.conf`;
-  const flags = [
-    '--config',
-    `${dir}/web.yaml`,
-    '--secret',
-    'api',
-    '--listen',
-    `127.0.0.1:${run}`,
-    '--to',
-    `:${backend}`,
-  ];
-  const wrapper = start([...own, process.execPath, command, 'run', ...flags, '--', ...other, 'sh', '-c', script]);
-  // SIGKILL would leave the backend running.
-  atEnd(() => wrapper.kill() && once(wrapper, 'exit'));
-  const caddyfile = write(
-    'Caddyfile',
-    `{\nadmin off\n}\nhttp://:${caddy} {\nbind 127.0.0.1\nreverse_proxy 127.0.0.1:${backend}\n}\n`,
-  );
   const pass = 'proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection "";';
   const site = `upstream backend { server 127.0.0.1:${backend}; keepalive 32; } server { listen 127.0.0.1:${nginx}; location / { ${pass} } }`;
   return {
-    run: { port: run, pid: wrapper.pid ?? 0 },
-    caddy: {
-      port: caddy,
-      pid: start([...own, 'caddy', 'run', '--config', caddyfile, '--adapter', 'caddyfile']).pid ?? 0,
-    },
+    run: await startWrapper(workspace, backend, ['sh', '-c', script]),
+    caddy: await startCaddy(workspace, `127.0.0.1:${backend}`),
     nginx: {
       port: nginx,
-      pid: start([...own, 'nginx', '-p', dir, '-e', 'errors', '-c', configOf('proxy', site)]).pid ?? 0,
+      pid: start(onCore(0, ['nginx', '-p', dir, '-e', 'errors', '-c', configOf('proxy', site)])).pid ?? 0,
     },
   };
 }
@@ -99,27 +140,37 @@ async function compare({ atEnd }: Workspace, proxies: Proxies, token: string): P
   const headers = [`X-Node-Token: ${token}`, 'User-Agent: bench/1'];
   for (const name of names)
     await load.ask('open', { name, port: proxies[name].port, path: '/', headers, end: '\r\n\r\nok' });
-  // In turns, so that no proxy is measured right after a long rest.
-  for (let sent = 0; sent < WARM_UP_REQUESTS; ) {
-    for (const name of ['caddy', 'nginx']) await load.ask('run', { name, ms: ROUND_MS / 5 });
-    sent += (await load.ask('run', { name: 'run', ms: ROUND_MS })).count;
-  }
-  const rounds: Record<keyof Proxies, number>[] = [];
-  for (let round = 0; round < ROUNDS; round += 1) {
-    const rates = { run: 0, caddy: 0, nginx: 0 };
-    for (const name of round % 2 === 0 ? names : names.toReversed()) {
-      const before = cpuSeconds(proxies[name].pid);
-      const { count } = await load.ask('run', { name, ms: ROUND_MS });
-      rates[name] = count / (cpuSeconds(proxies[name].pid) - before);
-    }
-    rounds.push(rates);
-  }
+  const rounds = await measureRates(proxies, (name, ms) => load.ask('run', { name, ms }));
   return [
     ...names.map((name) =>
       figure(`run.rate_of_${name}`, median(rounds.map((rates) => rates[name])), 'requests/s on one core'),
     ),
     atLeast('run.of_caddy', median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy', 1),
   ];
+}
+
+/** The requests per processor second of each proxy, for each round. */
+async function measureRates<Name extends string>(
+  proxies: Readonly<Record<Name, Listener>>,
+  load: (name: string, ms: number) => Promise<{ count: number }>,
+): Promise<Record<Name, number>[]> {
+  const all = Object.keys(proxies) as Name[];
+  // In turns, so that no proxy is measured right after a long rest.
+  for (let sent = 0; sent < WARM_UP_REQUESTS; ) {
+    for (const name of all) if (name !== 'run') await load(name, ROUND_MS / 5);
+    sent += (await load('run', ROUND_MS)).count;
+  }
+  const rounds: Record<Name, number>[] = [];
+  for (let round = 0; round < ROUNDS; round += 1) {
+    const rates = {} as Record<Name, number>;
+    for (const name of round % 2 === 0 ? all : all.toReversed()) {
+      const before = cpuSeconds(proxies[name].pid);
+      const { count } = await load(name, ROUND_MS);
+      rates[name] = count / (cpuSeconds(proxies[name].pid) - before);
+    }
+    rounds.push(rates);
+  }
+  return rounds;
 }
 
 async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {

@@ -161,6 +161,8 @@ const daemon: Table = {
       '{run.idle_private_after_load} MB',
       'after the start: {run.idle_private} MB',
     ],
+    ['Unary calls of gRPC', '{run.grpc_rate_of_run} per processor second', 'Caddy: {run.grpc_rate_of_caddy}'],
+    ratio('That rate, as the median of 40 paired rounds', 'run.grpc_of_caddy', 'Caddy'),
   ],
 };
 
