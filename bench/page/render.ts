@@ -19,6 +19,16 @@ export function renderPage(page: string, tables: Readonly<Record<string, Table>>
   return text;
 }
 
+/** Replaces one table, which then names its own machine. */
+export function renderSeparately(page: string, name: string, table: Table, run: Run): string {
+  const source = `These figures are ${kindOf(run)} from a separate run: ${setupOf(run)}.`;
+  return replacePart(page, name, `${source}\n\n${renderTable(table, run)}`);
+}
+
+function kindOf({ repeats }: Run): string {
+  return repeats === 1 ? 'single measurements' : `medians of ${repeats}`;
+}
+
 function replacePart(page: string, name: string, content: string): string {
   const [start, end] = [`<!-- generated: ${name} -->`, '<!-- end -->'];
   const part = new RegExp(`${start}(?:(?!<!--).)*${end}`, 's');
@@ -28,7 +38,6 @@ function replacePart(page: string, name: string, content: string): string {
 
 /** Names every miss, also those without a row. */
 function describeRun(run: Run): string {
-  const kind = run.repeats === 1 ? 'single measurements' : `medians of ${run.repeats}`;
   const problems = run.results
     .filter(({ holds }) => !holds)
     .map((result) => {
@@ -37,7 +46,7 @@ function describeRun(run: Run): string {
       return `- \`${result.id}\`: ${problem}`;
     });
   return [
-    `The figures are ${kind} from one run: ${setupOf(run)}.`,
+    `The figures are ${kindOf(run)} from one run: ${setupOf(run)}.`,
     problems.length === 0 ? 'Every bound holds.' : problems.join('\n'),
     `![The hub's processor time for a rotation, by the size of the fleet](${PLOT_FILE})`,
   ].join('\n\n');
