@@ -202,6 +202,9 @@ export const rotations: Ledger = {
     'refuses another key unless the port is shared, and says that the program might have accepted it',
   ),
   run_callers_dropped: atFront('reports a caller whose key has ended with the switch, until the way back'),
+  run_token_kept: atFront(
+    'reports a program that still takes its old token from a file, until it restarts without that',
+  ),
   run_requests_unread: { unfollowed: 'The fix is a change to the caller.' },
   run_not_running: testsIn(
     RUN,

@@ -12,6 +12,7 @@ export const gapErrors = {
   backend_unknown: 'run_backend_unknown',
   token_misplaced: 'run_token_misplaced',
   callers_dropped: 'run_callers_dropped',
+  token_kept: 'run_token_kept',
   requests_unread: 'run_requests_unread',
   token_too_long: 'token_file_token_too_long',
 } as const satisfies Record<string, ErrorCode>;

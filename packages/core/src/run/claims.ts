@@ -41,6 +41,8 @@ const kinds = [
   'drops',
   /** The program behind the port `id` has accepted a request in which the wrapper could not look for the secret. */
   'unread',
+  /** The program behind the port `id` accepts a version that it was not started with. */
+  'keeps',
 ] as const;
 
 /**

@@ -4,6 +4,7 @@
 export const portGaps = [
   ['drops', 'callers_dropped'],
   ['misplaced', 'token_misplaced'],
+  ['keeps', 'token_kept'],
   ['unread', 'requests_unread'],
   ['exposed', 'backend_exposed'],
   ['unlisted', 'backend_unknown'],

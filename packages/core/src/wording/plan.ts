@@ -128,7 +128,7 @@ function describeWrappers({ wrapped = [] }: Plan, list: (names: readonly string[
 }
 
 const OTHER_LOGINS =
-  'the program checks further credentials itself. Any that it derives from this secret end when it restarts';
+  'the program checks further credentials itself. Any that it derives from this secret end when it restarts, and their refusal stops the rotation unless you accept callers_dropped';
 
 const SECOND_LEG =
   'the second leg follows with `--auto all`, an unattended policy or the issuer’s `alternate: false`. Otherwise programs stay on the second login until the next rotation';

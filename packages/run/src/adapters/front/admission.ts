@@ -56,7 +56,8 @@ export class Admission {
       !this.#proxy.search.isSigned(headers) &&
       /gzip|deflate|br|zstd/i.test(firstHeader(headers, 'content-encoding') ?? '');
     if (firstHeader(headers, 'expect') !== undefined) exchange.askForBody();
-    const free = this.#bodies.read(stream, (body) => {
+    const free = this.#bodies.read(stream, (body, isFull) => {
+      if (isFull) return exchange.fail(503, { 'Retry-After': '1' });
       const request = { url: exchange.url, headers: withoutHeader(headers, 'expect'), body };
       this.#admit(
         exchange,
@@ -121,6 +122,8 @@ export class Admission {
         `${credential ? 'another credential' : 'a preflight'} from ${address}`,
         this.#clock.monotonic(),
       );
+    // Such as a browser's WebSocket with a session, where only the login form has the secret.
+    if (credential !== '' && !search.isPassive && !search.isSigned(headers)) return { credential, unread: undefined };
     const isSkipped = search.hasBodyFields && body === undefined && credential === '';
     return { credential, unread: unread ?? (isSkipped ? 'a body of another type' : undefined) };
   }

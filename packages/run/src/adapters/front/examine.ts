@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { Presentation } from '../../places/place.ts';
 import type { Search } from '../../places/search.ts';
 import { pairsOf, withOrigin } from '../../proxy/headers.ts';
-import { isRefusal, refusesWrongToken } from '../../proxy/program-answers.ts';
+import { isRefusal, isSuccess, refusesWrongToken } from '../../proxy/program-answers.ts';
 import { askHttp1, askHttp2, askRepeatedly, type Question } from './http/ask.ts';
 
 export interface Examined {
@@ -70,4 +70,15 @@ export async function findOpening(
     return `${how}, ${question.path.replace(/\?.*/, '')} at ${question.to.text} got ${answer ?? 'no answer'}`;
   }
   return undefined;
+}
+
+/** For a path that refuses wrong tokens. Some programs take one token from their environment, and another from a file. */
+export async function acceptsAny(
+  question: Question,
+  ways: readonly Presentation[],
+  { ask }: Examined,
+): Promise<boolean> {
+  for (const way of ways)
+    if (isSuccess((await ask({ ...question, ...way, headers: { ...way.headers, ...STRANGER } })) ?? 500)) return true;
+  return false;
 }

@@ -221,3 +221,24 @@ it('answers the probe of a pod for a program that knows only signatures', async 
   const probe = (token: string) => ask(port.listen, { 'X-Node-Token': token, 'User-Agent': 'rollcall-probe/1' });
   expect([await probe(NEW.token), await probe(`${NEW.token}x`)]).toMatchObject([{ status: 200 }, { status: 401 }]);
 });
+
+it('reports a program that still takes its old token from a file, until it restarts without that', async () => {
+  const port = await reservePort();
+  const known = [NEW.token, OLD.token];
+  await listen(port.to, ({ headers }, response) =>
+    response.writeHead(known.includes(`${headers.authorization}`) ? 200 : 401).end(),
+  );
+  const { serve, claimed } = await startFront({ ports: [port], sharesPort: true });
+  expect([await serve(NEW), claimed()]).toEqual(['ready', ['keeps']]);
+  known.pop();
+  expect([await serve(NEW), claimed()]).toEqual(['ready', []]);
+});
+
+it.each([
+  [[], ['unread', 'shares']],
+  [['Authorization'], ['shares']],
+])('with the headers %j beside a body field, reports a session’s unread body as %j', async (header, claims) => {
+  const { at, claimed } = await start({ sharesPort: true, places: { header, bodyField: ['key'] } });
+  expect((await ask(at, { Cookie: derived(OLD.token), 'Content-Encoding': 'gzip' }, 'a')).status).toBe(200);
+  expect(claimed()).toEqual(claims);
+});

@@ -9,7 +9,7 @@ import type { UseLog } from '../../proxy/use-log.ts';
 import { warn, warnAbout } from '../system/log.ts';
 import { inspectBackend } from './backend.ts';
 import type { Target } from './call.ts';
-import { type Examined, examine, findOpening } from './examine.ts';
+import { acceptsAny, type Examined, examine, findOpening } from './examine.ts';
 import type { Backend, Front, Readiness } from './front.ts';
 import { TokenProxy } from './proxy.ts';
 
@@ -22,6 +22,8 @@ interface ProbedPort extends Examined {
   readonly to: Address;
   readonly listener: Exclude<ListenerVerdict, 'foreign'>;
   readonly isUnguarded: boolean;
+  /** It accepts a version that it was not given. */
+  readonly keepsToken: boolean;
 }
 
 interface Answered extends Target {
@@ -75,6 +77,7 @@ export class TokenFront implements Front {
       ['misplaced', misplaced],
       ['declines', declined],
       ['unread', unread],
+      ['keeps', last?.ports.some(({ keepsToken }) => keepsToken)],
       ['shares', hasOtherLogins],
       ['drops', this.#findDropped().length],
     ] as const;
@@ -104,6 +107,7 @@ export class TokenFront implements Front {
     if (isUnguarded && this.#last === undefined) return 'unguarded';
     for (const [at, { listener }] of ports.entries())
       if (listener !== 'loopback' && listener !== this.#last?.ports[at]?.listener) warn(`run_backend_${listener}`);
+    if (ports.some(({ keepsToken }) => keepsToken)) warn('run_token_kept');
     const statuses = ports.map(({ status }) => status);
     const answers = {
       readyStatus: statuses.find(isRefusal) ?? Math.min(...statuses),
@@ -170,7 +174,7 @@ export class TokenFront implements Front {
     takes503: boolean,
   ): Promise<ProbedPort | 'taken' | 'waiting'> {
     const { to = backend.to, readyPath: path = '/' } = port;
-    const { ports, search } = this.#proxy;
+    const { ports, search, tokens } = this.#proxy;
     const listener = await inspectBackend(to, ports.addresses);
     if (listener === 'foreign') return 'taken';
     if (listener === 'none') return 'waiting';
@@ -178,7 +182,16 @@ export class TokenFront implements Front {
     if (examined === undefined || (examined.status === 503 && !takes503)) return 'waiting';
     const opening = this.#plan.sharesPort ? await findOpening({ to, path, timeoutMs }, search, examined) : undefined;
     if (opening !== undefined) warnAbout(new RollcallError('run_port_unguarded', { cause: opening }));
-    return { ...examined, to, listener, isUnguarded: opening !== undefined };
+    const given = [backend.token.token, backend.token.other?.token];
+    // A program may log a URL, and these versions are still valid.
+    const ways = tokens.accepted
+      .flatMap(({ token }) => (given.includes(token) ? [] : search.present(token)))
+      .filter(({ query }) => !query);
+    const keepsToken =
+      this.#plan.sharesPort === true &&
+      opening === undefined &&
+      (await acceptsAny({ to, path, timeoutMs }, ways, examined));
+    return { ...examined, to, listener, isUnguarded: opening !== undefined, keepsToken };
   }
 
   /** A restart for another secret leaves what the program has derived from this one. */
