@@ -117,7 +117,8 @@ export function forwardExactly(forwarding: Forwarding): void {
     program.destroy();
     watcher.onFailure('HPE_INVALID_STATUS');
   });
-  outgoing.once('close', () => request.resume());
+  // The next request follows the rest of this body. The pipe would pause it again when it ends by itself.
+  outgoing.once('close', () => request.unpipe(outgoing).resume());
   if (forwarding.hasBody) sendHeaders(outgoing);
   const addTrailers = (): void => outgoing.addTrailers(requestTrailers(request.rawTrailers, watcher.secretHeaders));
   if (sent.body) {

@@ -216,3 +216,19 @@ describe.each([[[]], [['Content-Length: 0']]])('a request with %j', (own: string
     }
   });
 });
+
+it.each([
+  [CHUNKED, 'f4241\r\nx', '\r\n0\r\n\r\n'],
+  ['Content-Length: 1000001', 'x', ''],
+])('serves the next request after an early response to an upload with %s', async (framing, first, last) => {
+  const { proxied, sockets } = await standBefore(createServer(({ socket }) => socket.end(OK)));
+  for (const { to, token } of proxied) {
+    const headers = `Host: a\r\nAuthorization: ${token}\r\n`;
+    const socket = connect(to);
+    onTestFinished(() => void socket.destroy());
+    socket.write(`PUT / HTTP/1.1\r\n${headers}${framing}\r\n\r\n${first}`);
+    await vi.waitUntil(() => socket.bytesRead > 0 && sockets.at(-1)?.closed, WAIT);
+    socket.write(`${LARGE}${last}GET / HTTP/1.1\r\n${headers}${CLOSE}\r\n\r\n`);
+    expect((await text(socket)).match(/200 OK/g)).toHaveLength(2);
+  }
+});
