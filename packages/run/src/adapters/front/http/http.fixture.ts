@@ -20,17 +20,17 @@ interface Routes {
 }
 
 export function routesOf({ listen, to }: { listen: Address; to: Address }): Routes {
-  const direct = { to, token: OLD.token };
+  const direct = { to, token: NEW.token };
   return {
     direct,
     proxied: [
-      { to: listen, token: OLD.token },
       { to: listen, token: NEW.token },
+      { to: listen, token: OLD.token },
     ],
   };
 }
 
-/** The daemon has the old version, and must answer at `/ready`. */
+/** The daemon has the new version, so that its responses are filtered. It must answer at `/ready`. */
 export async function standBefore(
   daemon: Server,
   plan: Partial<ProxyPlan> = {},
@@ -44,7 +44,7 @@ export async function standBefore(
     daemon.close();
     for (const socket of sockets) socket.destroy();
   });
-  expect(await started.serve(OLD)).toBe('ready');
+  expect(await started.serve(NEW)).toBe('ready');
   return { ...started, ...routesOf(port), sockets };
 }
 

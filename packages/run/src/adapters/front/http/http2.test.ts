@@ -144,7 +144,7 @@ it.each(['GET', 'HEAD', 'POST'])('refuses %s with a wrong token', async (method)
   const { dial, proxied } = await start();
   for (const [authorization, status] of [
     ['wrong', 401],
-    [NEW.token, 200],
+    [OLD.token, 200],
   ] as const) {
     const { heads } = await read(dial(proxied[0]).open({ ':method': method, ':path': '/ready', authorization }));
     expect(heads).toMatchObject([{ ':status': status }]);
@@ -212,7 +212,7 @@ it.each(BREAKS)('keeps no call whose caller leaves by %s', async (_, end) => {
   }
   const got = read(staying.open({ ':path': '/staying' }));
   await settle(staying);
-  await serve(OLD);
+  await serve(NEW);
   const [served, headers] = await next();
   expect(headers[':path']).toBe('/staying');
   answer(served);
@@ -266,7 +266,7 @@ it.each(['', 'a'])('sends held requests with the body %j within the daemon’s l
   await settle(dialed);
   const got = held.map((caller) => read(caller.end(body)));
   await settle(dialed);
-  await serve(OLD);
+  await serve(NEW);
   for (const [at, one] of got.entries()) {
     const [served] = await next();
     // Those that wait for a stream still belong to this process.
@@ -287,7 +287,7 @@ it.each([true, false])('replaces a field of the body (with a length: %s)', async
   await compare(started, async (route) => {
     const got = read(send(route));
     const [served, fields] = await started.next();
-    const seen = await read(served.on('end', () => answer(served, {}, OLD.token)));
+    const seen = await read(served.on('end', () => answer(served, {}, NEW.token)));
     expect((await got).body).toBe(route.token);
     return { fields, seen };
   });
@@ -318,7 +318,7 @@ it.each(['reads on', 'loses its version'])('outlasts the daemon for a slow reade
   else
     await expect
       .poll(() => {
-        front.look({ accept: [NEW], disabled: [] });
+        front.look({ accept: [OLD], disabled: [] });
         return caller.rstCode;
       }, WAIT)
       .toBeGreaterThan(0);

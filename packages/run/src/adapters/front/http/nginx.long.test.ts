@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { isListening } from '../backend.ts';
-import { OLD, reservePort, startFront, WAIT } from '../front.fixture.ts';
+import { NEW, reservePort, startFront, WAIT } from '../front.fixture.ts';
 import { createCertificate, createFolder, type Route, routesOf } from './http.fixture.ts';
 
 interface Asked extends Route {
@@ -105,7 +105,7 @@ http {
   access_log off; absolute_redirect off; types { application/octet-stream bin; }
   server {
     listen ${listen}; root .; dav_methods PUT;
-    if ($http_authorization != "Bearer ${OLD.token}") { return 401; }
+    if ($http_authorization != "Bearer ${NEW.token}") { return 401; }
     add_header X-Seen "$request_method $request_uri|$http_user_agent|$http_accept|$http_cookie|$http_content_length|$http_transfer_encoding|$http_expect|$http_via|$http2" always;
     location /unsized { ssi on; ssi_types *; return 200 "without a length"; }
     location /moved { add_header Set-Cookie b=1; add_header Set-Cookie a=2; return 302 /text; }
@@ -136,7 +136,7 @@ it.each<[string, () => Client, ('h2c' | 'unix' | 'tls' | 'upgrade')[]]>([
     startProgram('nginx', ['-p', folder, '-e', 'errors', '-c', 'conf']);
     await vi.waitUntil(() => isListening(port.to), WAIT);
     const tls = setup.includes('tls') ? createCertificate() : undefined;
-    expect(await (await startFront({ ports: [port], tls })).serve(OLD)).toBe('ready');
+    expect(await (await startFront({ ports: [port], tls })).serve(NEW)).toBe('ready');
 
     const ask = async (route: Route, method: string, path: string, own = {}) => {
       const stored = `${folder}/stored`;
