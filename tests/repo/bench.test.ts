@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { atMost, type BenchResult, figure, skipped } from '../../bench/measure.ts';
 import { plotGrowth } from '../../bench/page/plot.ts';
 import { parseRun } from '../../bench/page/read-run.ts';
-import { renderPage } from '../../bench/page/render.ts';
+import { renderPage, renderSeparately } from '../../bench/page/render.ts';
 import { tables } from '../../bench/page/tables.ts';
 import { judge, type Run } from '../../bench/runner/judge.ts';
 import { verdictOf } from '../../bench/runner/print.ts';
@@ -90,6 +90,13 @@ describe('the performance page', () => {
     const names = Object.values(tables).flatMap((table) => Object.keys(table));
     const run: Run = { ...setup, results: names.map((benchmark) => ({ ...skipped(benchmark, 'test'), benchmark })) };
     expect(renderPage(real, tables, run)).toContain(/## With nobody present.*?\n## /s.exec(real)?.[0]);
+  });
+
+  it('rewrites one table from a separate run, and names its machine', () => {
+    const run = parseRun(JSON.stringify({ ...setup, results: [{ ...peer, benchmark: 'a' }] }));
+    const text = 'Before\n\n<!-- generated: one -->\n\nold\n\n<!-- end -->\n';
+    const written = renderSeparately(text, 'one', { a: [['Time', '{a.peer unit}', '']] }, run);
+    expect(written).toMatch(/^Before.*separate run: two cores.*\| Time \| 1,400 s /s);
   });
 
   it('plots hosts on a logarithmic scale, and costs from zero', () => {

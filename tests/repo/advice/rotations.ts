@@ -205,6 +205,7 @@ export const rotations: Ledger = {
   run_token_kept: atFront(
     'reports a program that still takes its old token from a file, until it restarts without that',
   ),
+  run_response_malformed: { unfollowed: 'The fix is another command line, and only the log has this advice.' },
   run_requests_unread: { unfollowed: 'The fix is a change to the caller.' },
   run_not_running: testsIn(
     RUN,
