@@ -107,19 +107,23 @@ describe.each<[string, Places, (token: string) => RequestText]>([
 
   it('finds nothing in a damaged request that never had the secret', () => {
     fc.assert(
-      fc.property(fc.nat(120), fc.string({ unit: fc.constantFrom(...'"\\{}[],:;=&%.\0\xff a') }), (at, junk) => {
-        const damage = (text = '') => text.slice(0, at) + junk + text.slice(at);
-        const { url, headers, body } = JSON.parse(
-          JSON.stringify(requestWith(WRONG)).replaceAll(OLD, WRONG),
-        ) as RequestText;
-        return (
-          find({
-            url: damage(url),
-            headers: headers.map((text, n) => (n % 2 ? damage(text) : text)),
-            body: damage(body),
-          }).length === 0
-        );
-      }),
+      fc.property(
+        fc.nat(120),
+        fc.string({ unit: fc.constantFrom(...'"\\{}[],:;=&%.\0\xff a'.split('')) }),
+        (at, junk) => {
+          const damage = (text = '') => text.slice(0, at) + junk + text.slice(at);
+          const { url, headers, body } = JSON.parse(
+            JSON.stringify(requestWith(WRONG)).replaceAll(OLD, WRONG),
+          ) as RequestText;
+          return (
+            find({
+              url: damage(url),
+              headers: headers.map((text, n) => (n % 2 ? damage(text) : text)),
+              body: damage(body),
+            }).length === 0
+          );
+        },
+      ),
     );
   });
 });
