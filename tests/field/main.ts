@@ -26,7 +26,7 @@ try {
   const deb = values.deb === undefined ? await buildDeb() : resolve(values.deb);
   for (const [name, member] of members) {
     if (positionals.length > 0 && !positionals.includes(name)) continue;
-    console.log(`${name}: preparing a disk with ${member.packages.join(', ')}`);
+    console.log(`${name}: preparing a disk with ${[...member.packages, ...(member.condaPackages ?? [])].join(', ')}`);
     const image = await prepareImage(member);
     if (stopping.signal.aborted || !(await runMember(name, image, deb))) process.exitCode = 1;
   }

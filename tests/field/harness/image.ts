@@ -2,16 +2,24 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { findTool } from '../../e2e/harness/tool.ts';
 import { bootstrapDebian, check } from '../../e2e/package/machines.ts';
 import type { Member } from './member.ts';
 
 const SCRIPT = join(import.meta.dirname, 'add-packages.sh');
+const CONDA_SCRIPT = join(import.meta.dirname, 'add-conda-packages.sh');
 
 /** Returns the path of a cached root: that of the package's tests, with the member's packages. */
-export async function prepareImage({ packages }: Member): Promise<string> {
-  const base = await bootstrapDebian('bookworm');
-  const all = ['libatomic1', ...packages];
-  const image = `${base}-${hash('sha256', readFileSync(SCRIPT, 'utf8') + all.join(' ')).slice(0, 8)}`;
-  await check('flock', [`${image}.lock`, 'sh', SCRIPT, base, image, ...all]);
+export async function prepareImage({ packages, condaPackages }: Member): Promise<string> {
+  const image = await derive(await bootstrapDebian('bookworm'), SCRIPT, ['libatomic1', ...packages]);
+  if (condaPackages === undefined) return image;
+  const micromamba = findTool('micromamba');
+  if (micromamba === undefined) throw new Error(`Install micromamba to get ${condaPackages.join(', ')}.`);
+  return derive(image, CONDA_SCRIPT, [micromamba, ...condaPackages]);
+}
+
+async function derive(base: string, script: string, args: readonly string[]): Promise<string> {
+  const image = `${base}-${hash('sha256', readFileSync(script, 'utf8') + args.join(' ')).slice(0, 8)}`;
+  await check('flock', [`${image}.lock`, 'sh', script, base, image, ...args]);
   return image;
 }

@@ -4,6 +4,8 @@ import type { Site } from './site.ts';
 export interface Member {
   /** Of Debian 12. Every host has them, and starts none by itself. */
   readonly packages: readonly string[];
+  /** Of conda-forge, for a program that Debian lacks. Their commands are in `/usr/local/bin`. */
+  readonly condaPackages?: readonly string[];
   /** The hosts besides `control`, which has the hub. */
   readonly hosts: readonly string[];
   /** Deploys the system, rotates its secrets, and passes each result to `site.report`. `isShort` asks for one rotation. */
