@@ -1,15 +1,17 @@
 /** Rotations, with the commands of the guides. Polling uses curl, which costs far less than a start of `rollcall`. */
-import type { RotationRow } from '@rollcall/protocol';
+import type { RotationRow, RotationStatus } from '@rollcall/protocol';
 import type { Site } from './site.ts';
 
 const ROTATION_MS = 600_000;
 
-/** Lets the schedules run until each secret has rotated that often. Both legs of a database login are one rotation. */
+/** Lets the schedules run until each secret has rotated that many more times. Both legs of a database login are one rotation. */
 export async function rotateOnSchedules(site: Site, secrets: readonly string[], times: number): Promise<void> {
   const setPolicies = (flags: string): Promise<string[]> =>
     Promise.all(secrets.map((secret) => site.control.run(`rollcall secret policy ${secret} ${flags}`)));
+  const earlier = new Map(secrets.map((secret) => [secret, countDone(site, secret)]));
+  const countEnds = (secret: string): number => countDone(site, secret) - (earlier.get(secret) ?? 0);
   const countStarts = async (secret: string): Promise<number> =>
-    (await listRotations(site, secret)).filter(({ id }) => !id.endsWith('-back')).length;
+    (await listRotations(site, secret)).filter(({ id }) => !id.endsWith('-back')).length - (earlier.get(secret) ?? 0);
   await setPolicies('--every 10s --unattended');
   for (let round = 1; round <= times; round += 1) {
     for (const secret of secrets)
@@ -19,8 +21,8 @@ export async function rotateOnSchedules(site: Site, secrets: readonly string[], 
   await setPolicies('--unset every');
   for (const secret of secrets) {
     const starts = await countStarts(secret);
-    await untilRotation(site, secret, 'the last rotation is done', () => countDone(site, secret) >= starts);
-    const done = countDone(site, secret);
+    await untilRotation(site, secret, 'the last rotation is done', () => countEnds(secret) >= starts);
+    const done = countEnds(secret);
     const measure = `Scheduled rotations of ${secret}`;
     site.report({ measure, result: `${done}`, bound: `at least ${times}`, isMet: done >= times });
   }
@@ -50,6 +52,22 @@ export function untilPhase(site: Site, secret: string, phase: RotationRow['phase
   return untilRotation(site, secret, `the phase is ${phase}`, isThere);
 }
 
+/** Waits until the newest rotation has stopped with that code, and each of the callers holds it. */
+export function untilStopped(site: Site, secret: string, code: string, callers: readonly string[] = []): Promise<void> {
+  return untilRotation(site, secret, `${code} stops the rotation`, async () => {
+    if ((await listRotations(site, secret)).length === 0) return false;
+    const { rotation, blockers, unverified = [] } = (await askHub(site, `rotations/${secret}`)) as RotationStatus;
+    if (rotation.phase === 'done') throw new Error('The rotation did not stop.');
+    const stops = [...blockers.filter(({ verdict }) => verdict === 'blocked'), ...unverified];
+    const isListed = (caller: string): boolean => stops.some(({ userAgent }) => userAgent?.startsWith(caller));
+    return stops.some((stop) => stop.code === code) && callers.every(isListed);
+  });
+}
+
+export function untilDone(site: Site, secret: string, times: number): Promise<void> {
+  return untilRotation(site, secret, `rotation ${times} is done`, () => countDone(site, secret) >= times);
+}
+
 /** A timeout has the status in its message. */
 async function untilRotation(site: Site, secret: string, what: string, probe: () => boolean | Promise<boolean>) {
   try {
@@ -61,12 +79,16 @@ async function untilRotation(site: Site, secret: string, what: string, probe: ()
 }
 
 /** The newest comes first. */
-async function listRotations({ control }: Site, secret: string): Promise<RotationRow[]> {
-  const answer = await control.run('curl -fsS --unix-socket /run/rollcall/operator.sock http://hub/v1/rotations');
-  return (JSON.parse(answer) as { rotations: RotationRow[] }).rotations.filter((one) => one.secret === secret);
+async function listRotations(site: Site, secret: string): Promise<RotationRow[]> {
+  const { rotations } = (await askHub(site, 'rotations')) as { rotations: RotationRow[] };
+  return rotations.filter((one) => one.secret === secret);
 }
 
-function countDone({ notifications }: Site, secret: string): number {
+async function askHub({ control }: Site, path: string): Promise<unknown> {
+  return JSON.parse(await control.run(`curl -fsS --unix-socket /run/rollcall/operator.sock http://hub/v1/${path}`));
+}
+
+export function countDone({ notifications }: Site, secret: string): number {
   const ends = notifications().filter(({ type }) => type === 'rotation.ended');
   return ends.filter(({ data }) => data.secret === secret && data.phase === 'done').length;
 }

@@ -1,0 +1,181 @@
+/** The story of each program that knows one secret, and runs on two hosts behind `rollcall run --listen`. */
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Call, type Caller, Refused } from './calls.ts';
+import type { Host } from './hosts.ts';
+import type { Member } from './member.ts';
+import { readRecipe } from './recipe.ts';
+import { rotateOnSchedules, untilDone, untilStopped } from './rotations.ts';
+import type { Site } from './site.ts';
+
+export interface Program extends Pick<Member, 'packages' | 'condaPackages'> {
+  /** Of its recipe, secret, unit and user. */
+  readonly name: string;
+  readonly port: number;
+  /** Further flags of `secret import`. */
+  readonly use?: string;
+  /** Sets the program up as its manual says, and leaves a stopped unit. */
+  readonly install: (host: Host, site: Site) => Promise<unknown>;
+  /** Fills the running program with data. */
+  readonly seed?: (caller: Caller, site: Site) => Promise<unknown>;
+  /** Each way to use the secret. Each gets a caller that reads a token file, and a forgotten one with a copy. */
+  readonly calls: Readonly<Record<string, Call>>;
+  /** Callers without the secret, whose requests must not fail either. */
+  readonly others?: Readonly<Record<string, Call>>;
+  /** What the program itself drops, and the words with which the plan must say so. */
+  readonly drops?: Readonly<Record<string, RegExp>>;
+  /** Starts further users before the first rotation. The returned function runs after the last one. */
+  readonly accompany?: (front: Front) => Promise<() => Promise<void>>;
+}
+
+export interface Front {
+  readonly site: Site;
+  readonly targets: readonly string[];
+  /** What the token file has now. */
+  readonly secret: () => string;
+  /** Calls each host until the last rotation is done, and reports the failures. */
+  readonly keepCalling: (name: string, call: Call, pauseMs?: number) => void;
+}
+
+const PAUSE_MS = 250;
+
+export function behindFront(program: Program): Member {
+  return { ...program, hosts: ['app-1', 'app-2'], run: (site, isShort) => run(program, site, isShort) };
+}
+
+/** For a program whose package has no unit. The recipe adds the command. */
+export async function createUnit(host: Host, name: string): Promise<void> {
+  host.write(`/etc/systemd/system/${name}.service`, `[Service]\nUser=${name}\nWorkingDirectory=~\n`);
+  await host.run(`useradd --system --create-home --home-dir /var/lib/${name} ${name}`);
+}
+
+async function run(program: Program, site: Site, isShort: boolean): Promise<void> {
+  const first = randomBytes(24).toString('hex');
+  await deploy(program, site, first);
+  const { stop, ...front } = createFront(program, site);
+  for (const target of front.targets)
+    await program.seed?.({ name: Object.keys(program.calls)[0] ?? '', target, secret: first }, site);
+  site.say(`deployed ${program.name}`);
+  const finish = await program.accompany?.(front);
+  try {
+    for (const [name, call] of Object.entries({ ...program.calls, ...program.others })) front.keepCalling(name, call);
+    await rotateWithForgottenCallers(program, front);
+    const before = site.calls().length;
+    if (!isShort) {
+      await rotateOnSchedules(site, [program.name], 3);
+      const calls = site.calls().length - before;
+      site.report({ measure: 'Calls for a person in those', result: `${calls}`, bound: '0', isMet: calls === 0 });
+    }
+  } finally {
+    await stop();
+  }
+  await finish?.();
+  await judgeVersion(program, front, 'first', first, 'refused');
+  await judgeVersion(program, front, 'last', front.secret(), 'accepted');
+}
+
+async function deploy({ name, port, use = '', install }: Program, site: Site, secret: string): Promise<void> {
+  site.control.write('/root/secret', secret);
+  await site.control.run(`rollcall secret import ${name} --file secret ${use}; rm secret
+    rollcall service add callers --secret ${name} --send-only
+    rollcall secret policy ${name} --unattended`);
+  const start = async (host: Host): Promise<void> => {
+    await install(host, site);
+    await host.run(`user=$(systemctl show --value -p User ${name})
+      if [ -n "$user" ]; then rollcall run --secret ${name} --listen :${port} --grant "$user"; fi
+      mkdir -p /etc/systemd/system/${name}.service.d`);
+    host.write(`/etc/systemd/system/${name}.service.d/override.conf`, readRecipe(name, 'ini'));
+    await host.run(`systemctl daemon-reload; systemctl start ${name}`);
+    await site.eventually(host, `rollcall service check port-${port}`);
+  };
+  await Promise.all(site.hosts.map(start));
+}
+
+function createFront({ port }: Program, site: Site): Front & { readonly stop: () => Promise<void> } {
+  const targets = site.hosts.map(({ address }) => `${address}:${port}`);
+  const secret = (): string => readFileSync(`/proc/${site.control.pid}/root/etc/rollcall/tokens/callers/send`, 'utf8');
+  const ending = new AbortController();
+  const callers = new Map<string, Promise<boolean[][]>>();
+  const keepCalling: Front['keepCalling'] = (name, call, pauseMs = PAUSE_MS) => {
+    const repeat = async (target: string): Promise<boolean[]> => {
+      const results: boolean[] = [];
+      while (!ending.signal.aborted) {
+        try {
+          await call({ name, target, secret: secret() });
+          results.push(true);
+        } catch (error) {
+          if (results.at(-1) !== false) site.say(`${name} failed at ${target}: ${String(error)}`);
+          results.push(false);
+        }
+        await sleep(pauseMs);
+      }
+      return results;
+    };
+    callers.set(name, Promise.all(targets.map(repeat)));
+  };
+  const stop = async (): Promise<void> => {
+    ending.abort();
+    for (const [name, calling] of callers) {
+      const results = (await calling).flat();
+      const failed = results.filter((isGood) => !isGood).length;
+      const isMet = failed === 0 && results.length > 0;
+      site.report({ measure: `Failed calls of ${name}`, result: `${failed} of ${results.length}`, bound: '0', isMet });
+    }
+  };
+  return { site, targets, secret, keepCalling, stop };
+}
+
+/** Each forgotten caller keeps the first version until the rotation has named it. No answer may give it the new one. */
+async function rotateWithForgottenCallers(program: Program, { site, secret, keepCalling }: Front): Promise<void> {
+  const copies = new Map<string, string>();
+  for (const [name, call] of Object.entries(program.calls)) {
+    copies.set(`forgotten-${name}`, secret());
+    keepCalling(`forgotten-${name}`, async (caller) => {
+      const sent = copies.get(caller.name) ?? caller.secret;
+      const answer = await call({ ...caller, secret: sent });
+      if (secret() !== sent && answer.includes(secret())) throw new Error('The answer reveals the new version.');
+      return answer;
+    });
+  }
+  await judgePlan(program, site);
+  await site.control.run(`rollcall rotation start ${program.name} --auto all`);
+  await untilStopped(site, program.name, 'old_version_used', [...copies.keys()]);
+  const status = await site.control.run(`rollcall rotation status ${program.name} || true`);
+  const named = [...copies.keys()].filter((name) => status.includes(name)).length;
+  const result = `${named} of ${copies.size}`;
+  site.report({ measure: 'Forgotten callers in the status', result, bound: 'all', isMet: named === copies.size });
+  copies.clear();
+  site.say('the forgotten callers are named and repaired');
+  await untilDone(site, program.name, 1);
+}
+
+async function judgePlan({ name, drops = {} }: Program, site: Site): Promise<void> {
+  // The callers must first reach the hub, and count as steady.
+  await sleep(6_000);
+  const plan = await site.control.run(`rollcall rotation plan ${name} 2>&1 || true`);
+  site.say(`the plan:\n${plan}`);
+  for (const [what, words] of Object.entries(drops)) {
+    const isMet = words.test(plan.replaceAll(/\s+/g, ' '));
+    site.report({ measure: `The plan warns of ${what}`, result: isMet ? 'yes' : 'no', bound: 'yes', isMet });
+  }
+}
+
+async function judgeVersion(
+  { calls }: Program,
+  { site, targets }: Front,
+  which: string,
+  secret: string,
+  bound: string,
+) {
+  const judge = (call: Call, target: string): Promise<string> =>
+    call({ name: 'operator', target, secret }).then(
+      () => 'accepted',
+      (error: unknown) => (error instanceof Refused ? 'refused' : String(error)),
+    );
+  const results = await Promise.all(
+    Object.values(calls).flatMap((call) => targets.map((target) => judge(call, target))),
+  );
+  const result = [...new Set(results)].join(', ');
+  site.report({ measure: `The ${which} version, at the end`, result, bound, isMet: result === bound });
+}
