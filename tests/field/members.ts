@@ -1,10 +1,16 @@
 import { firstOf } from '../e2e/harness/sweep.ts';
+import { aria2 } from './aria2/member.ts';
 import { django } from './django/member.ts';
+import { etcd } from './etcd/member.ts';
 import { fernet } from './fernet/member.ts';
 import type { Member } from './harness/member.ts';
+import { influxdb } from './influxdb/member.ts';
+import { jupyter } from './jupyter/member.ts';
+import { meilisearch } from './meilisearch/member.ts';
 import { nodeExporter } from './node-exporter/member.ts';
 import { serf } from './serf/member.ts';
 import { sessions } from './sessions/member.ts';
+import { webhook } from './webhook/member.ts';
 
 /** By the names of their folders. */
 export const members: ReadonlyMap<string, Member> = new Map([
@@ -13,6 +19,12 @@ export const members: ReadonlyMap<string, Member> = new Map([
   ['fernet', fernet],
   ['node-exporter', nodeExporter],
   ['serf', serf],
+  ['meilisearch', meilisearch],
+  ['jupyter', jupyter],
+  ['aria2', aria2],
+  ['webhook', webhook],
+  ['etcd', etcd],
+  ['influxdb', influxdb],
 ]);
 
 /** Each member takes minutes to install and boot, so the tests are a sweep whose sample is `django`. */

@@ -1,0 +1,25 @@
+/** webhook checks an HMAC of the body, as GitHub sends it. */
+import { createHmac, randomUUID } from 'node:crypto';
+import { send } from '../harness/calls.ts';
+import { behindFront } from '../harness/front.ts';
+import type { Member } from '../harness/member.ts';
+import { readRecipe } from '../harness/recipe.ts';
+
+export const webhook: Member = behindFront({
+  name: 'webhook',
+  packages: ['webhook'],
+  port: 9_000,
+  install: async (host) => host.write('/etc/webhook.conf', readRecipe('webhook', 'yaml')),
+  calls: {
+    push(caller) {
+      // The signature covers the indentation too, and the body spans many packets.
+      const body = JSON.stringify({ after: randomUUID(), message: 'Grüße '.repeat(20_000) }, null, 2);
+      const signature = `sha256=${createHmac('sha256', caller.secret).update(body).digest('hex')}`;
+      return send(caller, '/hooks/deploy', {
+        body,
+        headers: { 'x-hub-signature-256': signature },
+        expects: /^deploying$/m,
+      });
+    },
+  },
+});
