@@ -23,13 +23,19 @@ it('restores text, and breaks off anything else in time, wherever the chunks end
       expect(pass('application/json', text, size).got).toBe(text.replaceAll(NEXT, 'own'));
       const { got, isBroken } = pass('application/grpc+json', text, size);
       expect(isBroken).toBe(text.includes(NEXT));
-      expect(got).toBe(isBroken ? text.slice(0, Math.min(got.length, text.indexOf(NEXT) + 7)) : text);
+      expect(got).toBe(isBroken ? text.slice(0, Math.min(got.length, text.indexOf(NEXT))) : text);
     }),
   );
 });
 
-it('does not delay a binary message that ends as a token begins', () => {
-  expect(String(echo.filterFor(undefined)?.push(Buffer.from('pong r')))).toBe('pong r');
+it.each([
+  ['rcf_the-next', undefined],
+  ['rcf_the-nexu', '-version '],
+])('delays %s like any word, and completes no token after a pause', (guess, last) => {
+  for (const filter of [echo.filterFor([]), echo.filterFor(undefined)]) {
+    const push = (text: string) => filter?.push(Buffer.from(text))?.toString();
+    expect([push(`no ${guess}`), String(filter?.end()), push('-version ')]).toEqual(['no ', guess, last]);
+  }
 });
 
 it('escapes the caller’s token in a link', () => {

@@ -7,13 +7,13 @@ import { firstHeader } from './place.ts';
 /** Passes a response's body, chunk by chunk. */
 export interface BodyFilter {
   readonly keepsLength: boolean;
+  /** Its reader may need each chunk whole before the next one comes. */
+  readonly isStream: boolean;
   /** `undefined`: the response must be broken off. */
   push(chunk: Buffer): Buffer | undefined;
+  /** Gives up what waits for the next chunk. More may follow. */
   end(): Buffer;
 }
-
-/** A binary message may end with any byte, and its reader waits for that. So only this much of a token delays it. */
-const TELLING_CHARACTERS = 8;
 
 /** Of equal spellings, the last one counts. A login redirect encodes the whole URL a second time. */
 const SPELLINGS: readonly ((text: string) => string)[] = [
@@ -53,33 +53,40 @@ export class TokenEcho {
     if (!this.#filtersBody) return undefined;
     const isText = headers !== undefined && isPlainText(headers);
     const tokens = [...this.#swaps.keys()];
-    // The end of what has arrived, as far as it could begin a token, and how much of that has been passed on.
-    let [rest, passed] = ['', 0];
+    const longest = Math.max(...tokens.map(({ length }) => length));
+    let [passed, waiting] = ['', ''];
+    const pass = (text: string, until: number): Buffer => {
+      passed = (passed + text.slice(Math.max(0, until - longest), until)).slice(-longest);
+      waiting = text.slice(until);
+      return Buffer.from(text.slice(0, until), 'latin1');
+    };
     return {
       keepsLength:
         !isText || [...this.#swaps].every(([sent, back]) => sent.length === back.length && /^[\w.-]*$/.test(back)),
+      isStream: headers === undefined || firstHeader(headers, 'content-length') === undefined,
       push: (chunk) => {
-        const arrived = rest + chunk.toString('latin1');
-        if (!isText && tokens.some((token) => arrived.includes(token))) return undefined;
+        const arrived = waiting + chunk.toString('latin1');
         const text = isText ? this.restore(arrived) : arrived;
-        const open = findOpenEnd(text, tokens);
-        const until = isText || text.length - open >= TELLING_CHARACTERS ? Math.max(open, passed) : text.length;
-        const free = text.slice(passed, until);
-        [rest, passed] = [text.slice(open), until - open];
-        return Buffer.from(free, 'latin1');
+        const seen = passed + text;
+        return tokens.some((token) => seen.includes(token))
+          ? undefined
+          : pass(text, findLastWord(text, tokens, longest));
       },
-      end: () => Buffer.from(rest.slice(passed), 'latin1'),
+      end: () => pass(waiting, waiting.length),
     };
   }
 }
 
-/** Where the longest end of `text` starts that begins a token. */
-function findOpenEnd(text: string, tokens: readonly string[]): number {
-  let open = text.length;
-  for (const token of tokens)
-    for (let at = Math.max(0, text.length - token.length); at < open; at += 1)
-      if (text[at] === token[0] && token.startsWith(text.slice(at))) open = at;
-  return open;
+/**
+ * The last word of a chunk waits for the next chunk, whatever that word is. If only the beginning of a token waited, a
+ * caller who has its own text repeated could guess the token one character at a time.
+ */
+function findLastWord(text: string, tokens: readonly string[], longest: number): number {
+  const isInWord = (letter: string): boolean =>
+    /[\w.+/=%\\-]/.test(letter) || tokens.some((token) => token.includes(letter));
+  let start = text.length;
+  while (start > Math.max(0, text.length - longest) && isInWord(text.charAt(start - 1))) start -= 1;
+  return start;
 }
 
 /** Whether a body with these headers is whole, uncompressed text. */

@@ -182,6 +182,17 @@ it('ends a WebSocket before it shows the program’s version to a caller with an
   await other?.gets(/ 101 .*\r\n$/s);
 });
 
+it('passes other messages of a WebSocket to a caller with an older version', async () => {
+  const { send, serve } = await start({ places: { header: ['X-Key'] } });
+  serve('new');
+  const { socket, gets } = send(head('GET /', 'X-Key: old', 'Connection: Upgrade', 'Upgrade: websocket'));
+  await gets(' 101 ');
+  for (const word of ['ping', 'one']) {
+    socket.write(word);
+    await gets(new RegExp(`${word}$`));
+  }
+});
+
 it('sends the headers of a stream at once, and ends it when the caller leaves', async () => {
   const { send, waiting } = await start();
   const { socket, gets } = send(valid('GET /wait'));

@@ -1,9 +1,8 @@
 /** One request and its response, in either version of HTTP. The program gets it in the version that the caller chose. */
 import type { ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
-import { type Readable, Transform } from 'node:stream';
+import type { Readable } from 'node:stream';
 import type { Replaced } from '../../../places/replace.ts';
-import type { BodyFilter } from '../../../places/token-echo.ts';
 import type { Uplink } from './uplink.ts';
 
 export const FAILURES = {
@@ -54,15 +53,4 @@ export interface Watcher {
   repeatsAfter(status: number): boolean;
   /** The connection to the program has failed. */
   onFailure(code: string | undefined): void;
-}
-
-export function filtering(filter: BodyFilter, breakOff: () => void): Transform {
-  return new Transform({
-    transform: (chunk: Buffer, _encoding, done) => {
-      const free = filter.push(chunk);
-      if (free === undefined) breakOff();
-      else done(null, free);
-    },
-    flush: (done) => done(null, filter.end()),
-  });
 }

@@ -127,9 +127,12 @@ it('passes a cancellation to the program, and a crash to the caller', async () =
 });
 
 it('gives no caller a message with a newer version', async () => {
-  const { ask, stop, run } = await start();
+  const { open, ask, stop, run } = await start();
   await stop();
   await run(NEW);
+  const talk = open(OLD.token);
+  expect([await talk.say('the-new'), await talk.say('pong')]).toEqual([['the-new'], ['pong']]);
+  talk.call.end();
   expect(await ask(NEW.token, 'tell')).toMatchObject({ code: 0, got: [NEW.token] });
   expect(await ask(OLD.token, 'tell')).toMatchObject({ code: grpc.status.UNAVAILABLE, got: [] });
 });

@@ -9,7 +9,8 @@ import type { Dispatcher } from 'undici';
 import type { Replaced } from '../../../places/replace.ts';
 import { hostOf } from '../../../plan.ts';
 import { pairsOf, requestTrailers } from '../../../proxy/headers.ts';
-import { filtering, type Watcher } from './exchange.ts';
+import type { Watcher } from './exchange.ts';
+import { filtering } from './filter-stream.ts';
 import { breakOff, isWritable, type Reply, sendHeaders } from './http1-reply.ts';
 import { HEADER_BYTES, type Uplink } from './uplink.ts';
 

@@ -1,9 +1,11 @@
 /** Writes the program's response to a caller of HTTP/1. */
+
 import { type OutgoingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import { firstHeader } from '../../../places/place.ts';
 import type { BodyFilter, TokenEcho } from '../../../places/token-echo.ts';
 import { connectionHeaders, endToEnd, pairsOf } from '../../../proxy/headers.ts';
 import { attempt } from '../../files/usable-files.ts';
+import { unstalled } from './filter-stream.ts';
 
 const FIRST_CHUNK_MS = 200;
 
@@ -34,7 +36,8 @@ export class Reply {
   begin(status: number, message: string | undefined, raw: readonly string[]): void {
     const response = this.#response;
     const hasBody = response.req.method !== 'HEAD' && status !== 204 && status !== 304;
-    this.#filter = hasBody ? this.#echo?.filterFor(raw) : undefined;
+    const filter = hasBody ? this.#echo?.filterFor(raw) : undefined;
+    this.#filter = filter && unstalled(filter, (rest) => response.destroyed || response.write(rest));
     const keepsLength = this.#filter?.keepsLength !== false;
     const [headers, reason] = [this.#readHeaders(raw, hasBody, keepsLength), message && this.#restore(message)];
     this.hasBegun = true;

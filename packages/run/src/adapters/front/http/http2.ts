@@ -1,4 +1,5 @@
 /** A request of HTTP/2, such as a call of gRPC. The caller's connection stays open through a restart of the program. */
+
 import {
   type ClientHttp2Stream,
   constants,
@@ -13,6 +14,7 @@ import type { BodyFilter, TokenEcho } from '../../../places/token-echo.ts';
 import { grpcStatusOf, httpStatusOf, isGrpc, shortenTimeout } from '../../../proxy/grpc.ts';
 import { endToEnd, pairsOf, requestTrailers, withoutHeader } from '../../../proxy/headers.ts';
 import { type Exchange, FAILURES, type Failure, type Watcher } from './exchange.ts';
+import { unstalled } from './filter-stream.ts';
 import { Http2Body } from './http2-body.ts';
 import type { Uplink } from './uplink.ts';
 
@@ -230,7 +232,8 @@ export class Http2Exchange implements Exchange {
 
   #respond(headers: string[], echo: TokenEcho | undefined, endStream: boolean): void {
     const caller = this.#caller;
-    this.#filter = endStream ? undefined : echo?.filterFor(headers);
+    const filter = endStream ? undefined : echo?.filterFor(headers);
+    this.#filter = filter && unstalled(filter, (rest) => caller.writable && caller.write(rest));
     const kept = this.#filter?.keepsLength === false ? withoutHeader(headers, 'content-length') : headers;
     const options = { endStream, waitForTrailers: !endStream, sendDate: false };
     caller.respond(kept, options);
