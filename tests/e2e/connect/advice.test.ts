@@ -191,8 +191,9 @@ describe.skipIf(proxyNames.some((name) => findTool(name) === undefined))('the ad
     const directory = /then delete (\S+)/.exec(unwrapped(removed))?.[1] ?? '';
     renameSync(directory, host.path('deleted'));
     await sites.reload(proxy);
-    expect((await sites.ask(proxy, 'wrong')).status).toBe(401);
     await expectNoFinding(`port-${listen}`);
+    expect((await sites.ask(proxy, 'wrong')).status).toBe(401);
+    await expect.poll(() => expectCheck(0, `port-${listen}`), { timeout: 60_000 }).toMatch(/Warning: .*--share-port/);
 
     // The later tests need the first instance, and the lines.
     renameSync(host.path('deleted'), directory);
