@@ -93,11 +93,9 @@ export class Search {
     for (const { place, form, isSingle } of this.#lookouts) {
       const spots = place.find(request);
       found.isAmbiguous ||= isSingle && spots.length > 1;
-      const proofs = new Map<string, Proof | undefined>();
+      const prove = spots.length > 1 ? remembering(form) : form;
       for (const spot of spots) {
-        if (!proofs.has(spot.text) && proofs.size < MOST_CREDENTIALS)
-          proofs.set(spot.text, form(spot.text, tokens, request));
-        const proof = proofs.get(spot.text);
+        const proof = prove(spot.text, tokens, request);
         if (proof === undefined) found.others.push(spot.text);
         else found.findings.push({ spot, proof });
       }
@@ -114,4 +112,13 @@ export class Search {
     const [first] = this.#lookouts;
     return [...(first?.place.present(wrong).slice(0, 1) ?? []), ...(first?.form === bodyHmac ? [] : [{}])];
   }
+}
+
+/** For one request, such as a batch that repeats its token. */
+function remembering(form: Form): Form {
+  const proofs = new Map<string, Proof | undefined>();
+  return (text, tokens, request) => {
+    if (!proofs.has(text) && proofs.size < MOST_CREDENTIALS) proofs.set(text, form(text, tokens, request));
+    return proofs.get(text);
+  };
 }

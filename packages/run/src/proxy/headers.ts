@@ -23,7 +23,7 @@ const ADDRESS =
 
 /** The names, in lowercase, that are meant only for the connection on which these headers came. */
 export function connectionHeaders(headers: readonly string[]): ReadonlySet<string> {
-  const values = headerValues(headers, 'connection').filter(([value]) => !/^(?:keep-alive|close)$/i.test(value));
+  const values = headerValues(headers, 'connection').filter(([value]) => value !== 'keep-alive' && value !== 'close');
   if (values.length === 0) return HOP_BY_HOP;
   const named = values.flatMap(([value]) => value.split(',').map((name) => name.trim().toLowerCase()));
   return new Set([...HOP_BY_HOP, ...named.filter((name) => !FRAMING.has(name))]);
@@ -38,7 +38,8 @@ export function readHead(raw: readonly string[], secretHeaders: readonly string[
   const head: RequestHead = { headers: [], userAgent: '', forwardedFor: '' };
   const dropped = connectionHeaders(raw);
   for (let at = 0; at < raw.length; at += 2) {
-    const [name, value] = [(raw[at] as string).toLowerCase(), raw[at + 1] as string];
+    const name = (raw[at] as string).toLowerCase();
+    const value = raw[at + 1] as string;
     if (dropped.has(name) || (!secretHeaders.includes(name) && isForged(name, secretHeaders))) continue;
     if (name === 'user-agent') head.userAgent = value;
     else if (name === 'x-forwarded-for') head.forwardedFor += head.forwardedFor === '' ? value : `, ${value}`;

@@ -20,8 +20,9 @@ const REFUSALS = 3;
 
 /** Requests that differ only in ids or in the query have the same route. */
 export function routeOf(method: string, url: string): string {
-  const [path = ''] = url.slice(0, ROUTE_CHARACTERS).split('?', 1);
-  return `${method} ${path.replaceAll(/\/[^/\d]*\d[^/]*/g, '/*')}`;
+  const queryAt = url.indexOf('?');
+  const path = url.slice(0, queryAt === -1 ? ROUTE_CHARACTERS : Math.min(queryAt, ROUTE_CHARACTERS));
+  return `${method} ${/\d/.test(path) ? path.replace(/\/[^/\d]*\d[^/]*/g, '/*') : path}`;
 }
 
 export function noteAnswer(answers: ProgramAnswers, route: string, status: number): void {

@@ -216,10 +216,9 @@ export class Call implements Watcher, Passage {
   }
 
   /** A pod learns the order of its versions from the agent. */
-  #isOlder(...pair: [number, number]): boolean {
+  #isOlder(one: number, other: number): boolean {
     const { log } = this.#proxy;
-    const [one = Number.NaN, other = Number.NaN] = log ? pair.map((version) => log.versions.get(version)) : pair;
-    return one < other;
+    return log ? (log.versions.get(one) ?? Number.NaN) < (log.versions.get(other) ?? Number.NaN) : one < other;
   }
 
   #noteOther({ credential, unread }: OtherRequest, status: number): void {

@@ -91,7 +91,8 @@ export class Reply {
     const [headers, dropped]: [string[], ReadonlySet<string>] = [[], connectionHeaders(raw)];
     const hasChunks = this.#response.req.httpVersionMinor > 0;
     for (let at = 0; at < raw.length; at += 2) {
-      const [name, value] = [(raw[at] as string).toLowerCase(), this.#restore(raw[at + 1] as string)];
+      const name = (raw[at] as string).toLowerCase();
+      const value = this.#restore(raw[at + 1] as string);
       if (name === 'content-length') this.#length = Number(value);
       else if (name === 'content-type') this.isStream = value.startsWith('text/event-stream');
       if (dropped.has(name) || (!keepsLength && name === 'content-length')) continue;
@@ -99,7 +100,8 @@ export class Reply {
       // Node throws if a response announces trailers that it cannot have.
       if (name === 'trailer' && !(hasChunks && hasBody && firstHeader(raw, 'transfer-encoding'))) continue;
       // After a Content-Length, Node would recode the file name.
-      headers[name === 'content-disposition' ? 'unshift' : 'push'](raw[at] as string, value);
+      if (name === 'content-disposition') headers.unshift(raw[at] as string, value);
+      else headers.push(raw[at] as string, value);
     }
     return headers;
   }
