@@ -96,7 +96,7 @@ function readTo(text: string): Address {
     if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES) return { host: 'localhost', port: 0, text: path, path };
     throw usageError(`the path of a socket can have at most ${SOCKET_PATH_BYTES} bytes`, 'Put it below /run.');
   }
-  const to = readAddress('--to', text.replace(/^(?:http|h2c):\/\/(.*?)\/?$/, '$1').replace(/^localhost:/, ':'));
+  const to = readAddress('--to', text.replace(/^http:\/\/(.*?)\/?$/, '$1').replace(/^localhost:/, ':'));
   if (!/^(?:127\.[\d.]+|::1)$/.test(to.host))
     throw usageError('--to must be a loopback address, or unix:PATH', TO_HINT);
   return to;

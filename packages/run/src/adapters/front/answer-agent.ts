@@ -30,11 +30,12 @@ function answerQuestion({ tokens, target }: ProxyState, log: UseLog, exchange: H
   else response.setHeader('Content-Type', 'application/json').end(JSON.stringify(answer));
 }
 
-function answerProbe({ tokens }: ProxyState, log: UseLog, exchange: Http1Exchange): void {
+function answerProbe({ tokens, target }: ProxyState, log: UseLog, exchange: Http1Exchange): void {
   const { url, rawHeaders: headers, carrier, response } = exchange;
   const version = findMisplaced({ url, headers }, tokens, literal)?.proof.version;
   if (version !== undefined)
     log.count(version, plainAddress(carrier.remoteAddress ?? 'unknown'), response.req.headers['user-agent'] ?? '');
-  if (tokens.accepts(version)) response.end();
-  else exchange.fail(401);
+  if (!tokens.accepts(version)) exchange.fail(401);
+  else if (target === undefined) exchange.fail(503);
+  else response.end();
 }

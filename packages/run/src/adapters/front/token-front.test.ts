@@ -215,10 +215,13 @@ it.each([
   expect(front.isWorse()).toBe(isWorse);
 });
 
-it('answers the probe of a pod for a program that knows only signatures', async () => {
+it('answers the probe of a pod for a program that knows only signatures, once that runs', async () => {
   const port = await reservePort();
-  await startFront({ ports: [port], ...signed }, true);
+  const { serve } = await startFront({ ports: [port], ...signed }, true);
   const probe = (token: string) => ask(port.listen, { 'X-Node-Token': token, 'User-Agent': 'rollcall-probe/1' });
+  expect((await probe(NEW.token)).status).toBe(503);
+  await listen(port.to, (_, response) => response.writeHead(403).end());
+  await serve(OLD);
   expect([await probe(NEW.token), await probe(`${NEW.token}x`)]).toMatchObject([{ status: 200 }, { status: 401 }]);
 });
 
