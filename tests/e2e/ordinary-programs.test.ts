@@ -1,6 +1,6 @@
 /** Unchanged programs with granted names, CRLs and JWT-SVIDs. The tests share one fleet, and run in order. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { X509Certificate } from 'node:crypto';
+import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { dirname, join } from 'node:path';
@@ -79,13 +79,10 @@ describe.skipIf(postgres === undefined)('ordinary programs', () => {
       `host=${name} hostaddr=127.0.0.1 port=${postgres?.port} user=postgres ${tls}`,
     ]);
   };
+  /** curl opens the file twice, so it gets a copy. Calls overlap, so each has its own. */
   const curl = (name: string, port: number) => {
-    const tls = [
-      '--cacert',
-      at('api-1/bundle.pem'),
-      '--cert',
-      fleet().write(`${port}.pem`, read('api-1/combined.pem')),
-    ];
+    const copy = fleet().write(`${randomUUID()}.pem`, read('api-1/combined.pem'));
+    const tls = ['--cacert', at('api-1/bundle.pem'), '--cert', copy];
     return run('curl', ['-sS', ...tls, '--connect-to', `::127.0.0.1:${port}`, `https://${name}/`]);
   };
   const redis = () =>
