@@ -143,8 +143,7 @@ export function startTls({ host, port }: Endpoint, tls: ConnectionOptions): TLSS
 /** For a database, which no proxy carries. A host that starts with `/` is a Unix socket. */
 export function connectDirectly({ host, port }: Endpoint, tls: ConnectionOptions | undefined): Socket {
   if (host.startsWith('/')) return connect(host);
-  if (tls === undefined) return connect({ host, port });
-  return connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }), ...tls });
+  return tls === undefined ? connect({ host, port }) : startTls({ host, port }, tls);
 }
 
 /** Waits for the handshake, and destroys the socket if it fails. */
@@ -188,20 +187,27 @@ async function askProxy(proxy: HttpProxy, target: Endpoint, signal: AbortSignal)
 /** Node ignores these if it also gets a `secureContext`. */
 const CONTEXT_OPTIONS = ['cert', 'pfx', 'crl', 'ciphers', 'ecdhCurve', 'minVersion', 'maxVersion'] as const;
 
-let loaded: { readonly defaults: readonly string[]; readonly ca: string[]; context?: SecureContext } | undefined;
+let loaded: { readonly defaults: readonly string[]; readonly ca: string[] } | undefined;
+const contexts = new WeakMap<string[], SecureContext>();
 
 /**
- * The CAs for outside servers: Node's own, those of `NODE_EXTRA_CA_CERTS`, and the machine's trust store.
- * Leaves a connection alone if it has its own CA, or if the caller verifies the peer, as between hub and hosts. The roots
- * take several megabytes, so the first connection that needs them loads them.
+ * The CAs for outside servers: Node's own, those of `NODE_EXTRA_CA_CERTS`, and the machine's trust store. They take several
+ * megabytes, so the first connection that needs them loads them.
  */
-function withSystemRoots(tls: ConnectionOptions): ConnectionOptions {
-  if (tls.ca || tls.secureContext || tls.rejectUnauthorized === false) return tls;
+export function systemRoots(): string[] {
   // Node returns the same array until a program calls `setDefaultCACertificates`.
   const defaults = getCACertificates('default');
   if (loaded?.defaults !== defaults)
     loaded = { defaults, ca: [...new Set([...defaults, ...getCACertificates('system')])] };
-  if (CONTEXT_OPTIONS.some((name) => tls[name] !== undefined)) return { ...tls, ca: loaded.ca };
-  loaded.context ??= createSecureContext({ ca: loaded.ca });
-  return { ...tls, secureContext: loaded.context };
+  return loaded.ca;
+}
+
+/** Leaves a connection alone if it has its own CA, or if the caller verifies the peer, as between hub and hosts. */
+export function withSystemRoots(tls: ConnectionOptions): ConnectionOptions {
+  if (tls.ca || tls.secureContext || tls.rejectUnauthorized === false) return tls;
+  const ca = systemRoots();
+  if (CONTEXT_OPTIONS.some((name) => tls[name] !== undefined)) return { ...tls, ca };
+  const secureContext = contexts.get(ca) ?? createSecureContext({ ca });
+  contexts.set(ca, secureContext);
+  return { ...tls, secureContext };
 }
