@@ -2,3 +2,5 @@
 export { openSystemIssuer } from '../adapters/issuers/system-issuers.ts';
 export { testIssuer } from '../adapters/issuers/test-issuer.ts';
 export { type CaseResult, runIssuerContract } from '../issuers/contract.ts';
+export { followOrder } from '../issuers/follow-order.ts';
+export { newJournal } from '../issuers/journal.ts';
