@@ -10,6 +10,12 @@ type Report = Omit<IssuerReport, 'ageMs'>;
 type Rotation = NonNullable<OrderFacts['rotation']>;
 type Version = OrderFacts['versions'][number];
 
+interface Operator {
+  /** Called while both values must work. */
+  readonly onSwitch: (old: string, next: string) => Promise<void>;
+  readonly onProblem?: (text: string) => Promise<void>;
+}
+
 const PATIENCE_MS = 40_000;
 
 export function createRotations(settings: () => Settings, first: string) {
@@ -20,7 +26,10 @@ export function createRotations(settings: () => Settings, first: string) {
   let rotation: Rotation | undefined;
 
   /** Opens the issuer anew, so each phase also follows a restart of the agent. */
-  async function followUntil(isReached: (report: Report) => boolean, request?: OrderFacts['request']) {
+  async function followUntil(
+    isReached: (report: Report) => boolean | Promise<boolean>,
+    request?: OrderFacts['request'],
+  ) {
     const facts = { versions, rotation, request, revoked: [], returns: true, isStrict: true, heartbeatMs: 1_000 };
     const order = decideOrder(facts, clock.now());
     const issuer = await openIssuer(settings());
@@ -29,7 +38,7 @@ export function createRotations(settings: () => Settings, first: string) {
     try {
       for (const endMs = clock.monotonic() + PATIENCE_MS; ; await clock.sleep(100)) {
         const report = await followOrder(ports, order, reached);
-        if (isReached(report)) return report;
+        if (await isReached(report)) return report;
         if (clock.monotonic() > endMs)
           throw new Error(`version ${rotation?.to} is stuck in ${order.phase}: ${report.problem ?? report.waitsFor}`);
       }
@@ -47,13 +56,15 @@ export function createRotations(settings: () => Settings, first: string) {
       return [problem ?? [], obstacle ?? [], warnings].flat();
     },
 
-    /** `onSwitch` gets both values, while both must work. */
-    async runLeg(reason: 'planned' | 'leak', onSwitch: (old: string, next: string) => Promise<void>) {
+    async runLeg(reason: 'planned' | 'leak', { onSwitch, onProblem }: Operator) {
       const leg = legFrom(versions.length, reason);
       const { id, from, to } = leg;
       const pass = (phase: Rotation['phase'], isReached = (report: Report) => report.accepts.includes(to)) => {
         rotation = { ...leg, phase };
-        return followUntil((report) => (report.problem ?? report.waitsFor) === undefined && isReached(report));
+        return followUntil(async (report) => {
+          if (report.problem !== undefined) await onProblem?.(report.problem);
+          return (report.problem ?? report.waitsFor) === undefined && isReached(report);
+        });
       };
       change(from - 1, { state: 'destroyed', text: undefined });
       rotation = leg;

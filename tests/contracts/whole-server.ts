@@ -16,6 +16,8 @@ export interface Deployment {
   readonly addresses: Readonly<Record<string, (login: Account) => Promise<Session | undefined>>>;
   /** Everything that the plan says, in the order in which the operator deals with it. */
   readonly findings?: readonly Finding[];
+  /** What the status may ask of the operator after a leak. One of the findings must announce it. */
+  readonly afterLeak?: Required<Finding>;
   /**
    * The files, settings, users, grants, objects and data of every server. It leaves out only the further logins of the issuer,
    * and the password of the first one with whether that is disabled.
@@ -51,7 +53,12 @@ export async function wholeServerContract(deployment: Deployment): Promise<void>
     const old = rotations.current();
     const when = `after leg ${ended.push(old)}`;
     const stolen = reason === 'leak' ? await logInEverywhere(deployment, old) : [];
-    const { needsWayBack } = await rotations.runLeg(reason, (...both) => expectLogins(deployment, both, [], when));
+    const { needsWayBack } = await rotations.runLeg(reason, {
+      onSwitch: (...both) => expectLogins(deployment, both, [], when),
+      async onProblem(text) {
+        if (reason === 'leak' && deployment.afterLeak?.says.test(text)) await deployment.afterLeak.remedy(text);
+      },
+    });
     for (const [address, session] of stolen) {
       await expect.poll(() => session?.isOpen(), { message: `a leaked session at ${address}`, ...SOON }).toBe(false);
       await session?.close();
