@@ -66,15 +66,15 @@ const situations: Readonly<Record<Attention['reason'], string>> = {
 export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]> {
   const rows = await hub.db
     .selectFrom('rotations')
-    .select('id')
+    .select(['id', 'phase'])
     .where((e) => e.or([e('phase', 'not in', ['done', 'rolled_back']), e('phase_since', '>=', sinceMs)]))
     .orderBy('phase_since')
     .execute();
   const notices: Notice[] = [];
   const ids = new Set(rows.map(({ id }) => id));
-  for (const id of ids) {
+  for (const row of rows) {
     // The hub's checks report damaged rows.
-    const found = await awaitOrUnreadable(describeRotation(hub, id, ids.has(wayBackIdOf(id))));
+    const found = await awaitOrUnreadable(describeRotation(hub, row, ids.has(wayBackIdOf(row.id))));
     if (found !== 'unreadable') notices.push(...found);
   }
   const issuers = await describeIssuers(hub);
@@ -89,13 +89,19 @@ export async function listNotices(hub: Deps, sinceMs: number): Promise<Notice[]>
 }
 
 /** `hasWayBack`: this is the first leg of a database rotation, and the second leg has started. */
-async function describeRotation(hub: Deps, id: string, hasWayBack: boolean): Promise<Notice[]> {
-  const rotation = await findRotation(hub.db, hub.vault, id);
+async function describeRotation(
+  hub: Deps,
+  listed: { readonly id: string; readonly phase: string },
+  hasWayBack: boolean,
+): Promise<Notice[]> {
+  const rotation = await findRotation(hub.db, hub.vault, listed.id);
   if (rotation === undefined || isRehearsal(rotation)) return [];
   const cutOff = describeCutOff(rotation, await readCutOff(hub, hub.db, rotation));
+  if (isRunning(rotation)) return [...cutOff, ...(await describeNeeds(hub, rotation))];
+  // It has ended since it was listed, so only the next round knows whether a second leg follows.
+  if (rotation.phase !== listed.phase) return cutOff;
   // The second leg announces the end. After a leak the first leg does too, because it disables the leaked version.
-  if (hasWayBack && rotation.reason !== 'leak') return cutOff;
-  return [...cutOff, ...(isRunning(rotation) ? await describeNeeds(hub, rotation) : [describeEnd(rotation)])];
+  return hasWayBack && rotation.reason !== 'leak' ? cutOff : [...cutOff, describeEnd(rotation, hasWayBack)];
 }
 
 function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] {
@@ -106,8 +112,9 @@ function describeCutOff(rotation: Rotation, hosts: readonly string[]): Notice[] 
   return [{ key: `${rotation.id} cut_off`, type: 'rotation.caller_refused', text, data }];
 }
 
-function describeEnd(rotation: Rotation): Notice {
-  const text = `${titleOf(rotation)} ${rotation.phase === 'done' ? 'is done' : 'was rolled back'}.`;
+function describeEnd(rotation: Rotation, hasWayBack: boolean): Notice {
+  const done = hasWayBack ? 'has disabled the leaked version. Programs then return to the original login' : 'is done';
+  const text = `${titleOf(rotation)} ${rotation.phase === 'done' ? done : 'was rolled back'}.`;
   return { key: `${rotation.id} ended`, type: 'rotation.ended', text, data: dataOf(rotation) };
 }
 

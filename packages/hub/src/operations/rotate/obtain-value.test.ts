@@ -491,12 +491,30 @@ describe('the way back to the original login', () => {
     expect(orders.findLast(({ request }) => request !== null)?.returns).toBe(true);
   });
 
+  it('announces no end for a first leg that ends while the notices are read', async () => {
+    await start();
+    await reach('disable');
+    let queries = 0;
+    const db = hub.db.withPlugin({
+      transformQuery: ({ node }) => node,
+      async transformResult({ result }) {
+        if (++queries === 1) await reach('planned');
+        return result;
+      },
+    });
+    const notices = await listNotices({ ...hub, db }, 0);
+    expect(notices.filter(({ type }) => type === 'rotation.ended')).toEqual([]);
+    await reach('done');
+    expect(await ended()).toEqual([3]);
+  });
+
   it('has no deadline after a leak, and gives way to another leak', async () => {
     issuer.away = [2, 3];
     const { id } = await leak();
     await reachWayBack();
     expect(await status()).toMatchObject({ verifyUntil: null, leg: { followsLeak: true } });
     expect(await ended()).toEqual([2]);
+    expect((await listNotices(hub, 0))[0]?.text).toContain('has disabled the leaked version. Programs then return');
     await leak();
     await reach('done');
     expect(await status()).toMatchObject({ rotation: { id: `${id}-back2`, to: 4 }, leg: { other: `${id}-back` } });
