@@ -169,7 +169,10 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
     'The hub cannot use the value that the issuer created: {place}.',
     'The issuer destroys that value. Fix the cause, and repeat the command that started the rotation.',
   ],
-  issuer_problem: ['The issuer failed at this step: {place}.', 'Fix the cause. The issuer retries by itself.'],
+  issuer_problem: [
+    'The issuer failed at this step: {place}.',
+    'The issuer retries by itself once you have fixed that. What it needs is in docs/reference/issuers.md.',
+  ],
   login_test_pending: ['The host has not tested the new login yet.', wait],
   new_login_refused: [
     'From this host, the old login works, but {version} fails: {place}.',
@@ -177,7 +180,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   old_login_connected: [
     'There are open connections with {version} from {program}.',
-    'Make that program reconnect with its token file. PgBouncer closes idle connections after `server_idle_timeout`, or on `RECONNECT`.',
+    'Make that program reconnect with its token file. If it keeps a pool, close its idle connections too.',
   ],
   revoke_by_hand: [
     'It is time to revoke {version}, which still works.',
