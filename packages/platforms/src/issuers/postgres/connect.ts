@@ -1,7 +1,10 @@
 /** Short connections to PostgreSQL for its issuer. */
 import { addAbortListener } from 'node:events';
+import { unescape as decode } from 'node:querystring';
 import { decodeText } from '@rollcall/core/text';
 import pg from 'pg';
+import { parseIntoClientConfig } from 'pg-connection-string';
+import { withSystemRoots } from '../../adapters/dial.ts';
 import type { ServerAddress } from '../../database-settings.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import type { Query, Target } from './sql.ts';
@@ -42,7 +45,7 @@ export function addressOf(postgres: string): ServerAddress {
 export function createConnect(server: Endpoint, context: ConnectPorts): Open {
   const { timeoutMs, signal, clock } = context;
   const session = async <T>(url: URL, act: Act<T>): Promise<T> => {
-    const client = new pg.Client({ connectionString: url.href });
+    const client = new pg.Client(configOf(url));
     // The pending call gets the same error. Without a listener, Node would end the process.
     client.on('error', () => undefined);
     const stop = () => client.connection.stream.destroy(new Error(`PostgreSQL did not answer within ${timeoutMs} ms`));
@@ -80,15 +83,21 @@ export function createConnect(server: Endpoint, context: ConnectPorts): Open {
   };
 }
 
+function configOf(url: URL): pg.ClientConfig {
+  const config = parseIntoClientConfig(url.href);
+  return typeof config.ssl === 'object' ? { ...config, ssl: withSystemRoots(config.ssl) } : config;
+}
+
 /** Takes no parameters from a login, because they come from the hub and can name files. */
 async function urlOf(
   { postgres = '', passwordFile, address, isConsole }: Endpoint,
   target: Target,
   { timeoutMs, readFile }: ConnectPorts,
 ): Promise<URL> {
-  const { application, login, asCaller } = target;
+  const { application, login, asCaller, setsRole } = target;
   const url = new URL(postgres);
   const set = (name: string, value: string) => url.searchParams.set(name, value);
+  replaceSystemRoot(url.searchParams);
   if (url.searchParams.get('sslmode') === 'prefer') url.searchParams.delete('sslmode');
   set('uselibpqcompat', 'true');
   set('application_name', application);
@@ -98,7 +107,9 @@ async function urlOf(
   }
   if (login === undefined) {
     // The logins can create functions in other schemas. And a statement must not take effect after the issuer gave up.
-    const options = `-c search_path=pg_catalog -c statement_timeout=${timeoutMs}`;
+    let options = `-c search_path=pg_catalog -c statement_timeout=${timeoutMs}`;
+    const user = url.searchParams.get('user') ?? decode(url.username);
+    if (setsRole === true) options += ` -c role=${user.replaceAll(/[\s\\]/g, '\\$&')}`;
     // A dead synchronous standby would keep a leaked login alive. The issuer waits for standbys by itself.
     if (isConsole !== true) set('options', `${options} -c synchronous_commit=local`);
     if (passwordFile !== undefined) set('password', decodeText(await readFile(passwordFile))?.trim() ?? '');
@@ -113,4 +124,14 @@ async function urlOf(
     if (new URLSearchParams(login.parameters).get('sslmode') === 'disable') set('sslmode', 'disable');
   }
   return url;
+}
+
+/** The driver would take libpq's `sslrootcert=system` for a file. */
+function replaceSystemRoot(parameters: URLSearchParams): void {
+  if (parameters.get('sslrootcert') !== 'system') return;
+  // Anyone can get a certificate for some name from a public CA.
+  if ((parameters.get('sslmode') ?? 'verify-full') !== 'verify-full')
+    throw new Error('sslrootcert=system needs sslmode=verify-full');
+  parameters.delete('sslrootcert');
+  parameters.set('sslmode', 'verify-full');
 }

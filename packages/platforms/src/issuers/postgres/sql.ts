@@ -10,6 +10,8 @@ export interface Target {
   readonly login?: PostgresLogin;
   /** Uses the address in `login`, which may be that of a pooler, instead of the server's. */
   readonly asCaller?: boolean;
+  /** The issuer's own session begins with the setting `role`, as that of a second login does. */
+  readonly setsRole?: boolean;
 }
 
 /** Runs `act` on a new connection, and closes it. Errors of the server have `code` and `routine`. */

@@ -1,6 +1,7 @@
 /** A host's test of a login. It sends no statement, so a pooler does not pass its name on to a server connection. */
 import { LOGIN_TEST, type LoginTarget } from '@rollcall/core/internal/login-test';
 import pg from 'pg';
+import { withSystemRoots } from '../../adapters/dial.ts';
 
 export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<void> {
   const { host, port, user, password, dbname, tls } = target;
@@ -12,7 +13,7 @@ export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<
       password: () => password,
       // The default is the name of the user, which would fail only for the new login.
       database: dbname || 'postgres',
-      ssl: usesTls && { rejectUnauthorized: tls === 'verified' },
+      ssl: usesTls && withSystemRoots({ rejectUnauthorized: tls === 'verified' }),
       application_name: LOGIN_TEST,
       connectionTimeoutMillis: timeoutMs,
     });
