@@ -3,6 +3,8 @@
 export interface OwnRefusal {
   readonly user: string;
   readonly atMs: number;
+  /** The server may see the address of a pooler, and not that of the issuer. */
+  readonly isRelayed?: boolean;
 }
 
 export interface OwnRefusals {

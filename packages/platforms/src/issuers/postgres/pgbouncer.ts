@@ -28,7 +28,7 @@ export interface PgBouncer {
   read(dbname: string): Promise<Pools>;
   /** Throws the remedy if it cannot. */
   endClients(login: PostgresLogin): Promise<void>;
-  /** A warning if it takes the password of one of these roles from its own file. */
+  /** Warns if it takes the password of one of these roles from its own file, or cannot end a leaked client. */
   warn(logins: readonly string[]): Promise<string[]>;
 }
 
@@ -101,18 +101,24 @@ export function createPgBouncer(
 
     warn: (logins) =>
       connect({ application }, async (query) => {
-        const known = (await query<{ name: string }>('SHOW USERS')).find((user) => logins.includes(user.name));
-        if (known === undefined) return [];
         const [row] = await query<{ version: string }>('SHOW VERSION');
-        if (Number(/ 1\.(\d+)/.exec(row?.version ?? '')?.[1]) < 23)
-          return [
+        const minor = Number(/ 1\.(\d+)/.exec(row?.version ?? '')?.[1]);
+        const known = (await query<{ name: string }>('SHOW USERS')).find((user) => logins.includes(user.name));
+        const warnings: string[] = [];
+        if (known !== undefined && minor < 23)
+          warnings.push(
             `${name} has ${known.name} in its own list of users, so it will not know the new login. ${USE_AUTH_QUERY}`,
-          ];
+          );
         // Later versions may also list the users that they have looked up.
-        if ((await settingOf(query, 'auth_user')) !== '') return [];
-        return [
-          `${name} will not know the new login, unless the database has its own \`auth_user\`. ${USE_AUTH_QUERY}`,
-        ];
+        else if (known !== undefined && (await settingOf(query, 'auth_user')) === '')
+          warnings.push(
+            `${name} will not know the new login, unless the database has its own \`auth_user\`. ${USE_AUTH_QUERY}`,
+          );
+        if (minor < 24)
+          warnings.push(
+            `${name} cannot end single clients. After a leak, you would have to drop all clients of the database. Update it to 1.24 or later.`,
+          );
+        return warnings;
       }),
   };
 }

@@ -4,9 +4,9 @@ import type { PostgresLogin } from '@rollcall/core/issuers';
 import { formatServerAddress } from '../../database-settings.ts';
 import { describeError } from '../../error-text.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
-import { createConnect } from './connect.ts';
+import { addressOf, createConnect } from './connect.ts';
 import { createPgBouncer, type PgBouncer, type Pools, USE_AUTH_QUERY } from './pgbouncer.ts';
-import type { Servers } from './servers.ts';
+import { noteRefusals, type Servers } from './servers.ts';
 import type { PostgresSettings } from './settings.ts';
 
 export interface Poolers {
@@ -15,6 +15,8 @@ export interface Poolers {
   probe(login: PostgresLogin, isNew: boolean): Promise<void>;
   /** Never rejects. `unseen` names the poolers whose clients are missing. */
   read(dbname: string): Promise<{ readonly pools: readonly Pools[]; readonly unseen: readonly string[] }>;
+  /** The address of a pooler at which this password works. One that does not answer is among the `unseen`. */
+  findAccepting(login: PostgresLogin): Promise<string | undefined>;
   warn(): Promise<string[]>;
 }
 
@@ -29,11 +31,14 @@ interface Finding {
 /** A pooler announces a process id of its own, and a relay passes the server's on. */
 const PROBE = 'select pg_backend_pid() as pid, session_user as user';
 
+/** If the server refuses a login, PgBouncer lets its client wait. */
+const DISABLED_TEST_MS = 5_000;
+
 export function createPoolers(
   settings: PostgresSettings,
   context: IssuerContext,
   application: string,
-  { all }: Servers,
+  { all, primary }: Servers,
 ): Poolers {
   const servers = all.map(({ name }) => name);
   const passwordFile = settings.pgbouncerPasswordFile ?? settings.passwordFile;
@@ -86,8 +91,29 @@ export function createPoolers(
     );
   };
 
+  /** `postgres` gives the options for TLS. */
+  const works = async (postgres: string, login: PostgresLogin): Promise<boolean> => {
+    const open = createConnect({ postgres }, { ...context, timeoutMs: DISABLED_TEST_MS });
+    const logIn = noteRefusals(open, (await primary()).ownRefusals, context);
+    return logIn({ application, login, asCaller: true }, (query) => query(PROBE)).then(Boolean, () => false);
+  };
+
+  const findAccepting: Poolers['findAccepting'] = async (login) => {
+    const places = (settings.pgbouncer ?? []).map((url) => ({ url, ...addressOf(url) }));
+    if (found !== undefined && found.kind !== 'direct')
+      places.push({ url: settings.postgres ?? '', host: login.host, port: Number(login.port) });
+    const answers = places.map(async ({ url, host, port }) => {
+      const there = { ...login, host, port: String(port) };
+      // Where any password works, this one gives no access.
+      const isChecked = async (): Promise<boolean> => !(await works(url, { ...there, password: 'wrong' }));
+      return (await works(url, there)) && (await isChecked()) ? formatServerAddress({ host, port }) : undefined;
+    });
+    return (await Promise.all(answers)).find(Boolean);
+  };
+
   return {
     consoles,
+    findAccepting,
     async probe(login, isNew) {
       await probe(login, isNew);
       retryWith = found?.kind === 'unknown' && consoles.length > 0 ? login : undefined;

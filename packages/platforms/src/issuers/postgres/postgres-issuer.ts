@@ -4,7 +4,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import { withLogin } from '@rollcall/core/internal/credentials';
 import { type PostgresLogin, postgresLoginOf } from '@rollcall/core/issuers';
 import { describeError } from '../../error-text.ts';
-import type { Attempt, Changes, Course, Ending, Issuer, ListedCredential } from '../../issuer.ts';
+import type { Attempt, Course, Ending, Issuer, ListedCredential } from '../../issuer.ts';
 import { assertChangeable, findExtraPrivilege } from './compare-roles.ts';
 import { createSessionEnder, terminateSessions } from './end-sessions.ts';
 import type { PostgresPorts } from './postgres-usage.ts';
@@ -63,6 +63,11 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     throw new Error(`${describeError(error)}; run the script from \`rollcall agent issuer-setup ${ports.secret}\``);
   };
 
+  const enableRole = async (query: Query, user: string, password: string): Promise<void> => {
+    const verifier = scramVerifier(password, ports.random(16));
+    await query(`alter role ${quoteName(user)} login valid until 'infinity' password '${verifier}'`);
+  };
+
   /** Leaves its transaction open. Returns why a setting could not be copied, if one could not. */
   const prepare = async (query: Query, step: Copy, password: string): Promise<string | undefined> => {
     const { to } = step;
@@ -77,9 +82,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     if (role === undefined) await query(`create role ${name}`);
     const isMember = (await query(`select where pg_has_role($1::name, $2::name, 'member')`, [to, owner])).length > 0;
     if (!isMember) await query(`grant ${quoteName(owner)} to ${name}`);
-    await query(
-      `alter role ${name} login valid until 'infinity' password '${scramVerifier(password, ports.random(16))}'`,
-    );
+    await enableRole(query, to, password);
     return copySettings(query, step);
   };
 
@@ -110,7 +113,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       if (obstacle !== undefined) throw new Error(obstacle);
       // A session that locks its own role must not hold up the issuer.
       await query(`set local lock_timeout = '2s'`);
-      await disableRole(query, step.from, '');
+      await disableRole(query, step.from);
       await query('rollback');
       passedWith = access;
     }).catch(explainDenial);
@@ -127,39 +130,36 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     return enabled.map((id) => ({ id, isKnown: known.some((value) => postgresLoginOf(value)?.user === id) }));
   };
 
-  const disableRole = async (query: Query, user: string, options: string): Promise<void> => {
+  /** A pooler that looks up passwords may ignore their expiry, so the password goes too. */
+  const disableRole = async (query: Query, user: string): Promise<void> => {
     if ((await findRole(query, user)) === undefined) return;
-    await query(`alter role ${quoteName(user)} ${disablingOption(user, owner)} ${options}`);
+    await query(`alter role ${quoteName(user)} ${disablingOption(user, owner)} password null`);
   };
 
   const endOwnerSessions = createSessionEnder(ports);
-  const end =
-    (options: string) =>
-    async (value: string, { keep, isUrgent }: Ending) => {
-      const { user } = loginOf(value);
-      if (keep.some((other) => postgresLoginOf(other)?.user === user)) return;
-      await asAdmin(async (query) => {
-        // A session can lock its own role in an open transaction. If this fails, disabling must still be tried.
-        if (isUrgent) await terminateSessions(query, user).catch(() => undefined);
-        await disableRole(query, user, options);
-        if (!isUrgent) return;
-        if (user !== owner) return terminateSessions(query, user);
-        // The methods trust, ldap and pam ignore the expiry. Ending a leak matters more than the owner's jobs.
-        if (await test(value).catch(() => false)) await query(`alter role ${quoteName(user)} nologin`);
-        await endOwnerSessions(query, user);
-      });
-    };
-
-  const enable: Changes['enable'] = async (value, { isRestored = false } = {}) => {
-    const { user, password } = loginOf(value);
-    const expiry = user === owner ? ` valid until 'infinity'` : '';
+  const end = async (value: string, { keep, isUrgent }: Ending): Promise<void> => {
+    const { user } = loginOf(value);
+    if (keep.some((other) => postgresLoginOf(other)?.user === user)) return;
     await asAdmin(async (query) => {
-      // Someone may use the password of a role that can log in.
-      const setsPassword = isRestored && !isEnabled(await findRole(query, user), owner);
-      const option = setsPassword ? ` password '${scramVerifier(password, ports.random(16))}'` : '';
-      await query(`alter role ${quoteName(user)} login${expiry}${option}`);
+      // A session can lock its own role in an open transaction. If this fails, disabling must still be tried.
+      if (isUrgent) await terminateSessions(query, user).catch(() => undefined);
+      await disableRole(query, user);
+      if (!isUrgent) return;
+      if (user !== owner) return terminateSessions(query, user);
+      // The methods trust, ldap and pam ignore the expiry. Ending a leak matters more than the owner's jobs.
+      if (await test(value).catch(() => false)) await query(`alter role ${quoteName(user)} nologin`);
+      await endOwnerSessions(query, user);
+      // One of those sessions may have set another password.
+      await disableRole(query, user);
     });
   };
+
+  const enable = (value: string): Promise<void> =>
+    asAdmin(async (query) => {
+      const { user, password } = loginOf(value);
+      // Someone may use the password of a role that can log in.
+      if (!isEnabled(await findRole(query, user), owner)) await enableRole(query, user, password);
+    });
 
   /** Also copies what has changed since `create`. */
   const assertEqual = async (query: Query, step: Copy, actsAs: string): Promise<void> => {
@@ -179,11 +179,12 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     test,
     check,
     list,
-    warn: (current, course) => asAdmin((query) => listRoleWarnings(query, stepOf(current, course), course)),
+    warn: (current, course) =>
+      connect({ application, setsRole: true }, (query) => listRoleWarnings(query, stepOf(current, course), course)),
     original: logins.includes(owner)
       ? { name: owner, isLoginOf: (value) => postgresLoginOf(value)?.user === owner }
       : undefined,
-    changes: { create, enable, disable: end(''), destroy: end('password null') },
+    changes: { create, enable, disable: end, destroy: end },
 
     async assertUsable(value, before) {
       if (before === undefined) return;

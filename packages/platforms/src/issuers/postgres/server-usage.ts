@@ -57,9 +57,8 @@ export function createServerUsage(
 
   const isOfCaller = (login: LoggedLogin): boolean => {
     if (login.refusal !== undefined) {
-      const own = [ownAddress, 'unknown'].includes(login.address)
-        ? ownRefusals.findIndex(({ user }) => user === login.user)
-        : -1;
+      const isFromHere = [ownAddress, 'unknown'].includes(login.address);
+      const own = ownRefusals.findIndex(({ user, isRelayed }) => user === login.user && (isFromHere || isRelayed));
       if (own >= 0) ownRefusals.splice(own, 1);
       return own < 0;
     }

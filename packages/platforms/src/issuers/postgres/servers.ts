@@ -55,10 +55,14 @@ export function createServers(settings: PostgresSettings, context: IssuerContext
 }
 
 /** Stores each login before it tries it. Otherwise, the next start would take its refusal for that of a caller. */
-function noteRefusals(open: Open, list: OwnRefusal[], { clock, signal, ownRefusals }: IssuerContext): Open {
+export function noteRefusals(open: Open, list: OwnRefusal[], { clock, signal, ownRefusals }: IssuerContext): Open {
   return async (target, act) => {
     if (target.login === undefined) return open(target, act);
-    const entry = { user: target.login.user, atMs: Math.floor(clock.now()) };
+    const entry = {
+      user: target.login.user,
+      atMs: Math.floor(clock.now()),
+      ...(target.asCaller && { isRelayed: true }),
+    };
     if (list.push(entry) > REMEMBERED_REFUSALS) list.shift();
     await ownRefusals?.save();
     let mayBeRefused = false;

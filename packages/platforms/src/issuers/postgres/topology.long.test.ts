@@ -259,7 +259,7 @@ for (const version of [15, 18] as const) {
 
         const { issuer, current, look, uses, warn, disable } = await open({ pgbouncer, replicas, logQuery });
         await issuer.assertUsable(current, undefined);
-        expect(await warn()).not.toMatch(/pooler|PgBouncer/);
+        expect(await warn()).not.toMatch(/pooler|PgBouncer(?! at \S+ cannot end single clients)/);
         await expect.poll(look, WAIT).toBe('');
         expect(await primary.query(`select from pg_stat_activity where usename = 'pooled'`)).not.toEqual([]);
         await queryOnce(urlOf('pooled', port), 'select', 'job');

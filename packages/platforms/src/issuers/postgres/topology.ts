@@ -120,6 +120,12 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
     const [reason, failure] = await Promise.all([endAtStandbys(value, login, ending), endAtPoolers(login, ending)]);
     if (failure !== undefined) throw new Error(failure);
     if (reason !== undefined) throw new NotYet(reason);
+    // A pooler can have its own copy of the password, and need none at the server.
+    const address = await poolers.findAccepting(login);
+    if (address !== undefined)
+      throw new Error(
+        `the pooler at ${address} still accepts the password; remove ${login.user} from its own users, such as PgBouncer's auth_file, and restart it`,
+      );
   };
 
   return {
