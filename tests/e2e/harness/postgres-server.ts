@@ -18,6 +18,8 @@ export interface PostgresServer {
   /** By default as the superuser. */
   query<Row>(text: string, user?: string): Promise<Row[]>;
   psql(script: string, user?: string): Promise<ToolRan>;
+  /** Crashes the server, and waits until it has started again. */
+  restart(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -32,8 +34,8 @@ export async function startPostgresServer(
   version: PostgresVersion,
   settings: readonly string[] = [],
   primary?: PostgresServer,
+  programs = findPostgres(version),
 ): Promise<PostgresServer> {
-  const programs = findPostgres(version);
   if (programs === undefined) throw new Error(`PostgreSQL ${version} is not installed`);
   const flags = ['fsync=off', 'shared_buffers=16MB', 'log_connections=on', ...settings].flatMap((one) => ['-c', one]);
   if (primary !== undefined) flags.push(primary.dir, String(primary.port));
@@ -41,8 +43,13 @@ export async function startPostgresServer(
     env: { ...process.env, PATH: programs },
   });
   const ended = once(child, 'exit');
-  const url = String(await Promise.race([once(child.stdout, 'data'), once(child.stderr, 'data')])).trim();
-  if (!url.startsWith('postgres://')) throw new Error(url);
+  const failed = once(child.stderr, 'data');
+  const awaitUrl = async (): Promise<string> => {
+    const line = String(await Promise.race([once(child.stdout, 'data'), failed])).trim();
+    if (!line.startsWith('postgres://')) throw new Error(line);
+    return line;
+  };
+  const url = await awaitUrl();
   const socket = new URLSearchParams(url.split('?')[1]);
   const dir = socket.get('host') ?? '';
   const urlOf = (user = 'postgres'): string => url.replace('postgres@', `${encodeURIComponent(user)}@`);
@@ -52,6 +59,10 @@ export async function startPostgresServer(
     log: join(dir, 'server.log'),
     query: (text, user) => queryOnce(urlOf(user), text),
     psql: (input, user) => runTool(join(programs, 'psql'), ['-XwAtq', urlOf(user)], { input }),
+    async restart() {
+      child.kill('SIGUSR2');
+      await awaitUrl();
+    },
     async stop() {
       child.stdin.end();
       await ended;
