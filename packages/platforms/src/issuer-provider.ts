@@ -31,6 +31,7 @@ export interface IssuerContext {
   readonly mark: string;
   /** Missing without a state directory. */
   readonly ownRefusals?: OwnRefusals | undefined;
+  readonly serverFiles?: ServerFiles | undefined;
   /** For one step. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -40,6 +41,12 @@ export interface IssuerContext {
   readonly run: Run;
   readonly readFile: (path: string) => Promise<Uint8Array>;
   readonly followLog: (options: LogOptions) => LogFollower;
+}
+
+/** What an issuer has learned about the files of its servers. It updates this in place, and the agent stores it. */
+export interface ServerFiles {
+  /** By server. `all` stands for whatever the issuer finds there next. Absent in a journal of 0.4. */
+  contents?: Record<string, readonly string[] | 'all'>;
 }
 
 /** The files and variables in which a database's clients expect a login. */

@@ -33,7 +33,7 @@ export interface Issuer {
     versions: readonly HeldVersion[],
     cursor: UsageCursor,
     note: (use: Use) => void,
-    leniency?: Leniency,
+    situation?: Leniency & { readonly phase?: string | null },
   ): Promise<Coverage>;
   /** Whether callers of `before` get in with `value` from their addresses. Called after `usage`. */
   admits?(value: string, before: string): Promise<Admission>;
@@ -109,8 +109,36 @@ export interface UsageCursor {
   listed?: readonly string[];
   /** The last reading of each source of counters. */
   counters?: Readonly<Record<string, Tally>>;
+  unseen?: UnseenLogins;
   /** Set when uses were missed, so that the quiet window starts again. */
   hasMissed?: boolean;
+}
+
+/** For a system that counts logins without naming their users. */
+export interface UnseenLogins {
+  /** The last one of each server, and the phase at that time. */
+  readonly readings: Record<string, LoginReading>;
+  phase: string;
+  count: number;
+  /** When `count` last grew. */
+  lastMs: number;
+  /** A server that has lost its counts during this rotation. */
+  resetAt?: string | undefined;
+}
+
+export interface LoginReading {
+  readonly all: LoginCounts;
+  readonly own: LoginCounts;
+  /** The highest id of a connection, and the ids of those that have yet to log in. */
+  readonly lastId: number;
+  readonly waiting: readonly string[];
+}
+
+export interface LoginCounts {
+  /** Changes when the counts start again. */
+  readonly epoch: string;
+  readonly connections: number;
+  readonly logins: number;
 }
 
 export interface Coverage {

@@ -83,8 +83,8 @@ export async function collectUsage(
   };
 
   // The cursor has moved even if the call fails.
-  const leniency = { isLenient: order.isStrict !== true };
-  const { delayMs, gaps } = await issuer.usage(versions, journal.cursor, note, leniency).finally(() => {
+  const situation = { isLenient: order.isStrict !== true, phase: order.phase };
+  const { delayMs, gaps } = await issuer.usage(versions, journal.cursor, note, situation).finally(() => {
     journal.callers = [...tables.values()].flatMap((table) => table.values()).sort(newestFirst);
   });
   noteUsesRead(order, journal);

@@ -8,6 +8,7 @@ export type {
   ListedCredential,
   OwnRefusal,
   OwnRefusals,
+  ServerFiles,
   UsageCursor,
   Use,
 } from '@rollcall/platforms/internal/issuers';

@@ -3,7 +3,7 @@ import { encodeHex } from '@rollcall/core/bytes';
 import type { IssuerRefusal } from '@rollcall/core/internal/issuer-refusals';
 import type { IssuerCaller } from '@rollcall/core/issuers';
 import type { Random } from '@rollcall/core/ports';
-import type { Attempt, OwnRefusal, UsageCursor } from './issuer.ts';
+import type { Attempt, OwnRefusal, ServerFiles, UsageCursor } from './issuer.ts';
 
 export interface Journal {
   /** Tells the issuer's own logins from those of callers. */
@@ -23,6 +23,7 @@ export interface Journal {
   readonly cursor: UsageCursor;
   /** By server. */
   ownRefusals?: Record<string, OwnRefusal[]>;
+  serverFiles?: ServerFiles;
   session: string;
   /** The codes of the last gaps. */
   gaps: readonly string[];
@@ -44,6 +45,7 @@ export function newJournal(random: Random): Journal {
     values: {},
     destroyed: [],
     cursor: {},
+    serverFiles: { contents: {} },
     gaps: [],
     rotation: null,
     callers: [],

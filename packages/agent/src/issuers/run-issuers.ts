@@ -15,7 +15,7 @@ import type { StateDirectory } from '../state/load.ts';
 import { type InTurn, takeTurns } from '../stores/take-turns.ts';
 import { checkIssuer, type IssuerCheck } from './check-issuer.ts';
 import { followOrder, type OrderPorts, type Outcome, type Reached } from './follow-order.ts';
-import type { Issuer, OwnRefusals } from './issuer.ts';
+import type { Issuer, OwnRefusals, ServerFiles } from './issuer.ts';
 import { type Journal, newJournal } from './journal.ts';
 
 export interface IssuerPorts {
@@ -24,7 +24,7 @@ export interface IssuerPorts {
   readonly log: Log;
   readonly place: StateDirectory;
   readonly takeLock: () => Promise<void>;
-  readonly open: (config: IssuerConfig, mark: string, ownRefusals: OwnRefusals) => Promise<Issuer>;
+  readonly open: (config: IssuerConfig, mark: string, ownRefusals: OwnRefusals, files: ServerFiles) => Promise<Issuer>;
 }
 
 export interface Issuers {
@@ -190,6 +190,7 @@ async function openIssuer(
     },
     save: () => inTurn(save).catch(() => undefined),
   };
-  const issuer = await open(config, journal.mark, ownRefusals);
+  journal.serverFiles ??= {};
+  const issuer = await open(config, journal.mark, ownRefusals, journal.serverFiles);
   return { issuer, journal, save, clock, random, alternates: config.alternates };
 }

@@ -3,7 +3,7 @@ import { issuerProviderOf } from '@rollcall/platforms/internal/issuers';
 import type { IssuerConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom as random } from '@rollcall/protocol/adapters/random';
-import type { Issuer, OwnRefusals } from '../../issuers/issuer.ts';
+import type { Issuer, OwnRefusals, ServerFiles } from '../../issuers/issuer.ts';
 import { type IssuerPorts, type Issuers, runIssuers } from '../../issuers/run-issuers.ts';
 import { createLogFollower } from '../../services/follow-log.ts';
 import { datedLogFiles } from '../logs/log-files.ts';
@@ -18,7 +18,7 @@ export function startIssuers(
   signal: AbortSignal,
 ): Issuers {
   return runIssuers(
-    { ...ports, random, open: (config, mark, ownRefusals) => openSystemIssuer(config, mark, signal, ownRefusals) },
+    { ...ports, random, open: (config, mark, ...kept) => openSystemIssuer(config, mark, signal, ...kept) },
     configs,
     signal,
   );
@@ -29,6 +29,7 @@ export async function openSystemIssuer(
   mark: string,
   signal: AbortSignal,
   ownRefusals?: OwnRefusals,
+  serverFiles?: ServerFiles,
 ): Promise<Issuer> {
   const provider = issuerProviderOf(config);
   if (provider === undefined) throw new TypeError('issuers: the settings must choose exactly one provider');
@@ -37,6 +38,7 @@ export async function openSystemIssuer(
     secret,
     mark,
     ownRefusals,
+    serverFiles,
     timeoutMs,
     signal,
     clock: createSystemClock(),
