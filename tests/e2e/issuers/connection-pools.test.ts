@@ -50,7 +50,10 @@ const systems: readonly System[] = [
     start: () => startRedisLogin('redis'),
     async open(url) {
       const socket = { reconnectStrategy: false, connectTimeout: 60_000 } as const;
-      const pool = createClientPool({ url, name: 'web', socket, commandOptions: { timeout: 60_000 } }, { minimum: 2 });
+      const pool = createClientPool(
+        { url, name: 'web', socket, commandOptions: { timeout: 60_000 } },
+        { minimum: 2, maximum: 2 },
+      );
       await pool.connect();
       return { query: () => pool.sendCommand(['INCR', 'visits']), end: () => pool.close() };
     },
@@ -94,8 +97,6 @@ describe.runIf(findPostgres(15) && hasMysql('mariadb') && findRedis('redis'))('a
     );
     startAgent();
     for (const [name, { url }] of databases) await new IssuedSecret(fleet(), name).import(url);
-    const risk = { code: 'logins_unseen', who: ['all'], inAdvance: true, reason: 'jobs use token files' };
-    await fleet().ask('POST', '/v1/secrets/redis/accept', risk);
   }, 300_000);
   afterAll(() => Promise.all([...databases.values()].map(({ stop }) => stop())));
 
@@ -128,12 +129,9 @@ describe.runIf(findPostgres(15) && hasMysql('mariadb') && findRedis('redis'))('a
       }
 
       if (name === 'redis') {
-        const plan = await fleet().ask<{ unverified: unknown }>('GET', '/v1/secrets/redis/plan');
-        expect(plan.unverified).toContainEqual(expect.objectContaining({ code: 'logins_unseen' }));
         await until('the refusal is reported', async () => (await secret.show()).refusedCallers?.[0]);
         expect((await secret.show()).refusedCallers).toMatchObject([{ version: 3, address: '127.0.0.1', count: 1 }]);
         expect((await fleet().rollcall('status')).stdout).toMatch(/redis: .*at 127\.0\.0\.1 was refused/s);
-        return;
       }
       old = secret.read('url');
       await secret.start();
@@ -141,6 +139,13 @@ describe.runIf(findPostgres(15) && hasMysql('mariadb') && findRedis('redis'))('a
         const { rotation, blockers } = await secret.status();
         return rotation.phase === 'observe' && blockers.length === 0;
       });
+      if (name === 'redis') {
+        await until('the missed jobs are counted', async () => {
+          expect(await runJob(old)).toBe(true);
+          return /has\s+missed\s+\d+\s+login/.test((await fleet().rollcall('rotation', 'status', name)).stdout);
+        });
+        return;
+      }
       // Without performance_schema, MariaDB counts logins but not their addresses.
       const from = name === 'mariadb' ? 'unknown' : '127.0.0.1';
       await until(`the job of ${name} is named`, async () => {

@@ -10,7 +10,9 @@ export REDISCLI_AUTH
 
 echo "listen_addresses = '$address'" >> /etc/postgresql/15/main/postgresql.conf
 echo "host shop +app,rollcall $address/24 scram-sha-256" >> /etc/postgresql/15/main/pg_hba.conf
-printf '%s\n' "bind 127.0.0.1 $address" "requirepass $REDISCLI_AUTH" >> /etc/redis/redis.conf
+printf '%s\n' "bind 127.0.0.1 $address" 'aclfile /var/lib/redis/users.acl' >> /etc/redis/redis.conf
+echo "user default on >$REDISCLI_AUTH ~* &* +@all" > /var/lib/redis/users.acl
+chown redis /var/lib/redis/users.acl
 systemctl start postgresql@15-main redis-server
 sql << SQL
 create role app login password '$database_password';
@@ -28,7 +30,7 @@ rollcall agent issuer-setup app-db | sql -d shop
 echo "alter role rollcall password '$(cat /etc/rollcall/postgres-password)'" | sql
 rollcall agent issuer-setup cache | redis-cli
 printf '>%s' "$(cat /etc/rollcall/redis-password)" | redis-cli -x ACL SETUSER rollcall
-redis-cli CONFIG REWRITE
+redis-cli ACL SAVE
 systemctl reload postgresql@15-main
 systemctl restart rollcall-agent
 
@@ -39,4 +41,4 @@ REDIS_URL=redis://app:$redis_password@control:6379/0
 ENV
 rollcall secret import app-db --env-file /run/first.env --variable DATABASE_URL --issuer control --used-by "$@"
 rollcall secret import cache --env-file /run/first.env --variable REDIS_URL --issuer control --used-by "$@"
-rollcall rotation accept cache logins_unseen --for issuer:control --reason 'Redis keeps no record of logins'
+rollcall rotation accept cache logins_unseen --for issuer:control --reason 'Short jobs get the login from Rollcall'

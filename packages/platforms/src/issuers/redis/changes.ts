@@ -1,11 +1,17 @@
 /** Changes users at every server, and saves them there. */
 
 import { atEach, type Server } from './servers.ts';
-import { type Account, hasAccount, hashOf, planAccount, readUsers, saveUsers, switchOn } from './users.ts';
+import type { UserFiles } from './user-files.ts';
+import { type Account, hasAccount, hashOf, planAccount, readUsers, switchOn } from './users.ts';
 
 export class UserChanges {
   /** Steps repeat with each order, and a file should not be rewritten each time. After a crash, nothing counts as saved. */
   readonly #saved = new Set<string>();
+  readonly #files: UserFiles;
+
+  constructor(files: UserFiles) {
+    this.#files = files;
+  }
 
   /** Changes nothing unless every server can take the account. */
   async add(servers: readonly Server[], from: string, next: Account): Promise<void> {
@@ -13,7 +19,7 @@ export class UserChanges {
       const users = await readUsers(server);
       if (hasAccount(users, next)) return undefined;
       const rules = planAccount(users, from, next);
-      await saveUsers(server);
+      await this.#files.save(server);
       return rules;
     });
     await atEach(servers, async (server) => {
@@ -52,7 +58,7 @@ export class UserChanges {
           await server.send('EXEC');
         }
       } catch (error) {
-        await saveUsers(server).catch(() => undefined);
+        await this.#files.save(server).catch(() => undefined);
         throw error;
       }
       await this.#save(server);
@@ -77,7 +83,6 @@ export class UserChanges {
   }
 
   async #save(server: Server): Promise<void> {
-    if (!this.#saved.has(server.name)) await saveUsers(server);
-    this.#saved.add(server.name);
+    if (!this.#saved.has(server.name) && (await this.#files.save(server))) this.#saved.add(server.name);
   }
 }

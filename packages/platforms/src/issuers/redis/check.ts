@@ -1,26 +1,35 @@
 /** What a rotation would break. Reads only. */
 import { readClients, readSetting } from './replies.ts';
 import type { Server } from './servers.ts';
-import { type Account, findSaveCommand, hasAccount, hashOf, planAccount, readUsers, type Users } from './users.ts';
+import { PAGE } from './settings.ts';
+import type { UserFiles } from './user-files.ts';
+import { type Account, hasAccount, hashOf, planAccount, readUsers, type Users } from './users.ts';
 
-const PAGE = 'docs/reference/redis.md';
-
-export async function checkServer(server: Server, issuer: string, current: Account, next: Account): Promise<void> {
+export async function checkServer(
+  server: Server,
+  files: UserFiles,
+  issuer: string,
+  current: Account,
+  next: Account,
+): Promise<void> {
   const users = await readUsers(server);
   if (users.get(current.user)?.acceptsAny !== true) assertAccount(users, current);
   planAccount(users, current.user, next);
-  await assertHarmless(server, issuer, current, next);
+  await assertHarmless(server, files, issuer, current, next);
 }
 
 /** Throws if the end of `current` would not last, or would lock out others. After a leak, it must end anyway. */
-export async function assertHarmless(server: Server, issuer: string, current: Account, next: Account): Promise<void> {
+export async function assertHarmless(
+  server: Server,
+  files: UserFiles,
+  issuer: string,
+  current: Account,
+  next: Account,
+): Promise<void> {
   if (Number.parseInt(server.info['redis_version'] ?? '', 10) < 7)
     throw new Error('the issuer needs Redis 7 or Valkey');
-  const save = await findSaveCommand(server);
-  if (save === undefined)
-    throw new Error(
-      `a restart would bring back the old password, because the server has no file for its users; start it with an aclfile (${PAGE}#restarts)`,
-    );
+  const { command: save, obstacle } = await files.inspect(server);
+  if (save === undefined || obstacle !== undefined) throw new Error(obstacle);
   for (const command of [
     ['ACL', 'SETUSER', next.user],
     ['CLIENT', 'KILL', 'USER', current.user],
@@ -50,10 +59,7 @@ export function assertAccount(users: Users, account: Account): void {
 async function assertOwnLogins(server: Server, user: string): Promise<void> {
   const remedy = `would be locked out; give it its own user (${PAGE}#replicas)`;
   // A primary needs this setting after a failover.
-  if (
-    ((await readSetting(server, 'masteruser')) || 'default') === user &&
-    (await readSetting(server, 'masterauth')) !== ''
-  )
+  if (((await readSetting(server, 'masteruser')) || 'default') === user && (await readSetting(server, 'masterauth')))
     throw new Error(`replication logs in as ${user} with masterauth, and ${remedy}`);
   const peer = (await readClients(server)).find((client) => client.user === user && client.role !== 'caller');
   if (peer !== undefined) throw new Error(`the ${peer.role} at ${peer.address} logs in as ${user}, and ${remedy}`);

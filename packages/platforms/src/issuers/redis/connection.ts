@@ -73,6 +73,9 @@ export async function logIn(
     new Promise((resolve, reject) => {
       if (failure !== undefined) throw failure;
       waiting.push({ resolve, reject });
+      // Commands that are sent together share a packet, so the server runs them without a pause.
+      socket.cork();
+      queueMicrotask(() => socket.uncork());
       socket.write(`*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`);
     });
   try {

@@ -5,6 +5,7 @@ import { parseCredential } from '@rollcall/core/internal/credentials';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../../../../examples/quickstart/free-port.ts';
 import { issuerContract, openIssuer } from '../../../../../tests/contracts/issuer.ts';
+import { root } from '../../../../../tests/e2e/harness/child.ts';
 import {
   connectRedis,
   findRedis,
@@ -142,7 +143,11 @@ for (const flavor of ['redis', 'valkey'] as const) {
             .kill()
             .then(server.start)
             .then(() => accepted(...urls));
-        expect(await issuer.warn?.(old, {})).toEqual([expect.stringContaining('sends only the password')]);
+        expect(await issuer.warn?.(old, {})).toEqual(
+          ['sends only the password', ...(saves === 'config' ? ['has no aclfile', '`requirepass`'] : [])].map((text) =>
+            expect.stringContaining(text),
+          ),
+        );
         const passing = await create(issuer, old);
         expect(await afterRestart()).toEqual([true, true, false]);
         await disable(issuer, old, passing);
@@ -251,6 +256,20 @@ for (const flavor of ['redis', 'valkey'] as const) {
       expect(await accepted(atReplica, replica.urlOf('app_b', NEW))).toEqual([false, true]);
     });
 
+    it('tests a disabled password at the address in the credential', async () => {
+      const [server, other] = [await start(), await start()];
+      const [issuer, old] = [await open(server, {}), parseCredential(other.urlOf(''))];
+      const next = await create(issuer, old);
+      await expect(disable(issuer, old, next, true)).rejects.toThrow(`still works at ${addressOf(other)}`);
+      expect(await accepted(server.urlOf(''))).toEqual([false]);
+      for (const rule of ['nopass', 'resetpass']) {
+        await other.send('ACL', 'SETUSER', 'default', rule);
+        await disable(issuer, old, next);
+      }
+      await other.kill();
+      await disable(issuer, old, next);
+    });
+
     it('names the other nodes of a cluster, and changes them once they are listed', async () => {
       const node = (bus: number): Promise<RedisServer> =>
         start({ lines: ['cluster-enabled yes', `cluster-port ${bus}`] });
@@ -306,6 +325,27 @@ for (const flavor of ['redis', 'valkey'] as const) {
       ];
       await expect((await open(server, { redis })).test(old)).rejects.toThrow('self-signed');
       expect(await (await open(server, { redis: `${redis}&cacert=${cert}` })).test(old)).toBe(true);
+
+      // Node reads the machine's trust store once, so this needs a new process.
+      const script = `import { openIssuer } from './tests/contracts/issuer.ts';
+        const [settings, value] = JSON.parse(process.env.GIVEN);
+        console.log(await (await openIssuer(settings)).test(value));`;
+      const GIVEN = JSON.stringify([{ redis, passwordFile: server.settings.password_file }, old]);
+      const args = ['--conditions=rollcall-source', '--input-type=module', '-e', script];
+      const ran = await runTool(process.execPath, args, {
+        cwd: root,
+        env: { GIVEN, SSL_CERT_FILE: cert },
+        withinMs: 90_000,
+      });
+      expect(String(ran.stdout), ran.stderr).toBe('true\n');
+
+      // The address in a credential gets the password only with the TLS that the credential asks for.
+      await server.send('CONFIG', 'SET', 'tls-auth-clients', 'no');
+      const elsewhere = await open(await start(), {});
+      const url = `rediss://:${REDIS_PASSWORD}@127.0.0.1:${port}`;
+      const next = await create(elsewhere, parseCredential(url));
+      await disable(elsewhere, parseCredential(url), next);
+      await expect(disable(elsewhere, parseCredential(`${url}?ssl=require`), next)).rejects.toThrow('still works');
     });
   });
 }

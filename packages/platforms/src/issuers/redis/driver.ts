@@ -7,15 +7,19 @@ import type { IssuerContext } from '../../issuer-provider.ts';
 import { NotYet } from '../../not-yet.ts';
 import { UserChanges } from './changes.ts';
 import { assertAccount, assertHarmless, checkServer } from './check.ts';
-import { readClients, readSetting } from './replies.ts';
+import { assertEndedAtOwnAddress } from './own-address.ts';
 import { atEach, createVisit, describeMissed, type MissedServer, type Server } from './servers.ts';
 import { DEFAULT_USER, issuerUserOf, type RedisSettings, usersOf } from './settings.ts';
 import { findUnlisted, type UnlistedServer } from './topology.ts';
-import { findServerGaps, readOpenConnections, readRefusals } from './usage.ts';
+import { noteUnseen, readSight } from './unseen-logins.ts';
+import { findServerGaps, listOpenConnections, readRefusals } from './usage.ts';
+import { UserFiles } from './user-files.ts';
 import { type Account, hashOf, readUsers } from './users.ts';
+import { findWarnings } from './warnings.ts';
 
 export function openRedisIssuer(settings: RedisSettings, context: IssuerContext): Issuer {
-  const [visit, changes, logins] = [createVisit(settings, context), new UserChanges(), usersOf(settings)];
+  const files = new UserFiles(settings, context.serverFiles);
+  const [visit, changes, logins] = [createVisit(settings, context), new UserChanges(files), usersOf(settings)];
   const hasTwoUsers = logins.length > 1;
   const leavesDefault = hasTwoUsers && logins.includes(DEFAULT_USER);
 
@@ -65,7 +69,7 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
       visit(async (servers, missed) => {
         assertNoneMissed(missed);
         const [issuer, next] = [issuerUserOf(settings), accountOf(successorOf(current, '0'.repeat(64)))];
-        await atEach(servers, (server) => checkServer(server, issuer, accountOf(current), next));
+        await atEach(servers, (server) => checkServer(server, files, issuer, accountOf(current), next));
         await assertAllListed(servers);
       }),
 
@@ -76,7 +80,13 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
               'The next version has another user than default, so a program that sends only the password would be refused. Make it send the user too, or remove `logins` from the issuer.',
             ]
           : []),
-        ...new Set((await atEach(servers, findWarnings)).flat()),
+        ...new Set(
+          (
+            await atEach(servers, async (server) =>
+              findWarnings(server, await files.inspect(server), accountOf(current)),
+            )
+          ).flat(),
+        ),
       ]),
 
     list: (known) => visit((servers) => listPasswords(servers, logins, known.map(accountOf))),
@@ -95,22 +105,26 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
         if (missed[0] !== undefined) throw new NotYet(describeMissed(missed[0]));
         await assertAllListed(servers);
         // A failed `check` does not keep the first rotation of a secret from starting.
-        await atEach(servers, (server) => assertHarmless(server, issuerUserOf(settings), accountOf(before), account));
+        await atEach(servers, (server) =>
+          assertHarmless(server, files, issuerUserOf(settings), accountOf(before), account),
+        );
         await atEach(servers, (server) => assertSameRules(server, user, account.user));
       }),
 
-    usage: (versions, cursor, note) =>
+    usage: (versions, cursor, note, { phase } = {}) =>
       visit(async (servers, missed) => {
         const held = versions.flatMap(({ version, value }) => {
           const login = loginOf(value, 'redis');
           return login === undefined ? [] : { version, user: login.user, password: login.password };
         });
-        for (const use of hasTwoUsers ? await readOpenConnections(servers, held) : []) note(use);
+        const sights = hasTwoUsers ? await atEach(servers, readSight) : [];
+        const clients = sights.flatMap((sight) => sight.clients);
+        for (const use of listOpenConnections(clients, held)) note(use);
+        const gaps: UsageGap[] = hasTwoUsers
+          ? noteUnseen(cursor, sights, phase ?? '', context.clock.now())
+          : [{ code: 'usage_unsupported' }];
         for (const use of await readRefusals(servers, logins, held, cursor)) note(use);
-        const gap: UsageGap = hasTwoUsers
-          ? { code: 'logins_unseen', place: 'the server records a login only if it is refused' }
-          : { code: 'usage_unsupported' };
-        return { delayMs: 0, gaps: [gap, ...(await findServerGaps(servers, missed, isIgnored))] };
+        return { delayMs: 0, gaps: [...gaps, ...(await findServerGaps(servers, missed, isIgnored))] };
       }),
 
     changes: {
@@ -122,7 +136,10 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
         }),
       enable: (value) =>
         visit((servers, missed) => changes.enable(servers, accountOf(value)).then(() => assertNoneMissed(missed))),
-      disable: (value, ending) => end(value, ending).then(assertNoneMissed),
+      async disable(value, ending) {
+        assertNoneMissed(await end(value, ending));
+        await assertEndedAtOwnAddress(value, settings, context);
+      },
       // A leak rotation begins with this, so it waits for no replica. `list` reports a password that one has kept.
       destroy: async (value, ending) => void (await end(value, ending)),
     },
@@ -139,19 +156,6 @@ async function assertSameRules(server: Server, old: string, next: string): Promi
     throw new Error(
       `the rules of ${old} and ${next} differ; compare them with ACL LIST, and make them equal with ACL SETUSER`,
     );
-}
-
-async function findWarnings(server: Server): Promise<string[]> {
-  const warnings: string[] = [];
-  if ((await readClients(server)).some(({ role }) => role === 'sentinel'))
-    warnings.push(
-      'Sentinel watches these servers, and the issuer does not change the users of Sentinel itself. If programs log in there with this credential, give them a separate one.',
-    );
-  if ((await readSetting(server, 'acllog-max-len')) === '0')
-    warnings.push(
-      'A server logs no refusals, so the issuer cannot name a forgotten job. Run `CONFIG SET acllog-max-len 128` at each server.',
-    );
-  return warnings;
 }
 
 /** An id has no part of a hash, because a hash would let a reader guess a weak password. */

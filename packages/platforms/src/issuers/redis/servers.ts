@@ -4,7 +4,8 @@ import { decodeText } from '@rollcall/core/text';
 import { formatServerAddress, parseServerAddress, type ServerAddress } from '../../database-settings.ts';
 import { describeError } from '../../error-text.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
-import { type Connection, isRefusal, logIn, type Target } from './connection.ts';
+import type { Connection, Target } from './connection.ts';
+import { type OwnLogins, ownLoginsAt } from './own-logins.ts';
 import { type Facts, parseFacts } from './replies.ts';
 import { type RedisSettings, serversOf } from './settings.ts';
 
@@ -12,6 +13,7 @@ export interface Server extends Connection, ServerAddress {
   /** `HOST:PORT` */
   readonly name: string;
   readonly info: Facts;
+  readonly own: OwnLogins;
   accepts(login: Pick<Target, 'user' | 'password'>): Promise<boolean>;
 }
 
@@ -70,16 +72,18 @@ export function describeMissed({ name, cause }: MissedServer): string {
 
 async function open(target: Target, context: IssuerContext, withinMs: number): Promise<Server | MissedServer> {
   const address = { host: target.host, port: target.port, name: formatServerAddress(target) };
+  const own = ownLoginsAt(address.name, context.random);
   const given = new AbortController();
   const cancelTimer = context.clock.after(withinMs, () => given.abort());
   try {
-    const connection = await logIn(target, { ...context, signal: AbortSignal.any([context.signal, given.signal]) });
+    const connection = await own.open(target, { ...context, signal: AbortSignal.any([context.signal, given.signal]) });
     const info = parseFacts(await connection.send('INFO'), '\r\n', ':');
     return {
       ...connection,
       ...address,
       info,
-      accepts: ({ user, password }) => accepts({ ...target, user, password }, context),
+      own,
+      accepts: ({ user, password }) => own.accepts({ ...target, user, password }, context),
     };
   } catch (error) {
     const isSilent = given.signal.aborted;
@@ -91,17 +95,7 @@ async function open(target: Target, context: IssuerContext, withinMs: number): P
   }
 }
 
-async function accepts(target: Target, context: IssuerContext): Promise<boolean> {
-  try {
-    (await logIn(target, context)).close();
-    return true;
-  } catch (error) {
-    if (isRefusal(error)) return false;
-    throw error;
-  }
-}
-
-async function readTls(
+export async function readTls(
   { protocol, searchParams }: URL,
   { readFile }: IssuerContext,
 ): Promise<ConnectionOptions | undefined> {

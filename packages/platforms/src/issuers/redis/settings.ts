@@ -5,6 +5,7 @@ import { ignoreReplicas } from '../../ignore-replicas.ts';
 import { absolutePath, type ItemOf, text } from '../../settings.ts';
 
 export const DEFAULT_USER = 'default';
+export const PAGE = 'docs/reference/redis.md';
 
 /** Named like the options of redis-cli. */
 const TLS_FILES = ['cacert', 'cert', 'key'];

@@ -1,8 +1,8 @@
-/** A server shows open connections and refused logins. It keeps no record of a login that has succeeded. */
+/** A server shows open connections and refused logins. It only counts the logins that have succeeded. */
 import type { UsageGap } from '@rollcall/core/issuers';
 import type { UsageCursor, Use } from '../../issuer.ts';
 import { OWN_AUTH } from './connection.ts';
-import { type Client, parseClient, parsePairs, readClients } from './replies.ts';
+import { type Client, parseClient, parsePairs } from './replies.ts';
 import { atEach, type MissedServer, type Server } from './servers.ts';
 import { findUnlisted, type UnlistedServer } from './topology.ts';
 import { type Account, hasAccount, readUsers } from './users.ts';
@@ -15,9 +15,9 @@ export interface HeldAccount extends Account {
 const LOG_ENTRIES = 128;
 const NAMED_SERVERS = 3;
 
-export async function readOpenConnections(servers: readonly Server[], held: readonly HeldAccount[]): Promise<Use[]> {
+export function listOpenConnections(clients: readonly Client[], held: readonly HeldAccount[]): Use[] {
   const uses = new Map<string, Use>();
-  for (const { user, address, program, isSilent } of (await atEach(servers, readClients)).flat()) {
+  for (const { user, address, program, isSilent } of clients) {
     const version = held.findLast((one) => one.user === user)?.version;
     if (version === undefined || isSilent) continue;
     const key = [version, address, program].join(' ');

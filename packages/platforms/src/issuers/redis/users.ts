@@ -1,7 +1,5 @@
 /** The ACL users of one server. No command here contains a password, only its hash. */
 import { createHash } from 'node:crypto';
-import { describeError } from '../../error-text.ts';
-import { readSetting } from './replies.ts';
 import type { Server } from './servers.ts';
 
 export interface Account {
@@ -66,20 +64,4 @@ export function planAccount(users: Users, from: string, next: Account): string[]
 /** A user that is off can still have passwords, which must not work again. */
 export function switchOn(users: Users, account: Account): string[] {
   return [...(users.get(account.user)?.hashes.length ? [] : ['resetpass']), 'on', `#${hashOf(account)}`];
-}
-
-/** The command that makes users survive a restart, if the server has a file for them. */
-export async function findSaveCommand(server: Server): Promise<string[] | undefined> {
-  if ((await readSetting(server, 'aclfile')) !== '') return ['ACL', 'SAVE'];
-  return server.info['config_file'] ? ['CONFIG', 'REWRITE'] : undefined;
-}
-
-export async function saveUsers(server: Server): Promise<void> {
-  const command = await findSaveCommand(server);
-  if (command === undefined) return;
-  await server.send(...command).catch((error: unknown) => {
-    throw new Error(
-      `${command.join(' ')} fails, so a restart would undo the change; let the server write that file and its directory (${describeError(error)})`,
-    );
-  });
 }

@@ -1,0 +1,81 @@
+/** A server counts connections and logins, but names only the users of open connections. The difference is what the issuer missed. */
+import type { UsageGap } from '@rollcall/core/issuers';
+import type { LoginReading, UnseenLogins, UsageCursor } from '../../issuer.ts';
+import { type Client, countCalls, readClients, readInfo } from './replies.ts';
+import type { Server } from './servers.ts';
+
+export interface Sight {
+  readonly server: string;
+  /** Without those of the issuers. */
+  readonly clients: readonly Client[];
+  readonly reading: LoginReading;
+}
+
+/** Between rotations, the count only predicts the next one. This is long enough to keep a daily job in the plan. */
+const PREDICTS_MS = 25 * 3_600_000;
+const MOST_WAITING = 100;
+/** The phases in which a missed login may be that of a caller that stays behind. */
+const PROVING = ['switch', 'observe', 'reverting'];
+
+export function readSight(server: Server): Promise<Sight> {
+  const { name, own } = server;
+  return own.inTurn(async () => {
+    // Both go in one packet. Should a login still come between them, this order counts it as unseen.
+    const [all, info] = await Promise.all([readClients(server), readInfo(server)]);
+    const clients = all.filter(({ user, isIncoming }) => isIncoming && !own.users.has(user));
+    const reading: LoginReading = {
+      all: {
+        epoch: `${info['run_id']} ${info['cmdstat_config|resetstat'] ?? ''}`,
+        connections: Number(info['total_connections_received']),
+        logins: countCalls(info, 'auth').succeeded + countCalls(info, 'hello').succeeded,
+      },
+      own: own.counts,
+      lastId: all.reduce((last, { id }) => Math.max(last, Number(id)), 0),
+      waiting: clients.flatMap(({ id, isWaiting }) => (isWaiting ? id : [])).slice(-MOST_WAITING),
+    };
+    return { server: name, clients, reading };
+  });
+}
+
+/** The logins between two readings whose user is unknown. `undefined` if the server has lost its counts. */
+function countUnseen(before: LoginReading, { clients, reading }: Sight): number | undefined {
+  const { all, own } = reading;
+  const ofOthers = (what: 'connections' | 'logins'): number =>
+    all[what] - before.all[what] - (own[what] - (own.epoch === before.own.epoch ? before.own[what] : 0));
+  const [connections, logins] = [ofOthers('connections'), ofOthers('logins')];
+  if (all.epoch !== before.all.epoch || !(connections >= 0 && logins >= 0)) return undefined;
+  const fresh = clients.filter(({ id }) => Number(id) > before.lastId || before.waiting.includes(id));
+  const closed = connections + before.waiting.length - fresh.length;
+  // Each new connection explains one login. But it may have needed none, so the closed ones are assumed to have logged in first.
+  return Math.max(0, logins - fresh.filter(({ isWaiting }) => !isWaiting).length, Math.min(logins, closed));
+}
+
+/** Updates the cursor. From the switch on, the gap never disappears: that would forget a caller, and restart the quiet window. */
+export function noteUnseen(cursor: UsageCursor, sights: readonly Sight[], phase: string, nowMs: number): UsageGap[] {
+  cursor.unseen ??= { readings: {}, phase, count: 0, lastMs: nowMs };
+  const { unseen } = cursor;
+  const isProving = PROVING.includes(phase);
+  // The login tests of hosts look like short jobs.
+  const hasHostTests = phase === 'accept' || unseen.phase === 'accept';
+  const isFirst = sights.some(({ server }) => unseen.readings[server] === undefined);
+  if (isProving ? hasHostTests : nowMs - unseen.lastMs > PREDICTS_MS) unseen.count = 0;
+  if (isProving && hasHostTests) cursor.hasMissed = true;
+  if (!isProving) unseen.resetAt = undefined;
+  unseen.phase = phase;
+  for (const sight of sights) {
+    const before = unseen.readings[sight.server];
+    const count = before === undefined || hasHostTests ? 0 : countUnseen(before, sight);
+    unseen.readings[sight.server] = sight.reading;
+    if (count === undefined && isProving) unseen.resetAt = sight.server;
+    if (count) Object.assign(unseen, { count: unseen.count + count, lastMs: nowMs });
+  }
+  const place = describeUnseen(unseen, isProving) ?? (isFirst ? 'it has only begun to count logins' : undefined);
+  return place === undefined ? [] : [{ code: 'logins_unseen', place }];
+}
+
+function describeUnseen({ count, resetAt }: UnseenLogins, isProving: boolean): string | undefined {
+  if (count === 0)
+    return resetAt && `${resetAt.slice(0, 200)} lost its count of logins in a restart or CONFIG RESETSTAT`;
+  const logins = `${resetAt === undefined ? '' : 'at least '}${count} ${count === 1 ? 'login' : 'logins'}`;
+  return `it has missed ${logins} ${isProving ? 'since the switch began' : 'recently'}`;
+}

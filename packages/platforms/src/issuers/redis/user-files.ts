@@ -1,0 +1,109 @@
+/**
+ * Makes users survive a restart. Without an aclfile that takes CONFIG REWRITE, which also copies the users and modules of
+ * included files and arguments into the main file. A server that meets one of them twice does not start.
+ */
+import { describeError } from '../../error-text.ts';
+import type { ServerFiles } from '../../issuer-provider.ts';
+import { countCalls, type Facts, readInfo, readSetting } from './replies.ts';
+import type { Server } from './servers.ts';
+import { DEFAULT_USER, issuerUserOf, PAGE, type RedisSettings, serversOf } from './settings.ts';
+import { readUsers } from './users.ts';
+
+export interface Saving {
+  /** Absent if no command is safe. */
+  readonly command?: readonly string[];
+  readonly obstacle?: string;
+  readonly warning?: string;
+}
+
+const ACL_SAVE = ['ACL', 'SAVE'];
+const REMEDY = `start it with an aclfile (${PAGE}#move-to-an-aclfile)`;
+/** Parts of Valkey and Redis 8, which no line loads. */
+const BUILT_IN = ['module lua', 'module vectorset'];
+
+export class UserFiles {
+  readonly #issuer: string;
+  readonly #known: NonNullable<ServerFiles['contents']>;
+
+  constructor(settings: RedisSettings, files: ServerFiles = { contents: {} }) {
+    this.#issuer = issuerUserOf(settings);
+    // The setup of 0.4 ended with a rewrite.
+    files.contents ??= Object.fromEntries(serversOf(settings).map((name) => [name, 'all']));
+    this.#known = files.contents;
+  }
+
+  /** Changes nothing at the server. */
+  async inspect(server: Server): Promise<Saving> {
+    const aclfile = await readSetting(server, 'aclfile');
+    if (aclfile === undefined) return this.#inspectWithoutConfig(server);
+    if (aclfile !== '') return { command: ACL_SAVE };
+    if (!server.info['config_file']) return { obstacle: unsaved('the server has no file for its users') };
+    // A leak rotation must also work without DRYRUN.
+    if ((await server.send('ACL', 'DRYRUN', this.#issuer, 'CONFIG', 'REWRITE').catch(() => 'OK')) !== 'OK')
+      return { obstacle: unsaved('the issuer may not run CONFIG REWRITE') };
+    const copied = await this.#findCopied(server);
+    if (copied !== undefined)
+      return { obstacle: unsaved(`CONFIG REWRITE could repeat the ${copied.slice(0, 40)} and break the next start`) };
+    return {
+      command: ['CONFIG', 'REWRITE'],
+      warning: `A server has no aclfile, so the issuer saves with CONFIG REWRITE. After any rewrite, a server with a user or module in an included file or an argument does not start again. To repair and prevent that, ${REMEDY}.`,
+    };
+  }
+
+  /** `false` if the server has no safe way to save. That must not keep a leaked password alive, so only `inspect` objects. */
+  async save(server: Server): Promise<boolean> {
+    const { command } = await this.inspect(server);
+    if (command === undefined) return false;
+    try {
+      await server.send(...command);
+    } catch (error) {
+      if (describeError(error).includes('not configured to use an ACL file')) return false;
+      throw new Error(
+        `${command.join(' ')} fails, so a restart would undo the change; let the server write that file and its directory (${describeError(error)})`,
+      );
+    }
+    // Remembers what the file has now, before a restart clears the server's statistics.
+    await this.inspect(server);
+    return true;
+  }
+
+  /** A user or module that a rewrite may be the first to copy into the main file. */
+  async #findCopied(server: Server): Promise<string | undefined> {
+    const [info, users] = [await readInfo(server), await readUsers(server)];
+    const modules = Object.keys(info).filter((name) => name.startsWith('module ') && !BUILT_IN.includes(name));
+    const loaded = [...modules, ...[...users.keys()].map((name) => `user ${name}`)];
+    const isRewritten = countCalls(info, 'config|rewrite').succeeded > 0;
+    const before = this.#known[server.name] ?? [];
+    const known = lastingOf(isRewritten || before === 'all' ? loaded : before, info);
+    this.#known[server.name] = known;
+    // The setup creates the issuer's user with a command, and `requirepass` stands for a line about `default`.
+    const undeclared = [this.#issuer, ...((await readSetting(server, 'requirepass')) ? [DEFAULT_USER] : [])];
+    const harmless = [...known, ...undeclared.map((name) => `user ${name}`)];
+    return isRewritten ? undefined : loaded.find((name) => !harmless.includes(name));
+  }
+
+  /** Only the result of an earlier ACL SAVE shows whether such a server has an aclfile. */
+  async #inspectWithoutConfig(server: Server): Promise<Saving> {
+    const { succeeded, failed } = countCalls(await readInfo(server), 'acl|save');
+    if (succeeded + failed > 0) this.#known[server.name] = succeeded > 0 ? ['aclfile'] : [];
+    if (this.#known[server.name]?.includes('aclfile')) return { command: ACL_SAVE };
+    if (failed > 0)
+      return {
+        command: ACL_SAVE,
+        obstacle: `${unsaved('CONFIG is unavailable and ACL SAVE has failed')}, and run ACL SAVE`,
+      };
+    return {
+      command: ACL_SAVE,
+      warning: `Without CONFIG, the issuer cannot tell whether ${server.name} can save its users. Run \`ACL SAVE\` there. If that fails, ${REMEDY}.`,
+    };
+  }
+}
+
+/** The official image passes modules as arguments. So if a container has started again, its file no longer has them. */
+export function lastingOf(names: readonly string[], info: Facts): readonly string[] {
+  return info['process_id'] === '1' ? names.filter((name) => !name.startsWith('module ')) : names;
+}
+
+function unsaved(cause: string): string {
+  return `a restart would bring back the old password, because ${cause}; ${REMEDY}`;
+}
