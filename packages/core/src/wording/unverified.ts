@@ -102,15 +102,15 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   standby_unseen: [
     'The server replicates, and the issuer lacks usage data{fromPlace}.',
-    'Add each replica to the issuer’s `replicas`, and restart its agent. For PostgreSQL, also give it their logs, or name unused ones in `ignore_replicas`: see docs/reference/postgresql-usage.md.',
+    'Add each replica to the issuer’s `replicas`, or an unused one to `ignore_replicas`, and restart its agent. For PostgreSQL, also give it their logs: see docs/reference/postgresql-usage.md.',
   ],
   pooler_unseen: [
     'The issuer cannot see the clients of {place}, so an idle one may still have the old login.',
-    'Add PgBouncer’s admin console to the issuer’s `pgbouncer`, and restart its agent. With another pooler, check its clients before you advance: see docs/reference/postgresql-usage.md.',
+    'Add PgBouncer’s admin console to the issuer’s `pgbouncer`, and restart its agent. Without the console, `RECONNECT` closes its idle connections. With another pooler, check its clients before you advance: see docs/reference/postgresql-usage.md.',
   ],
   sessions_unseen: [
     'Sessions with the leaked login may go on at {place}, where the issuer cannot make sure that they end.',
-    'End them there yourself; PostgreSQL has `pg_terminate_backend`. So that the issuer ends them next time, add that server to its `replicas` or `pgbouncer`, and restart its agent.',
+    'End them there yourself. So that the issuer ends them next time, list that server in its settings, such as `replicas`, and restart its agent.',
   ],
   login_untested: [
     'The host switches untested, because its agent cannot log in with either version: {place}.',
