@@ -19,7 +19,7 @@ async function say(socket: Socket, line: string): Promise<void> {
   await once(socket, 'data');
 }
 
-/** A primary and its replica, at the start of the switch. */
+/** A primary and its replica, at the start of the quiet window. */
 async function setUp(flavor: RedisFlavor) {
   const server = await startRedisServer(flavor);
   onTestFinished(server.stop);
@@ -48,9 +48,11 @@ async function setUp(flavor: RedisFlavor) {
     await say(socket, line);
     await once(socket.end(), 'close');
   };
-  await read('accept');
-  await job();
-  expect(await read('switch')).toBe('none');
+  for (const phase of ['accept', 'switch']) {
+    await read(phase);
+    await job();
+  }
+  expect(await read()).toBe('none');
   return { server, replica, value, cursor, open, read, dial, job };
 }
 
@@ -83,7 +85,7 @@ for (const flavor of ['redis', 'valkey'] as const) {
       const kept = await dial();
       await say(kept, 'PING');
       await job();
-      expect(await read()).toBe('it has missed 1 login since the switch began');
+      expect(await read()).toBe('it has missed 1 login since the switch');
       await job(`HELLO 2 ${AUTH}`, replica);
       expect(await read()).toContain('2 logins');
       for (const line of [AUTH, 'RESET']) await say(kept, line);
@@ -97,10 +99,10 @@ for (const flavor of ['redis', 'valkey'] as const) {
       const { server, replica, read } = await setUp(flavor);
       for (const lose of [() => server.send('CONFIG', 'RESETSTAT'), () => replica.kill().then(replica.start)]) {
         await read('accept');
-        expect(await read('switch')).toBe('none');
+        expect(await read()).toBe('none');
         await lose();
         // The replica's new link may be halfway through its login, which adds a number.
-        for (const phase of ['switch', 'observe']) expect(await read(phase)).toMatch(/lost its count|at least/);
+        for (const phase of ['observe', 'reverting']) expect(await read(phase)).toMatch(/lost its count|at least/);
       }
     });
   });

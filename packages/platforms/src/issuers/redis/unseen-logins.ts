@@ -14,8 +14,10 @@ export interface Sight {
 /** Between rotations, the count only predicts the next one. This is long enough to keep a daily job in the plan. */
 const PREDICTS_MS = 25 * 3_600_000;
 const MOST_WAITING = 100;
-/** The phases in which a missed login may be that of a caller that stays behind. */
-const PROVING = ['switch', 'observe', 'reverting'];
+/** The phases with a quiet window. */
+const PROVING = ['observe', 'reverting'];
+/** The login tests of hosts, and programs that restart, look like short jobs. */
+const MOVING = ['accept', 'switch'];
 
 export function readSight(server: Server): Promise<Sight> {
   const { name, own } = server;
@@ -50,21 +52,20 @@ function countUnseen(before: LoginReading, { clients, reading }: Sight): number 
   return Math.max(0, logins - fresh.filter(({ isWaiting }) => !isWaiting).length, Math.min(logins, closed));
 }
 
-/** Updates the cursor. From the switch on, the gap never disappears: that would forget a caller, and restart the quiet window. */
+/** Updates the cursor. During a quiet window, the gap never disappears: that would forget a caller, and restart the window. */
 export function noteUnseen(cursor: UsageCursor, sights: readonly Sight[], phase: string, nowMs: number): UsageGap[] {
   cursor.unseen ??= { readings: {}, phase, count: 0, lastMs: nowMs };
   const { unseen } = cursor;
   const isProving = PROVING.includes(phase);
-  // The login tests of hosts look like short jobs.
-  const hasHostTests = phase === 'accept' || unseen.phase === 'accept';
+  const hasMoved = MOVING.includes(phase) || MOVING.includes(unseen.phase);
   const isFirst = sights.some(({ server }) => unseen.readings[server] === undefined);
-  if (isProving ? hasHostTests : nowMs - unseen.lastMs > PREDICTS_MS) unseen.count = 0;
-  if (isProving && hasHostTests) cursor.hasMissed = true;
+  if (isProving ? hasMoved : nowMs - unseen.lastMs > PREDICTS_MS) unseen.count = 0;
+  if (isProving && hasMoved) cursor.hasMissed = true;
   if (!isProving) unseen.resetAt = undefined;
   unseen.phase = phase;
   for (const sight of sights) {
     const before = unseen.readings[sight.server];
-    const count = before === undefined || hasHostTests ? 0 : countUnseen(before, sight);
+    const count = before === undefined || hasMoved ? 0 : countUnseen(before, sight);
     unseen.readings[sight.server] = sight.reading;
     if (count === undefined && isProving) unseen.resetAt = sight.server;
     if (count) Object.assign(unseen, { count: unseen.count + count, lastMs: nowMs });
@@ -77,5 +78,5 @@ function describeUnseen({ count, resetAt }: UnseenLogins, isProving: boolean): s
   if (count === 0)
     return resetAt && `${resetAt.slice(0, 200)} lost its count of logins in a restart or CONFIG RESETSTAT`;
   const logins = `${resetAt === undefined ? '' : 'at least '}${count} ${count === 1 ? 'login' : 'logins'}`;
-  return `it has missed ${logins} ${isProving ? 'since the switch began' : 'recently'}`;
+  return `it has missed ${logins} ${isProving ? 'since the switch' : 'recently'}`;
 }
