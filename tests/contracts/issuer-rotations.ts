@@ -32,7 +32,7 @@ export function createRotations(settings: () => Settings, first: string) {
   ) {
     const facts = { versions, rotation, request, revoked: [], returns: true, isStrict: true, heartbeatMs: 1_000 };
     const order = decideOrder(facts, clock.now());
-    const issuer = await openIssuer(settings());
+    const issuer = await openIssuer(settings(), undefined, journal.serverFiles);
     const ports = { issuer, journal, save: async () => undefined, clock, random, alternates: settings().alternates };
     const reached = new Map<number, number>();
     try {

@@ -39,7 +39,7 @@ export interface IssuerContext {
   readonly random: Random;
   readonly environment: Environment;
   readonly run: Run;
-  readonly readFile: (path: string) => Promise<Uint8Array>;
+  readonly readFile: (path: string, maxBytes?: number) => Promise<Uint8Array>;
   readonly followLog: (options: LogOptions) => LogFollower;
 }
 

@@ -18,7 +18,7 @@ import { type Account, hashOf, readUsers } from './users.ts';
 import { findWarnings } from './warnings.ts';
 
 export function openRedisIssuer(settings: RedisSettings, context: IssuerContext): Issuer {
-  const files = new UserFiles(settings, context.serverFiles);
+  const files = new UserFiles(settings, context);
   const [visit, changes, logins] = [createVisit(settings, context), new UserChanges(files), usersOf(settings)];
   const hasTwoUsers = logins.length > 1;
   const leavesDefault = hasTwoUsers && logins.includes(DEFAULT_USER);

@@ -3,7 +3,7 @@
  * included files and arguments into the main file. A server that meets one of them twice does not start.
  */
 import { describeError } from '../../error-text.ts';
-import type { ServerFiles } from '../../issuer-provider.ts';
+import type { IssuerContext, ServerFiles } from '../../issuer-provider.ts';
 import { countCalls, type Facts, readInfo, readSetting } from './replies.ts';
 import type { Server } from './servers.ts';
 import { DEFAULT_USER, issuerUserOf, PAGE, type RedisSettings, serversOf } from './settings.ts';
@@ -20,12 +20,17 @@ const ACL_SAVE = ['ACL', 'SAVE'];
 const REMEDY = `start it with an aclfile (${PAGE}#move-to-an-aclfile)`;
 /** Parts of Valkey and Redis 8, which no line loads. */
 const BUILT_IN = ['module lua', 'module vectorset'];
+/** The file that Redis ships has over 100 KB of comments. */
+const CONFIG_BYTES = 1024 * 1024;
+const OWN_HOST = /^(?:localhost|127\.0\.0\.1|::1)$/;
 
 export class UserFiles {
   readonly #issuer: string;
+  readonly #readFile: IssuerContext['readFile'];
   readonly #known: NonNullable<ServerFiles['contents']>;
 
-  constructor(settings: RedisSettings, files: ServerFiles = { contents: {} }) {
+  constructor(settings: RedisSettings, { readFile, serverFiles: files = { contents: {} } }: IssuerContext) {
+    this.#readFile = readFile;
     this.#issuer = issuerUserOf(settings);
     // The setup of 0.4 ended with a rewrite.
     files.contents ??= Object.fromEntries(serversOf(settings).map((name) => [name, 'all']));
@@ -78,8 +83,21 @@ export class UserFiles {
     this.#known[server.name] = known;
     // The setup creates the issuer's user with a command, and `requirepass` stands for a line about `default`.
     const undeclared = [this.#issuer, ...((await readSetting(server, 'requirepass')) ? [DEFAULT_USER] : [])];
-    const harmless = [...known, ...undeclared.map((name) => `user ${name}`)];
+    const harmless = [
+      ...known,
+      ...(await this.#readDeclared(server, modules)),
+      ...undeclared.map((name) => `user ${name}`),
+    ];
     return isRewritten ? undefined : loaded.find((name) => !harmless.includes(name));
+  }
+
+  /** The users and modules in the main file, if the issuer can read it. A container has other files under the same paths. */
+  async #readDeclared({ host, info }: Server, modules: readonly string[]): Promise<string[]> {
+    const path = info['config_file'] ?? '';
+    if (!OWN_HOST.test(host) || isContainer(info) || !path.startsWith('/')) return [];
+    const text = Buffer.from(await this.#readFile(path, CONFIG_BYTES).catch(() => [])).toString();
+    const hasModules = text.match(/^loadmodule /gm)?.length === modules.length;
+    return [...(text.match(/^user \S+/gm) ?? []), ...(hasModules ? modules : [])];
   }
 
   /** Only the result of an earlier ACL SAVE shows whether such a server has an aclfile. */
@@ -101,7 +119,11 @@ export class UserFiles {
 
 /** The official image passes modules as arguments. So if a container has started again, its file no longer has them. */
 export function lastingOf(names: readonly string[], info: Facts): readonly string[] {
-  return info['process_id'] === '1' ? names.filter((name) => !name.startsWith('module ')) : names;
+  return isContainer(info) ? names.filter((name) => !name.startsWith('module ')) : names;
+}
+
+function isContainer(info: Facts): boolean {
+  return info['process_id'] === '1';
 }
 
 function unsaved(cause: string): string {

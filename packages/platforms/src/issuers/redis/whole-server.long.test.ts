@@ -1,3 +1,4 @@
+import { renameSync } from 'node:fs';
 import { parseCredential } from '@rollcall/core/internal/credentials';
 import { describe, expect, it } from 'vitest';
 import { deployRedis, RENAME_CONFIG, type Topology } from '../../../../../tests/contracts/deployments/redis.ts';
@@ -87,13 +88,18 @@ for (const flavor of ['redis', 'valkey'] as const) {
         },
       );
 
-      it('takes what it sees first only with a journal of 0.4', async () => {
-        const node = await startNode(flavor, plain);
+      it('knows the main file by reading it, from a journal of 0.4, or after a rewrite', async () => {
+        const node = await startNode(flavor, { ...plain, conf: [...plain.conf, '# A comment\n'.repeat(10_000)] });
         await node.restart();
         const current = parseCredential(node.urlOf(''));
         const [fresh, upgraded] = [await openIssuer(node.settings), await openIssuer(node.settings, undefined, {})];
+        await fresh.check?.(current);
+        // The issuer cannot read the file of a server on another host.
+        const path = /config_file:(\S+)/.exec(await node.send<string>('INFO'))?.[1] ?? '';
+        renameSync(path, `${path}.away`);
         await expect(fresh.check?.(current)).rejects.toThrow('repeat the module tiny');
         await upgraded.check?.(current);
+        renameSync(`${path}.away`, path);
         await node.send('ACL', 'SETUSER', 'later');
         await expect(upgraded.check?.(current)).rejects.toThrow('repeat the user later');
         await node.send('CONFIG', 'REWRITE');
