@@ -77,6 +77,8 @@ export interface Attempt extends Course {
   /** 32 random bytes in hex. */
   readonly seed: string;
   readonly sinceMs: number;
+  /** Not stored, because a leak can take over a rotation. */
+  readonly isLeak?: boolean;
 }
 
 export interface Ending {

@@ -285,7 +285,8 @@ async function create(pass: Pass): Promise<string | undefined> {
     ...courseOf(pass),
   };
   await save();
-  const value = journal.pending.value ?? (await changes.create(current, journal.pending));
+  const attempt = { ...journal.pending, ...(order.isLeak === true && { isLeak: true }) };
+  const value = attempt.value ?? (await changes.create(current, attempt));
   if (keep.map(secretOf).includes(secretOf(value))) throw new Error('the result is the current credential');
   journal.pending = { ...journal.pending, value };
   await save();

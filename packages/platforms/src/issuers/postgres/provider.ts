@@ -12,6 +12,7 @@ export const postgres: IssuerProvider<typeof settings> = {
     if (pgbouncerPasswordFile !== undefined && pgbouncer === undefined)
       return [{ name: 'pgbouncerPasswordFile', problem: 'requires pgbouncer' }];
     if (owner === undefined || names === undefined) return [{ name: 'postgres', problem: 'requires owner and logins' }];
+    if (names.length === 1) return [{ name: 'logins', problem: 'must have two or three names' }];
     return names.length === 3 && !names.includes(owner)
       ? [{ name: 'logins', problem: 'can have three names only if one is the owner' }]
       : [];

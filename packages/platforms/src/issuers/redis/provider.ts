@@ -22,7 +22,7 @@ export const redis: IssuerProvider<typeof settings> = {
     const users = usersOf(given);
     if (given.passwordFile === undefined) return [{ name: 'redis', problem: 'requires password_file' }];
     // The server writes names into its files without quoting them, and could not start again.
-    if (users.length > 2 || users.some((name) => /[\s"']/.test(name)))
+    if (given.logins?.length === 1 || users.length > 2 || users.some((name) => /[\s"']/.test(name)))
       return [{ name: 'logins', problem: 'must be two user names without spaces or quotes' }];
     return users.includes(issuerUserOf(given))
       ? [{ name: 'redis', problem: 'must have a user that the issuer does not rotate' }]
