@@ -1,5 +1,5 @@
 /** Reads each `user@host` of a name from the system tables. MySQL's SHOW CREATE USER does not escape all of its text. */
-import { matchesHash, passwordPlugins } from './password-hash.ts';
+import { matchesHash, passwordPlugins, unknownFormatOf } from './password-hash.ts';
 import { quoteAccount, quoteName, quoteText, type Session } from './sql.ts';
 
 export interface Account {
@@ -70,6 +70,11 @@ export function assertSupported(account: Account): void {
   if (!isSupported(account))
     throw new Error(
       `${account.name} logs in with ${account.plugin}, which the issuer cannot set; give that account only a password with ALTER USER, or another name with RENAME USER`,
+    );
+  const format = unknownFormatOf(account.plugin, account.hash) ?? unknownFormatOf(account.plugin, account.secondHash);
+  if (format !== undefined && !account.isLocked)
+    throw new Error(
+      `${account.name} has a hash in the format ${format}, and the issuer knows only $A$; return the server to its default format, and set the password again`,
     );
 }
 

@@ -3,6 +3,7 @@ import { addAbortListener } from 'node:events';
 import { connect, isIP } from 'node:net';
 import { decodeText } from '@rollcall/core/text';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
+import { systemRoots } from '../../adapters/dial.ts';
 import { parseServerAddress } from '../../database-settings.ts';
 import { codeOf, describeError } from '../../error-text.ts';
 import type { Issuer } from '../../issuer.ts';
@@ -76,7 +77,7 @@ function createServer(name: string, url: ServerUrl, passwordFile: string | undef
       if (verifyIdentity && isIP(url.host) !== 0)
         throw new Error(`ssl-mode=VERIFY_IDENTITY needs a host name in place of ${url.host}`);
       if (!lacksTls) {
-        const ca = caFile === undefined ? {} : { ca: await readText(caFile) };
+        const ca = caFile === undefined ? verifyIdentity && { ca: systemRoots() } : { ca: await readText(caFile) };
         try {
           return await attempt({ ssl: { ...ca, rejectUnauthorized: tlsMode.startsWith('VERIFY'), verifyIdentity } });
         } catch (error) {

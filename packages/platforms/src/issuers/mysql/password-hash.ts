@@ -17,8 +17,13 @@ export function hashPassword(plugin: string, password: string, salt: string, rou
   return formatHash(plugin, salt, rounds, shaCrypt(Buffer.from(password), Buffer.from(salt), rounds));
 }
 
+/** MySQL 9.7 can store PBKDF2 as `$B$`. */
+export function unknownFormatOf(plugin: string, stored: string): string | undefined {
+  return plugin === CACHING ? /^\$(?!A\$)\w{1,8}\$/.exec(stored)?.[0] : undefined;
+}
+
 export function matchesHash(plugin: string, password: string, stored: string): boolean {
-  if (!passwordPlugins.includes(plugin) || stored === '') return false;
+  if (!passwordPlugins.includes(plugin) || stored === '' || unknownFormatOf(plugin, stored)) return false;
   const start = plugin === CACHING ? 7 : 3;
   const computed = hashPassword(plugin, password, stored.slice(start, start + SALT_BYTES), roundsOf(plugin, stored));
   return computed === (plugin === NATIVE ? stored.toUpperCase() : stored);

@@ -1,10 +1,15 @@
 /** A host's test of a login. */
 import { LOGIN_TEST, type LoginTarget } from '@rollcall/core/internal/login-test';
 import { createConnection } from 'mysql2/promise';
+import { systemRoots } from '../../adapters/dial.ts';
 import { codeOf } from '../../error-text.ts';
 
 export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<void> {
   const { host, port, user, password, dbname, tls } = target;
+  const ssl =
+    tls === 'verified'
+      ? { ca: systemRoots(), rejectUnauthorized: true, verifyIdentity: true }
+      : { rejectUnauthorized: false };
   const attempt = async (usesTls: boolean): Promise<void> => {
     const connection = await createConnection({
       host,
@@ -12,7 +17,7 @@ export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<
       user,
       password,
       database: dbname,
-      ...(usesTls && { ssl: { rejectUnauthorized: tls === 'verified', verifyIdentity: tls === 'verified' } }),
+      ...(usesTls && { ssl }),
       connectAttributes: { program_name: LOGIN_TEST },
       connectTimeout: timeoutMs,
       // Without TLS, the first login of a user needs the server's key.
