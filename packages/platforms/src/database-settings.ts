@@ -52,12 +52,13 @@ export const logins = {
   key: 'logins',
   // PostgreSQL would cut a longer name without an error.
   kind: distinct(
-    'must be a list of two or three different role names, each of at most 63 bytes',
-    2,
+    'must be a list of two or three different role names, each of at most 63 bytes; mysql also takes one',
+    1,
     3,
     (name) => /^\P{Cc}+$/u.test(name) && Buffer.byteLength(name) <= 63,
   ),
-  about: 'The logins that take turns, including the one that programs use today. The issuer changes no other login.',
+  about:
+    'The logins that take turns, including the one that programs use today. The issuer changes no other login. With `mysql`, a single login gets two passwords in turn.',
   example: '[app, app_a, app_b]',
 } as const;
 

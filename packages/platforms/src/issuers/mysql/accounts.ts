@@ -1,6 +1,9 @@
 /** Reads each `user@host` of a name from the system tables. MySQL's SHOW CREATE USER does not escape all of its text. */
-import { matchesHash, passwordPlugins, unknownFormatOf } from './password-hash.ts';
-import { quoteAccount, quoteName, quoteText, type Session } from './sql.ts';
+import { encodeHex } from '@rollcall/core/bytes';
+import type { Login } from '@rollcall/core/internal/credentials';
+import type { Random } from '@rollcall/core/ports';
+import { hashPassword, matchesHash, passwordPlugins, roundsOf, unknownFormatOf } from './password-hash.ts';
+import { quoteAccount, quoteName, quoteText, type Session, show } from './sql.ts';
 
 export interface Account {
   /** `user@host`, quoted. */
@@ -9,7 +12,7 @@ export interface Account {
   /** Several methods are joined by `+`. */
   readonly plugin: string;
   readonly hash: string;
-  /** From RETAIN CURRENT PASSWORD. */
+  /** From RETAIN CURRENT PASSWORD, or MariaDB's second method with the same plugin. */
   readonly secondHash: string;
   readonly isLocked: boolean;
   readonly locksAfterFailures: boolean;
@@ -27,6 +30,10 @@ interface Attributes {
   readonly Password_locking?: Columns;
 }
 
+/** Without IF EXISTS, the statement would stop a replica that lacks the account. */
+export const ALTER_USER = 'ALTER USER IF EXISTS';
+
+const NO_ERROR_LIMIT = '4294967295';
 const LIMITS = {
   max_questions: 'MAX_QUERIES_PER_HOUR',
   max_updates: 'MAX_UPDATES_PER_HOUR',
@@ -62,6 +69,30 @@ export function hasPassword({ plugin, hash, secondHash }: Account, password: str
   return [hash, secondHash].some((stored) => matchesHash(plugin, password, stored));
 }
 
+/** Compares hashes. A login would test only the account for the issuer's address, and a wrong password can block a user. */
+export async function accepts(
+  session: Session,
+  { user, password }: Pick<Login, 'user' | 'password'>,
+): Promise<boolean> {
+  const unlocked = (await readAccounts(session, user)).filter(({ isLocked }) => !isLocked);
+  if (unlocked.some((account) => hasPassword(account, password))) return true;
+  for (const account of unlocked) assertSupported(account);
+  return false;
+}
+
+export async function canLogIn(session: Session, user: string): Promise<boolean> {
+  return (await readAccounts(session, user)).some(({ isLocked }) => !isLocked);
+}
+
+export async function blocksAfterFailures(session: Session, user: string): Promise<boolean> {
+  const [limit = NO_ERROR_LIMIT] = (await show(session, 'variables', ['max_password_errors'])).values();
+  return limit !== NO_ERROR_LIMIT || (await readAccounts(session, user)).some((one) => one.locksAfterFailures);
+}
+
+export function hashFor({ plugin, hash }: Account, password: string, random: Random): string {
+  return hashPassword(plugin, password, encodeHex(random(10)), roundsOf(plugin, hash));
+}
+
 export function isSupported({ plugin }: Account): boolean {
   return passwordPlugins.includes(plugin);
 }
@@ -80,6 +111,11 @@ export function assertSupported(account: Account): void {
 
 export function identified({ name, plugin }: Pick<Account, 'name' | 'plugin'>, hash: string): string {
   return `${name} IDENTIFIED WITH ${quoteName(plugin)} AS ${quoteText(hash)}`;
+}
+
+/** MariaDB needs no statement, because its IDENTIFIED replaces all passwords. */
+export function discardSecond({ isMariadb }: Session, { name, secondHash }: Account): string[] {
+  return isMariadb || secondHash === '' ? [] : [`${ALTER_USER} ${name} DISCARD OLD PASSWORD`];
 }
 
 function ofMysql(user: string, row: Columns, roles: readonly string[]): Account {
@@ -112,12 +148,17 @@ function ofMysql(user: string, row: Columns, roles: readonly string[]): Account 
 function ofMariadb(user: string, host: string, row: Columns & { readonly auth_or?: readonly Columns[] }): Account {
   const plugin = textOf(row, 'plugin') || 'mysql_native_password';
   const role = textOf(row, 'default_role');
+  // An empty method stands for the one in the row itself.
+  const methods = (row.auth_or?.length ? row.auth_or : [row]).map((one) => (one['plugin'] ? one : row));
+  const plugins = methods.map((one) => textOf(one, 'plugin') || plugin);
+  const [hash = '', secondHash = ''] = methods.map((one) => textOf(one, 'authentication_string'));
+  const hasTwoPasswords = plugins.length === 2 && plugins[0] === plugins[1] && hash !== '' && secondHash !== '';
   return {
     name: quoteAccount({ user, host }),
     host,
-    plugin: row.auth_or?.map((method) => textOf(method, 'plugin') || plugin).join('+') || plugin,
-    hash: textOf(row, 'authentication_string'),
-    secondHash: '',
+    plugin: hasTwoPasswords ? plugin : plugins.join('+'),
+    hash,
+    secondHash,
     isLocked: row['account_locked'] === true,
     locksAfterFailures: false,
     options: commonOptions(row, { ...LIMITS, max_statement_time: 'MAX_STATEMENT_TIME' }),

@@ -93,6 +93,18 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       expect(await issuerContract(() => open(user), current)).toEqual([]);
     });
 
+    it('keeps the contract with a single login', async () => {
+      const user = "s'n\\g é?";
+      const { current } = await adopt(user);
+      const run = () => issuerContract(() => open(user, { logins: [user] }), current);
+      expect(await run()).toEqual([{ name: 'usage answers for each credential', result: 'unsupported' }]);
+      if (!isMysql) return;
+      await server.query(
+        'grant select on performance_schema.error_log to rollcall; set global log_error_verbosity = 3',
+      );
+      expect(await run()).toEqual([]);
+    });
+
     it('waits for a replica, counts its logins, and ends sessions everywhere after a leak', async () => {
       const { issuer: unaware, current } = await adopt('spread');
       const replica = await server.startReplica(['--performance-schema=ON']);
@@ -284,7 +296,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       );
       onTestFinished(async () => void (await server.query('drop event app.tick')));
       expect(await issuer.warn?.(current, {})).toEqual([expect.stringContaining('seen, mark, tick')]);
-      expect(await issuer.warn?.(current, { returns: true })).toEqual([]);
+      expect(await issuer.warn?.(current, { returns: true })).toEqual([expect.stringContaining('logins: [maker]')]);
       const next = await create(issuer, current);
       await disable(issuer, current);
       await observe(issuer, current, cursor);

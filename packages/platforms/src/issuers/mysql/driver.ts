@@ -1,13 +1,15 @@
 /** Short connections to MySQL and MariaDB for their issuer. */
 import { addAbortListener } from 'node:events';
 import { connect, isIP } from 'node:net';
+import { loginTargetOf } from '@rollcall/core/internal/login-test';
 import { decodeText } from '@rollcall/core/text';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { systemRoots } from '../../adapters/dial.ts';
-import { parseServerAddress } from '../../database-settings.ts';
+import { formatServerAddress, parseServerAddress } from '../../database-settings.ts';
 import { codeOf, describeError } from '../../error-text.ts';
 import type { Issuer } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
+import { createAddressTest } from './address-test.ts';
 import { createMysqlIssuer } from './mysql-issuer.ts';
 import { createMysqlUsage } from './mysql-usage.ts';
 import { parseServerUrl, type ServerUrl } from './server-url.ts';
@@ -23,6 +25,14 @@ interface Settings {
 
 /** A replica that is down must not make each report late. */
 const REPLICA_TIMEOUT_MS = 10_000;
+/** A firewall may hide the programs' address from the issuer. */
+const OTHER_TIMEOUT_MS = 5_000;
+const TLS_MODES = {
+  off: 'DISABLED',
+  preferred: 'PREFERRED',
+  required: 'REQUIRED',
+  verified: 'VERIFY_IDENTITY',
+} as const;
 
 export function openMysqlIssuer(settings: Settings, context: IssuerContext): Issuer {
   const { mysql = '', passwordFile, logins = [], ignoreReplicas = [] } = settings;
@@ -35,9 +45,20 @@ export function openMysqlIssuer(settings: Settings, context: IssuerContext): Iss
     const isIgnored = ignoreReplicas.includes(address) || ignoreReplicas.includes(target.host);
     return { ...createServer(`the replica ${address}`, target, passwordFile, hurried), isIgnored };
   });
+  const servers = { primary, replicas };
+  const known = [formatServerAddress(url), ...(settings.replicas ?? [])];
+  const brief = { ...context, ownRefusals: undefined, timeoutMs: Math.min(context.timeoutMs, OTHER_TIMEOUT_MS) };
+  const otherServerOf = (value: string): Server | undefined => {
+    const target = loginTargetOf(value);
+    if (target === undefined || known.includes(formatServerAddress(target))) return undefined;
+    const { host, port, user, tls } = target;
+    const other = { host, port, user, database: '', socket: undefined, caFile: undefined, tlsMode: TLS_MODES[tls] };
+    // The hub chooses this address, so it never gets the issuer's own password.
+    return createServer(formatServerAddress(target), other, undefined, brief);
+  };
   return {
-    ...createMysqlIssuer(primary, replicas, logins, context),
-    usage: createMysqlUsage(primary, replicas, logins, ignoreReplicas),
+    ...createMysqlIssuer(servers, logins, createAddressTest(servers, otherServerOf, context), context),
+    usage: createMysqlUsage(primary, replicas, logins, ignoreReplicas, context.clock),
   };
 }
 
@@ -59,6 +80,7 @@ function createServer(name: string, url: ServerUrl, passwordFile: string | undef
   return {
     name,
     ownLogins,
+    ownRefusals: context.ownRefusals?.at(name) ?? [],
     async connect<T>(act: (session: Session) => Promise<T>, login?: Parameters<Server['connect']>[1]) {
       const { user, password, dbname } = login ?? {
         user: url.user,
@@ -141,7 +163,7 @@ async function beginSession(connection: Connection, ownLogins: OwnLogin[], timeo
   const isMariadb = self.version.includes('MariaDB');
   // A statement that waits for a lock must not take effect long after the issuer gave up.
   await query(`set names utf8mb4, sql_mode = '${isMariadb ? 'NO_AUTO_CREATE_USER' : ''}', sql_quote_show_create = 1,
-    autocommit = 1, sql_select_limit = 18446744073709551615, lock_wait_timeout = ${Math.ceil(timeoutMs / 2_000)}`);
+    time_zone = '+00:00', autocommit = 1, sql_select_limit = 18446744073709551615, lock_wait_timeout = ${Math.ceil(timeoutMs / 2_000)}`);
   return { isMariadb, account: quoteAccount(splitAccount(self.account)), query };
 }
 

@@ -16,9 +16,11 @@ export interface Grant {
 
 const ALL = 'ALL PRIVILEGES';
 const GRANT_OPTION = 'GRANT OPTION';
-const ON_TABLES =
-  'SELECT,INSERT,UPDATE,DELETE,CREATE,DROP,REFERENCES,INDEX,ALTER,CREATE VIEW,SHOW VIEW,TRIGGER,DELETE HISTORY';
-const ON_DATABASES = `${ON_TABLES},CREATE TEMPORARY TABLES,LOCK TABLES,EXECUTE,CREATE ROUTINE,ALTER ROUTINE,EVENT,SHOW CREATE ROUTINE`;
+const ON_ANY_TABLE = 'SELECT,INSERT,UPDATE,DELETE,CREATE,DROP,REFERENCES,INDEX,ALTER,CREATE VIEW,SHOW VIEW,TRIGGER';
+/** What every server knows, and the administrator of a managed one can grant. */
+export const ON_ANY_DATABASE: string = `${ON_ANY_TABLE},CREATE TEMPORARY TABLES,LOCK TABLES,EXECUTE,CREATE ROUTINE,ALTER ROUTINE,EVENT`;
+const ON_TABLES = `${ON_ANY_TABLE},DELETE HISTORY`;
+const ON_DATABASES = `${ON_ANY_DATABASE},DELETE HISTORY,SHOW CREATE ROUTINE`;
 const QUOTED = /`(?:[^`]|``)*`|'(?:[^'\\]|\\.|'')*'/gs;
 const LINE = /^(GRANT|REVOKE) (.+?)(?: ON (.+?))? (?:TO|FROM) (\S+)(.*)$/;
 
@@ -114,6 +116,10 @@ export function missingRights(
   return statementsOf('give', short, account);
 }
 
+export function isOnTable({ what, on }: Grant): boolean {
+  return what !== 'PROXY' && on.startsWith('`') && on.endsWith('`');
+}
+
 /** The names in `on` or `column`, without their quotes. */
 export function namesIn(text: string): string[] {
   return (text.match(QUOTED) ?? []).map((name) => name.slice(1, -1).replaceAll('``', '`'));
@@ -125,5 +131,7 @@ function covers(held: string, wanted: string): boolean {
   const [[pattern], [database]] = [namesIn(held), namesIn(wanted)];
   if (!held.endsWith('.*') || pattern === undefined || database === undefined) return false;
   const literal = wanted.endsWith('.*') ? pattern : pattern.replaceAll(/\\(.)/g, '$1');
+  // The official images escape each underscore in the name of their database.
+  if (database.replaceAll('\\_', '_') === pattern && wanted.endsWith('.*')) return true;
   return /(?<!\\)%$/.test(pattern) ? database.startsWith(literal.slice(0, -1)) : database === literal;
 }

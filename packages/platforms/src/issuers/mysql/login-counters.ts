@@ -1,6 +1,6 @@
 /** Reads how often each user has logged in at one server. */
 import type { Counter, Reading } from '../../counters.ts';
-import { readAccounts } from './accounts.ts';
+import { canLogIn } from './accounts.ts';
 import { errnoOf, type OwnLogin, quoteText, type Session, show } from './sql.ts';
 
 type Caller = Omit<OwnLogin, 'id'>;
@@ -12,8 +12,8 @@ export interface LoginReading extends Reading<LoginCounter> {
   keyOf(caller: Caller): string;
 }
 
-const UNKNOWN = 'unknown';
-const TABLE_DENIED = 1142;
+export const UNKNOWN = 'unknown';
+export const TABLE_DENIED = 1142;
 /** Bounds the agent's journal. A user with more addresses is counted as a whole. */
 const MOST_ADDRESSES = 2_000;
 const LOSSES = ['Performance_schema_accounts_lost', 'Performance_schema_thread_instances_lost'];
@@ -73,7 +73,7 @@ export async function readRefusals(
     const [row] = await session.query<{ count: number }>(
       `select denied_connections as count from information_schema.user_statistics where binary user = ${quoteText(user)}`,
     );
-    const isLocked = (await readAccounts(session, user)).every((account) => account.isLocked);
+    const isLocked = !(await canLogIn(session, user));
     rows.push({ key: user, user, address: UNKNOWN, count: row?.count ?? 0, isLocked });
   }
   return { epoch: '', rows };

@@ -1,50 +1,87 @@
 /** What `rotation plan` says about a login whose rotation can start. */
 import type { Course } from '../../issuer.ts';
-import { fitting, pairAccounts } from './copy-login.ts';
-import { hasGlobal, readGrants, statementsOf } from './grants.ts';
-import { grantToKill } from './sessions.ts';
-import { quoteText, type Session, show } from './sql.ts';
+import { blocksAfterFailures, canLogIn } from './accounts.ts';
+import type { Pair } from './copy-login.ts';
+import { hasGlobal, statementsOf } from './grants.ts';
+import { readLogins } from './login-counters.ts';
+import { findLogRemedy } from './password-log.ts';
+import { atReplicas, type Danger } from './replica-checks.ts';
+import { fitting, quoteList, type Server, type Session, show } from './sql.ts';
+
+interface Move {
+  readonly user: string;
+  readonly next: string;
+  readonly pairs: readonly Pair[];
+  readonly dangers: readonly Danger[];
+}
 
 const DEFINED = { views: 'table', routines: 'routine', triggers: 'trigger', events: 'event' };
-const NO_ERROR_LIMIT = '4294967295';
+const LOCKOUT =
+  'The server blocks this login after wrong passwords, so a job with the old password could lock out all programs.';
 
-export async function findWarnings(
-  session: Session,
-  user: string,
-  next: string,
-  { returns }: Course,
-): Promise<string[]> {
-  const pairs = await pairAccounts(session, user, next);
-  const warnings: string[] = [];
-  if (!hasGlobal(await readGrants(session), 'CONNECTION_ADMIN', 'CONNECTION ADMIN', 'SUPER'))
-    warnings.push(`After a leak, the issuer cannot end open sessions. Run ${grantToKill(session)};`);
-
+export async function warnOfSecondUser(session: Session, move: Move, { returns }: Course): Promise<string[]> {
+  const { user, next, pairs, dangers } = move;
+  const warnings = await warnOfDefiner(session, move);
   const kept = pairs.flatMap(({ source, extra }) => statementsOf('give', extra, source.name));
   if (kept.length > 0)
     warnings.push(
       `${next} has grants that ${user} lacks, and a rotation removes them. To keep them, run ${fitting(kept)};`,
     );
-
-  const errorLimit = (await show(session, 'variables', ['max_password_errors'])).get('max_password_errors');
-  if (
-    returns &&
-    ((errorLimit ?? NO_ERROR_LIMIT) !== NO_ERROR_LIMIT || pairs.some(({ source }) => source.locksAfterFailures))
-  )
+  if (returns && (await blocksAfterFailures(session, user)))
+    warnings.push(`${LOCKOUT} Set \`alternate: true\` for the issuer.`);
+  const danger = dangers.find(({ isCertain }) => !isCertain);
+  if (danger !== undefined)
     warnings.push(
-      'The server blocks this login after wrong passwords, so a job with the old password could lock out all programs. Set `alternate: true` for the issuer.',
-    );
-
-  if (returns) return warnings;
-  const definers = pairs.map(({ source }) => quoteText(`${user}@${source.host}`)).join();
-  const selects = Object.entries(DEFINED).map(
-    ([table, kind]) =>
-      `select ${kind}_name as name from information_schema.${table} where definer in (${definers}) limit 1`,
-  );
-  const names: string[] = [];
-  for (const select of selects) names.push(...(await session.query<{ name: string }>(select)).map(({ name }) => name));
-  if (names.length > 0)
-    warnings.push(
-      `${user} is the definer of objects such as ${names.join(', ')}. They keep working, but ${next} may be unable to alter or dump them. Put ${user} first in \`logins\`, and set \`alternate: false\` for the issuer.`,
+      `A rotation copies grants on single objects, which stops a replica that lacks one. Set \`logins: [${user}]\`, or check that objects such as ${danger.object} exist at ${danger.replica}.`,
     );
   return warnings;
+}
+
+async function warnOfDefiner({ query }: Session, { user, next, pairs }: Move): Promise<string[]> {
+  const definers = quoteList(pairs.map(({ source }) => `${user}@${source.host}`));
+  const examples = new Map<string, string>();
+  for (const [table, kind] of Object.entries(DEFINED)) {
+    const [row] = await query<{ name: string }>(
+      `select ${kind}_name as name from information_schema.${table} where definer in ${definers} limit 1`,
+    );
+    if (row !== undefined) examples.set(table, row.name);
+  }
+  const has = (...privileges: string[]): boolean => pairs.every(({ wanted }) => hasGlobal(wanted, ...privileges));
+  const failing = [
+    ...(examples.has('routines') && !has('SELECT', 'SHOW_ROUTINE') ? ['dump the routines'] : []),
+    ...(has('SUPER', 'SET USER', 'SET_USER_ID', 'SET_ANY_DEFINER')
+      ? []
+      : ['restore a dump of them', 'alter them and keep their definer']),
+  ];
+  if (examples.size === 0 || failing.length === 0) return [];
+  return [
+    `${user} is the definer of ${[...examples.keys()].join(', ')} such as ${[...examples.values()].join(', ')}. They keep working, but programs that use ${next} cannot ${failing.join(', or ')}. Set \`logins: [${user}]\`, so that only the password changes.`,
+  ];
+}
+
+export async function warnOfSecondPassword(
+  primary: Session,
+  replicas: readonly Server[],
+  user: string,
+): Promise<string[]> {
+  const warnings = (await blocksAfterFailures(primary, user))
+    ? [`${LOCKOUT} Add a second name to \`logins\`, and set \`alternate: true\`.`]
+    : [];
+  if (primary.isMariadb) return warnings;
+  const [xSessions = '0'] = (await show(primary, 'status', ['Mysqlx_sessions_accepted'])).values();
+  if (xSessions !== '0')
+    warnings.push(
+      `The server has clients of the X Protocol, which accepts only the newer of two passwords. If they log in as ${user}, add a second name to \`logins\`.`,
+    );
+  const warnOfLog = async (session: Session, { name }: Pick<Server, 'name'>): Promise<string[]> => {
+    if (!(await canLogIn(session, user))) return [];
+    const [counters, remedy] = [await readLogins(session, [user]), await findLogRemedy(session)];
+    const cause = typeof counters === 'string' ? counters : remedy && `does not show it; ${remedy}`;
+    return cause === undefined ? [] : [`The issuer cannot tell who uses the old password, because ${name} ${cause};`];
+  };
+  const others = await atReplicas(
+    replicas.filter(({ isIgnored }) => !isIgnored),
+    warnOfLog,
+  );
+  return [...warnings, ...(await warnOfLog(primary, { name: 'the server' })), ...others.flat()];
 }

@@ -2,16 +2,20 @@
 import { loginOf } from '@rollcall/core/internal/credentials';
 import type { UsageGap } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
+import type { Clock } from '@rollcall/core/ports';
 import { compareCounters, expectOwn } from '../../counters.ts';
 import { describeError } from '../../error-text.ts';
-import type { Issuer, UsageCursor } from '../../issuer.ts';
+import type { HeldVersion, Issuer, UsageCursor, Use } from '../../issuer.ts';
 import { readLogins, readRefusals } from './login-counters.ts';
-import { listThreads, type Thread } from './sessions.ts';
+import { attribute, readPasswordLog } from './password-log.ts';
+import { feedsReplica, listThreads, nameReplica, type Thread } from './sessions.ts';
 import { type Server, show } from './sql.ts';
 
 /** What one server has shown since the last reading. */
 interface Sight {
-  readonly uses: readonly { readonly user: string; readonly address: string; readonly refused?: number }[];
+  readonly uses: readonly Omit<Use, 'userAgent'>[];
+  /** One for each connection. */
+  readonly open: readonly Pick<Use, 'version' | 'address'>[];
   readonly threads: readonly Thread[];
   readonly gaps: readonly UsageGap[];
   readonly isCluster?: boolean;
@@ -19,6 +23,15 @@ interface Sight {
   readonly replicaId?: string | undefined;
 }
 
+interface Subject {
+  readonly logins: readonly string[];
+  /** Oldest first. */
+  readonly versions: readonly HeldVersion[];
+  readonly nowMs: number;
+}
+
+/** MariaDB counts a refusal only after it has answered. */
+const REFUSAL_DELAY_MS = 5_000;
 /** The members of these clusters are not in the process list. */
 const CLUSTERS = ['wsrep_cluster_address', 'group_replication_group_name', 'aurora_version'];
 /** An event runs under the name of its definer, without a login. */
@@ -29,15 +42,20 @@ export function createMysqlUsage(
   replicas: readonly Server[],
   logins: readonly string[],
   ignored: readonly string[],
+  clock: Clock,
 ): Issuer['usage'] {
   return async (versions, cursor, note) => {
-    const first = await look(primary, logins, cursor);
+    // Counters have no order. A caller that has used two versions has most likely moved to the newer one.
+    const ordered = versions.toSorted((a, b) => a.version - b.version);
+    const subject = { logins, versions: ordered, nowMs: clock.now() };
+    const first = await look(primary, subject, cursor);
     const others = await Promise.all(
       replicas.map((replica) =>
         // A restart of an ignored replica must not start the quiet window again.
-        look(replica, logins, replica.isIgnored ? {} : cursor).catch(
+        look(replica, subject, replica.isIgnored ? {} : cursor).catch(
           (error: unknown): Sight => ({
             uses: [],
+            open: [],
             threads: [],
             gaps: unseen(replica.name, `gives no answer (${describeError(error)})`),
           }),
@@ -46,12 +64,10 @@ export function createMysqlUsage(
     );
     const sights = [first, ...others];
     const threads = sights.flatMap((sight) => sight.threads);
-    // Counters have no order. A caller that has used two versions has most likely moved to the newer one.
-    const ordered = versions.toSorted((a, b) => a.version - b.version);
-    for (const [name, version] of new Map(ordered.map((one) => [loginOf(one.value, 'mysql')?.user, one.version]))) {
-      for (const { user, ...use } of sights.flatMap(({ uses }) => uses))
-        if (user === name) note({ ...use, version, userAgent: '', mayBeTest: true });
-      const open = threads.filter(({ user, command }) => user === name && !NO_CLIENT.includes(command));
+    for (const { version } of ordered) {
+      for (const use of sights.flatMap(({ uses }) => uses))
+        if (use.version === version) note({ ...use, userAgent: '', mayBeTest: true });
+      const open = sights.flatMap((sight) => sight.open).filter((one) => one.version === version);
       for (const [address, { length }] of Map.groupBy(open, (thread) => thread.address))
         note({ version, address, userAgent: '', open: length, mayBeTest: true });
     }
@@ -59,7 +75,7 @@ export function createMysqlUsage(
     const gaps = [primary, ...replicas].flatMap(({ name, isIgnored }, at) =>
       isIgnored ? [gapOf('sessions_unseen', name)] : (sights[at]?.gaps ?? []),
     );
-    const fed = threads.filter(({ command }) => command.startsWith('Binlog Dump'));
+    const fed = threads.filter(feedsReplica);
     const used = fed.filter(({ user, address }) => !ignored.includes(user) && !ignored.includes(address));
     const listed = new Set(others.flatMap(({ replicaId }) => replicaId ?? [])).size;
     // A listed replica whose connection is ignored must not stand in for one that is not listed.
@@ -80,40 +96,77 @@ export function createMysqlUsage(
 
 /** Moves the cursor only after everything is read, so that a failure loses no use. */
 async function look(
-  { name, connect, ownLogins }: Server,
-  logins: readonly string[],
+  { name, connect, ownLogins, ownRefusals }: Server,
+  { logins, versions, nowMs }: Subject,
   cursor: UsageCursor,
 ): Promise<Sight> {
-  const { reading, refusals, all, variables } = await connect(async (session) => ({
+  const [refusalsName, logName] = [`refusals at ${name}`, `log at ${name}`];
+  const { [name]: before, [refusalsName]: refusedBefore, [logName]: logBefore } = cursor.counters ?? {};
+  const [single] = logins.length === 1 ? logins : [];
+  const { reading, refusals, log, all, variables } = await connect(async (session) => ({
     all: await listThreads(session),
     reading: await readLogins(session, logins),
+    // Read last, so that it has each login that the two above have.
+    log: single === undefined ? undefined : await readPasswordLog(session, single, versions, logBefore),
     refusals: await readRefusals(session, logins),
     variables: await show(session, 'variables', ['server_id', ...CLUSTERS]),
   }));
-  const own = ownLogins.splice(0);
+  const [own, tests] = [ownLogins.splice(0), ownRefusals.splice(0)];
   const sight = {
     // The server lists a session for a moment after it has ended.
     threads: all.filter((thread) => !own.some(({ id, user }) => id === thread.id && user === thread.user)),
     isCluster: CLUSTERS.some((variable) => variables.get(variable)),
     replicaId: all.some(({ user }) => user === 'system user') ? variables.get('server_id') : undefined,
   };
-  const refusalsName = `refusals at ${name}`;
-  const { [name]: before, [refusalsName]: refusedBefore, ...rest } = cursor.counters ?? {};
+  const clients = sight.threads.filter(({ command }) => !NO_CLIENT.includes(command));
+  const rest = Object.fromEntries(
+    Object.entries(cursor.counters ?? {}).filter(([key]) => ![name, refusalsName, logName].includes(key)),
+  );
   cursor.counters = rest;
-  if (typeof reading === 'string') return { ...sight, uses: [], gaps: [gapOf('logins_unseen', `${name} ${reading}`)] };
+  if (single !== undefined && (log === undefined || typeof reading === 'string'))
+    return { ...sight, uses: [], open: [], gaps: [{ code: 'usage_unsupported' }] };
+  const open = byUser(
+    clients.map(({ user, address }) => ({ user, address })),
+    versions,
+  );
+  if (typeof reading === 'string')
+    return { ...sight, uses: [], open, gaps: [gapOf('logins_unseen', `${name} ${reading}`)] };
   const counted = compareCounters(before && expectOwn(before, own.map(reading.keyOf)), reading);
-  const refused = compareCounters(refusedBefore, refusals);
-  cursor.counters = { ...rest, [name]: counted.tally, [refusalsName]: refused.tally };
   if (counted.hasMissed) cursor.hasMissed = true;
+  if (log !== undefined) {
+    const { tally, hasMissed, ...found } = attribute(logBefore, log, { all, clients, own, grown: counted.grown });
+    cursor.counters = { ...rest, [name]: counted.tally, [logName]: tally };
+    if (hasMissed) cursor.hasMissed = true;
+    return { ...sight, ...found, gaps: [] };
+  }
+  const refused = compareCounters(
+    refusedBefore &&
+      expectOwn(
+        refusedBefore,
+        tests.map(({ user }) => user),
+      ),
+    refusals,
+  );
+  const risen = compareCounters(refusedBefore, refusals).grown.map(({ user }) => user);
+  ownRefusals.push(...tests.filter(({ user, atMs }) => !risen.includes(user) && nowMs - atMs < REFUSAL_DELAY_MS));
+  cursor.counters = { ...rest, [name]: counted.tally, [refusalsName]: refused.tally };
   const uses = [
     ...counted.grown.map(({ user, address }) => ({ user, address })),
     ...refused.grown.flatMap(({ user, address, gain, isLocked }) => (isLocked ? { user, address, refused: gain } : [])),
   ];
-  return { ...sight, uses, gaps: [] };
+  return { ...sight, uses: byUser(uses, versions), open, gaps: [] };
 }
 
-function nameReplica(threads: readonly Thread[]): string {
-  return `a replica at ${[...new Set(threads.map(({ address }) => address))].join(' or ')}`;
+/** Where users take turns, each stands for its newest version. */
+function byUser(
+  uses: readonly (Pick<Use, 'address' | 'refused'> & { readonly user: string })[],
+  versions: readonly HeldVersion[],
+): Sight['uses'] {
+  const newest = new Map(versions.map(({ value, version }) => [loginOf(value, 'mysql')?.user, version]));
+  return uses.flatMap(({ user, ...use }) => {
+    const version = newest.get(user);
+    return version === undefined ? [] : { ...use, version };
+  });
 }
 
 function unseen(name: string, why: string): UsageGap[] {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { mysql } from './provider.ts';
+import { mysql, postgres, redis } from '../index.ts';
 
 const SERVER = 'mysql://admin@db.example.com';
 
@@ -15,6 +15,11 @@ it.each([
   [`${SERVER}?ssl-mode=REQUIRED&ssl-ca=/ca.pem`, false],
 ])('%s is valid: %s', (url, isValid) => {
   expect(mysql.settings.mysql.kind.parse(url) !== undefined).toBe(isValid);
+});
+
+it('is the only issuer that takes a single login', () => {
+  const given = { mysql: SERVER, redis: 'redis://admin@db', owner: 'app', passwordFile: '/password', logins: ['app'] };
+  expect([mysql, postgres, redis].map((one) => one.problemsOf?.(given).length)).toEqual([0, 1, 1]);
 });
 
 it('refuses logins that are too long, its own, or those of another issuer', () => {

@@ -49,7 +49,7 @@ export const mysql: IssuerProvider<typeof settings> = {
     placeOf(one.mysql) === placeOf(other.mysql) && one.logins?.some((name) => other.logins?.includes(name))
       ? { name: 'logins', problem: 'belongs to another issuer' }
       : undefined,
-  setupOf: async (given) => (await import('./setup.ts')).setupOf(given.mysql ?? ''),
+  setupOf: async (given) => (await import('./setup.ts')).setupOf(given.mysql ?? '', given.logins?.length !== 1),
   tryLogin: async (target, timeoutMs) => (await import('./try-login.ts')).tryLogin(target, timeoutMs),
   open: async (given, context) => (await import('./driver.ts')).openMysqlIssuer(given, context),
 };

@@ -12,6 +12,8 @@ export interface Thread {
 
 const NO_SUCH_THREAD = 1094;
 const KILL_DENIED = 1095;
+const NO_SUCH_PROCEDURE = 1305;
+const CALL_DENIED = 1370;
 const MOST_ROUNDS = 5;
 
 export async function listThreads(session: Session): Promise<Thread[]> {
@@ -24,25 +26,64 @@ export async function listThreads(session: Session): Promise<Thread[]> {
   return rows.map((row) => ({ ...row, address: row.address.replace(/:\d+$/, '') }));
 }
 
-export function grantToKill({ isMariadb, account }: Session): string {
-  return `GRANT ${isMariadb ? 'CONNECTION ADMIN' : 'CONNECTION_ADMIN'} ON *.* TO ${account}`;
+export function feedsReplica({ command }: Thread): boolean {
+  return command.startsWith('Binlog Dump');
 }
 
-export async function endSessions(session: Session, user: string): Promise<void> {
+export function nameReplica(threads: readonly Thread[]): string {
+  return `a replica at ${[...new Set(threads.map(({ address }) => address))].join(' or ')}`;
+}
+
+/** The statement without which the issuer cannot end sessions, unless it has been run. */
+export async function findGrantToKill(session: Session): Promise<string | undefined> {
+  const { isMariadb, account, query } = session;
+  const own = await readGrants(session);
+  const canCall = own.some(({ what, on }) => what === 'EXECUTE' && on === 'PROCEDURE `mysql`.`rds_kill`');
+  if (canCall || hasGlobal(own, 'CONNECTION_ADMIN', 'CONNECTION ADMIN', 'SUPER')) return undefined;
+  // MySQL hides the procedure from a user who cannot call it, so the service's own user reveals RDS.
+  const isRds = (await query(`select 1 from mysql.user where user = 'rdsadmin'`)).length > 0;
+  if (!isRds) return `GRANT ${isMariadb ? 'CONNECTION ADMIN' : 'CONNECTION_ADMIN'} ON *.* TO ${account}`;
+  return hasGlobal(own, 'EXECUTE') ? undefined : `GRANT EXECUTE ON PROCEDURE mysql.rds_kill TO ${account}`;
+}
+
+/** Sessions that begin later have higher ids. */
+export function newestOf(threads: readonly Thread[]): number {
+  return threads.reduce((newest, { id }) => Math.max(newest, id), 0);
+}
+
+export async function endSessions(
+  session: Session,
+  user: string,
+  newest: number = Number.POSITIVE_INFINITY,
+): Promise<void> {
   const ended = new Set<number>();
   for (let round = 0; round < MOST_ROUNDS; round++) {
-    const threads = (await listThreads(session)).filter((one) => one.user === user && !ended.has(one.id));
+    const threads = (await listThreads(session)).filter(
+      (one) => one.user === user && one.id <= newest && !ended.has(one.id),
+    );
     if (threads.length === 0) return;
     for (const { id } of threads) {
       ended.add(id);
-      await session.query(`kill connection ${Number(id)}`).catch((error: unknown) => {
-        if (errnoOf(error) === KILL_DENIED)
-          throw new Error(
-            `the issuer may not end session ${id} of ${user}; end it yourself, or run ${grantToKill(session)}`,
-          );
-        if (errnoOf(error) !== NO_SUCH_THREAD) throw error;
-      });
+      if (await kill(session, Number(id))) continue;
+      const grant = await findGrantToKill(session);
+      throw new Error(
+        `the issuer may not end session ${id} of ${user}; end it yourself${grant ? `, or run ${grant}` : ''}`,
+      );
     }
   }
   throw new NotYet(`${user} still opens sessions`);
+}
+
+/** `false` if the issuer lacks the right. Amazon RDS offers a procedure in place of the privilege. */
+async function kill({ query }: Session, id: number): Promise<boolean> {
+  for (const statement of [`kill connection ${id}`, `call mysql.rds_kill(${id})`]) {
+    try {
+      await query(statement);
+      return true;
+    } catch (error) {
+      if (errnoOf(error) === NO_SUCH_THREAD) return true;
+      if (![KILL_DENIED, NO_SUCH_PROCEDURE, CALL_DENIED].includes(errnoOf(error) ?? 0)) throw error;
+    }
+  }
+  return false;
 }

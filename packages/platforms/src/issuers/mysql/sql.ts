@@ -1,5 +1,7 @@
 /** What the parts of the MySQL issuer need from a connection. */
 import type { Login } from '@rollcall/core/internal/credentials';
+import { describeError } from '../../error-text.ts';
+import type { OwnRefusal } from '../../own-refusals.ts';
 
 export interface Session {
   readonly isMariadb: boolean;
@@ -22,8 +24,15 @@ export interface Server {
   readonly name: string;
   /** The issuer's logins since the last reading of the counters, which empties this list. */
   readonly ownLogins: OwnLogin[];
+  /** Tests of disabled passwords that a proxy may have passed on to this server. */
+  readonly ownRefusals: OwnRefusal[];
   /** By default as the issuer's user. */
   connect<T>(act: (session: Session) => Promise<T>, login?: Login): Promise<T>;
+}
+
+export interface Servers {
+  readonly primary: Server;
+  readonly replicas: readonly Server[];
 }
 
 export function quoteName(name: string): string {
@@ -39,6 +48,19 @@ export function quoteText(text: string): string {
   return `'${text.replaceAll(/['\\]/g, '$&$&')}'`;
 }
 
+export function quoteList(texts: readonly string[]): string {
+  return `(${texts.map(quoteText).join()})`;
+}
+
+export async function runAll({ query }: Session, statements: readonly string[]): Promise<void> {
+  for (const statement of statements) await query(statement);
+}
+
+/** Returns why a login fails. It also fills the cache of caching_sha2_password, on which some clients without TLS depend. */
+export function logIn(server: Server, login: Login): Promise<string | undefined> {
+  return server.connect(async () => undefined, login).catch(describeError);
+}
+
 export function errnoOf(error: unknown): number | undefined {
   return (error as { errno?: number }).errno;
 }
@@ -49,6 +71,11 @@ export async function show(
   what: 'variables' | 'status',
   names: readonly string[],
 ): Promise<Map<string, string>> {
-  const rows = await query<object>(`show global ${what} where variable_name in (${names.map(quoteText).join()})`);
+  const rows = await query<object>(`show global ${what} where variable_name in ${quoteList(names)}`);
   return new Map(rows.map((row) => Object.values(row) as [string, string]));
+}
+
+/** As many whole statements as fit into a report. */
+export function fitting(statements: readonly string[]): string {
+  return statements.reduce((text, next) => (text.length + next.length < 240 ? `${text}; ${next}` : text));
 }
