@@ -15,6 +15,7 @@ export type MysqlFlavor = 'mysql' | 'mariadb';
 export interface MysqlServer {
   /** On 127.0.0.1. */
   readonly port: number;
+  readonly socket: string;
   readonly dir: string;
   readonly settings: { readonly mysql: string; readonly password_file: string };
   /** As root. Takes several statements. */
@@ -22,12 +23,25 @@ export interface MysqlServer {
   /** Creates a user with all privileges on `app`, and returns its URL. */
   addLogin(user: string): Promise<string>;
   restart(flags?: readonly string[]): Promise<void>;
+  /** Runs a script in the `mariadb` client, which stops at the first error. */
+  runScript(script: string, user?: string): Promise<void>;
   /** Starts a server that replays everything since this one was initialized. Stop it first. */
   startReplica(flags?: readonly string[]): Promise<Running>;
+  /** Ends the server in good order. `restart` starts it again. */
+  shutDown(): Promise<void>;
   stop(): Promise<void>;
 }
 
-type Running = Pick<MysqlServer, 'port' | 'query' | 'stop'>;
+export type Running = Pick<MysqlServer, 'port' | 'socket' | 'query' | 'restart' | 'shutDown' | 'stop'>;
+
+export interface MysqlOptions {
+  /** For each start. `--defaults-file` must be first. */
+  readonly flags?: readonly string[];
+  readonly database?: string;
+  readonly logins?: readonly string[];
+  /** Who runs the set-up statements in place of root, and the statements that create this user. */
+  readonly admin?: { readonly user: string; readonly creation: string };
+}
 
 const START_MS = 240_000;
 const programs = { mysql: findServer('mysql-server', 'mysqld'), mariadb: ['/usr/sbin/mariadbd'].find(existsSync) };
@@ -51,7 +65,8 @@ export async function queryMysql<Row>(to: string | ConnectionOptions, text: stri
   }
 }
 
-export async function startMysqlServer(flavor: MysqlFlavor): Promise<MysqlServer> {
+export async function startMysqlServer(flavor: MysqlFlavor, options: MysqlOptions = {}): Promise<MysqlServer> {
+  const { database = 'app', logins, admin } = options;
   const dir = mkdtempSync(`${tmpdir()}/rc-mysql-`);
   await initialize(flavor, `${dir}/empty`);
   const copy = (name: string): string => {
@@ -60,31 +75,31 @@ export async function startMysqlServer(flavor: MysqlFlavor): Promise<MysqlServer
     return `${dir}/${name}`;
   };
   const [data, port, password] = [copy('data'), await freePort(), randomBytes(16).toString('hex')];
-  let running = await run(flavor, data, port, []);
+  const running = await keepRunning(flavor, data, port, options.flags ?? []);
   const { query } = running;
-  const settings = { mysql: `mysql://rollcall@127.0.0.1:${port}/app`, password_file: `${dir}/password` };
+  const settings = { mysql: `mysql://rollcall@127.0.0.1:${port}/${database}`, password_file: `${dir}/password` };
   writeFileSync(settings.password_file, password, { mode: 0o600 });
-  const input = (await issuerProviderOf(settings)?.setupOf?.(settings))?.join('\n') ?? '';
-  const setUp = await runTool('mariadb', ['--no-defaults', `--socket=${data}.sock`, '--user=root'], { input });
-  if (setUp.code !== 0) throw new Error(setUp.stderr);
-  await query(`create database app; alter user rollcall identified by '${password}' account unlock`);
+  const runScript = async (input: string, user = 'root'): Promise<void> => {
+    const ran = await runTool('mariadb', ['--no-defaults', `--socket=${data}.sock`, `--user=${user}`], { input });
+    if (ran.code !== 0) throw new Error(ran.stderr);
+  };
+  if (admin !== undefined) await query(admin.creation);
+  const script = await issuerProviderOf(settings)?.setupOf?.({ ...settings, logins });
+  await runScript(script?.join('\n') ?? '', admin?.user);
+  await query(`create database ${database}; alter user rollcall identified by '${password}' account unlock`);
   return {
-    port,
+    ...running,
     dir,
     settings,
-    query,
+    runScript,
     async addLogin(user) {
       const secret = randomBytes(16).toString('hex');
       await query(`create user \`${user}\` identified by '${secret}'; grant all on app.* to \`${user}\``);
       return `mysql://${encodeURIComponent(user)}:${secret}@127.0.0.1:${port}/app`;
     },
-    async restart(flags = []) {
-      await running.stop();
-      running = await run(flavor, data, port, flags);
-    },
     async startReplica(flags = []) {
       const own = await freePort();
-      const replica = await run(flavor, copy(`replica-${own}`), own, ['--read-only', ...flags]);
+      const replica = await keepRunning(flavor, copy(`replica-${own}`), own, ['--read-only', ...flags]);
       await query(`create user if not exists copier; grant replication slave on *.* to copier`);
       await replica.query(
         flavor === 'mysql'
@@ -102,7 +117,7 @@ export async function startMysqlServer(flavor: MysqlFlavor): Promise<MysqlServer
 
 function flagsOf(flavor: MysqlFlavor, data: string): string[] {
   const small = ['--innodb-buffer-pool-size=32M', '--innodb-doublewrite=0', '--innodb-use-native-aio=0'];
-  return ['--no-defaults', `--datadir=${data}`, '--skip-name-resolve', ...small, ...lightFlags[flavor]];
+  return [`--datadir=${data}`, '--skip-name-resolve', ...small, ...lightFlags[flavor]];
 }
 
 async function initialize(flavor: MysqlFlavor, data: string): Promise<void> {
@@ -110,17 +125,52 @@ async function initialize(flavor: MysqlFlavor, data: string): Promise<void> {
     flavor === 'mysql'
       ? [programs.mysql ?? '', '--initialize-insecure', '--performance-schema=0', `--user=${userInfo().username}`]
       : ['mariadb-install-db', '--auth-root-authentication-method=normal', '--skip-test-db'];
-  const { code, stderr } = await runTool(program, [...flagsOf(flavor, data), ...flags], { withinMs: START_MS });
+  const { code, stderr } = await runTool(program, ['--no-defaults', ...flagsOf(flavor, data), ...flags], {
+    withinMs: START_MS,
+  });
   if (code !== 0) throw new Error(stderr);
 }
 
-async function run(flavor: MysqlFlavor, data: string, port: number, more: readonly string[]): Promise<Running> {
+async function keepRunning(
+  flavor: MysqlFlavor,
+  data: string,
+  port: number,
+  flags: readonly string[],
+): Promise<Running> {
+  let running = await run(flavor, data, port, flags);
+  return {
+    port,
+    socket: `${data}.sock`,
+    query: running.query,
+    stop: () => running.stop(),
+    async restart(more = []) {
+      await running.stop();
+      running = await run(flavor, data, port, [...flags, ...more]);
+    },
+    async shutDown() {
+      // The server may close the connection before it answers.
+      await running.query('shutdown').catch(() => undefined);
+      const isDown = (): boolean =>
+        /Shutdown complete\b(?!.*ready for connections)/s.test(readFileSync(`${data}.err`, 'utf8'));
+      for (const endMs = Date.now() + START_MS; !isDown(); await sleep(100))
+        if (Date.now() > endMs) throw new Error('the server does not shut down');
+    },
+  };
+}
+
+async function run(
+  flavor: MysqlFlavor,
+  data: string,
+  port: number,
+  flags: readonly string[],
+): Promise<Pick<Running, 'query' | 'stop'>> {
+  const [defaults = '', ...more] = flags[0]?.startsWith('--defaults-file') ? flags : ['--no-defaults', ...flags];
   const [socketPath, log] = [`${data}.sock`, `${data}.err`];
   const address = ['--bind-address=127.0.0.1', `--port=${port}`, `--socket=${socketPath}`, `--server-id=${port}`];
   const files = [`--user=${userInfo().username}`, `--log-error=${log}`, '--log-bin=binlog', '--sync-binlog=0'];
   // The shell ends the server when its input closes, so also if the test is killed.
   const watch = ['-c', '"$@" & read -r _; kill -9 $!; wait', 'sh', programs[flavor] ?? ''];
-  const child = spawn('/bin/sh', [...watch, ...flagsOf(flavor, data), ...address, ...files, ...more], {
+  const child = spawn('/bin/sh', [...watch, defaults, ...flagsOf(flavor, data), ...address, ...files, ...more], {
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   const ended = once(child, 'exit');
@@ -130,7 +180,7 @@ async function run(flavor: MysqlFlavor, data: string, port: number, more: readon
     await ended;
   };
   for (const endMs = Date.now() + START_MS; Date.now() < endMs; await sleep(100)) {
-    if (await query('do 1').catch(() => false)) return { port, query, stop };
+    if (await query('do 1').catch(() => false)) return { query, stop };
     if (existsSync(log) && readFileSync(log, 'utf8').includes('Aborting')) break;
   }
   await stop();
