@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { loginOf, parseCredential } from '@rollcall/core/internal/credentials';
 import { type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -330,6 +332,24 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       await expect(test(`ssl-ca=${server.dir}/empty.pem`)).rejects.toThrow('is empty');
       await expect(test(`ssl-ca=${server.settings.password_file}`)).rejects.toThrow(/certificate|secure connection/);
       expect(await test(isMysql ? `ssl-ca=${server.dir}/data/ca.pem` : `socket=${server.dir}/data.sock`)).toBe(true);
+    });
+
+    it.each(['end', 'resetAndDestroy', 'pause'] as const)('survives a handshake that breaks: %s', async (fault) => {
+      const { current } = await adopt(`cut_${fault}`);
+      const relay = createServer((client) => {
+        const upstream = connect(server.port, '127.0.0.1').once('data', (greeting) => client.write(greeting));
+        client.once('data', () => client[fault]());
+        for (const socket of [client, upstream]) sockets.push(socket.on('error', () => undefined));
+      }).listen(0, '127.0.0.1');
+      const sockets: Socket[] = [];
+      onTestFinished(() => {
+        relay.close();
+        for (const socket of sockets) socket.destroy();
+      });
+      await once(relay, 'listening');
+      const mysql = `mysql://rollcall@127.0.0.1:${(relay.address() as AddressInfo).port}`;
+      // An error without a listener would fail the run.
+      expect(await failureOf((await open(`cut_${fault}`, { mysql, timeoutMs: 500 })).test(current))).not.toBe('');
     });
 
     it('notices a reset, counters that are off or full, and a restart', async () => {

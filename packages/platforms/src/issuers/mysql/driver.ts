@@ -3,13 +3,14 @@ import { addAbortListener } from 'node:events';
 import { connect, isIP } from 'node:net';
 import { loginTargetOf } from '@rollcall/core/internal/login-test';
 import { decodeText } from '@rollcall/core/text';
-import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { systemRoots } from '../../adapters/dial.ts';
 import { formatServerAddress, parseServerAddress } from '../../database-settings.ts';
 import { codeOf, describeError } from '../../error-text.ts';
 import type { Issuer } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { createAddressTest } from './address-test.ts';
+import { shakeHands } from './handshake.ts';
 import { createMysqlIssuer } from './mysql-issuer.ts';
 import { createMysqlUsage } from './mysql-usage.ts';
 import { parseServerUrl, type ServerUrl } from './server-url.ts';
@@ -127,9 +128,7 @@ async function withConnection<T>(
   const work = async (): Promise<T> => {
     // With LOCAL_FILES, a server could ask for files of this host.
     const safe = { disableEval: true, flags: ['-LOCAL_FILES'], jsonStrings: true, connectTimeout: 0 };
-    const connection = await createConnection({ ...options, ...safe, host, port, stream });
-    // The pending call gets the same error. Without a listener, Node would end the process.
-    connection.on('error', () => undefined);
+    const connection = await shakeHands({ ...options, ...safe, host, port, stream });
     try {
       return await act(connection);
     } finally {

@@ -1,8 +1,8 @@
 /** A host's test of a login. */
 import { LOGIN_TEST, type LoginTarget } from '@rollcall/core/internal/login-test';
-import { createConnection } from 'mysql2/promise';
 import { systemRoots } from '../../adapters/dial.ts';
 import { codeOf } from '../../error-text.ts';
+import { shakeHands } from './handshake.ts';
 
 export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<void> {
   const { host, port, user, password, dbname, tls } = target;
@@ -11,7 +11,7 @@ export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<
       ? { ca: systemRoots(), rejectUnauthorized: true, verifyIdentity: true }
       : { rejectUnauthorized: false };
   const attempt = async (usesTls: boolean): Promise<void> => {
-    const connection = await createConnection({
+    const connection = await shakeHands({
       host,
       port,
       user,
@@ -24,7 +24,6 @@ export async function tryLogin(target: LoginTarget, timeoutMs: number): Promise<
       allowPublicKeyRetrieval: true,
       flags: ['-LOCAL_FILES'],
     });
-    connection.on('error', () => undefined);
     await connection.end();
   };
   await attempt(tls !== 'off').catch((error: unknown) => {
