@@ -12,7 +12,7 @@ export interface LoginReading extends Reading<LoginCounter> {
   keyOf(caller: Caller): string;
 }
 
-export const UNKNOWN = 'unknown';
+const UNKNOWN = 'unknown';
 export const TABLE_DENIED = 1142;
 /** Bounds the agent's journal. A user with more addresses is counted as a whole. */
 const MOST_ADDRESSES = 2_000;

@@ -3,7 +3,7 @@ import { loginOf } from '@rollcall/core/internal/credentials';
 import type { Tally } from '../../counters.ts';
 import type { HeldVersion, Use } from '../../issuer.ts';
 import { readAccounts } from './accounts.ts';
-import { TABLE_DENIED, UNKNOWN } from './login-counters.ts';
+import { TABLE_DENIED } from './login-counters.ts';
 import { matchesHash } from './password-hash.ts';
 import { newestOf, type Thread } from './sessions.ts';
 import { errnoOf, type OwnLogin, quoteList, quoteText, type Session, show } from './sql.ts';
@@ -112,7 +112,8 @@ export async function readPasswordLog(
   const micros = (time: string): string => `cast(coalesce(unix_timestamp(${time}), 0) * 1000000 as signed)`;
   const status = (name: string): string =>
     `(select variable_value from performance_schema.global_status where variable_name = '${name}')`;
-  const [{ untilUs = 0 } = {}] = await session.query<Extent>(`select ${micros('max(logged)')} as untilUs from ${LOG}`);
+  const [end] = await session.query<Extent>(`select ${micros('max(logged)')} as untilUs from ${LOG}`);
+  const untilUs = end?.untilUs ?? 0;
   const rows = await session.query<{ id: number }>(`select thread_id as id from ${LOG}
     where error_code in ${quoteList(CODES)} and instr(cast(data as binary), ${quoteText(`'${user}'@'`)})
     and ${micros('logged')} between ${Number(before?.counts['untilUs'] ?? untilUs) + 1} and ${Number(untilUs)}`);
@@ -166,24 +167,15 @@ export function attribute(
     unseenUpTo,
     ahead,
   };
-  const uses = isComplete ? splitLogins(log, gains, Math.max(0, total - withSecond), withSecond) : [];
+  const uses = isComplete
+    ? [...callersOf(second, gains, withSecond, total), ...callersOf(first, gains, total - withSecond, total)]
+    : [];
   return { uses, open, tally: { epoch: String(startedUs), counts }, hasMissed: !(isComplete && isSameRun) };
 }
 
-/** An address has certainly used one password if it has more logins than the other password. */
-function splitLogins(
-  { first, second }: PasswordLog,
-  gains: readonly Gain[],
-  withFirst: number,
-  withSecond: number,
-): Caller[] {
-  const above = (count: number): string[] => gains.filter(({ gain }) => gain > count).map(({ address }) => address);
-  const [newer, older] = [above(withSecond), above(withFirst)];
-  if (withSecond > 0 && older.length === 0) older.push(UNKNOWN);
-  // A caller without an address could otherwise never be seen to move.
-  if (older.includes(UNKNOWN) || (withFirst > 0 && newer.length === 0)) newer.push(UNKNOWN);
-  return [
-    ...older.map((address) => ({ address, version: second })),
-    ...newer.map((address) => ({ address, version: first })),
-  ];
+/** An address has certainly used a version if it has more logins than the other version. If none has, each may be the one. */
+function callersOf(version: number, gains: readonly Gain[], count: number, total: number): Caller[] {
+  if (count <= 0) return [];
+  const certain = gains.filter(({ gain }) => gain > total - count);
+  return (certain.length > 0 ? certain : gains).map(({ address }) => ({ address, version }));
 }
