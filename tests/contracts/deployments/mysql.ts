@@ -44,8 +44,8 @@ export const topologies = {
   'stored objects': {
     flags: ['--log-bin-trust-function-creators'],
     objects: `create function total() returns int deterministic return 1; create procedure tidy() do 1;
-      create view recent as select id from orders; create trigger stamp before insert on orders for each row set @seen = 1;
-      create event nightly on schedule every 1 day starts '2037-01-01' do do 1`,
+      create view recent as select id from orders; create event nightly on schedule every 1 day starts '2037-01-01' do do 1;
+      create trigger stamp before insert on orders for each row set @seen = 1`,
     againstTwo: /definer of views, routines, triggers, events .* dump .* restore .* alter/,
   },
   'a full replica': { replica: 'full', further: 'select (id)' },
@@ -86,10 +86,9 @@ export async function deployMysql(
       create database reports; create table reports.sales (id int); grant ${further} on reports.sales to app`);
   const as = (login: Account, text: string) =>
     queryMysql({ host: '127.0.0.1', port: server.port, database, ...login }, text);
-  await as(
-    first,
-    `create table orders (id int primary key); insert into orders values (1); ${topology.objects ?? 'do 0'}`,
-  );
+  await as(first, `create table orders (id int primary key); insert into orders values (1)`);
+  // MySQL would store a semicolon as a part of a trigger or an event.
+  for (const statement of topology.objects?.split(';') ?? []) await as(first, statement);
   const replicas = kind === undefined ? [] : [await server.startReplica([...common, '--loose-log-error-verbosity=3'])];
   for (const replica of replicas) onTestFinished(() => replica.stop(), 120_000);
   const all = [server, ...replicas];
@@ -177,7 +176,7 @@ function writeOptionFiles(): string {
   writeFileSync(`${etc}/my.cnf`, `[mysqld]\nmax_connections = 80\n!includedir ${etc}/conf.d/\n`);
   writeFileSync(
     `${etc}/conf.d/50-server.cnf`,
-    '[mysqld]\nsql_mode = TRADITIONAL\ndefault_time_zone = +05:30\ndefault_password_lifetime = 90\n',
+    '[mysqld]\nsql_mode = TRADITIONAL\ndefault_time_zone = +05:30\nloose-password_history = 5\n',
   );
   return etc;
 }
