@@ -66,8 +66,8 @@ export interface ListedCredential {
 export interface Changes {
   /** A repeated attempt must leave only one new credential. */
   create(current: string, attempt: Attempt): Promise<string>;
-  /** `isRestored`: the login of the value has had another password since. */
-  enable(value: string, history?: { readonly isRestored?: boolean | undefined }): Promise<void>;
+  /** The login of the value may have had another password since. */
+  enable(value: string): Promise<void>;
   disable(value: string, ending: Ending): Promise<void>;
   destroy(value: string, ending: Ending): Promise<void>;
 }

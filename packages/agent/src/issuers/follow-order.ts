@@ -296,11 +296,11 @@ async function create(pass: Pass): Promise<string | undefined> {
   return undefined;
 }
 
-async function assertWorks(pass: Pass, { id, goal, isRestored, value = '' }: OrderedVersion): Promise<void> {
+async function assertWorks(pass: Pass, { id, goal, value = '' }: OrderedVersion): Promise<void> {
   const { issuer, journal, order } = pass;
   if (journal.destroyed.includes(id))
     throw new Error('it was destroyed, so the hub may have been restored from a backup');
-  if (goal === 'enabled') await issuer.changes?.enable(value, { isRestored });
+  if (goal === 'enabled') await issuer.changes?.enable(value);
   if (!(await issuer.test(value))) throw new Error('it is refused');
   const isNew = order.phase === 'accept';
   if (isNew && (await issuer.test(withWrongSecret(value))))
