@@ -75,9 +75,9 @@ export function createRotations(settings: () => Settings, first: string) {
       await pass('switch');
       await pass('observe');
       const { original } = await pass('disable', ({ refuses }) => refuses.includes(from));
-      rotation = { ...leg, phase: 'done' };
-      change(from, { state: 'disabled' });
+      change(from, reason === 'leak' ? { state: 'destroyed', text: undefined } : { state: 'disabled' });
       change(to, { state: 'current' });
+      await pass('done');
       return { needsWayBack: original?.returns === true && original.away.includes(to) };
     },
   };
