@@ -81,23 +81,22 @@ export class UserFiles {
     const before = this.#known[server.name] ?? [];
     const known = lastingOf(isRewritten || before === 'all' ? loaded : before, info);
     this.#known[server.name] = known;
-    // The setup creates the issuer's user with a command, and `requirepass` stands for a line about `default`.
-    const undeclared = [this.#issuer, ...((await readSetting(server, 'requirepass')) ? [DEFAULT_USER] : [])];
-    const harmless = [
-      ...known,
-      ...(await this.#readDeclared(server, modules)),
-      ...undeclared.map((name) => `user ${name}`),
-    ];
-    return isRewritten ? undefined : loaded.find((name) => !harmless.includes(name));
+    if (isRewritten) return undefined;
+    const text = await this.#readMainFile(server);
+    // The setup creates the issuer's user with a command, and `default` exists without a line.
+    const undeclared = /^\s*include\s/im.test(text ?? '') ? [] : [`user ${this.#issuer}`, `user ${DEFAULT_USER}`];
+    const harmless = [...undeclared, ...(text === undefined ? known : declaredIn(text, modules))];
+    return loaded.find((name) => !harmless.includes(name));
   }
 
-  /** The users and modules in the main file, if the issuer can read it. A container has other files under the same paths. */
-  async #readDeclared({ host, info }: Server, modules: readonly string[]): Promise<string[]> {
+  /** `undefined` if the issuer cannot read it. A container has other files under the same paths. */
+  async #readMainFile({ host, info }: Server): Promise<string | undefined> {
     const path = info['config_file'] ?? '';
-    if (!OWN_HOST.test(host) || isContainer(info) || !path.startsWith('/')) return [];
-    const text = Buffer.from(await this.#readFile(path, CONFIG_BYTES).catch(() => [])).toString();
-    const hasModules = text.match(/^loadmodule /gm)?.length === modules.length;
-    return [...(text.match(/^user \S+/gm) ?? []), ...(hasModules ? modules : [])];
+    if (!OWN_HOST.test(host) || isContainer(info) || !path.startsWith('/')) return undefined;
+    return this.#readFile(path, CONFIG_BYTES).then(
+      (bytes) => Buffer.from(bytes).toString(),
+      () => undefined,
+    );
   }
 
   /** Only the result of an earlier ACL SAVE shows whether such a server has an aclfile. */
@@ -122,10 +121,16 @@ export function lastingOf(names: readonly string[], info: Facts): readonly strin
   return isContainer(info) ? names.filter((name) => !name.startsWith('module ')) : names;
 }
 
+/** A line names the path of a module, and the server its name, so only their numbers can be compared. */
+function declaredIn(text: string, modules: readonly string[]): string[] {
+  const hasModules = text.match(/^\s*loadmodule /gm)?.length === modules.length;
+  return [...(text.match(/(?<=^ *)user \S+/gm) ?? []), ...(hasModules ? modules : [])];
+}
+
 function isContainer(info: Facts): boolean {
   return info['process_id'] === '1';
 }
 
 function unsaved(cause: string): string {
-  return `a restart would bring back the old password, because ${cause}; ${REMEDY}`;
+  return `a restart would bring back the old password and refuse the new one, because ${cause}; ${REMEDY}`;
 }

@@ -88,6 +88,18 @@ for (const flavor of ['redis', 'valkey'] as const) {
         },
       );
 
+      it.each(['default', 'rollcall', 'accounting'])(
+        'never copies %s from an included file, whatever the journal says',
+        async (user) => {
+          const node = await startNode(flavor, { conf: [REQUIREPASS], included: [userLine(user)] });
+          const issuer = await openIssuer(node.settings, undefined, {});
+          const current = parseCredential(node.urlOf(''));
+          await expect(issuer.check?.(current)).rejects.toThrow('could repeat the user');
+          await node.moveToAclfile();
+          await issuer.check?.(current);
+        },
+      );
+
       it('knows the main file by reading it, from a journal of 0.4, or after a rewrite', async () => {
         const node = await startNode(flavor, { ...plain, conf: [...plain.conf, '# A comment\n'.repeat(10_000)] });
         await node.restart();
