@@ -100,8 +100,8 @@ export function createPoolers(
 
   const findAccepting: Poolers['findAccepting'] = async (login) => {
     const places = (settings.pgbouncer ?? []).map((url) => ({ url, ...addressOf(url) }));
-    if (found !== undefined && found.kind !== 'direct')
-      places.push({ url: settings.postgres ?? '', host: login.host, port: Number(login.port) });
+    const own = { url: settings.postgres ?? '', host: login.host, port: Number(login.port) };
+    if (own.host !== '' && found?.kind !== 'direct' && !servers.includes(formatServerAddress(own))) places.push(own);
     const answers = places.map(async ({ url, host, port }) => {
       const there = { ...login, host, port: String(port) };
       // Where any password works, this one gives no access.

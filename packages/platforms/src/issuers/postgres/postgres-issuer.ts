@@ -74,10 +74,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     const name = quoteName(to);
     await assertChangeable(query, owner, to);
     const role = await findRole(query, to);
-    if (isEnabled(role, owner)) {
-      const remedy = `ALTER ROLE ${name} ${disablingOption(to, owner)}`;
-      throw new Error(`the role ${to} can log in, so it may be in use; if it is not, run \`${remedy}\``);
-    }
+    if (isEnabled(role, owner)) throw mayBeInUse(to, owner);
     await query('begin');
     if (role === undefined) await query(`create role ${name}`);
     const isMember = (await query(`select where pg_has_role($1::name, $2::name, 'member')`, [to, owner])).length > 0;
@@ -130,20 +127,24 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     return enabled.map((id) => ({ id, isKnown: known.some((value) => postgresLoginOf(value)?.user === id) }));
   };
 
-  /** A pooler that looks up passwords may ignore their expiry, so the password goes too. */
-  const disableRole = async (query: Query, user: string): Promise<void> => {
+  /**
+   * A pooler may ignore the owner's expiry, so its password always goes. Another role keeps it until it is destroyed, because the
+   * log then names a refused program.
+   */
+  const disableRole = async (query: Query, user: string, destroys = false): Promise<void> => {
     if ((await findRole(query, user)) === undefined) return;
-    await query(`alter role ${quoteName(user)} ${disablingOption(user, owner)} password null`);
+    const password = destroys || user === owner ? 'password null' : '';
+    await query(`alter role ${quoteName(user)} ${disablingOption(user, owner)} ${password}`);
   };
 
   const endOwnerSessions = createSessionEnder(ports);
-  const end = async (value: string, { keep, isUrgent }: Ending): Promise<void> => {
+  const end = async (value: string, { keep, isUrgent }: Ending, destroys = false): Promise<void> => {
     const { user } = loginOf(value);
     if (keep.some((other) => postgresLoginOf(other)?.user === user)) return;
     await asAdmin(async (query) => {
       // A session can lock its own role in an open transaction. If this fails, disabling must still be tried.
       if (isUrgent) await terminateSessions(query, user).catch(() => undefined);
-      await disableRole(query, user);
+      await disableRole(query, user, destroys);
       if (!isUrgent) return;
       if (user !== owner) return terminateSessions(query, user);
       // The methods trust, ldap and pam ignore the expiry. Ending a leak matters more than the owner's jobs.
@@ -157,8 +158,8 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
   const enable = (value: string): Promise<void> =>
     asAdmin(async (query) => {
       const { user, password } = loginOf(value);
-      // Someone may use the password of a role that can log in.
-      if (!isEnabled(await findRole(query, user), owner)) await enableRole(query, user, password);
+      if (!isEnabled(await findRole(query, user), owner)) return enableRole(query, user, password);
+      if (!(await test(value))) throw mayBeInUse(user, owner);
     });
 
   /** Also copies what has changed since `create`. */
@@ -184,7 +185,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     original: logins.includes(owner)
       ? { name: owner, isLoginOf: (value) => postgresLoginOf(value)?.user === owner }
       : undefined,
-    changes: { create, enable, disable: end, destroy: end },
+    changes: { create, enable, disable: end, destroy: (value, ending) => end(value, ending, true) },
 
     async assertUsable(value, before) {
       if (before === undefined) return;
@@ -200,4 +201,9 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       );
     },
   };
+}
+
+function mayBeInUse(role: string, owner: string): Error {
+  const remedy = `ALTER ROLE ${quoteName(role)} ${disablingOption(role, owner)}`;
+  return new Error(`the role ${role} can log in, so it may be in use; if it is not, run \`${remedy}\``);
 }

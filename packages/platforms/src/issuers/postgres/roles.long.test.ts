@@ -200,6 +200,8 @@ describe.skipIf(servers.some(({ version }) => !findPostgres(version))).each(serv
       const ending = { keep: [next], isUrgent: false };
       await changes.disable(first, ending);
       expect([await issuer.test(first), await issuer.list([next])]).toEqual([false, [{ id: 'shop_a', isKnown: true }]]);
+      await server.query(`alter role shop valid until 'infinity'`);
+      await follow(await changes.enable(first).catch(String));
       await changes.enable(first);
       expect(await issuer.test(first)).toBe(true);
       await follow(await create(changes, next, true).catch(String));

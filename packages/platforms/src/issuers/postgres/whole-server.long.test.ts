@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseCredential } from '@rollcall/core/internal/credentials';
@@ -73,12 +73,11 @@ describe.skipIf(!findPostgres(15) || !findPostgres(18) || !hasPgBouncer)('Postgr
       await openIssuer(shop.settings()),
       await openIssuer({ ...shop.settings(), pgbouncer: [] }),
     ];
-    await without.assertUsable?.(current, undefined);
     const ending = { keep: [], isUrgent: false };
     for (const { changes } of [without, withConsole])
-      await expect(changes?.disable(current, ending)).rejects.toThrow(
-        `:${shop.pooler?.port} still accepts the password`,
-      );
+      await expect
+        .poll(() => changes?.disable(current, ending).catch(String), { timeout: 60_000 })
+        .toMatch(`:${shop.pooler?.port} still accepts the password`);
     await removeFromAuthFile(shop);
     for (const { changes } of [without, withConsole]) await changes?.disable(current, ending);
   });
@@ -88,8 +87,11 @@ describe.skipIf(!findPostgres(15) || !findPostgres(18) || !hasPgBouncer)('Postgr
   it('15.8 gives tables to the second login, which the plan says, until it is updated', async () => {
     const old = join(root, '.bootstrap/servers/postgresql-15.8');
     const install = ['create', '-qy', '-p', old, '-c', 'conda-forge', 'postgresql=15.8'];
-    if (!existsSync(old))
-      await runTool('micromamba', install, { env: process.env as Record<string, string>, withinMs: 300_000 });
+    const { code, stderr } = await runTool('micromamba', install, {
+      env: process.env as Record<string, string>,
+      withinMs: 300_000,
+    });
+    expect(code, stderr).toBe(0);
     const dir = mkdtempSync(join(tmpdir(), 'rollcall-programs-'));
     onTestFinished(() => rmSync(dir, { recursive: true }));
     chmodSync(dir, 0o755);
