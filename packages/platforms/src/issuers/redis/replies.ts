@@ -29,6 +29,9 @@ export function parseFacts(text: string, between: string, sign: string): Facts {
   );
 }
 
+/** RQ, for example, names a worker anew at each start. Such a caller would never be seen to switch. */
+const UUID = /[\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12}/gi;
+
 export function parseClient(line: string): Client {
   const {
     id = '',
@@ -46,7 +49,7 @@ export function parseClient(line: string): Client {
     id,
     user,
     address: flags.includes('U') ? '[local]' : addr.replace(/^\[?(.*?)\]?:\d+$/, '$1'),
-    program: role === 'caller' ? name || library : role,
+    program: role === 'caller' ? name.replaceAll(UUID, '*') || library : role,
     role,
     isWaiting,
     isIncoming: !flags.includes('M') && cmd !== 'quit',
