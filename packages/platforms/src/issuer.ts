@@ -85,6 +85,10 @@ export interface Ending {
   /** The values that must keep working. */
   readonly keep: readonly string[];
   readonly isUrgent: boolean;
+  /** No call has ended this value yet, so it may have sessions even if somebody else has removed it. */
+  readonly isFirst?: boolean;
+  /** A rollback waits for this call. */
+  readonly isRollback?: boolean;
 }
 
 export interface HeldVersion {

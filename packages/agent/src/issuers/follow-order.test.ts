@@ -1,5 +1,6 @@
 import type { Goal, IssuerOrder } from '@rollcall/core/issuers';
 import { seededRandom } from '@rollcall/core/testing';
+import type { Ending } from '@rollcall/platforms/internal/issuers';
 import { expect, it } from 'vitest';
 import { followOrder } from './follow-order.ts';
 import type { Issuer, Use } from './issuer.ts';
@@ -9,6 +10,7 @@ import { newJournal } from './journal.ts';
 function createWorld(crashAt = 0) {
   const keys = new Map([['old-key', true]]);
   const uses: Use[] = [];
+  const contained: string[] = [];
   const random = seededRandom('issuer');
   let [stored, effects, isDead] = [JSON.stringify(newJournal(random)), 0, false];
   const effect = async (act: () => unknown) => {
@@ -17,6 +19,12 @@ function createWorld(crashAt = 0) {
     isDead ||= effects === crashAt;
     if (isDead) throw new Error('killed');
   };
+  const end =
+    (act: (value: string) => unknown) =>
+    (value: string, { isUrgent, isFirst }: Ending) => {
+      if (isUrgent && isFirst) contained.push(value);
+      return effect(() => act(value));
+    };
   const issuer: Issuer = {
     kind: 'command',
     test: async (value) => keys.get(value) === true,
@@ -27,8 +35,8 @@ function createWorld(crashAt = 0) {
     changes: {
       create: (_current, { seed }) => effect(() => keys.set(seed, true)).then(() => seed),
       enable: (value) => effect(() => keys.set(value, true)),
-      disable: (value) => effect(() => keys.set(value, false)),
-      destroy: (value) => effect(() => keys.delete(value)),
+      disable: end((value) => keys.set(value, false)),
+      destroy: end((value) => keys.delete(value)),
     },
   };
   const once = async (order: IssuerOrder) => {
@@ -45,7 +53,7 @@ function createWorld(crashAt = 0) {
     );
   };
   const follow = (order: IssuerOrder) => once(order).then((outcome) => (isDead ? once(order) : outcome));
-  return { keys, uses, once, follow, effects: () => effects };
+  return { keys, uses, contained, once, follow, effects: () => effects };
 }
 
 function orderOf(goals: Record<string, Goal>, request: string | null = null, isUrgent = false): IssuerOrder {
@@ -124,4 +132,28 @@ it.each([
 ])('reports a new key as refused only if hosts can return: %s, %s', async (phase, old, refuses) => {
   const order = { ...orderOf({ [old]: 'retiring', 'broken-key': 'working' }), phase };
   expect(await createWorld().follow(order)).toMatchObject({ accepts: [], refuses });
+});
+
+it.each(['from its start', 'after a planned disabling', 'as a new issuer'])(
+  'ends a leaked version for the first time only once: %s',
+  async (how) => {
+    const { follow, contained } = createWorld();
+    const ended = { leaked: 'disabled', 'old-key': 'working' } as const;
+    if (how !== 'as a new issuer') await follow(orderOf({ leaked: 'retiring' }));
+    if (how === 'after a planned disabling') await follow({ ...orderOf(ended), phase: 'disable' });
+    for (const leaked of ['disabled', 'disabled', 'destroyed'] as const)
+      await follow({ ...orderOf({ ...ended, leaked }, null, true), phase: 'disable', isLeak: true });
+    expect(contained).toEqual(['leaked']);
+  },
+);
+
+it.each([
+  ['done', null],
+  ['disable', 'request'],
+])('does not take a version that ended in the phase %s for the one of a later leak', async (phase, request) => {
+  const { follow, contained } = createWorld();
+  await follow(orderOf({ earlier: 'retiring' }));
+  await follow({ ...orderOf({ earlier: 'disabled', 'old-key': 'working' }), phase });
+  await follow(orderOf({ earlier: 'destroyed', 'old-key': 'working' }, request, true));
+  expect(contained).toEqual([]);
 });

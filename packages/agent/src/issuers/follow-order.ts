@@ -13,7 +13,7 @@ import { limits } from '@rollcall/core/limits';
 import type { Clock, Random } from '@rollcall/core/ports';
 import { createRedactor } from '@rollcall/core/search';
 import { describeError } from '@rollcall/platforms/internal/error-text';
-import { NotYet } from '@rollcall/platforms/internal/issuers';
+import { type Ending, NotYet } from '@rollcall/platforms/internal/issuers';
 import { collectUsage, tidy } from './collect-usage.ts';
 import { courseOf, foresee, reportOriginal } from './foresee.ts';
 import type { Issuer } from './issuer.ts';
@@ -127,7 +127,12 @@ async function forgetValues({ issuer, journal, save }: OrderPorts): Promise<Outc
 }
 
 function noteVersions(journal: Journal, order: IssuerOrder): void {
-  const { values, destroyed, inherited = [] } = journal;
+  const { values, destroyed, inherited = [], unended = [] } = journal;
+  // An issuer that takes over now cannot know how far the last one has come.
+  const isContaining = order.isLeak === true && order.phase === 'disable';
+  journal.unended = order.versions
+    .filter((one) => !hasEnded(one) || unended.includes(one.id) || (isContaining && values[one.id] === undefined))
+    .map(({ id }) => id);
   journal.inherited = order.versions
     // After a quick rollback, the issuer's own new value arrives as an ended version.
     .filter(({ value }) => value === undefined || value !== journal.pending?.value)
@@ -188,7 +193,9 @@ async function disableEnded(pass: Pass): Promise<void> {
     if (reached.has(version) || !(isUrgent || hasSuccessor)) continue;
     await step(`disable version ${version}`, async () => {
       if (!journal.destroyed.includes(id) && !(await mayHitAnother(pass, one)))
-        await issuer.changes?.disable(value, { keep: valuesInUse(pass), isUrgent });
+        await issuer.changes?.disable(value, endingOf(pass, one, valuesInUse(pass)));
+      // A leak can still take over a rotation in this phase.
+      if (isUrgent || order.phase !== 'disable') journal.unended = journal.unended?.filter((other) => other !== id);
       if (!(await issuer.test(value))) reached.set(version, clock.monotonic());
       else if (issuer.changes !== undefined) throw new Error('it is still accepted');
     });
@@ -201,6 +208,16 @@ async function disableEnded(pass: Pass): Promise<void> {
       if (await testLost(issuer, journal, lost)) throw new Error('it is still accepted; revoke it by hand');
     });
   }
+}
+
+function endingOf(
+  { order, journal }: Pass,
+  { id, isUrgent }: Pick<OrderedVersion, 'id' | 'isUrgent'>,
+  keep: readonly string[],
+): Ending {
+  // A request only makes room. The leaked version ends later, when it has a successor.
+  const isFirst = order.request === null && journal.unended?.includes(id) === true;
+  return { keep, isUrgent, isFirst, isRollback: order.phase === 'withdrawing' };
 }
 
 /** An earlier issuer may have given the login of this version to a newer one, which both hub and journal lack. */
@@ -217,7 +234,7 @@ async function destroy(pass: Pass, one: Pick<OrderedVersion, 'id' | 'isUrgent'>)
   if (value !== undefined) {
     if (await mayHitAnother(pass, one)) return;
     const keep = valuesInUse(pass).filter((other) => other !== value);
-    await issuer.changes?.destroy(value, { keep, isUrgent: one.isUrgent });
+    await issuer.changes?.destroy(value, endingOf(pass, one, keep));
   }
   delete journal.values[one.id];
   journal.destroyed = [...journal.destroyed, one.id].slice(-REMEMBERED_VERSIONS);

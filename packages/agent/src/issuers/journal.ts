@@ -20,6 +20,8 @@ export interface Journal {
   begun?: string | null;
   /** Versions that had already ended when this issuer first saw them. */
   inherited?: readonly string[];
+  /** Versions that have been in use, and that this issuer has yet to end. */
+  unended?: readonly string[] | undefined;
   readonly cursor: UsageCursor;
   /** By server. */
   ownRefusals?: Record<string, OwnRefusal[]>;
