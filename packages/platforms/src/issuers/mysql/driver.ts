@@ -1,6 +1,7 @@
 /** Short connections to MySQL and MariaDB for their issuer. */
 import { addAbortListener } from 'node:events';
 import { connect, isIP } from 'node:net';
+import type { Login } from '@rollcall/core/internal/credentials';
 import { loginTargetOf } from '@rollcall/core/internal/login-test';
 import { decodeText } from '@rollcall/core/text';
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
@@ -9,7 +10,7 @@ import { formatServerAddress, parseServerAddress } from '../../database-settings
 import { codeOf, describeError } from '../../error-text.ts';
 import type { Issuer } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
-import { createAddressTest } from './address-test.ts';
+import { createAddressTest, type OtherAddress, type Way } from './address-test.ts';
 import { shakeHands } from './handshake.ts';
 import { createMysqlIssuer } from './mysql-issuer.ts';
 import { createMysqlUsage } from './mysql-usage.ts';
@@ -48,25 +49,46 @@ export function openMysqlIssuer(settings: Settings, context: IssuerContext): Iss
   });
   const servers = { primary, replicas };
   const known = [formatServerAddress(url), ...(settings.replicas ?? [])];
-  const brief = { ...context, ownRefusals: undefined, timeoutMs: Math.min(context.timeoutMs, OTHER_TIMEOUT_MS) };
-  const otherServerOf = (value: string): Server | undefined => {
-    const target = loginTargetOf(value);
-    if (target === undefined || known.includes(formatServerAddress(target))) return undefined;
-    const { host, port, user, tls } = target;
-    const other = { host, port, user, database: '', socket: undefined, caFile: undefined, tlsMode: TLS_MODES[tls] };
-    // The hub chooses this address, so it never gets the issuer's own password.
-    return createServer(formatServerAddress(target), other, undefined, brief);
+  const brief = { ...context, timeoutMs: Math.min(context.timeoutMs, OTHER_TIMEOUT_MS) };
+  const otherAddressOf = (value: string, login: Login): OtherAddress | undefined => {
+    const address = { host: login.host, port: Number(login.port) };
+    const name = formatServerAddress(address);
+    if (known.includes(name) || !/^[\w.:-]+$/.test(login.host) || /socket(?:path)?=/i.test(login.parameters))
+      return undefined;
+    const tls = loginTargetOf(value)?.tls;
+    const asked = tls === undefined ? [] : [{ ...url, caFile: undefined, tlsMode: TLS_MODES[tls] }];
+    // The hub chooses this address, so it gets neither the issuer's own password nor a file that the credential names.
+    const ways = [...asked, ...(url.tlsMode.startsWith('VERIFY') ? [url] : [])].map((one): Way => {
+      const open = createConnector({ ...one, ...address, socket: undefined }, undefined, brief);
+      return (act) => open(({ threadId }) => act(threadId), { ...login, dbname: '' });
+    });
+    return { name, ways };
   };
   return {
-    ...createMysqlIssuer(servers, logins, createAddressTest(servers, otherServerOf, context), context),
+    ...createMysqlIssuer(servers, logins, createAddressTest(servers, otherAddressOf, context), context),
     usage: createMysqlUsage(primary, replicas, logins, ignoreReplicas, context.clock),
   };
 }
 
-/** Takes neither address nor parameters from a login, because they come from the hub. */
 function createServer(name: string, url: ServerUrl, passwordFile: string | undefined, context: IssuerContext): Server {
-  const { tlsMode, caFile } = url;
   const ownLogins: OwnLogin[] = [];
+  const open = createConnector(url, passwordFile, context);
+  return {
+    name,
+    ownLogins,
+    ownRefusals: context.ownRefusals?.at(name) ?? [],
+    connect: (act, login) =>
+      open(async (connection) => act(await beginSession(connection, ownLogins, context.timeoutMs)), login),
+  };
+}
+
+/** Takes neither address nor parameters from a login, because they come from the hub. */
+function createConnector(
+  url: ServerUrl,
+  passwordFile: string | undefined,
+  context: IssuerContext,
+): <T>(act: (connection: Connection) => Promise<T>, login?: Login) => Promise<T> {
+  const { tlsMode, caFile } = url;
   const readText = async (path: string | undefined): Promise<string> => {
     if (path === undefined) return '';
     const bytes = await context.readFile(path);
@@ -78,39 +100,36 @@ function createServer(name: string, url: ServerUrl, passwordFile: string | undef
   };
   /** The server blocks an address after too many broken handshakes, and logs each. */
   let lacksTls = false;
-  return {
-    name,
-    ownLogins,
-    ownRefusals: context.ownRefusals?.at(name) ?? [],
-    async connect<T>(act: (session: Session) => Promise<T>, login?: Parameters<Server['connect']>[1]) {
-      const { user, password, dbname } = login ?? {
-        user: url.user,
-        password: await readText(passwordFile),
-        dbname: '',
-      };
-      const attempt = (more: ConnectionOptions): Promise<T> =>
-        withConnection(url, { user, password, database: dbname, ...more }, context, async (connection) => {
-          lacksTls = more.ssl === undefined;
-          return act(await beginSession(connection, ownLogins, context.timeoutMs));
-        });
-      const withoutTls = (): Promise<T> => attempt({ allowPublicKeyRetrieval: true });
-      if (tlsMode === 'DISABLED' || (tlsMode === 'PREFERRED' && url.socket !== undefined)) return withoutTls();
-      const verifyIdentity = tlsMode === 'VERIFY_IDENTITY';
-      // The driver would compare the certificate with the name localhost.
-      if (verifyIdentity && isIP(url.host) !== 0)
-        throw new Error(`ssl-mode=VERIFY_IDENTITY needs a host name in place of ${url.host}`);
-      if (!lacksTls) {
-        const ca = caFile === undefined ? verifyIdentity && { ca: systemRoots() } : { ca: await readText(caFile) };
-        try {
-          return await attempt({ ssl: { ...ca, rejectUnauthorized: tlsMode.startsWith('VERIFY'), verifyIdentity } });
-        } catch (error) {
-          if (tlsMode !== 'PREFERRED' || codeOf(error) !== 'HANDSHAKE_NO_SSL_SUPPORT') throw error;
-        }
+  return async <T>(act: (connection: Connection) => Promise<T>, login?: Login) => {
+    const { user, password, dbname } = login ?? {
+      user: url.user,
+      password: await readText(passwordFile),
+      dbname: '',
+    };
+    const attempt = (more: ConnectionOptions): Promise<T> =>
+      withConnection(url, { user, password, database: dbname, ...more }, context, async (connection) => {
+        lacksTls = more.ssl === undefined;
+        return act(connection);
+      });
+    const withoutTls = (): Promise<T> => attempt({ allowPublicKeyRetrieval: true });
+    if (tlsMode === 'DISABLED' || (tlsMode === 'PREFERRED' && url.socket !== undefined)) return withoutTls();
+    const verifyIdentity = tlsMode === 'VERIFY_IDENTITY';
+    // The driver would compare the certificate with the name localhost.
+    if (verifyIdentity && isIP(url.host) !== 0)
+      throw Object.assign(new Error(`ssl-mode=VERIFY_IDENTITY needs a host name in place of ${url.host}`), {
+        code: 'HANDSHAKE_SSL_ERROR',
+      });
+    if (!lacksTls) {
+      const ca = caFile === undefined ? verifyIdentity && { ca: systemRoots() } : { ca: await readText(caFile) };
+      try {
+        return await attempt({ ssl: { ...ca, rejectUnauthorized: tlsMode.startsWith('VERIFY'), verifyIdentity } });
+      } catch (error) {
+        if (tlsMode !== 'PREFERRED' || codeOf(error) !== 'HANDSHAKE_NO_SSL_SUPPORT') throw error;
       }
-      // If this login fails, the server may have restarted with TLS.
-      lacksTls = false;
-      return withoutTls();
-    },
+    }
+    // If this login fails, the server may have restarted with TLS.
+    lacksTls = false;
+    return withoutTls();
   };
 }
 

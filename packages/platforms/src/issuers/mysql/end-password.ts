@@ -4,11 +4,11 @@ import type { Clock } from '@rollcall/core/ports';
 import { NotYet } from '../../not-yet.ts';
 import { type Account, accepts, hasPassword, readAccounts } from './accounts.ts';
 import type { Method } from './method.ts';
-import { markOf, otherHashes, setHashes } from './password-slots.ts';
+import { markOf, otherHashes, refillCache, setHashes } from './password-slots.ts';
 import { atReplicas } from './replica-checks.ts';
 import { explainLag } from './replica-status.ts';
 import { endSessions, listThreads, newestOf } from './sessions.ts';
-import { logIn, type Server, type Servers, type Session } from './sql.ts';
+import type { Server, Servers, Session } from './sql.ts';
 
 const LAG_POLLS = 20;
 const POLL_MS = 100;
@@ -20,6 +20,8 @@ export function createPasswordEnding(
 ): Method['end'] {
   /** The last session that may have the leaked password, at each server that refuses it. Repetitions spare later ones. */
   const newest = new Map<Server, number>();
+  /** The passwords whose sessions have ended everywhere. A proxy can make the agent repeat a first ending. */
+  const contained = new Set<string>();
 
   const endEarlier = async (session: Session, server: Server, user: string): Promise<void> => {
     if (!newest.has(server)) newest.set(server, newestOf(await listThreads(session)));
@@ -32,16 +34,22 @@ export function createPasswordEnding(
     login: Login,
     keep: readonly Login[],
     isUrgent: boolean,
+    isDue: boolean,
   ): Promise<boolean> => {
     const { user, password } = login;
-    const exposed = (await readAccounts(session, user)).filter((one) => isUrgent && isExposed(one, login, keep));
+    // An operator or an attacker may have removed or replaced the leaked password, and its sessions have survived that.
+    const isInUse = (account: Account): boolean =>
+      !account.isLocked || keep.some((one) => hasPassword(account, one.password));
+    const exposed = (await readAccounts(session, user)).filter(
+      (one) => (isDue && isInUse(one)) || (isUrgent && (hasPassword(one, password) || isMarked(one))),
+    );
     const choose = (account: Account): string[] | undefined => {
       if (!exposed.some(({ name }) => name === account.name))
         return hasPassword(account, password) ? otherHashes(account, [password]) : undefined;
       return [...keep.map((one) => hashOf(account, one)), markOf(account), markOf(account)];
     };
     const change = (): Promise<boolean> => setHashes(session, user, choose);
-    if (exposed.length === 0) return change().then(() => false);
+    if (exposed.length === 0 && !isDue) return change().then(() => false);
     // A session can hold a lock that ALTER USER waits for.
     if (await change().catch(() => endSessions(session, user).then(change))) newest.clear();
     await endEarlier(session, primary, user);
@@ -54,14 +62,18 @@ export function createPasswordEnding(
     !(await accepts(session, login)) ||
     (polls > 0 && (await clock.sleep(POLL_MS).then(() => hasFollowed(session, login, polls - 1))));
 
-  return async (login, keep, isUrgent) => {
+  return async (login, keep, { isUrgent, isFirst = false }) => {
     const { user, password } = login;
     if (keep.some((one) => one.password === password)) return;
-    const [removal] = await Promise.allSettled([primary.connect((session) => remove(session, login, keep, isUrgent))]);
+    const isDue = isUrgent && isFirst && !contained.has(password);
+    const [removal] = await Promise.allSettled([
+      primary.connect((session) => remove(session, login, keep, isUrgent, isDue)),
+    ]);
     const isContaining = removal.status === 'fulfilled' ? removal.value : isUrgent && newest.has(primary);
     const reached = await atReplicas(replicas, async (session, replica) => {
       const isCurrent = await hasFollowed(session, login, replica.isIgnored ? 0 : LAG_POLLS);
       if (isContaining) await (isCurrent ? endEarlier(session, replica, user) : endSessions(session, user));
+      await refillCache(session, replica, keep);
       if (isCurrent || replica.isIgnored || removal.status === 'rejected') return replica;
       throw new NotYet(await explainLag(session, `${replica.name} still accepts the old password`));
     });
@@ -70,17 +82,13 @@ export function createPasswordEnding(
       if (isContaining && replicas.every((one) => one.isIgnored || reached.includes(one))) {
         await setHashes(session, user, (one) => (one.secondHash === markOf(one) ? [one.hash] : undefined));
         newest.clear();
+        contained.add(password);
       }
-      // A change empties the server's cache of this user's passwords.
-      for (const kept of keep) if (await accepts(session, kept)) await logIn(primary, kept);
+      await refillCache(session, primary, keep);
     });
   };
 }
 
-/** An operator or an attacker may have replaced the leaked password by another, and its sessions have survived that. */
-function isExposed(account: Account, leaked: Login, keep: readonly Login[]): boolean {
-  if (hasPassword(account, leaked.password)) return true;
-  const kept = keep.map(({ password }) => password);
-  const isMarked = account.secondHash !== '' && [account.hash, account.secondHash].includes(markOf(account));
-  return isMarked || (otherHashes(account, kept).length > 0 && kept.some((one) => hasPassword(account, one)));
+function isMarked(account: Account): boolean {
+  return account.secondHash !== '' && [account.hash, account.secondHash].includes(markOf(account));
 }

@@ -1,6 +1,8 @@
 /** What `rotation plan` says about a login whose rotation can start. */
+import type { Login } from '@rollcall/core/internal/credentials';
+import { loginTargetOf } from '@rollcall/core/internal/login-test';
 import type { Course } from '../../issuer.ts';
-import { blocksAfterFailures, canLogIn } from './accounts.ts';
+import { blocksAfterFailures, canLogIn, readAccounts } from './accounts.ts';
 import type { Pair } from './copy-login.ts';
 import { hasGlobal, statementsOf } from './grants.ts';
 import { readLogins } from './login-counters.ts';
@@ -16,6 +18,8 @@ interface Move {
 }
 
 const DEFINED = { views: 'table', routines: 'routine', triggers: 'trigger', events: 'event' };
+/** Such as allowPublicKeyRetrieval and get-server-public-key. */
+const USES_KEY = /pub(?:lic)?[_-]?key[\w-]*=(?!false|0)/i;
 const LOCKOUT =
   'The server blocks this login after wrong passwords, so a job with the old password could lock out all programs.';
 
@@ -56,6 +60,15 @@ async function warnOfDefiner({ query }: Session, { user, next, pairs }: Move): P
   if (examples.size === 0 || failing.length === 0) return [];
   return [
     `${user} is the definer of ${[...examples.keys()].join(', ')} such as ${[...examples.values()].join(', ')}. They keep working, but programs that use ${next} cannot ${failing.join(', or ')}. Set \`logins: [${user}]\`, so that only the password changes.`,
+  ];
+}
+
+export async function warnOfCache(primary: Server, value: string, { user, parameters }: Login): Promise<string[]> {
+  if (loginTargetOf(value)?.tls !== 'off' || USES_KEY.test(parameters)) return [];
+  const accounts = await primary.connect((session) => readAccounts(session, user));
+  if (!accounts.some(({ plugin, isLocked }) => !isLocked && plugin === 'caching_sha2_password')) return [];
+  return [
+    `The credential turns TLS off, and each change of a password empties the cache of caching_sha2_password. Clients that do not fetch the server's public key are refused until it is filled again. Turn TLS on, let them fetch the key, or add a second name to \`logins\`.`,
   ];
 }
 

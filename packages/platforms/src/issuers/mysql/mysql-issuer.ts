@@ -6,6 +6,7 @@ import { NotYet } from '../../not-yet.ts';
 import { accepts, canLogIn, readAccounts } from './accounts.ts';
 import type { AddressTest } from './address-test.ts';
 import { assertEqual, pairAccounts } from './copy-login.ts';
+import { warnOfCache } from './login-warnings.ts';
 import { findLag, warnOfBlockages } from './replica-checks.ts';
 import { findGrantToKill } from './sessions.ts';
 import { logIn, type Servers } from './sql.ts';
@@ -50,12 +51,12 @@ export function createMysqlIssuer(
     return user;
   };
 
-  const end = async (value: string, { keep, isUrgent }: Ending): Promise<void> => {
+  const end = async (value: string, { keep, ...ending }: Ending): Promise<void> => {
     if (await isFormer(value)) return;
     const login = read(value);
     if (login.user === 'root') throw new Error(ROOT);
     const kept = keep.flatMap((other) => loginOf(other, 'mysql') ?? []).filter(({ user }) => user === login.user);
-    await method.end(login, kept, isUrgent);
+    await method.end(login, kept, ending);
   };
 
   let waiting: { readonly value: string; readonly sinceMs: number } | undefined;
@@ -81,7 +82,8 @@ export function createMysqlIssuer(
       return [
         ...(grant === undefined ? [] : [`After a leak, the issuer cannot end open sessions. Run ${grant};`]),
         ...(await primary.connect((session) => method.warn(session, login, course))),
-        ...(await addressTest.warn(current, login)),
+        ...(isSingle ? await warnOfCache(primary, current, login) : []),
+        ...(await addressTest.warn(current, login, isSingle)),
         ...(await warnOfBlockages(replicas, login.user)),
       ];
     },
@@ -108,7 +110,7 @@ export function createMysqlIssuer(
       },
       async disable(value, ending) {
         await end(value, ending);
-        if (logins.includes(parse(value).user)) await addressTest.assertRefused(value, read(value));
+        if (logins.includes(parse(value).user)) await addressTest.assertRefused(value, read(value), ending);
       },
       destroy: end,
     },
@@ -126,7 +128,9 @@ export function createMysqlIssuer(
       if (refusal !== undefined && (await logIn(primary, old)) === undefined) throw new Error(refusal);
       if (waiting?.value !== value) waiting = { value, sinceMs: clock.monotonic() };
       const established = login.user === original && !isOriginalNew ? [old.user, original] : [old.user];
-      const lag = (await Promise.all(replicas.map((replica) => findLag(replica, login, established)))).find(Boolean);
+      const lag = (await Promise.all(replicas.map((replica) => findLag(replica, login, old, established)))).find(
+        Boolean,
+      );
       if (lag !== undefined && !(isLeak && clock.monotonic() - waiting.sinceMs > LEAK_WAIT_MS)) throw new NotYet(lag);
     },
   };

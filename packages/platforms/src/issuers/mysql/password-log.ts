@@ -47,7 +47,7 @@ type Caller = Pick<Use, 'version' | 'address'>;
 interface Attribution {
   readonly uses: readonly Caller[];
   readonly open: readonly Caller[];
-  /** Has the position in the log, and the id of each open session with the second password. */
+  /** Has the position in the log, and the version of each open session by its id. */
   readonly tally: Tally;
   readonly hasMissed: boolean;
 }
@@ -141,13 +141,17 @@ export function attribute(
   const unseenUpTo = isComplete && hasSamePlaces ? (earlier['unseenUpTo'] ?? 0) : log.newestId;
   const sessions = log.sessions.filter((id) => !own.some((one) => one.id === id));
   const logged = new Set(sessions);
-  const isLogged = (id: number): boolean => logged.has(id) || id in earlier;
-  const open = clients
+  // The second password may have been removed since the last reading.
+  const older = second || last['second'] || first;
+  // A restored hub gives the number of a lost version to a new one.
+  const isNew = (version: number | undefined): boolean =>
+    version === first && last['first'] !== first && last['second'] !== first;
+  const knownVersionOf = (id: number): number | undefined =>
+    logged.has(id) ? older : isSameRun && !isNew(last[id]) ? last[id] : undefined;
+  const mine = clients
     .filter((one) => one.user === user)
-    .map(({ id, address }) => ({
-      address,
-      version: second !== 0 && (id <= unseenUpTo || isLogged(id)) ? second : first,
-    }));
+    .map(({ id, address }) => ({ id, address, version: knownVersionOf(id) || (id <= unseenUpTo ? older : first) }));
+  const open = mine.map(({ address, version }) => ({ address, version }));
 
   const gains = grown.filter((one) => one.user === user);
   const total = gains.reduce((sum, { gain }) => sum + gain, 0);
@@ -157,9 +161,10 @@ export function attribute(
   const withSecond = hasSamePlaces ? known : Math.max(known, total);
   const ahead = Math.max(0, Math.min(sessions.length, withSecond - total));
   const newest = newestOf(all);
-  const ids = [...all.map(({ id }) => id).filter(isLogged), ...sessions.filter((id) => id > newest)];
+  const ids = [...all.map(({ id }) => id).filter(knownVersionOf), ...sessions.filter((id) => id > newest)];
   const counts = {
-    ...Object.fromEntries(ids.map((id) => [id, 1])),
+    ...Object.fromEntries(ids.map((id) => [id, knownVersionOf(id) ?? 0])),
+    ...Object.fromEntries(mine.map(({ id, version }) => [id, version])),
     first,
     second,
     changedUs,

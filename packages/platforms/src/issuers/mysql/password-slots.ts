@@ -1,7 +1,8 @@
 /** The two passwords of an account, and the statements that change them. */
-import { type Account, ALTER_USER, discardSecond, identified, isSupported, readAccounts } from './accounts.ts';
+import type { Login } from '@rollcall/core/internal/credentials';
+import { type Account, ALTER_USER, accepts, discardSecond, identified, isSupported, readAccounts } from './accounts.ts';
 import { matchesHash, unusableHash } from './password-hash.ts';
-import { quoteName, quoteText, runAll, type Session } from './sql.ts';
+import { logIn, quoteName, quoteText, runAll, type Server, type Session } from './sql.ts';
 
 /** Takes the place of a leaked password until its sessions have ended, so that the issuer finishes that after a crash. */
 export function markOf({ plugin }: Account): string {
@@ -32,6 +33,11 @@ export async function setHashes(
   });
   await runAll(session, statements);
   return statements.length > 0;
+}
+
+/** Each change empties a server's cache of the user's passwords. */
+export async function refillCache(session: Session, server: Server, logins: readonly Login[]): Promise<void> {
+  for (const login of logins) if (await accepts(session, login)) await logIn(server, login);
 }
 
 /** A password that stays works between any two of the statements. */

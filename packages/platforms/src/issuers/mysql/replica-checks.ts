@@ -3,10 +3,11 @@ import type { Login } from '@rollcall/core/internal/credentials';
 import { describeError } from '../../error-text.ts';
 import { type Account, accepts, canLogIn, readAccounts } from './accounts.ts';
 import { type Grant, isOnTable, missingRights, namesIn, readGrants } from './grants.ts';
+import { refillCache } from './password-slots.ts';
 import { explainLag, findBlockage, passesFilters, readChannels, skipsAccounts } from './replica-status.ts';
 import { findAbsent } from './safe-grants.ts';
 import { feedsReplica, listThreads, nameReplica } from './sessions.ts';
-import { logIn, type Server, type Session } from './sql.ts';
+import type { Server, Session } from './sql.ts';
 
 /** A grant that could stop a replica. */
 export interface Danger {
@@ -91,11 +92,13 @@ export async function warnOfBlockages(replicas: readonly Server[], user: string)
 export async function findLag(
   replica: Server,
   login: Login,
+  old: Login,
   established: readonly string[],
 ): Promise<string | undefined> {
   if (replica.isIgnored) return undefined;
   const look = async (session: Session): Promise<string | undefined> => {
-    if (await accepts(session, login)) return void (await logIn(replica, login));
+    if (await accepts(session, login))
+      return refillCache(session, replica, old.user === login.user ? [old, login] : [login]).then(() => undefined);
     for (const user of established) if ((await readAccounts(session, user)).length === 0) return undefined;
     return explainLag(session, `${replica.name} lacks the new login`);
   };

@@ -10,11 +10,8 @@ const ERROR_CHARACTERS = 170;
 
 /** `undefined` if the issuer may not read them. MariaDB shows its filters to everyone. */
 export async function readChannels(session: Session): Promise<Channel[] | undefined> {
-  const { query, isMariadb } = session;
-  const rows = await query<Channel>(isMariadb ? 'show all slaves status' : 'show replica status').catch(
-    () => undefined,
-  );
-  if (rows !== undefined || !isMariadb)
+  const rows = await readStatus(session);
+  if (rows !== undefined || !session.isMariadb)
     return rows?.map((row) =>
       Object.fromEntries(Object.entries(row).map(([name, text]) => [name.toLowerCase(), text])),
     );
@@ -73,7 +70,13 @@ export async function findBlockage(session: Session): Promise<string | undefined
 /** Adds the cause to the statement that a replica is behind. */
 export async function explainLag(session: Session, lag: string): Promise<string> {
   const blockage = await findBlockage(session);
-  return blockage === undefined ? lag : `${lag}: ${blockage}`;
+  if (blockage !== undefined) return `${lag}: ${blockage}`;
+  if ((await readStatus(session)) !== undefined) return lag;
+  return `${lag}; to see why, run GRANT ${session.isMariadb ? 'SLAVE MONITOR' : 'REPLICATION CLIENT'} ON *.* TO ${session.account} there`;
+}
+
+function readStatus({ query, isMariadb }: Session): Promise<Channel[] | undefined> {
+  return query<Channel>(isMariadb ? 'show all slaves status' : 'show replica status').catch(() => undefined);
 }
 
 function likeOf(pattern: string): RegExp {

@@ -13,7 +13,7 @@ import {
 } from '../../../../../tests/e2e/harness/mysql-server.ts';
 import { sweepsAll } from '../../../../../tests/e2e/harness/sweep.ts';
 import { findServer, runTool } from '../../../../../tests/e2e/harness/tool.ts';
-import type { Issuer, UsageCursor } from '../../issuer.ts';
+import type { Ending, Issuer, UsageCursor } from '../../issuer.ts';
 
 const WAIT = { timeout: 60_000, interval: 100 };
 const accountOf = (value: string) => loginOf(value, 'mysql') ?? expect.unreachable();
@@ -21,8 +21,13 @@ const create = async (issuer: Issuer, current: string, isLeak = false): Promise<
   (await issuer.changes?.create(current, { seed: randomBytes(32).toString('hex'), sinceMs: 0, isLeak })) ?? '';
 const failureOf = async (act: Promise<unknown> | undefined): Promise<string> =>
   (await act?.then(() => '', String)) ?? '';
-const tryDisable = (issuer: Issuer, value: string, keep: string[], isUrgent = false): Promise<string> =>
-  failureOf(issuer.changes?.disable(value, { keep, isUrgent }));
+const tryDisable = (
+  issuer: Issuer,
+  value: string,
+  keep: string[],
+  isUrgent = false,
+  more: Partial<Ending> = {},
+): Promise<string> => failureOf(issuer.changes?.disable(value, { keep, isUrgent, ...more }));
 const disable = async (...given: Parameters<typeof tryDisable>): Promise<void> => {
   await expect.poll(() => tryDisable(...given), WAIT).toBe('');
 };
@@ -64,8 +69,13 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       await server.query(`update app.beat set id = ${++beats}`);
       await expect.poll(() => replica.query('select id from app.beat'), WAIT).toEqual([{ id: beats }]);
     };
-    const open = (logins: string[], replicas = [`127.0.0.1:${replica.port}`]): Promise<Issuer> =>
-      openIssuer({ mysql: server.settings.mysql, passwordFile: server.settings.password_file, logins, replicas });
+    const open = (logins: string[], replicas = [`127.0.0.1:${replica.port}`], query = ''): Promise<Issuer> =>
+      openIssuer({
+        mysql: server.settings.mysql + query,
+        passwordFile: server.settings.password_file,
+        logins,
+        replicas,
+      });
     const adopt = async (user: string, ...others: string[]) => {
       const url = await server.addLogin(user);
       await catchUp();
@@ -148,10 +158,33 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         const byHand = parseCredential(url.replace(accountOf(current).password, 'set-by-hand-in-an-emergency'));
         const next = await create(issuer, current, true);
         expect(await working(current, byHand, next)).toEqual([false, true, true]);
-        await disable(issuer, current, [next], true);
+        await disable(issuer, current, [next], true, { isFirst: true });
         expect([await stolen?.isOpen(), ...(await working(byHand, next))]).toEqual([false, false, true]);
         await disable(issuer, next, [], true);
         expect(await working(next, await create(issuer, next, true))).toEqual([false, true]);
+      });
+
+      it('ends sessions once although an operator has removed the leaked password', async () => {
+        const { issuer, current } = await adopt('early');
+        const [stolen, next] = [await connect(current), await create(issuer, current, true)];
+        await server.query(
+          `alter user early ${isMysql ? 'discard old password' : `identified by '${accountOf(next).password}'`}`,
+        );
+        await disable(issuer, current, [next], true, { isFirst: true });
+        const healthy = await connect(next);
+        await disable(issuer, current, [next], true, { isFirst: true });
+        expect([await stolen?.isOpen(), await healthy?.isOpen()]).toEqual([false, true]);
+      });
+
+      it('keeps a password that the hub does not know at the start of a leak', async () => {
+        const { issuer, current: earlier } = await adopt('spare');
+        const leaked = await create(issuer, earlier);
+        await disable(issuer, earlier, [leaked]);
+        const unknown = await create(issuer, leaked);
+        const session = await connect(unknown);
+        await issuer.changes?.destroy(earlier, { keep: [leaked], isUrgent: true });
+        const next = await create(issuer, leaked, true);
+        expect([await session?.isOpen(), ...(await working(leaked, unknown, next))]).toEqual([true, false, true, true]);
       });
 
       it('takes over from two users, and leaves the other name alone', async () => {
@@ -192,6 +225,18 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         await expect.poll(status, WAIT).toBe('');
       });
 
+      it('names the grant that shows why a replica is late', async () => {
+        const { issuer, current } = await adopt('blind');
+        await replica.query(
+          `stop replica sql_thread; revoke ${isMysql ? 'replication client' : 'slave monitor'} on *.* from rollcall`,
+        );
+        const next = await create(issuer, current);
+        const status = () => failureOf(issuer.assertUsable?.(next, current));
+        await replica.query(/run (.*) there/.exec(await status())?.[1] ?? '');
+        expect(await status()).toContain('replication is stopped');
+        await replica.query('start replica');
+      });
+
       it('warns of a filter that skips changes to accounts', async () => {
         const { issuer, current } = await adopt('filtered');
         const filter = async (...patterns: string[]): Promise<void> => {
@@ -220,13 +265,47 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
           parseCredential(`${url.replace(`:${server.port}/`, `:${port}/`)}${query}`);
         // A stopped replica is a server with its own list of users.
         await replica.query('stop replica sql_thread');
-        expect(await tryDisable(issuer, at(replica.port), [next])).toContain(
-          `${replica.port} still accepts the old password`,
-        );
+        await expect
+          .poll(() => tryDisable(issuer, at(replica.port), [next]), WAIT)
+          .toContain(`${replica.port} still accepts the old password`);
         expect(await tryDisable(issuer, at(replica.port, '?ssl-mode=VERIFY_IDENTITY'), [next])).toBe('');
         expect(await tryDisable(issuer, at(await freePort()), [next])).toBe('');
         await replica.query('start replica');
         await disable(issuer, at(replica.port), [next]);
+      });
+
+      const atReplica = (url: string): string => parseCredential(url.replace(`:${server.port}/`, `:${replica.port}/`));
+
+      it('has not refused a password while it is full, which holds no rollback', async () => {
+        const [current, issuer] = [atReplica((await adopt('busy')).url), await open(['busy'], [])];
+        await replica.query('stop replica sql_thread; alter user busy with max_user_connections 1');
+        const session = await connect(current, replica.port);
+        await expect.poll(() => tryDisable(issuer, current, []), WAIT).toMatch(/does not say.*max_user_connections/);
+        expect(await tryDisable(issuer, current, [], false, { isRollback: true })).toBe('');
+        await session?.close();
+        await expect.poll(() => tryDisable(issuer, current, []), WAIT).toContain('still accepts');
+        await replica.query('start replica');
+      });
+
+      it('causes a warning if its sessions are at no known server, but not as a second name', async () => {
+        const { issuer, url } = await adopt('named');
+        const warn = async () => (await open(['named'], [])).warn?.(atReplica(url), {});
+        await expect.poll(warn, WAIT).toEqual([expect.stringContaining('is a proxy')]);
+        for (const value of [parseCredential(url), atReplica(url)])
+          expect(await issuer.warn?.(value.replaceAll('127.0.0.1', 'localhost'), {})).toEqual([]);
+      });
+
+      it.each(['ssl-ca=/programs/ca.pem', 'ssl-mode=VERIFY_CA'])('needs the CA of the issuer for %s', async (query) => {
+        const user = `tls${query.length}`;
+        const current = atReplica(`${(await adopt(user)).url.replace('127.0.0.1', 'localhost')}?${query}`);
+        const warn = async () => (await open([user], [])).warn?.(current, {});
+        await expect.poll(warn, WAIT).toEqual([expect.stringMatching(/does not try.*ssl-ca/)]);
+        // Only MySQL generates certificates.
+        if (!isMysql) return;
+        const issuer = await open([user], [], `?ssl-ca=${server.dir}/data/ca.pem`);
+        await replica.query('stop replica sql_thread');
+        await expect.poll(() => tryDisable(issuer, current, []), WAIT).toContain('still accepts');
+        await replica.query('start replica');
       });
 
       it('is not tried where that could block the login', async () => {
@@ -264,6 +343,26 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
       return;
     }
 
+    it('warns of clients that depend on the cache of passwords, and fills it at each server', async () => {
+      const { issuer, current, url } = await adopt('plain');
+      const warn = (query: string) => issuer.warn?.(parseCredential(`${url}?useSSL=false${query}`), {});
+      expect(await warn('')).toEqual([expect.stringContaining('turns TLS off')]);
+      expect(await warn('&allowPublicKeyRetrieval=true')).toEqual([]);
+      const expectCached = async (value: string): Promise<void> => {
+        for (const { port } of [server, replica]) {
+          const { user, password } = accountOf(value);
+          await queryMysql({ host: '127.0.0.1', port, user, password, allowPublicKeyRetrieval: false }, 'do 1');
+        }
+      };
+      await expect(expectCached(current)).rejects.toThrow(/public key/i);
+      const next = await create(issuer, current);
+      await catchUp();
+      await issuer.assertUsable?.(next, current);
+      await expectCached(current);
+      await disable(issuer, current, [next]);
+      await expectCached(next);
+    });
+
     describe('the use of two passwords', () => {
       const begin = async (user: string, plugin = 'caching_sha2_password') => {
         const { issuer, current } = await adopt(user);
@@ -297,6 +396,14 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
           expect(await observe()).toEqual(['v1 open 1', 'v2 open 2']);
         },
       );
+
+      it('keeps the version of a session after its password is disabled', async () => {
+        const { issuer, current, next, observe } = await begin('stays');
+        for (const value of [current, next]) await connect(value);
+        await disable(issuer, current, [next]);
+        await observe();
+        await expect.poll(observe, WAIT).toEqual(['v1 open 2', 'v2 open 1']);
+      });
 
       it.each([
         ['log_error_verbosity', '2', '3'],

@@ -1,15 +1,15 @@
 /** One user has both passwords, so its grants and its objects stay as they are. The older one is second, where MySQL logs its use. */
 import type { Login } from '@rollcall/core/internal/credentials';
 import type { IssuerContext } from '../../issuer-provider.ts';
-import { type Account, ALTER_USER, accepts, assertSupported, hashFor, hasPassword, readAccounts } from './accounts.ts';
+import { type Account, ALTER_USER, assertSupported, hashFor, hasPassword, readAccounts } from './accounts.ts';
 import { createPasswordEnding } from './end-password.ts';
 import { readGrants } from './grants.ts';
 import { warnOfSecondPassword } from './login-warnings.ts';
 import type { Method } from './method.ts';
-import { findHash, otherHashes, setHashes } from './password-slots.ts';
+import { findHash, otherHashes, refillCache, setHashes } from './password-slots.ts';
 import { assertCanAlter, assertOnePassword } from './preconditions.ts';
 import { assertCanRetain } from './replica-checks.ts';
-import { logIn, type Servers, type Session } from './sql.ts';
+import type { Servers, Session } from './sql.ts';
 
 export function createTwoPasswords(
   servers: Servers,
@@ -55,11 +55,12 @@ export function createTwoPasswords(
       await setHashes(session, user, (account) => {
         const current = findHash(account, before.password);
         // A locked account with the login's password follows too, so that it works once an operator unlocks it.
-        if (current !== undefined) return [hashOf(account, next), current];
-        return account.isLocked ? undefined : [hashOf(account, next), ...otherHashes(account, [next.password])];
+        if (current === undefined && account.isLocked) return undefined;
+        // Programs may have moved to another password, so the leaked one gives way.
+        const [other] = otherHashes(account, [before.password, next.password]);
+        return [hashOf(account, next), (isLeak ? (other ?? current) : (current ?? other)) ?? ''];
       });
-      // The change has emptied the server's cache of this user's passwords.
-      if (await accepts(session, before)) await logIn(primary, before);
+      await refillCache(session, primary, [before]);
     },
 
     async enable(session, login) {

@@ -110,7 +110,7 @@ export function createTwoUsers(
       );
     },
 
-    async end({ user }, keep, isUrgent) {
+    async end({ user }, keep, { isUrgent }) {
       if (keep.length > 0) return;
       const failures: unknown[] = [];
       await primary.connect((session) => lock(session, user, isUrgent)).catch((error: unknown) => failures.push(error));

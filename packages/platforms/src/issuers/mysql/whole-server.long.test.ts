@@ -5,7 +5,7 @@ import { wholeServerContract } from '../../../../../tests/contracts/whole-server
 import { hasMysql } from '../../../../../tests/e2e/harness/mysql-server.ts';
 import { sweepsAll } from '../../../../../tests/e2e/harness/sweep.ts';
 
-const SAMPLE = ['mariadb, 2 in logins: a partial replica', 'mariadb, 2 in logins: stored objects'];
+const SAMPLE = ['mariadb, 2 in logins: a partial replica', 'mysql, 1 in logins: stored objects'];
 
 for (const flavor of ['mariadb', 'mysql'] as const)
   for (const logins of [['app'], ['app', 'app_b']])
