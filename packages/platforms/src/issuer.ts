@@ -87,6 +87,8 @@ export interface Ending {
   readonly isUrgent: boolean;
   /** No call has ended this value yet, so it may have sessions even if somebody else has removed it. */
   readonly isFirst?: boolean;
+  /** One of `keep` will end urgently too. Sessions that cannot be told from its own may stay until then. */
+  readonly keepsUrgent?: boolean;
   /** A rollback waits for this call. */
   readonly isRollback?: boolean;
 }

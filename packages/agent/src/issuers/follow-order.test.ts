@@ -21,8 +21,8 @@ function createWorld(crashAt = 0) {
   };
   const end =
     (act: (value: string) => unknown) =>
-    (value: string, { isUrgent, isFirst }: Ending) => {
-      if (isUrgent && isFirst) contained.push(value);
+    (value: string, { isUrgent, isFirst, keepsUrgent }: Ending) => {
+      if (isUrgent && isFirst && !keepsUrgent) contained.push(value);
       return effect(() => act(value));
     };
   const issuer: Issuer = {
@@ -61,7 +61,7 @@ function orderOf(goals: Record<string, Goal>, request: string | null = null, isU
     version: at + 1,
     id: `${at + 1}`,
     goal,
-    isUrgent,
+    isUrgent: isUrgent && (goal !== 'working' || request !== null),
     value: goal === 'destroyed' ? undefined : value,
   }));
   return { versions, request, rotation: 'r', phase: null, everyMs: 1 };

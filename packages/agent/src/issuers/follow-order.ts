@@ -215,9 +215,9 @@ function endingOf(
   { id, isUrgent }: Pick<OrderedVersion, 'id' | 'isUrgent'>,
   keep: readonly string[],
 ): Ending {
-  // A request only makes room. The leaked version ends later, when it has a successor.
-  const isFirst = order.request === null && journal.unended?.includes(id) === true;
-  return { keep, isUrgent, isFirst, isRollback: order.phase === 'withdrawing' };
+  const keepsUrgent = order.versions.some((one) => one.isUrgent && !hasEnded(one));
+  const isFirst = journal.unended?.includes(id) === true;
+  return { keep, isUrgent, isFirst, keepsUrgent, isRollback: order.phase === 'withdrawing' };
 }
 
 /** An earlier issuer may have given the login of this version to a newer one, which both hub and journal lack. */

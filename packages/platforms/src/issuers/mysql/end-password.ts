@@ -62,7 +62,8 @@ export function createPasswordEnding(
     !(await accepts(session, login)) ||
     (polls > 0 && (await clock.sleep(POLL_MS).then(() => hasFollowed(session, login, polls - 1))));
 
-  return async (login, keep, { isUrgent, isFirst = false }) => {
+  return async (login, keep, { isFirst = false, ...ending }) => {
+    const isUrgent = ending.isUrgent && !ending.keepsUrgent;
     const { user, password } = login;
     if (keep.some((one) => one.password === password)) return;
     const isDue = isUrgent && isFirst && !contained.has(password);

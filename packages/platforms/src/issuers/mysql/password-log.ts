@@ -153,14 +153,21 @@ export function attribute(
     .map(({ id, address }) => ({ id, address, version: knownVersionOf(id) || (id <= unseenUpTo ? older : first) }));
   const open = mine.map(({ address, version }) => ({ address, version }));
 
-  const gains = grown.filter((one) => one.user === user);
-  const total = gains.reduce((sum, { gain }) => sum + gain, 0);
-  // The log is read after the counters, so it can be ahead of them by a few logins.
-  const known = sessions.length + (earlier['ahead'] ?? 0);
-  // Until the older password moved to the second place, its logins left no entry.
-  const withSecond = hasSamePlaces ? known : Math.max(known, total);
-  const ahead = Math.max(0, Math.min(sessions.length, withSecond - total));
+  // A session that is new and still open explains one login of its address.
+  const fresh = Map.groupBy(
+    mine.filter(({ id }) => id > (last['newestId'] ?? 0)),
+    ({ address }) => address,
+  );
+  const counted = grown.filter((one) => one.user === user);
+  const explained = counted.flatMap(({ address }) => fresh.get(address) ?? []);
+  const gains = counted.map((one) => ({ ...one, gain: one.gain - (fresh.get(one.address)?.length ?? 0) }));
+  // The log is read after the counters, so these may show in them only next time.
   const newest = newestOf(all);
+  const loggingIn = all.filter(({ id, command }) => command === 'Connect' && logged.has(id));
+  const ahead = sessions.filter((id) => id > newest).length + loggingIn.length;
+  const known = sessions.length - explained.filter(({ id }) => logged.has(id)).length + (last['ahead'] ?? 0);
+  // Until the older password moved to the second place, its logins left no entry.
+  const withOlder = hasSamePlaces ? known : Number.POSITIVE_INFINITY;
   const ids = [...all.map(({ id }) => id).filter(knownVersionOf), ...sessions.filter((id) => id > newest)];
   const counts = {
     ...Object.fromEntries(ids.map((id) => [id, knownVersionOf(id) ?? 0])),
@@ -171,16 +178,14 @@ export function attribute(
     untilUs,
     unseenUpTo,
     ahead,
+    newestId: log.newestId,
   };
-  const uses = isComplete
-    ? [...callersOf(second, gains, withSecond, total), ...callersOf(first, gains, total - withSecond, total)]
-    : [];
+  // Any address may have used the older password. Only one with further logins has certainly used the newer one.
+  const callers = [
+    ...gains.filter(({ gain }) => gain > 0 && withOlder > 0).map(({ address }) => ({ address, version: older })),
+    ...gains.filter(({ gain }) => gain > withOlder).map(({ address }) => ({ address, version: first })),
+    ...explained.map(({ address, version }) => ({ address, version })),
+  ];
+  const uses = isComplete ? [...new Map(callers.map((one) => [`${one.version} ${one.address}`, one])).values()] : [];
   return { uses, open, tally: { epoch: String(startedUs), counts }, hasMissed: !(isComplete && isSameRun) };
-}
-
-/** An address has certainly used a version if it has more logins than the other version. If none has, each may be the one. */
-function callersOf(version: number, gains: readonly Gain[], count: number, total: number): Caller[] {
-  if (count <= 0) return [];
-  const certain = gains.filter(({ gain }) => gain > total - count);
-  return (certain.length > 0 ? certain : gains).map(({ address }) => ({ address, version }));
 }

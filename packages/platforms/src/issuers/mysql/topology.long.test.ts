@@ -187,6 +187,14 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         expect([await session?.isOpen(), ...(await working(leaked, unknown, next))]).toEqual([true, false, true, true]);
       });
 
+      it('ends no session with an enabled old version while the leaked one stays', async () => {
+        const { issuer, current: enabled } = await adopt('twice');
+        const leaked = await create(issuer, enabled);
+        const session = await connect(leaked);
+        await disable(issuer, enabled, [leaked], true, { isFirst: true, keepsUrgent: true });
+        expect([await session?.isOpen(), ...(await working(enabled, leaked))]).toEqual([true, false, true]);
+      });
+
       it('takes over from two users, and leaves the other name alone', async () => {
         const { issuer: before, current } = await adopt('moved', 'moved_b');
         const [other, issuer] = [await create(before, current), await open(['moved'])];
