@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { issuerProviderOf } from '@rollcall/platforms/internal/issuers';
@@ -117,7 +117,9 @@ export async function startMysqlServer(flavor: MysqlFlavor, options: MysqlOption
 
 function flagsOf(flavor: MysqlFlavor, data: string): string[] {
   const small = ['--innodb-buffer-pool-size=32M', '--innodb-doublewrite=0', '--innodb-use-native-aio=0'];
-  return [`--datadir=${data}`, '--skip-name-resolve', ...small, ...lightFlags[flavor]];
+  // A server that starts deletes the temporary tables in its tmpdir, also those of another server.
+  mkdirSync(`${data}.tmp`, { recursive: true });
+  return [`--datadir=${data}`, `--tmpdir=${data}.tmp`, '--skip-name-resolve', ...small, ...lightFlags[flavor]];
 }
 
 async function initialize(flavor: MysqlFlavor, data: string): Promise<void> {
