@@ -15,7 +15,7 @@ export interface Poolers {
   probe(login: PostgresLogin, isNew: boolean): Promise<void>;
   /** Never rejects. `unseen` names the poolers whose clients are missing. */
   read(dbname: string): Promise<{ readonly pools: readonly Pools[]; readonly unseen: readonly string[] }>;
-  /** The address of a pooler at which this password works. One that does not answer is among the `unseen`. */
+  /** The address of a pooler at which this password works. One that does not answer in time is left out. */
   findAccepting(login: PostgresLogin): Promise<string | undefined>;
   warn(): Promise<string[]>;
 }
