@@ -129,6 +129,7 @@ export const commandRoutes: Readonly<Record<string, readonly RouteName[]>> = {
   'hub export': [],
   'hub rotate-kek': [],
   'hub recover-kek': [],
+  'service connect': [],
   'service add': [],
   'service list': [],
   'service check': [],

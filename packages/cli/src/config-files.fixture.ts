@@ -12,4 +12,5 @@ export const noConfigFiles: ConfigFiles = {
   touch: refuse,
   makeDirectory: refuse,
   remove: refuse,
+  removeIfEmpty: refuse,
 };

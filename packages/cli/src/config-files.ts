@@ -21,4 +21,5 @@ export interface ConfigFiles {
   realPath(path: string): Promise<string>;
   makeDirectory(path: string): Promise<void>;
   remove(path: string): Promise<void>;
+  removeIfEmpty(directory: string): Promise<void>;
 }

@@ -135,6 +135,8 @@ const refuse = (): Promise<never> => Promise.reject(systemError('EROFS'));
 const readOnlyMachine: Io['machine'] = {
   hasUnit: async () => false,
   systemctl: refuse,
+  ownCommand: () => ['/usr/bin/rollcall'],
+  listenersAt: refuse,
   startInBackground: refuse,
   stopInBackground: refuse,
 };

@@ -90,6 +90,11 @@ export function defineVerb<Options = object>(
   };
 }
 
+/** The key under which a verb gets the option: `drainTimeout` for `--drain-timeout`. */
+export function optionKeyOf({ flags }: Pick<VerbOptions, 'flags'>): string {
+  return new Option(flags).attributeName();
+}
+
 /** For verbs that cannot be undone. */
 export const yesOption: VerbOptions = { flags: '--yes', description: 'skip the confirmation prompt' };
 

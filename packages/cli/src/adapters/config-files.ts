@@ -1,7 +1,7 @@
 /** Implements `ConfigFiles` on the real file system. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { chmod, mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, readFile, realpath, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { unreadableFile } from '@rollcall/core/text';
@@ -28,6 +28,7 @@ export const nodeConfigFiles: ConfigFiles = {
   realPath: (path) => realpath(path),
   makeDirectory,
   remove: (path) => rm(path, { force: true }),
+  removeIfEmpty: (directory) => rmdir(directory).catch(() => undefined),
 };
 
 async function read(path: string): Promise<ConfigFile | undefined> {

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { RollcallError } from '@rollcall/core/errors';
 import { storeProviders } from '@rollcall/platforms/internal/stores';
+import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
 import type { BackgroundCommand, BackgroundProcess, Machine } from '../setup/machine.ts';
 
 const run = promisify(execFile);
@@ -29,17 +30,27 @@ export const nodeMachine: Machine = {
     if (!existsSync('/run/systemd/system')) return false;
     return (await systemctl(['show', '--property=LoadState'], unit)).trim() !== 'LoadState=not-found';
   },
-  systemctl: async (action, unit) => void (await systemctl(action, unit)),
+  systemctl,
+  ownCommand: () => [process.execPath, ...ownScript()],
+  listenersAt: async (port) => (await readTcpSockets(port)).filter((one) => one.isListening).map((one) => one.address),
   startInBackground,
   stopInBackground,
 };
 
-async function systemctl(action: readonly string[], unit: string): Promise<string> {
+function ownScript(): string[] {
+  return isSea() ? [] : [...process.execArgv.filter((flag) => flag !== '--'), '--', process.argv[1] ?? ''];
+}
+
+async function systemctl(action: readonly string[], unit?: string): Promise<string> {
   try {
-    return (await run('systemctl', ['--no-ask-password', ...action, unit])).stdout;
+    return (await run('systemctl', ['--no-ask-password', ...action, ...(unit ? [unit] : [])])).stdout;
   } catch (cause) {
     const problems = (cause as Error).message.trim().split('\n');
-    throw new RollcallError('start_failed', { problems, log: `journalctl -u ${unit}` }, { cause });
+    throw new RollcallError(
+      'start_failed',
+      { problems, log: unit ? `journalctl -u ${unit}` : 'journalctl' },
+      { cause },
+    );
   }
 }
 
@@ -52,7 +63,6 @@ async function startInBackground({
   const log = await open(logFile, 'a', 0o600);
   try {
     const { size: start } = await log.stat();
-    const script = isSea() ? [] : [...process.execArgv.filter((flag) => flag !== '--'), '--', process.argv[1] ?? ''];
     const env = Object.fromEntries(
       Object.entries(process.env).filter(
         ([name]) =>
@@ -61,7 +71,7 @@ async function startInBackground({
           storeProviders.some(({ variables }) => variables?.test(name)),
       ),
     );
-    const child = spawn(process.execPath, [...script, ...args], {
+    const child = spawn(process.execPath, [...ownScript(), ...args], {
       detached: true,
       env: { ...env, ...environment },
       stdio: ['ignore', log.fd, log.fd],

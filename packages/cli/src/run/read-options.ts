@@ -123,7 +123,7 @@ export function readTemplatePath({ template }: RunOptions, args: readonly string
   );
 }
 
-function isDaemon({ restart, listen, hold }: RunOptions): boolean {
+export function isDaemon({ restart, listen, hold }: RunOptions): boolean {
   return restart === true || (listen ?? hold) !== undefined;
 }
 
@@ -142,9 +142,11 @@ function serviceNameOf({ name, listen, hold }: RunOptions, program = ''): string
   // In 0.4.0 only the last address counted, and grants have that name.
   const address = (listen ?? hold)?.at(-1);
   if (address !== undefined) return `port-${readListen(listen ? '--listen' : '--hold', address).port}`;
-  const words = basename(program)
-    .toLowerCase()
-    .match(/[a-z0-9]+/g) ?? ['program'];
+  return toServiceName(basename(program));
+}
+
+export function toServiceName(text: string): string {
+  const words = text.toLowerCase().match(/[a-z0-9]+/g) ?? ['program'];
   return words.join('-').slice(0, NAME_CHARACTERS).replace(/-$/, '');
 }
 

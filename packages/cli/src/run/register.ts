@@ -75,7 +75,11 @@ export async function register(
 }
 
 /** A misspelled secret must leave nothing behind. Resolves to whether the agent is running. */
-async function assertAssigned({ io }: Pick<Context, 'io'>, { stateDir }: AgentSetup, secret: string): Promise<boolean> {
+export async function assertAssigned(
+  { io }: Pick<Context, 'io'>,
+  { stateDir }: AgentSetup,
+  secret: string,
+): Promise<boolean> {
   const agent = await loadAgent(io);
   // The delivery may be on its way, right after a join or an import.
   for (const untilMs = io.clock.monotonic() + SECRET_WAIT_MS; ; await io.clock.sleep(100)) {

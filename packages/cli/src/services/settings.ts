@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { parseYamlData, tokenFileList } from '@rollcall/protocol';
 import { usageError } from '../usage-error.ts';
-import type { VerbOptions } from '../verb.ts';
+import { optionKeyOf, type VerbOptions } from '../verb.ts';
 
 /** By configuration key. */
 export type Settings = Readonly<Record<string, unknown>>;
@@ -44,12 +44,7 @@ export function flagOf(key: string): string {
 export function readSettingFlags(options: Readonly<Record<string, unknown>>, assignments: readonly string[]): Settings {
   const settings = new Map<string, unknown>();
   for (const [key, { flags }] of Object.entries(settingFlags)) {
-    const given =
-      options[
-        flagOf(key)
-          .slice(2)
-          .replaceAll(/-(.)/g, (_dash, letter: string) => letter.toUpperCase())
-      ];
+    const given = options[optionKeyOf({ flags })];
     if (given === true) settings.set(key, true);
     if (typeof given !== 'string') continue;
     settings.set(key, parseSetting(key, flags.endsWith('<file>') && given !== '' ? resolve(given) : given));

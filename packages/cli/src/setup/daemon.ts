@@ -49,7 +49,7 @@ export async function findDaemon(io: Io, name: DaemonName, place: DaemonPlace): 
       child = await machine.startInBackground({ ...command, environment });
       return { pid: child.pid, log };
     },
-    stop: () => (hasUnit ? machine.systemctl(['stop'], unit) : machine.stopInBackground(command)),
+    stop: async () => void (await (hasUnit ? machine.systemctl(['stop'], unit) : machine.stopInBackground(command))),
     async waitUntil(isReady, timeoutMs) {
       const endMs = clock.monotonic() + timeoutMs;
       while (!(await isReady())) {

@@ -1,4 +1,4 @@
-/** The port through which `hub init` and `agent join` start daemons. */
+/** The port through which `hub init`, `agent join` and `service connect` start daemons. */
 
 export type DaemonName = 'hub' | 'agent';
 
@@ -20,8 +20,12 @@ export interface BackgroundProcess {
 export interface Machine {
   /** Whether systemd runs and knows the unit. */
   hasUnit(unit: string): Promise<boolean>;
-  /** Throws `start_failed`. */
-  systemctl(action: readonly string[], unit: string): Promise<void>;
+  /** Resolves to its output. Throws `start_failed`. */
+  systemctl(action: readonly string[], unit?: string): Promise<string>;
+  /** The words that start this `rollcall`. */
+  ownCommand(): readonly string[];
+  /** The addresses at which any process listens on this TCP port. */
+  listenersAt(port: number): Promise<readonly string[]>;
   /** The process outlives this command and its terminal. */
   startInBackground(command: BackgroundCommand): Promise<BackgroundProcess>;
   /** Stops the process in the pid file if it still runs this command, and waits until it has exited. */

@@ -17,6 +17,7 @@ import { serviceRows } from './services.ts';
 import { setupRows } from './setup.ts';
 import { storeRows } from './stores.ts';
 import { trustRows } from './trust.ts';
+import { unitRows } from './units.ts';
 import { upgradeRows } from './upgrades.ts';
 import { valueRows } from './values.ts';
 
@@ -36,6 +37,7 @@ type Rows = typeof requestRows &
   typeof storeRows &
   typeof kubernetesRows &
   typeof adoptionRows &
+  typeof unitRows &
   typeof jwtRows &
   typeof runRows &
   typeof serviceRows;
@@ -57,6 +59,7 @@ export const rows: Rows = {
   ...storeRows,
   ...kubernetesRows,
   ...adoptionRows,
+  ...unitRows,
   ...jwtRows,
   ...serviceRows,
   ...runRows,

@@ -32,6 +32,8 @@ import { readRecord } from '../../services/proxy-record.ts';
 import { parseSetting, readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { durationOption } from '../../time-option.ts';
 import { defineVerb, type Noun, type VerbOptions } from '../../verb.ts';
+import { connectVerb } from './service-connect.ts';
+import { disconnect, type RemoveOptions } from './service-disconnect.ts';
 
 const agentOptions: readonly VerbOptions[] = [
   stateOption,
@@ -218,16 +220,22 @@ const check = defineVerb<AgentChoice & { readonly timeout?: string }>({
   },
 });
 
-const remove = defineVerb<AgentChoice>({
+const remove = defineVerb<RemoveOptions>({
   usage: 'remove <name>',
-  summary: 'Stop updating and probing a service',
+  summary: 'Stop updating a service, a unit or a file',
   details:
-    'The token file and the files for the proxy stay, because a proxy cannot start without the files that it includes.',
-  examples: ['rollcall service remove api'],
-  options: agentOptions,
+    'A unit restarts without its drop-in, and a file keeps its current secret. For a service, the token file and the files for the proxy stay, because a proxy cannot start without the files that it includes.',
+  examples: [
+    'rollcall service remove api',
+    'rollcall service remove web.service',
+    'rollcall service remove /etc/cron.d/report',
+  ],
+  options: [{ flags: '--force', description: 'remove a unit even during a rotation' }, ...agentOptions],
   run: async (context, [name = ''], options) => {
-    parseSetting('name', name);
     const setup = await readSetup(context, options);
+    const disconnected = await disconnect(context, setup, name, options);
+    if (disconnected !== undefined) return disconnected;
+    parseSetting('name', name);
     const tokenFile = readAgentConfig(findDropIn(setup, name).existing, {}).tokenFiles?.[0];
     const changed = await removeService(context, setup, name);
     const { view, io } = context;
@@ -249,7 +257,7 @@ const remove = defineVerb<AgentChoice>({
 export const serviceNoun: Noun = {
   name: 'service',
   summary: 'Connect the programs on this host',
-  verbs: [add, list, check, remove],
+  verbs: [connectVerb, add, list, check, remove],
 };
 
 /** `file`: the value of `--inner-token-file`. */

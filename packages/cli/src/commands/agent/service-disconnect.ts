@@ -1,0 +1,68 @@
+/** The part of `rollcall service remove` that undoes `rollcall service connect`. */
+import { resolve } from 'node:path';
+import { RollcallError } from '@rollcall/core/errors';
+import { printable } from '@rollcall/core/wording';
+import { shellWord } from '@rollcall/protocol';
+import { wrap } from '../../output/page.ts';
+import { type AgentChoice, type AgentSetup, choiceFlags, tokenFilesOf } from '../../services/local-agent.ts';
+import { releaseFile } from '../../services/managed-files.ts';
+import { disconnectUnit } from '../../units/change-unit.ts';
+import { type Connection, readConnections } from '../../units/drop-in.ts';
+import { unitIdOf } from '../../units/read-unit.ts';
+import type { Context, Result } from '../../verb.ts';
+
+export interface RemoveOptions extends AgentChoice {
+  readonly force?: boolean;
+}
+
+/** Resolves to `undefined` if `name` is neither a unit nor a file. */
+export async function disconnect(
+  context: Context,
+  setup: AgentSetup,
+  name: string,
+  options: RemoveOptions,
+): Promise<Result | undefined> {
+  const connections = await readConnections(context);
+  const isFile = name.includes('/');
+  const need = isFile ? await context.io.configFiles.realPath(name).catch(() => resolve(name)) : name;
+  const user = connections.find(({ needs }) => needs.includes(need));
+  // A service from `service add` may have the name of a unit.
+  if (user === undefined && setup.dropIns.some(({ file }) => file.endsWith(`/${name}.yaml`))) return undefined;
+  const connection = connections.find(({ unit }) => unit === unitIdOf(name));
+  if (connection !== undefined) return removeUnit(context, setup, connection, options);
+  if (user !== undefined) {
+    const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`.`;
+    throw new RollcallError('unit_depends', { hint });
+  }
+  if (!isFile && !/\.service$|@/.test(name)) return undefined;
+  const changed = tokenFilesOf(setup).some(({ path, inPlace }) => inPlace && path === need);
+  if (changed) await releaseFile(context, setup, need);
+  return { json: { name, changed }, text: [changed ? formatReleased(need) : `${printable(name)} is not connected.`] };
+}
+
+async function removeUnit(
+  context: Context,
+  setup: AgentSetup,
+  connection: Connection,
+  { force }: RemoveOptions,
+): Promise<Result> {
+  const { name, unit, needs } = connection;
+  const { restarted, released } = await disconnectUnit(context, setup, connection, force === true);
+  const text = [
+    `Removed the drop-in of ${unit}.${restarted ? ' It has restarted, and stays up.' : ''}`,
+    ...needs.map((one) =>
+      released.includes(one) ? formatReleased(one) : `${printable(one)} stays connected for other programs.`,
+    ),
+    'Rotations no longer restart the unit.',
+  ];
+  return {
+    json: { name, changed: true, unit, restarted, released },
+    text: text.flatMap((line) => wrap(line, context.view.width)),
+  };
+}
+
+function formatReleased(need: string): string {
+  return need.includes('/')
+    ? `${printable(need)} keeps its secret, and gets no new one.`
+    : `Removed the grant ${need}.`;
+}

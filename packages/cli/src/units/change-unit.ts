@@ -1,0 +1,107 @@
+/** Connects a unit with its grants and files, and undoes that. */
+import { RollcallError } from '@rollcall/core/errors';
+import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
+import { readDropIns } from '../agent-config.ts';
+import { loadAgent } from '../optional-package.ts';
+import { register } from '../run/register.ts';
+import { removeService } from '../services/change-service.ts';
+import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
+import { manageFile, releaseFile } from '../services/managed-files.ts';
+import type { Context } from '../verb.ts';
+import { type Connection, readConnections, unneeded } from './drop-in.ts';
+import { needsRestart } from './judge-unit.ts';
+import type { UnitPlan } from './plan-unit.ts';
+import { checksToken, readRunClaims, readWrapperStates } from './prove-unit.ts';
+import { readProperties } from './read-unit.ts';
+import { switchUnit } from './switch-unit.ts';
+
+/** systemd's own default. */
+const PLAIN_START_MS = 90_000;
+
+export async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
+  return { ...setup, dropIns: await readDropIns(context, setup.main.file) };
+}
+
+/** An equal drop-in is not enough, because an earlier command may have been interrupted. */
+export async function isApplied(setup: AgentSetup, { from, to }: UnitPlan, restarts: boolean): Promise<boolean> {
+  const existing = tokenFilesOf(setup).flatMap(({ name, path }) => [name, path]);
+  if (from?.text !== to.text || !to.needs.every((one) => existing.includes(one))) return false;
+  return !restarts || (await readWrapperStates(setup, to.name)).length > 0;
+}
+
+export async function connectUnit(
+  context: Context,
+  before: AgentSetup,
+  plan: UnitPlan,
+  restarts: boolean,
+): Promise<void> {
+  const { from, to, startTimeoutMs } = plan;
+  const ports: number[] = [];
+  for (const port of to.ports) if ((await context.io.machine.listenersAt(port)).length > 0) ports.push(port);
+  try {
+    for (const file of plan.files) await manageFile(context, await reread(context, before), file);
+    for (const one of plan.wanted) await register(context, await reread(context, before), one, plan.grant);
+    await switchUnit(context, {
+      setup: await reread(context, before),
+      unit: to.unit,
+      from,
+      to,
+      ports,
+      restarts,
+      startTimeoutMs,
+    });
+  } catch (error) {
+    await restoreAgent(context, before, to.needs);
+    throw error;
+  }
+  if (from !== undefined) await release(context, before, from);
+}
+
+/** Gives these grants and files the settings of `before`. */
+async function restoreAgent(context: Context, before: AgentSetup, needs: readonly string[]): Promise<void> {
+  const { configFiles } = context.io;
+  const isNeeded = (source: ConfigSource): boolean =>
+    readAgentConfig(source, {}).tokenFiles?.some(({ name, path }) => needs.includes(name) || needs.includes(path)) ===
+    true;
+  for (const { file, text } of (await reread(context, before)).dropIns.filter(isNeeded)) {
+    const former = before.dropIns.find((source) => source.file === file);
+    if (former === undefined) await configFiles.remove(file);
+    else if (former.text !== text) await configFiles.put({ path: file, text: former.text });
+  }
+  // The error that led here matters more, and a stopped agent reads the files when it starts.
+  await (await loadAgent(context.io)).reloadAgent(before.stateDir).catch(() => undefined);
+}
+
+export interface Disconnected {
+  readonly restarted: boolean;
+  /** Names of grants, and paths of files. */
+  readonly released: readonly string[];
+}
+
+export async function disconnectUnit(
+  context: Context,
+  setup: AgentSetup,
+  from: Connection,
+  isForced: boolean,
+): Promise<Disconnected> {
+  const { unit, ports, secrets } = from;
+  const restarts = needsRestart(await readProperties(context, unit));
+  const { tokens = [] } = (await readStatus(context, setup.stateDir).catch(() => undefined)) ?? {};
+  const rotating = tokens.find(
+    ({ secret, isKey, accepts }) =>
+      accepts.length > 1 && (isKey ? secrets.includes(secret) : checksToken(from) && secret === secrets[0]),
+  );
+  if (rotating && restarts && !isForced) throw new RollcallError('unit_rotating', { secret: rotating.secret });
+  await switchUnit(context, { setup, unit, from, to: undefined, ports, restarts, startTimeoutMs: PLAIN_START_MS });
+  return { restarted: restarts, released: await release(context, setup, from) };
+}
+
+async function release(context: Context, setup: AgentSetup, ended: Connection): Promise<string[]> {
+  const claims = await readRunClaims(setup);
+  // Other programs of the same user share a grant.
+  const isHeld = (name: string): boolean => claims.get(name)?.some(({ kind }) => kind === 'holds') === true;
+  const released = unneeded(ended, await readConnections(context)).filter((one) => !isHeld(one));
+  for (const one of released)
+    await (one.includes('/') ? releaseFile : removeService)(context, await reread(context, setup), one);
+  return released;
+}

@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest';
+import { assertWrappable, needsRestart } from './judge-unit.ts';
+import type { Properties } from './read-unit.ts';
+
+const running: Properties = { LoadState: 'loaded', ActiveState: 'active', Type: 'simple' };
+
+function judge(properties: Properties, prefix = '-'): void {
+  const files = { unitFiles: [], environmentFiles: [], overriddenBy: undefined };
+  const unit = { ...files, id: 'a.service', variables: new Map(), commands: [{ prefix, words: ['/a'] }] };
+  assertWrappable({ ...unit, properties: { ...running, ...properties } }, ['/etc/a b'], '');
+}
+
+it.each<[Properties, string?]>([
+  [{ Type: 'forking' }],
+  [{ DynamicUser: 'yes' }],
+  [{ MemoryDenyWriteExecute: 'yes' }],
+  [{ RootImage: '/a.raw' }],
+  [{}, '+'],
+])('refuses %j, and names the command that fits', (properties, prefix) => {
+  const hint = expect.stringContaining("connect '/etc/a b' --restart-unit a.service");
+  expect(() => judge(properties, prefix)).toThrow(
+    expect.objectContaining({ details: expect.objectContaining({ hint }) }),
+  );
+  expect(() => judge({})).not.toThrow();
+});
+
+it.each<[Properties, boolean]>([
+  [{}, true],
+  [{ TriggeredBy: 'a.socket' }, true],
+  [{ TriggeredBy: 'a.timer' }, false],
+  [{ Type: 'oneshot', ActiveState: 'activating' }, false],
+  [{ ActiveState: 'inactive' }, false],
+  [{ ActiveState: 'failed' }, false],
+])('restarts only a running daemon: %j', (properties, restarts) => {
+  expect(needsRestart({ ...running, ...properties })).toBe(restarts);
+});

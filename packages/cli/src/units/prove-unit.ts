@@ -1,0 +1,123 @@
+/** Restarts a unit, and watches until it has stayed up. */
+import { type Claim, fromProgramClaims, type ProgramState } from '@rollcall/core/internal/run';
+import { type Checked, checkServices } from '../services/check-services.ts';
+import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
+import type { Context } from '../verb.ts';
+import type { UnitRecord } from './drop-in.ts';
+import { type Properties, readProperties } from './read-unit.ts';
+
+export interface Proof {
+  readonly setup: AgentSetup;
+  readonly unit: string;
+  /** Where the unit listens without Rollcall. */
+  readonly ports: readonly number[];
+  readonly startTimeoutMs: number;
+}
+
+const POLL_MS = 200;
+/** nginx avoids a server for 10 seconds after a refused connection. The next host must not restart before that ends. */
+const STAY_UP_MS = 11_000;
+const CHECK_MS = 15_000;
+
+/** Resolves to the problem, if there is one. `record` is set for a wrapped unit. */
+export async function restartAndProve(
+  context: Context,
+  proof: Proof,
+  record: UnitRecord | undefined,
+): Promise<string | undefined> {
+  const invocation = await restart(context, proof.unit);
+  const problem = await watch(context, proof, record, invocation);
+  if (problem !== undefined || record === undefined || !checksToken(record)) return problem;
+  const until = ({ check }: Checked): boolean => check.ok;
+  const [checked] = await checkServices(context, proof.setup.stateDir, {
+    name: record.name,
+    timeoutMs: CHECK_MS,
+    until,
+  });
+  const failed = checked?.check.problem;
+  return failed ? `${failed.text} ${failed.hint}` : undefined;
+}
+
+async function watch(
+  context: Context,
+  proof: Proof,
+  record: UnitRecord | undefined,
+  invocation: string | undefined,
+): Promise<string | undefined> {
+  const { machine, clock } = context.io;
+  const { ports } = record ?? proof;
+  const startMs = clock.monotonic();
+  for (let openAtMs: number | undefined; ; await clock.sleep(POLL_MS)) {
+    const properties = await readProperties(context, proof.unit);
+    const ending = describeEnding(properties, invocation) ?? (await findRefusal(context, proof, record));
+    if (ending !== undefined) return ending;
+    const listeners = await Promise.all(ports.map((port) => machine.listenersAt(port)));
+    const closed = ports.find((_, at) => listeners[at]?.length === 0);
+    const states = record ? await readWrapperStates(proof.setup, record.name) : ['up'];
+    const nowMs = clock.monotonic();
+    openAtMs = properties['ActiveState'] === 'activating' || closed !== undefined ? undefined : (openAtMs ?? nowMs);
+    if (states.includes('up') && !states.includes('starting') && nowMs - (openAtMs ?? nowMs) >= STAY_UP_MS)
+      return undefined;
+    if (nowMs - (openAtMs ?? startMs) > proof.startTimeoutMs + STAY_UP_MS)
+      return closed === undefined
+        ? 'The program was not ready within --start-timeout.'
+        : `Nothing listens at port ${closed}.`;
+  }
+}
+
+/** Callers fail meanwhile, so this must not wait for the final check. */
+async function findRefusal(
+  context: Context,
+  { setup }: Proof,
+  record: UnitRecord | undefined,
+): Promise<string | undefined> {
+  if (record === undefined || !checksToken(record)) return undefined;
+  const { services = [], tokenFiles = [] } = await readStatus(context, setup.stateDir);
+  const refuses = [...services, ...tokenFiles].some(
+    ({ name, problem }) => name === record.name && problem === 'run_token_refused',
+  );
+  return refuses
+    ? 'The program refuses the token. Name the file that it reads, and where requests have the token, such as --header NAME.'
+    : undefined;
+}
+
+/** Only with `--listen` does a grant have the name of the service. */
+export function checksToken({ name, needs }: UnitRecord): boolean {
+  return needs.includes(name);
+}
+
+/** Resolves to the id of the new invocation. Does not wait for its start, for which a unit may have no time limit. */
+async function restart(context: Context, unit: string): Promise<string | undefined> {
+  const { machine, clock } = context.io;
+  // Failed starts count against the unit's limit. systemd refuses this for a unit that it has unloaded.
+  await machine.systemctl(['reset-failed'], unit).catch(() => undefined);
+  const { InvocationID: former } = await readProperties(context, unit);
+  await machine.systemctl(['restart', '--no-block'], unit);
+  for (; ; await clock.sleep(POLL_MS)) {
+    const { InvocationID = former, Job } = await readProperties(context, unit);
+    if (InvocationID !== former) return InvocationID;
+    if (Job === undefined) return undefined;
+  }
+}
+
+export function describeEnding(properties: Properties, invocation: string | undefined): string | undefined {
+  const { InvocationID, SubState = '', ExecMainCode, ExecMainStatus } = properties;
+  const isRunning = /^(?:condition|start|running|reload)/.test(SubState);
+  if (isRunning && invocation !== undefined && InvocationID === invocation) return undefined;
+  return ExecMainCode === '1' ? `The program exited with status ${ExecMainStatus}.` : 'The program did not stay up.';
+}
+
+/** A wrapper says `up` once its program has become ready and has stayed up. */
+export async function readWrapperStates(setup: AgentSetup, name: string): Promise<ProgramState[]> {
+  const programs = [...(await readRunClaims(setup)).values()].flatMap((claims) => [
+    ...fromProgramClaims(claims).values(),
+  ]);
+  return programs.flatMap((one) => (one?.service === name ? one.state : []));
+}
+
+/** By the name of the grant. */
+export async function readRunClaims(setup: AgentSetup): Promise<Map<string, readonly Claim[]>> {
+  const { attempt, readClaims } = await import('@rollcall/run/internal/run-files');
+  const grants = tokenFilesOf(setup).filter(({ run }) => run !== undefined);
+  return new Map(grants.map(({ name, path }) => [name, attempt(() => readClaims(path)) ?? []]));
+}

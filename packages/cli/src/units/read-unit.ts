@@ -1,0 +1,94 @@
+/** Reads a service from systemd, as it is without Rollcall's drop-in. */
+import { basename, dirname, join, matchesGlob } from 'node:path';
+import { RollcallError } from '@rollcall/core/errors';
+import type { Context } from '../verb.ts';
+import { dropInPathOf } from './drop-in.ts';
+import {
+  type Command,
+  execStartsOf,
+  parseCommands,
+  parseEnvironmentFile,
+  splitWords,
+  type Variables,
+} from './syntax.ts';
+
+/** From `systemctl show`, without the empty ones. One with several values has a line for each. */
+export type Properties = Readonly<Record<string, string>>;
+
+export interface Unit {
+  readonly id: string;
+  readonly properties: Properties;
+  readonly commands: readonly Command[];
+  readonly variables: Variables;
+  readonly unitFiles: readonly string[];
+  readonly environmentFiles: readonly string[];
+  /** A drop-in whose ExecStart would replace Rollcall's. */
+  readonly overriddenBy: string | undefined;
+}
+
+const MAX_FILE_BYTES = 1_048_576;
+const SEARCH_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+export function unitIdOf(name: string): string {
+  return name.endsWith('.service') ? name : `${name}.service`;
+}
+
+export async function readProperties({ io }: Context, id: string): Promise<Properties> {
+  const properties: Record<string, string> = {};
+  for (const [, key = '', value = ''] of (await io.machine.systemctl(['show'], id)).matchAll(/^(\w+)=(.+)/gm))
+    properties[key] = key in properties ? `${properties[key]}\n${value}` : value;
+  return properties;
+}
+
+/** Empty for anything but a small, regular file. Any argument of a program may be passed as `path`. */
+export async function readIfFile({ io }: Context, path: string): Promise<Buffer> {
+  const found = await io.files.stat(path).catch(() => undefined);
+  const isSmall = found?.kind === 'file' && found.size > 0 && found.size <= MAX_FILE_BYTES;
+  return Buffer.from(isSmall ? await io.files.read(path, MAX_FILE_BYTES) : []);
+}
+
+export async function readUnit(context: Context, name: string): Promise<Unit> {
+  const given = unitIdOf(name);
+  if (given.endsWith('@.service'))
+    throw new RollcallError('unit_unknown', { hint: 'Connect each instance of a template by itself, such as web@1.' });
+  if (!/^\w[\w:.@\\-]{0,254}$/.test(given) || !(await context.io.machine.hasUnit(given)))
+    throw new RollcallError('unit_unknown');
+  const properties = await readProperties(context, given);
+  const { Id: id = given, FragmentPath = '', DropInPaths = '', Environment = '', EnvironmentFiles = '' } = properties;
+  const read = (paths: readonly string[]): Promise<string[]> =>
+    Promise.all(paths.map(async (path) => (await readIfFile(context, path)).toString()));
+  const own = dropInPathOf(id);
+  // `systemctl show` drops the quotes of ExecStart, and knows only the wrapped command of a connected unit.
+  const unitFiles = [FragmentPath, ...splitWords(DropInPaths)].filter((path) => path !== own);
+  const texts = await read(unitFiles);
+  const patterns = EnvironmentFiles.match(/^.+(?= \(ignore_errors=)/gm) ?? [];
+  const environmentFiles = (await Promise.all(patterns.map((pattern) => listMatches(context, pattern)))).flat();
+  const variables = new Map([
+    ...splitWords(Environment).map((text) => text.split(/=(.*)/s, 2) as [string, string]),
+    ...(await read(environmentFiles)).flatMap(parseEnvironmentFile),
+  ]);
+  const commands = await Promise.all(parseCommands(texts).map((one) => withFullPath(context, one, properties)));
+  const overriddenBy = unitFiles.find(
+    (path, at) => at > 0 && basename(path) > basename(own) && execStartsOf(texts[at] ?? '').length > 0,
+  );
+  return { id, properties, commands, variables, unitFiles, environmentFiles, overriddenBy };
+}
+
+async function listMatches({ io }: Context, pattern: string): Promise<string[]> {
+  if (!/[*?[]/.test(pattern)) return [pattern];
+  const paths = (await io.configFiles.list(dirname(pattern))).map((name) => join(dirname(pattern), name));
+  return paths.filter((path) => matchesGlob(path, pattern)).sort();
+}
+
+/** systemd ignores the unit's PATH, in which `rollcall run` could find another program. */
+async function withFullPath(
+  { io }: Context,
+  command: Command,
+  { ExecSearchPath = SEARCH_PATH }: Properties,
+): Promise<Command> {
+  const [program = '', ...args] = command.words;
+  if (program.includes('/')) return command;
+  for (const path of ExecSearchPath.split(/[: ]/).map((directory) => join(directory, program)))
+    if (await io.files.stat(path).catch(() => false)) return { ...command, words: [path, ...args] };
+  return command;
+}

@@ -1,0 +1,126 @@
+/** Reads and writes the command lines and environment files of systemd. See systemd.syntax(7) and systemd.service(5). */
+
+export type Variables = ReadonlyMap<string, string>;
+
+export interface Command {
+  /** Such as `-`, which ignores a failure. */
+  readonly prefix: string;
+  /** Without quotes and backslashes, but still with specifiers and variables. */
+  readonly words: readonly string[];
+}
+
+const WORD = /(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\\.|[^ \t\r\n])+/gs;
+const QUOTED = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|\\./gs;
+const ESCAPE = /((?:\\x[\da-fA-F]{2}|\\[0-3][0-7]{2})+)|\\(u[\da-fA-F]{4}|U000[\da-fA-F]{5})|\\([abfnrstv\\"'])/g;
+const LETTERS: Readonly<Record<string, string>> = {
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  s: ' ',
+  t: '\t',
+  v: '\v',
+};
+
+function unquote(word: string): string {
+  return word.replaceAll(QUOTED, (all, double?: string, single?: string) => double ?? single ?? all);
+}
+
+/** An unknown escape keeps its backslash. */
+function decodeEscapes(text: string): string {
+  return text.replaceAll(ESCAPE, (_all, bytes: string | undefined, point: string | undefined, letter: string) => {
+    if (point !== undefined) return String.fromCodePoint(Number.parseInt(point.slice(1), 16));
+    if (bytes === undefined) return LETTERS[letter] ?? letter;
+    const codes = bytes.split('\\').slice(1);
+    return Buffer.from(codes.map((code) => Number(code.startsWith('x') ? `0${code}` : `0o${code}`))).toString();
+  });
+}
+
+/** Splits the value of a `$VARIABLE`, or a list of `systemctl show`. */
+export function splitWords(text: string): string[] {
+  return (text.match(WORD) ?? []).map((word) => unquote(word).replaceAll(/\\(.)/gs, '$1'));
+}
+
+/** The values of `ExecStart=` in one file. */
+export function execStartsOf(text: string): string[] {
+  const lines = text.split(/\r\n?|\n/).filter((line) => !/^\s*[#;]/.test(line));
+  const joined = `${lines.join('\n')}\n`.replaceAll(/\\./gs, (pair) => (pair === '\\\n' ? ' ' : pair));
+  return joined
+    .split(/^\s*(?=\[)/m)
+    .filter((section) => section.startsWith('[Service]'))
+    .flatMap((section) => [...section.matchAll(/^[ \t]*ExecStart[ \t]*=(.*)/gm)])
+    .map(([, value = '']) => value.trim());
+}
+
+/** `texts` are the unit file and its drop-ins, in order. */
+export function parseCommands(texts: readonly string[]): Command[] {
+  const values = texts.flatMap(execStartsOf);
+  const commands: string[][] = [];
+  for (const value of values.slice(values.lastIndexOf('') + 1))
+    for (const word of [';', ...(value.match(WORD) ?? [])]) {
+      if (word === ';') commands.push([]);
+      else commands.at(-1)?.push(word === '\\;' ? ';' : decodeEscapes(unquote(word)));
+    }
+  return commands.flatMap(([first, ...args]) => {
+    if (first === undefined) return [];
+    const prefix = /^[-@:+!|]*/.exec(first)?.[0] ?? '';
+    return { prefix, words: [first.slice(prefix.length), ...args] };
+  });
+}
+
+export function formatCommand({ prefix, words }: Command): string {
+  const hex = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  const quote = (word: string): string =>
+    /^[\w$%+,./:=@{}[\]-]+$/.test(word) ? word : `"${word.replaceAll(/["\\]/g, '\\$&').replaceAll(/\p{Cc}/gu, hex)}"`;
+  return words.map((word, at) => quote(at === 0 ? prefix + word : word)).join(' ');
+}
+
+/** No argument can have this character. It marks a specifier or variable whose value only systemd knows. */
+const UNKNOWN = '\0';
+
+/** The arguments that the program gets for a word. The prefix `:` turns variables off. */
+export function expandWord(word: string, prefix: string, unit: string, variables: Variables): string[] {
+  const N = unit.replace(/\.service$/, '');
+  const [p, i = ''] = N.split('@');
+  const I = decodeEscapes(i.replaceAll('-', '/'));
+  const known: Record<string, string | undefined> = {
+    '%': '%',
+    n: unit,
+    N,
+    p,
+    i,
+    I,
+    E: '/etc',
+    S: '/var/lib',
+    t: '/run',
+  };
+  const text = word.replaceAll(/%([%a-z])/gi, (_all, letter: string) => known[letter] ?? UNKNOWN + letter);
+  if (prefix.includes(':')) return [text];
+  if (/^\$[^{$]/.test(text)) return splitWords(variables.get(text.slice(1)) ?? '');
+  return [
+    text.replaceAll(/\$\$|\$\{(\w+)\}/g, (_all, name?: string) =>
+      name ? (variables.get(name) ?? `${UNKNOWN}{${name}}`) : '$',
+    ),
+  ];
+}
+
+/** The reverse of `expandWord` for one argument. */
+export function toWord(argument: string, prefix: string): string {
+  return argument
+    .replaceAll(prefix.includes(':') ? /%/g : /[%$]/g, '$&$&')
+    .replaceAll(`${UNKNOWN}{`, '${')
+    .replaceAll(UNKNOWN, '%');
+}
+
+const ASSIGNMENT = /^[ \t]*(\w+)[ \t]*=[ \t]*((?:(?:'[^']*'|"(?:[^"\\]|\\.)*")[ \t]*)*)((?:[^\\\r\n]|\\.)*)/gms;
+
+/** Unlike a shell, systemd ignores `export`, and keeps spaces, `#` and `$` in a value. */
+export function parseEnvironmentFile(text: string): [name: string, value: string][] {
+  return [...text.matchAll(ASSIGNMENT)].map(([, name = '', quoted = '', rest = '']) => {
+    const parts = [...quoted.matchAll(/'([^']*)'|"((?:[^"\\]|\\.)*)"/gs)].map(
+      ([, single, double = '']) => single ?? double.replaceAll(/\\(?:\n|(["\\`$]))/g, '$1'),
+    );
+    return [name, parts.join('') + rest.trimEnd().replaceAll(/\\(?:[\r\n]|(.))/g, '$1')];
+  });
+}

@@ -1,0 +1,13 @@
+/** Errors of `rollcall service connect` and `rollcall service remove` for a systemd unit. */
+// biome-ignore format: one row, one line
+export const unitRows = {
+  // --- systemd units
+  unit_unknown: [404, 2, 'systemd has no such service.', 'See `systemctl list-units --all --type=service`. Write a file with a slash, as in ./app.env. Without systemd, start the program with `rollcall run`.'],
+  unit_unsupported: [409, 2, 'Rollcall cannot wrap this unit.', 'Connect the file that has its secret instead: `rollcall service connect FILE --restart-unit UNIT`.'],
+  unit_secret_missing: [409, 2, 'The unit and its files have no secret of this host.', 'Add the path of the file that the program reads. `rollcall secret scan NAME` on the hub finds it. To pass a secret in a variable, add --secret NAME.'],
+  unit_port_unclear: [409, 2, 'Rollcall cannot move the program to another port.', 'Set a loopback address such as 127.0.0.1:8081 in its configuration, and do not restart it. Then repeat the command with --to and that address.'],
+  unit_change_undone: [409, 1, 'The change failed, and the unit is as it was before.', 'Fix the cause, and repeat the command. Its log has the details.'],
+  unit_down: [500, 1, 'The unit has its previous configuration again, but DOES NOT WORK.', 'Read its log now, fix the cause, and restart it.'],
+  unit_depends: [409, 2, 'A connected unit needs this file or grant.', 'Remove the unit instead: `rollcall service remove UNIT`.'],
+  unit_rotating: [409, 3, 'A rotation is running, and without Rollcall the program would accept only one version.', 'Finish the rotation or roll it back. To remove the unit anyway, add --force.'],
+} as const;
