@@ -16,6 +16,8 @@ export interface TokenFileConfig extends JwtConfig {
   readonly name: string;
   /** Becomes a symbolic link to a sibling directory. With `store`, its URI. */
   readonly path: string;
+  /** `path` is a managed file instead: it belongs to a program, and the agent replaces only the secret in it. */
+  readonly inPlace?: true;
   readonly store?: StoreConfig;
   /** Restarted when their Kubernetes Secret changes. */
   readonly workloads?: readonly string[];
@@ -111,6 +113,14 @@ const itemTable = {
     example: '/etc/rollcall/token-files/web',
     isRequiredWithout: 'store',
   },
+  inPlace: {
+    key: 'in_place',
+    kind: trueOrFalse,
+    about:
+      'Set by `rollcall service connect`: path is a file of your own, in which the agent replaces only the secret: docs/reference/managed-files.md.',
+    example: 'true',
+    isAlternative: true,
+  },
   ...storeTable,
   secret: {
     key: 'secret',
@@ -203,6 +213,11 @@ const verifierOnly = ['probeUrl', 'probeCommand', 'reloadHaproxySocket'] as cons
 /** `rollcall run` restarts its programs, and takes the other settings as flags. */
 const withRun: ReadonlySet<string> = new Set(['name', 'path', 'secret', 'mode', 'owner', 'group', 'run', 'socket']);
 
+/** A managed file keeps its format and permissions, and has one version. */
+const withInPlace: ReadonlySet<string> = new Set(
+  ['name', 'path', 'secret', 'inPlace', ...Object.keys(reloadTable)].filter((name) => name !== 'reloadHaproxySocket'),
+);
+
 /** The directory has only public keys, which a program reads for each sign-on. */
 const withSignOn: ReadonlySet<string> = new Set(['name', 'path', 'secret', 'mode', 'owner', 'group', 'signOnFrom']);
 
@@ -216,11 +231,12 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
         .filter((name) => !withSignOn.has(name))
         .map((name) => ({ name, problem: 'cannot be combined with sign_on_from' }));
     }
-    if (item.run !== undefined) {
-      return given
-        .filter((name) => !withRun.has(name) || (name === 'secret' && item.secret === 'master'))
-        .map((name) => ({ name, problem: 'cannot be combined with run' }));
-    }
+    const onlyWith = (key: string, allowed: ReadonlySet<string>) =>
+      given
+        .filter((name) => !allowed.has(name) || (name === 'secret' && item.secret === 'master'))
+        .map((name) => ({ name, problem: `cannot be combined with ${key}` }));
+    if (item.run !== undefined) return onlyWith('run', withRun);
+    if (item.inPlace) return [...onlyWith('in_place', withInPlace), ...problemsOfReload({ ...item, sendOnly: true })];
     if (item.identity !== undefined) {
       const refused = tokenOnly.filter((name) => item[name] !== undefined);
       if (refused.length > 0) return refused.map((name) => ({ name, problem: 'cannot be combined with identity' }));
@@ -273,6 +289,7 @@ export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
       ...(rest.signOnFrom && { signOnFrom: rest.signOnFrom }),
       ...(rest.run && { run: rest.run }),
       ...(sendOnly === true ? { sendOnly } : {}),
+      ...(rest.inPlace === true && { inPlace: true, sendOnly: true }),
       ...(rest.workloads && { workloads: rest.workloads }),
       ...storeOf({ name, ...(template && { template }), ...rest }),
     };
@@ -292,9 +309,10 @@ export function clashes(
   const own = tokenFile.service;
   const sameSocket = earlier.some(({ service }) => service !== undefined && service.socket === own?.socket);
   const sameListen = earlier.some(({ service }) => service?.listen !== undefined && service.listen === own?.listen);
-  const samePlace = earlier.some(({ path, store }) =>
-    store ? path === tokenFile.path : isWithin(path, tokenFile.path) || isWithin(tokenFile.path, path),
-  );
+  const samePlace = earlier.some(({ path, store, inPlace, secret }) => {
+    if (inPlace && tokenFile.inPlace) return path === tokenFile.path && secret === tokenFile.secret;
+    return store ? path === tokenFile.path : isWithin(path, tokenFile.path) || isWithin(tokenFile.path, path);
+  });
   return [
     ...(sameName ? [{ index, name: 'name', problem: 'another token file has this name' }] : []),
     ...(samePlace ? [{ index, name: tokenFile.store ? 'store' : 'path', problem: 'overlaps another token file' }] : []),
