@@ -74,8 +74,13 @@ const faults: Readonly<Record<string, Fault>> = {
     host.reload({}, storeAt(spare));
     await host.untilHealthy();
     const previous = readFileSync(spare, 'utf8');
-    write(spare, 'from-someone-else');
-    return () => write(spare, previous);
+    // At once, as in a real store. The agent would fill a file that it finds empty in the middle of a write.
+    const replace = (text: string): void => {
+      write(`${spare}.new`, text);
+      renameSync(`${spare}.new`, spare);
+    };
+    replace('from-someone-else');
+    return () => replace(previous);
   },
 };
 
