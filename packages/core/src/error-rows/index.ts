@@ -9,6 +9,7 @@ import { issuerRows } from './issuers.ts';
 import { jwtRows } from './jwt.ts';
 import { kmsRows } from './kms.ts';
 import { kubernetesRows } from './kubernetes.ts';
+import { managedFileRows } from './managed-files.ts';
 import { poolRows } from './pools.ts';
 import { requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
@@ -34,6 +35,7 @@ type Rows = typeof requestRows &
   typeof agentRows &
   typeof identityRows &
   typeof storeRows &
+  typeof managedFileRows &
   typeof kubernetesRows &
   typeof adoptionRows &
   typeof jwtRows &
@@ -55,6 +57,7 @@ export const rows: Rows = {
   ...agentRows,
   ...identityRows,
   ...storeRows,
+  ...managedFileRows,
   ...kubernetesRows,
   ...adoptionRows,
   ...jwtRows,

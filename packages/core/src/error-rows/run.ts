@@ -30,4 +30,6 @@ export const runRows = {
   run_not_running: [503, 1, '`rollcall run` has not started this service, or has ended unexpectedly.', 'Start it. If the service is gone, run this on its host: `rollcall service remove NAME`.', 'retry'],
   run_stopped: [409, 3, 'The service was stopped. Rotations do not wait for it.', 'Start it again, or remove it: `rollcall service remove NAME`.'],
   run_processes_unknown: [500, 1, 'Rollcall cannot track the processes that have this secret.', 'Check the file that ends with .run beside the token file. Its file system must support locks.', 'retry'],
+  run_file_outdated: [409, 3, 'A file of the program has not got the version with which the program must start.', 'Run `rollcall service connect FILE` as root, which says why if the agent cannot update it.'],
+  run_secret_in_arguments: [400, 2, 'The arguments of the program contain the secret, so each start would bring back this version.', 'Write {rollcall:VARIABLE} in its place, with the variable of the secret.'],
 } as const;

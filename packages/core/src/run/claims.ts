@@ -43,6 +43,12 @@ const kinds = [
   'unread',
   /** The program behind the port `id` accepts a version that it was not started with. */
   'keeps',
+  /** A wrapper starts its program once the managed file `id` has this version. */
+  'awaits',
+  /** A program has started with this version in the managed file `id`. */
+  'reads',
+  /** From the agent: it updates this secret in the file `id`. */
+  'manages',
 ] as const;
 
 /**

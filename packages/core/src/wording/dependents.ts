@@ -4,6 +4,7 @@ import { agentRows } from '../error-rows/agent.ts';
 import { hubRows } from '../error-rows/hub.ts';
 import { issuerRows } from '../error-rows/issuers.ts';
 import { kubernetesRows } from '../error-rows/kubernetes.ts';
+import { managedFileRows } from '../error-rows/managed-files.ts';
 import { requestRows } from '../error-rows/requests.ts';
 import { runRows } from '../error-rows/run.ts';
 import { serviceRows } from '../error-rows/services.ts';
@@ -88,6 +89,7 @@ const reported: ReadonlyMap<string, readonly [sentence: string, fix: string]> = 
     ...runRows,
     ...serviceRows,
     ...storeRows,
+    ...managedFileRows,
   }).map(([code, row]) => [code, [row[2], row[3]]]),
 );
 

@@ -1,6 +1,7 @@
 /** Turns a problem into sentences, for the command line and the dashboard. */
 
 import { kubernetesRows } from '../error-rows/kubernetes.ts';
+import { managedFileRows } from '../error-rows/managed-files.ts';
 import { runRows } from '../error-rows/run.ts';
 import { storeRows } from '../error-rows/stores.ts';
 import { VERIFIER_PREFIX } from '../keys/participant.ts';
@@ -15,7 +16,7 @@ import { fixOfClusterCopy, isWorkload, WORKLOAD_FIX } from './workloads.ts';
 
 /** For these causes, `agent status` says no more than the hub does. */
 const storeFixes = new Map<string, string>(
-  Object.entries({ ...storeRows, ...kubernetesRows }).map(([code, row]) => [code, row[3]]),
+  Object.entries({ ...storeRows, ...managedFileRows, ...kubernetesRows }).map(([code, row]) => [code, row[3]]),
 );
 
 const awaitedCaller = [

@@ -137,6 +137,10 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'The agent hands the token to a command, and cannot read it back.',
     'Set `store_read_command`, and run `rollcall agent reload` on the host. Or check the store yourself.',
   ],
+  file_reverted: [
+    'Another tool has written an old version back into {place}, and the agent has repaired that.',
+    'Make that tool, such as Ansible or Puppet, keep the value that it finds. This ends a day after its last write.',
+  ],
   path_shared: [
     'Another agent also writes {place}.',
     'Give each agent a new path, run `rollcall agent reload` for each, then point their programs at the new paths. The old files stay until their token is disabled.',

@@ -1,0 +1,6 @@
+/** Replaces a secret in a text that belongs to someone else: a managed file, or the variables of a program. */
+export * from '../managed-files/choose-holding.ts';
+export { digestOf, type Earlier, isDistinct } from '../managed-files/places.ts';
+export * from '../managed-files/rewrite.ts';
+export type { Escapes } from '../managed-files/spelling.ts';
+export * from '../managed-files/value.ts';

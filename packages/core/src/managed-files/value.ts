@@ -1,0 +1,22 @@
+/** The parts of a version that can differ in a file. */
+import { namesFor } from '../issuers/field-names.ts';
+import { secretOf } from '../issuers/fields.ts';
+import { loginIn, namedOf } from '../issuers/login.ts';
+import { secretIn } from '../issuers/shaped.ts';
+
+export interface Value {
+  readonly secret: string;
+  /** The user of a login, or the id of a key. Empty if it has neither. */
+  readonly user: string;
+  /** The remaining fields, which Rollcall does not replace. */
+  readonly rest?: readonly string[];
+}
+
+export function valueIn(token: string): Value {
+  const [secret, named] = [secretOf(token), namedOf(token)];
+  if (named === undefined) return { secret, user: '' };
+  const [id = ''] = namesFor('id', named.members, named.secret);
+  const user = loginIn(named).user || (named.members[id] ?? '');
+  const rest = Object.values(named.members).filter((text) => text !== user && secretIn(text) !== secret);
+  return { secret, user, rest };
+}
