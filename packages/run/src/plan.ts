@@ -1,4 +1,5 @@
 /** What the command line hands to the wrapper of `rollcall run`. It contains no secret. */
+import type { Escapes, Value } from '@rollcall/core/internal/managed-files';
 import type { KeyList } from '@rollcall/core/internal/uses';
 
 export interface RunPlan {
@@ -16,11 +17,19 @@ export interface RunPlan {
   readonly keyCommands?: { readonly reencrypt: string; readonly verify: string } | undefined;
   /** The file of --template, for the first secret. */
   readonly template?: string | undefined;
+  /** The managed files of --file. */
+  readonly files?: readonly string[] | undefined;
+  /** With those, for each secret: what has its place in the wrapper's own variables. */
+  readonly standIns?: readonly StandIn[] | undefined;
   readonly drainTimeoutMs: number;
   readonly startTimeoutMs: number;
   /** Without --start-timeout, a restart may also take twice as long as the first start. */
   readonly adaptsStartTimeout: boolean;
   readonly isQuiet: boolean;
+}
+
+export interface StandIn extends Value {
+  readonly escapes: readonly Escapes[];
 }
 
 export interface RunSecret {

@@ -8,13 +8,16 @@ import { extname, resolve } from 'node:path';
 import { isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
 import { RollcallError } from '@rollcall/core/errors';
+import { fillArguments, hasLiteral, hasPlaceholder } from '../credentials/arguments.ts';
 import { environmentOf } from '../credentials/environment.ts';
+import { type Variables, withStandIns, withVersions } from '../credentials/inherited.ts';
 import { MARK_VARIABLE } from '../credentials/marks.ts';
 import type { RunPlan } from '../plan.ts';
 import type { ProcessTemplate } from './files/process-template.ts';
 import { takeCredential } from './files/take-credential.ts';
-import { attempt } from './files/usable-files.ts';
+import { attempt, readTokens } from './files/usable-files.ts';
 import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
+import { say, warn } from './system/log.ts';
 
 export const PLAN_VARIABLE = 'ROLLCALL_RUN_PLAN';
 /** Under this name, the single executable runs `run-main.ts` instead of the CLI. */
@@ -26,20 +29,40 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const variables = environmentOf(credentials, process.env[MARK_VARIABLE]);
   // A daemon gets its own rendering later, and this one only finds mistakes.
   const rendering = credentials[0] && template?.open(credentials[0], plan.command);
-  // The first process of a container must reap orphans, which an ordinary job does not.
-  if (!plan.restarts && process.pid !== 1) {
-    Object.assign(process.env, variables);
-    for (const { claims } of credentials) claims.setInherited(true);
-    if (rendering !== undefined) libc().fcntl(rendering.fd, F_SETFD, 0n);
-    execute(plan.command[0], rendering?.command ?? plan.command);
-    return;
-  }
+  const accepted = plan.secrets.map((secret) => readTokens(secret)?.accept.map(({ token }) => token) ?? []);
   // A unit may still load the old token, which would stay in the wrapper as a stray copy.
   for (const name of Object.keys(variables)) if (name !== MARK_VARIABLE) delete process.env[name];
-  process.env[PLAN_VARIABLE] = JSON.stringify(plan);
+  const { variables: inherited, standIns } = withStandIns(process.env, plan.files ? accepted : []);
+  const all = { ...withVersions(inherited, standIns, credentials), ...variables };
+  const command = fillArguments(rendering?.command ?? plan.command, all);
+  checkArguments(plan, accepted.flat());
+  // The first process of a container must reap orphans, which an ordinary job does not.
+  if (!plan.restarts && process.pid !== 1) {
+    setVariables(all);
+    for (const { claims } of credentials) claims.setInherited(true);
+    if (rendering !== undefined) libc().fcntl(rendering.fd, F_SETFD, 0n);
+    execute(plan.command[0], command);
+    return;
+  }
+  setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify({ ...plan, standIns }) });
   // The arguments are only for `ps`.
   execute(process.execPath, [WRAPPER_NAME, ...wrapperScript(), ...process.argv.slice(2)]);
   throw new RollcallError('run_unsupported');
+}
+
+/** Leaves the others alone, because Node would damage a value that is not UTF-8. */
+function setVariables(variables: Variables): void {
+  for (const [name, value] of Object.entries(variables)) if (process.env[name] !== value) process.env[name] = value;
+}
+
+/** A command line that worked in 0.4.0 must still start, so it gets only a warning for a literal copy. */
+function checkArguments({ command, files, isQuiet }: RunPlan, tokens: readonly string[]): void {
+  if (attempt(() => hasLiteral(command, tokens)) !== false) {
+    if (files !== undefined || hasPlaceholder(command)) throw new RollcallError('run_secret_in_arguments');
+    warn('run_secret_in_arguments');
+  }
+  if (hasPlaceholder(command) && !isQuiet)
+    say('every user of this host can read a secret in arguments; prefer a variable, or hide this warning with --quiet');
 }
 
 function wrapperScript(): string[] {

@@ -23,6 +23,7 @@ import type {
 import { STOP_SIGNALS, startSupervisor, supervise } from '../supervisor/supervise.ts';
 import { type HeldClaims, NO_CLAIMS, openClaims, readClaims } from './files/claim-locks.ts';
 import type { ProcessTemplate, Rendering } from './files/process-template.ts';
+import { ProgramFiles } from './files/program-files.ts';
 import { type HeldCredential, takeCredential, unreadableError } from './files/take-credential.ts';
 import { attempt, readTokens } from './files/usable-files.ts';
 import { isListening } from './front/backend.ts';
@@ -52,7 +53,9 @@ export class Wrapper {
   readonly #reached = new Map<Signal, Promise<ReadonlySet<number>>>();
   readonly #clock = createSystemClock();
   readonly #unit = new SystemdUnit();
-  readonly #program = new Program();
+  readonly #program: Program;
+  /** For each secret, with --file. */
+  readonly #files: readonly ProgramFiles[];
   readonly #keyCommands: KeyCommands | undefined;
   /** For each secret. The program does not inherit these. */
   readonly #claims: readonly HeldClaims[];
@@ -71,6 +74,8 @@ export class Wrapper {
     this.#front = front;
     this.#witness = witness;
     this.#template = template;
+    this.#program = new Program(plan.standIns);
+    this.#files = plan.secrets.flatMap((secret) => (plan.files ? new ProgramFiles(secret, plan.files) : []));
     this.#keyCommands = plan.keyCommands && new KeyCommands(plan, plan.keyCommands, this.#program);
     this.#claims = plan.secrets.map(openClaims);
     this.#first = startSupervisor(settingsOf(plan), plan.secrets.map(readTokens), this.#clock.monotonic());
@@ -138,6 +143,8 @@ export class Wrapper {
   #apply({ state, actions }: Transition): void {
     this.#state = state;
     for (const [at, claims] of this.#claims.entries()) survive(() => this.#claim(claims, at));
+    if (state.step.name === 'running')
+      for (const [at, files] of this.#files.entries()) survive(() => files.follow(state.run.tokens[at]));
     for (const action of actions) this.#perform(action).catch(warnAbout);
   }
 
@@ -209,15 +216,22 @@ export class Wrapper {
 
   async #start(run: number, wayBack: readonly number[] | undefined): Promise<void> {
     const credentials: HeldCredential[] = [];
+    let outdated: string | undefined;
     try {
       for (const at of this.#plan.secrets.keys()) credentials.push(this.#take(at, wayBack?.[at]));
+      if (this.#files.length > 0) outdated = await this.#awaitFiles(credentials);
     } catch (thrown) {
       for (const { claims } of credentials) claims.close();
       return this.#tell({ type: 'aborted', error: describeError(thrown) });
     }
+    if (this.#state.run.id !== run || this.#state.step.name !== 'starting' || this.#state.stop !== undefined) {
+      for (const { claims } of credentials) claims.close();
+      return this.#tell({ type: 'exited', run, ending: { status: 0 } });
+    }
     const tokens = credentials.map(({ version, token, other }) => ({ version, token, ...(other && { other }) }));
     this.#tell({ type: 'started', tokens });
     try {
+      if (outdated !== undefined) throw new RollcallError('run_file_outdated', { cause: outdated });
       const [port] = this.#ports;
       const to = port && (port.to ?? (await pickAddress()));
       const command = commandOf(this.#plan, port?.to === undefined ? to : undefined);
@@ -233,6 +247,18 @@ export class Wrapper {
       return this.#tell({ type: 'exited', run, ending: { status: CANNOT_START } });
     }
     await this.#awaitReady(run);
+  }
+
+  /** A file that keeps another version fails a switch, and this names it. Any other start takes the file's version. */
+  async #awaitFiles(credentials: HeldCredential[]): Promise<string | undefined> {
+    const found = await Promise.all(credentials.map(async (one, at) => this.#files[at]?.request(one).catch(warnAbout)));
+    for (const [at, file] of found.entries()) {
+      if (!file) continue;
+      if (this.#state.purpose === 'switch') return file.path;
+      credentials.splice(at, 1, this.#take(at, file.version))[0]?.claims.close();
+      this.#files[at]?.follow(credentials[at]);
+    }
+    return undefined;
   }
 
   /** The old process may be gone already, so a restart falls back to the tokens that were last read. */

@@ -1,5 +1,6 @@
 /** `rollcall run`: starts an unchanged program with current credentials. */
 
+import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import type { RunPlan, RunSecret } from '@rollcall/run/internal/launch';
@@ -23,11 +24,11 @@ import { choiceFlags, readSetup } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb } from '../../verb.ts';
 
-export const runVerb: Verb = defineVerb<RunOptions>({
+export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly string[] }>({
   usage: 'run [program...]',
   summary: 'Start a program with current credentials',
   details:
-    'A job holds a rotation until it ends. A daemon restarts in its turn. With --listen or --hold, its callers wait meanwhile. With {port} in its arguments instead of --to, the new process starts before the old one stops. Repeat a flag for several ports, or for several places of the token. Exits as the program does.',
+    'A job holds a rotation until it ends. A daemon restarts in its turn. With --listen or --hold, its callers wait meanwhile. With {port} in its arguments instead of --to, the new process starts before the old one stops. {rollcall:VARIABLE} puts a secret there. Repeat a flag for several ports, or for several places of the token. Exits as the program does.',
   examples: [
     'rollcall run --secret fleet-token -- ./nightly-report',
     'rollcall run --secret API_KEY=billing --secret app-db --restart -- ./worker',
@@ -46,6 +47,11 @@ export const runVerb: Verb = defineVerb<RunOptions>({
     {
       flags: '--template <file>',
       description: 'render this with the first secret; its path replaces {template} in the arguments',
+    },
+    {
+      flags: '--file <file>',
+      description: 'managed file that the program reads; it changes when the program restarts',
+      repeats: true,
     },
     { flags: '--restart', description: 'restart the program when its host switches' },
     { flags: '--listen <address>', description: 'also accept callers here, and check the first secret', repeats: true },
@@ -148,6 +154,7 @@ export const runVerb: Verb = defineVerb<RunOptions>({
       ...service,
       keyCommands,
       template: templatePath,
+      files: options.file?.map((file) => resolve(file)),
       hold,
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,

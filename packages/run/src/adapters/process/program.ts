@@ -3,9 +3,11 @@ import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fillArguments } from '../../credentials/arguments.ts';
 import { environmentOf } from '../../credentials/environment.ts';
+import { withVersions } from '../../credentials/inherited.ts';
 import { MARK_VARIABLE, marksIn } from '../../credentials/marks.ts';
-import type { RunPlan } from '../../plan.ts';
+import type { RunPlan, StandIn } from '../../plan.ts';
 import type { Ending, Signal } from '../../supervisor/state.ts';
 import type { HeldCredential } from '../files/take-credential.ts';
 import { attempt } from '../files/usable-files.ts';
@@ -36,16 +38,22 @@ export class Program {
   readonly #runs = new Map<number, Started>();
   /** Such as the logger of a start script that has replaced itself with `rollcall run`. */
   readonly #strangers = new Set(listDescendants());
+  readonly #standIns: readonly StandIn[];
+
+  constructor(standIns: readonly StandIn[] = []) {
+    this.#standIns = standIns;
+  }
 
   start(
     run: number,
-    { command: [file, ...args], variables }: Invocation,
+    { command, variables }: Invocation,
     credentials: readonly HeldCredential[],
     onEnd: (ending: Ending) => void,
   ): void {
     for (const other of this.#runs.values()) this.#findFamily(other);
-    const inherited = { ...process.env, ...variables };
+    const inherited = { ...withVersions(process.env, this.#standIns, credentials), ...variables };
     const env = { ...inherited, ...environmentOf(credentials, inherited[MARK_VARIABLE]) };
+    const [file, ...args] = fillArguments(command, env);
     for (const { claims } of credentials) claims.setInherited(true);
     const child = spawn(file, args, { env, stdio: 'inherit' });
     for (const { claims } of credentials) claims.setInherited(false);

@@ -17,6 +17,10 @@ interface Libc {
   memfd_create(name: string, flags: number): number;
   recvmsg(fd: number, message: Buffer, flags: number): bigint;
   sendmsg(fd: number, message: Buffer, flags: number): bigint;
+  flistxattr(fd: number, names: Buffer, size: bigint): bigint;
+  fgetxattr(fd: number, name: string, value: Buffer, size: bigint): bigint;
+  fsetxattr(fd: number, name: string, value: Buffer, size: bigint, flags: number): number;
+  fremovexattr(fd: number, name: string): number;
   addressOf(bytes: Buffer): bigint;
 }
 
@@ -45,6 +49,10 @@ export function libc(): Libc {
     memfd_create: { arguments: ['string', 'uint32'], return: 'int32' },
     recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
     sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
+    flistxattr: { arguments: ['int32', 'pointer', 'uint64'], return: 'int64' },
+    fgetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64'], return: 'int64' },
+    fsetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64', 'int32'], return: 'int32' },
+    fremovexattr: { arguments: ['int32', 'string'], return: 'int32' },
   });
   loaded = { ...functions, addressOf: ffi.getRawPointer };
   return loaded;

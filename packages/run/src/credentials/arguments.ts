@@ -1,0 +1,25 @@
+/** Secrets in the arguments of a program. */
+import { RollcallError } from '@rollcall/core/errors';
+import { findCopies, valueIn } from '@rollcall/core/internal/managed-files';
+import type { RunPlan } from '../plan.ts';
+import type { Variables } from './inherited.ts';
+
+const PLACEHOLDER = /\{rollcall:(\w*)\}/g;
+
+export function hasPlaceholder([, ...args]: RunPlan['command']): boolean {
+  return args.some((text) => text.search(PLACEHOLDER) >= 0);
+}
+
+export function hasLiteral([, ...args]: RunPlan['command'], tokens: readonly string[]): boolean {
+  return findCopies(Buffer.from(` ${args.join(' ')}`), { values: tokens.map(valueIn) }).length > 0;
+}
+
+/** Throws `usage` for a variable that the program does not get. */
+export function fillArguments([file, ...args]: RunPlan['command'], variables: Variables): RunPlan['command'] {
+  const fill = (placeholder: string, name: string): string => {
+    if (Object.hasOwn(variables, name)) return variables[name] ?? '';
+    const hint = `Name the variable of the secret, or set it with --secret ${name || 'VARIABLE'}=NAME.`;
+    throw new RollcallError('usage', { reason: `${placeholder} names no variable of the program`, hint });
+  };
+  return [file, ...args.map((text) => text.replaceAll(PLACEHOLDER, fill))];
+}
