@@ -10,6 +10,7 @@ import { readAgentConfig } from '@rollcall/protocol';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
 import { expect, onTestFinished } from 'vitest';
 import { systemLogFiles } from '../adapters/logs/log-files.ts';
+import { withFile } from '../adapters/managed-files/with-file.ts';
 import { probeService } from '../adapters/services/probe-service.ts';
 import { openServiceSockets } from '../adapters/services/service-server.ts';
 import { listConnections } from '../adapters/sockets/list-connections.ts';
@@ -57,6 +58,8 @@ export class Host {
         host: 'agent-7',
         hubRoot: hubRoot.public,
         openStore: openSystemStore,
+        withFile,
+        claimsOf: () => [],
         askHub: (_secret, onAnswer) => onAnswer({ isCurrent: true, held: undefined }),
       },
       [],

@@ -6,7 +6,7 @@ import type { GivenTokenFile, ObservedAgent } from './observed-agent.ts';
 
 export function judgeTokenFiles({ directory, running, tokenFiles = [], platforms = [] }: ObservedAgent): Finding[] {
   return tokenFiles.flatMap((tokenFile) => {
-    const status = running?.tokenFiles?.find(({ path }) => path === tokenFile.path);
+    const status = running?.tokenFiles?.find(({ name }) => name === tokenFile.name);
     const problem = status?.problem ?? problemOf(tokenFile, status !== undefined);
     // The check of the store reports the same problem with its cause.
     if (platforms.some(({ platform, code }) => platform === tokenFile.path && code === problem)) return [];

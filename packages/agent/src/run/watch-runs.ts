@@ -1,5 +1,6 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
+import { fileIdOf } from '@rollcall/core/internal/managed-files';
 import { type Claim, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
@@ -60,8 +61,15 @@ export function withRuns(
   const removed = new Map<string, TokenFileConfig>();
   let held = initial;
   let watched: readonly Watched[] = [];
+  let managed: readonly TokenFileConfig[] = [];
+
+  function answer({ path, secret }: TokenFileConfig, programs: WrappedPrograms): void {
+    const ids = managed.filter((file) => file.secret === secret).map((file) => fileIdOf(file.path));
+    ports.setClaims(path, [...programs.answer(), ...ids.map((id): Claim => ({ kind: 'manages', version: 0, id }))]);
+  }
 
   function configure(configs: readonly TokenFileConfig[]): void {
+    managed = configs.filter(({ inPlace }) => inPlace);
     for (const { config } of watched) removed.set(config.path, config);
     watched = configs
       .filter(({ run }) => run !== undefined)
@@ -109,7 +117,7 @@ export function withRuns(
     one.prepared = JSON.stringify({ variable });
     const claims = ports.readClaims(file.path);
     one.programs.read(claims);
-    ports.setClaims(file.path, one.programs.answer());
+    answer(one.config, one.programs);
     const accept = acceptedOf(file.secret);
     let verdict = judgeProcesses(claims, wantedOf(file), accept);
     if (verdict.isBehind ? verdict.problem !== undefined : one.clearAt !== file.revision) {
@@ -209,7 +217,7 @@ export function withRuns(
           turns: turns ?? [],
           onlyAccepts: urgent.includes(config.name) ? acceptedOf(config.secret) : undefined,
         };
-        ports.setClaims(config.path, programs.answer());
+        answer(config, programs);
       }
       files.mayRestart(names, urgent, turns);
     },

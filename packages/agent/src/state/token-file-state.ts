@@ -8,6 +8,7 @@ export const gapErrors = {
   path_mounted: 'token_file_mounted',
   mounts_hidden: 'token_file_mounts_hidden',
   path_shared: 'token_file_shared',
+  file_reverted: 'managed_file_reverted',
   backend_exposed: 'run_backend_exposed',
   backend_unknown: 'run_backend_unknown',
   token_misplaced: 'run_token_misplaced',
@@ -35,7 +36,7 @@ export interface TokenFileState
     | 'programs'
     | 'skipsTurns'
   > {
-  /** A directory, or the URI of a store. */
+  /** A directory, a managed file, or the URI of a store. */
   readonly path: string;
   /** The store's own name for the version that the agent has read back. */
   readonly storeVersion?: string;
@@ -48,6 +49,7 @@ export interface TokenFileState
   readonly sendOnly?: true;
   /** `rollcall run` starts its programs. */
   readonly isRun?: true;
+  readonly inPlace?: true;
   readonly gaps?: TokenFileGap[];
   readonly problem?: ErrorCode;
   /** The underlying error, such as a system error code. */

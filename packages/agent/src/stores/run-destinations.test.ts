@@ -15,6 +15,7 @@ import {
 } from '@rollcall/platforms/secret-store';
 import { readAgentConfig } from '@rollcall/protocol';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { withFile } from '../adapters/managed-files/with-file.ts';
 import { systemAccounts } from '../adapters/system/system-accounts.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
 import { describeRepair } from '../adoption/notes.ts';
@@ -101,6 +102,8 @@ function start(item: object, held: Assignment, isConfirmed = true) {
         store: name === 'ci' ? store : new MemoryStore(),
         ...(consumers && { consumers }),
       }),
+      withFile,
+      claimsOf: () => [],
       askHub: (_secret, onAnswer) => answer && onAnswer(answer),
     },
     configs(item),

@@ -1,7 +1,8 @@
-/** Runs one loop for the directories and one for each store, so that a slow store delays nothing else. */
+/** Runs one loop for the directories and one for each store and managed file, so that a slow one delays nothing else. */
 import { addAbortListener, setMaxListeners } from 'node:events';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import type { FindIdentity } from '../identities/svid.ts';
+import { createManagedDestination, type ManagedPorts } from '../managed-files/managed-destination.ts';
 import { createWakeup } from '../reports/reports.ts';
 import {
   createTokenFiles,
@@ -19,7 +20,7 @@ import { type InTurn, takeTurns } from './take-turns.ts';
 const STORES_AT_ONCE = 16;
 
 export function createDestinations(
-  ports: TokenFilePorts & StorePorts,
+  ports: TokenFilePorts & StorePorts & ManagedPorts,
   initial: readonly TokenFileConfig[],
   initiallyHeld: HeldAssignments,
 ): TokenFiles {
@@ -37,10 +38,12 @@ export function createDestinations(
 
   const turns = new Map<string | undefined, InTurn>();
 
+  /** A managed file has no `kind`. */
   function addLoop(id: string, kind: string | undefined): void {
     const inTurn = turns.get(kind) ?? takeTurns(STORES_AT_ONCE);
     turns.set(kind, inTurn);
-    const destination = createStoreDestination(ports, id, stopping.signal);
+    const destination =
+      kind === undefined ? createManagedDestination(ports, id) : createStoreDestination(ports, id, stopping.signal);
     const loop = createTokenFiles(ports, [], held, { changed, reloads, destination, inTurn });
     loop.holdIdentities(findIdentity);
     if (isConfirmed) loop.confirm();
@@ -51,7 +54,7 @@ export function createDestinations(
   function configure(configs: readonly TokenFileConfig[]): void {
     order = new Map(configs.map(({ name }, index) => [name, index]));
     const groups = Map.groupBy(configs, (config) =>
-      config.store === undefined ? '' : storeIdOf(config, ports.hubRoot),
+      config.store === undefined && !config.inPlace ? '' : storeIdOf(config, ports.hubRoot),
     );
     for (const [id, [first]] of groups) if (!loops.has(id)) addLoop(id, first?.store?.kind);
     for (const [id, loop] of loops) loop.configure(groups.get(id) ?? []);

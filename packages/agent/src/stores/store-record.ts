@@ -1,14 +1,11 @@
 /** What the agent remembers about one store across restarts. Each store has its own file in the state directory. */
 
 import { hash } from 'node:crypto';
-import { encodeHex, utf8 } from '@rollcall/core/bytes';
-import { limits } from '@rollcall/core/limits';
+import { encodeHex } from '@rollcall/core/bytes';
 import { type KeyHistory, storeProviderOf } from '@rollcall/platforms/internal/stores';
 import type { VersionState } from '@rollcall/platforms/secret-store';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { causeOf, systemCode } from '../state/files-on-disk.ts';
-import { writeNewFile } from '../state/write-new-file.ts';
-import type { Failure } from '../token-files/reload-program.ts';
+import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
 
 export interface StoreRecord {
@@ -63,14 +60,7 @@ export interface StoreVersion {
 
 export const emptyRecord: StoreRecord = { keys: [], stamp: '', isReloadDue: false, versions: [] };
 
-/** No method rejects, because a failing disk must not keep a leaked token in a store. */
-export interface RecordFile {
-  /** Reads the file until that has succeeded once, and repeats a failed write. */
-  refresh(): Promise<void>;
-  get(): StoreRecord;
-  update(changes: Partial<StoreRecord>): Promise<void>;
-  failure(): Failure | undefined;
-}
+export type RecordFile = KeptRecord<StoreRecord>;
 
 /** Differs whenever the old record would say nothing about the configured store. */
 export function storeIdOf({ path, secret, store }: TokenFileConfig, hubRoot: Uint8Array): string {
@@ -78,52 +68,9 @@ export function storeIdOf({ path, secret, store }: TokenFileConfig, hubRoot: Uin
   return hash('sha256', JSON.stringify([path, secret, identity, encodeHex(hubRoot)])).slice(0, 16);
 }
 
-export function keepStoreRecord({ files, directory, takeLock }: RecordPorts, id: string): RecordFile {
-  const path = `${directory}/store-${id}.json`;
-  let record = emptyRecord;
-  /** `undefined` until the file has been read. An unreadable file is not replaced. */
-  let saved: string | undefined;
-  let cause: string | undefined;
-
-  async function load(): Promise<void> {
-    try {
-      const stored = JSON.parse(Buffer.from(await files.read(path, limits.stateFileMaxBytes)).toString());
-      if (hash('sha256', JSON.stringify(stored.record)) !== stored.sha256) throw new Error('damaged');
-      const { versions } = stored.record as StoreRecord;
-      record = record === emptyRecord ? stored.record : { ...record, versions: [...versions, ...record.versions] };
-      saved = JSON.stringify(stored.record);
-    } catch (error) {
-      if (systemCode(error) === 'ENOENT') saved = JSON.stringify(emptyRecord);
-      else cause = systemCode(error) ?? 'damaged';
-    }
-  }
-
-  async function save(): Promise<void> {
-    if (saved === undefined) return;
-    const text = JSON.stringify(record);
-    cause = undefined;
-    if (text === saved) return;
-    try {
-      await takeLock?.();
-      await writeNewFile(files, `${path}.tmp`, utf8(`${JSON.stringify({ record, sha256: hash('sha256', text) })}\n`));
-      await files.rename(`${path}.tmp`, path);
-      await files.syncDirectory(directory);
-      saved = text;
-    } catch (error) {
-      cause = causeOf(error);
-    }
-  }
-
-  return {
-    async refresh() {
-      if (saved === undefined) await load();
-      await save();
-    },
-    get: () => record,
-    update(changes) {
-      record = { ...record, ...changes };
-      return save();
-    },
-    failure: () => (cause === undefined ? undefined : { problem: 'store_record_unusable', cause: `${path}: ${cause}` }),
-  };
+export function keepStoreRecord(ports: RecordPorts, id: string): RecordFile {
+  return keepRecord(ports, `store-${id}.json`, emptyRecord, (stored, changed) => ({
+    ...changed,
+    versions: [...stored.versions, ...changed.versions],
+  }));
 }

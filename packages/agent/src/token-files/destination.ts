@@ -19,6 +19,8 @@ export interface Destination<Config = TokenFileConfig> {
   rest?(): void;
   /** Takes revoked tokens out of places that are no longer configured. */
   revokeFormer?(assignments: Holding['assignments']): Promise<void>;
+  /** The program is drained, and is about to reload or restart. */
+  beforeReload?(config: Config): Promise<void>;
   /** The store's own name for what it holds now. */
   storedVersion(config: Config): string;
   /** Notes that the program has loaded the stored version. */

@@ -101,6 +101,7 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
     current: problem !== 'token_file_expired' && isCurrent(agent, tokenFile),
     problem,
     ...(tokenFile.storeVersion === undefined ? {} : { storeVersion: tokenFile.storeVersion }),
+    ...(tokenFile.inPlace && { inPlace: true }),
     ...(hasCause ? { cause } : {}),
   };
 }
@@ -121,7 +122,7 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
     alsoAccepts: { version: other.version, digest: digestOf(other.value) },
   };
   const findings = { ...(problem === undefined ? {} : { problem }), ...(gaps.length === 0 ? {} : { gaps }) };
-  const cause = tokenFile.isRun && tokenFile.cause && { cause: forHub(tokenFile.cause) };
+  const cause = (tokenFile.isRun ?? tokenFile.inPlace) && tokenFile.cause && { cause: forHub(tokenFile.cause) };
   const programs = tokenFile.programs && {
     programs: tokenFile.programs.map((one) => (one.cause === undefined ? one : { ...one, cause: forHub(one.cause) })),
     ...(tokenFile.skipsTurns && { skipsTurns: true as const }),

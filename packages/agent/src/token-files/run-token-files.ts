@@ -204,7 +204,11 @@ export function createTokenFiles(
       const paths = new Set(next.map(({ path }) => path));
       for (const { config } of memories) {
         if (!paths.has(config.path)) {
-          const left = config.store ? 'its store stays as it is' : 'its files stay until their token is disabled';
+          const left = config.store
+            ? 'its store stays as it is'
+            : config.inPlace
+              ? 'the file stays as it is'
+              : 'its files stay until their token is disabled';
           log.info(`a token file is no longer configured; ${left}`, {
             tokenFile: config.name,
             path: config.path,
@@ -226,7 +230,7 @@ export function createTokenFiles(
           ...(status ?? uncheckedState(config)),
           // A restarted program counts as a sender only with `send_only`, whatever its template lists.
           checksTokens: checksTokens || (program !== undefined && !config.sendOnly),
-          ...(assignment?.isKey && { hasList: givesList(config, assignment, checksTokens) }),
+          ...(assignment?.isKey && { hasList: status?.hasList ?? givesList(config, assignment, checksTokens) }),
           ...(assignment?.isKey && config.sendOnly && config.store === undefined && { onlySigns: true }),
           ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
         };

@@ -97,6 +97,6 @@ function formatGaps({ path, reload, sendOnly, service }: TokenFileConfig, held?:
 }
 
 /** Other users choose the names of their mounts and processes. An invalid place would make the hub refuse the heartbeat. */
-function gapAt(code: TokenFileGap['code'], place: string): TokenFileGap {
+export function gapAt(code: TokenFileGap['code'], place: string): TokenFileGap {
   return { code, place: place.replaceAll(/\p{C}/gu, '?').slice(-limits.placeCharacters).toWellFormed() };
 }

@@ -158,7 +158,7 @@ function defaultsOf({ home, isPackaged, hasSystemd }: AgentSetup, { name, settin
 }
 
 /** JSON values are YAML, and cannot be misread. The order is fixed, so that the order of flags changes nothing. */
-function formatDropIn(settings: Settings): string {
+export function formatDropIn(settings: Settings): string {
   const lines = Object.values(tokenFileList.items)
     .filter(({ key }) => settings[key] !== undefined)
     .map(({ key }, at) => `  ${at === 0 ? '-' : ' '} ${key}: ${JSON.stringify(settings[key])}`);
@@ -166,7 +166,11 @@ function formatDropIn(settings: Settings): string {
 }
 
 /** Reads the configuration as the agent will. Errors name flags, because the new file does not exist yet. */
-function validate({ main, stateDir }: AgentSetup, others: readonly ConfigSource[], own: ConfigSource): TokenFileConfig {
+export function validate(
+  { main, stateDir }: AgentSetup,
+  others: readonly ConfigSource[],
+  own: ConfigSource,
+): TokenFileConfig {
   try {
     return readAgentConfig(main, {}, { state: stateDir }, [...others, own]).tokenFiles?.at(-1) as TokenFileConfig;
   } catch (error) {

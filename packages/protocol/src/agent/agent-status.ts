@@ -17,6 +17,8 @@ const tokenFileStatus = Type.Object({
   version: tokenFileReport.properties.version,
   /** If `path` is the URI of a store: its own name for the version. */
   storeVersion: Type.Optional(sentence()),
+  /** `path` is a managed file. */
+  inPlace: Type.Optional(Type.Boolean()),
   state: tokenFileReport.properties.state,
   /** The agent has reached the hub since it started, and the file holds what the hub has assigned. */
   current: Type.Optional(Type.Boolean()),

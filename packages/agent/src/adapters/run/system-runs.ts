@@ -24,6 +24,11 @@ export function createSystemRuns(scope: () => SearchedPlaces['processes']): Omit
   return { prepare, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
 }
 
+/** A run file that cannot be read reports that itself. */
+export function readAllClaims(tokenFiles: readonly TokenFileConfig[]): Claim[] {
+  return tokenFiles.flatMap(({ run, path }) => (run && attempt(() => readClaims(path))) ?? []);
+}
+
 /** The run file stays, so that its claims count again if the token file returns. */
 async function revoke({ path, owner, group }: TokenFileConfig): Promise<void> {
   tracking.get(path)?.close();

@@ -33,6 +33,7 @@ export interface DoctorOptions {
   readonly tokenFiles?: readonly {
     readonly name: string;
     readonly path: string;
+    readonly inPlace?: boolean;
     readonly service?: { readonly listen?: string; readonly socket?: string };
   }[];
   /** Overrides the hub addresses in the state. */
@@ -167,7 +168,12 @@ function rootOf(path: string): string | null {
   }
 }
 
-async function tokenFileOf({ name, path }: { name: string; path: string }, uid: number): Promise<GivenTokenFile> {
+async function tokenFileOf(
+  { name, path, inPlace }: { name: string; path: string; inPlace?: boolean },
+  uid: number,
+): Promise<GivenTokenFile> {
+  // A managed file belongs to the user, and so may its folder.
+  if (inPlace) return { name, path, kind: 'unknown', hasParent: true, unsafe: null };
   const parent = dirname(path);
   // An inaccessible path is not a finding, because the agent may run as another user.
   const unsafe = (await findUnsafePath(parent, uid).catch(() => undefined)) ?? null;

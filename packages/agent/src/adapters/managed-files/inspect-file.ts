@@ -1,0 +1,54 @@
+/** Tells `rollcall service connect` what the agent would do with a file. It changes nothing. */
+import { spawnSync } from 'node:child_process';
+import { lstatSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+import { isRollcallError } from '@rollcall/core/errors';
+import type { Copy } from '@rollcall/core/internal/managed-files';
+import { type Assignment, isDrop } from '@rollcall/core/seal';
+import { readTokens } from '../../listener/acceptance.ts';
+import { listEditions } from '../../managed-files/edit-file.ts';
+import { loadState } from '../../state/load.ts';
+import { resolveDirectory, systemFiles } from '../system/system-files.ts';
+import { withFile } from './with-file.ts';
+
+export interface HeldSecret {
+  readonly secret: string;
+  /** Accepted and disabled ones. */
+  readonly versions: readonly { readonly version: number; readonly token: string }[];
+  readonly assignment: Assignment;
+}
+
+export async function readHeldSecrets(stateDir: string): Promise<HeldSecret[]> {
+  const place = { files: systemFiles, directory: await resolveDirectory(stateDir), uid: process.getuid?.() ?? 0 };
+  return [...((await loadState(place))?.state.assignments.values() ?? [])]
+    .filter((assignment) => assignment.secret !== 'master' && !isDrop(assignment))
+    .map((assignment) => {
+      const tokens = readTokens(assignment, [...assignment.accept, ...(assignment.refuse ?? [])]);
+      const versions = tokens.map(([token, { version }]) => ({ version, token }));
+      return { secret: assignment.secret, versions, assignment };
+    });
+}
+
+/** Throws what the agent would report, except that a file may have no copy. */
+export function inspectFile(path: string, { assignment }: HeldSecret): Promise<readonly Copy[]> {
+  return withFile(path, async ({ content }) => {
+    const { copies, error } = listEditions(path, content, assignment, { earlier: [], escapes: [] });
+    if (error !== undefined) throw error;
+    return copies;
+  }).catch((error: unknown) => {
+    if (isRollcallError(error, 'managed_file_no_copy')) return [];
+    throw error;
+  });
+}
+
+/** `unknown`: the file is in a repository, and git is missing or fails. */
+export function askGit(path: string, folder: string = dirname(path)): 'tracked' | 'untracked' | 'unknown' {
+  const repository = lstatSync(`${folder}/.git`, { throwIfNoEntry: false });
+  if (repository === undefined) return folder === '/' ? 'untracked' : askGit(path, dirname(folder));
+  // The settings of a repository can name commands, so git runs as its owner.
+  const owner = process.getuid?.() === 0 && { uid: repository.uid, gid: repository.uid === 0 ? 0 : 65_534 };
+  const args = ['-c', 'core.fsmonitor=', '--literal-pathspecs', 'ls-files', '--error-unmatch', '--', basename(path)];
+  const options = { cwd: dirname(path), env: { PATH: process.env['PATH'] }, timeout: 10_000, ...owner };
+  const { status } = spawnSync('git', args, options);
+  return status === 0 ? 'tracked' : status === 1 ? 'untracked' : 'unknown';
+}

@@ -1,0 +1,78 @@
+/**
+ * Reads and replaces a file in a folder that another user may own. Every step goes through the opened folder, so a link
+ * that appears anywhere in the path cannot lead elsewhere.
+ */
+import { type BigIntStats, constants } from 'node:fs';
+import { access, type FileHandle, lstat, open, readlink, rename, rm } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { limits } from '@rollcall/core/limits';
+import { copyAttributes } from '@rollcall/run/internal/run-files';
+import type { OpenFile } from '../../managed-files/managed-destination.ts';
+import { causeOf } from '../../state/files-on-disk.ts';
+import { type InTurn, takeTurns } from '../../stores/take-turns.ts';
+
+const CAUSES: Readonly<Record<string, string>> = {
+  ELOOP: 'its path has a symbolic link',
+  ENOENT: 'it does not exist',
+  EROFS: 'its folder is read-only for the agent',
+};
+
+/** A file can have several secrets. */
+const turns = new Map<string, InTurn>();
+
+export function withFile<Result>(path: string, use: (file: OpenFile) => Promise<Result>): Promise<Result> {
+  const inTurn = turns.get(path) ?? takeTurns(1);
+  turns.set(path, inTurn);
+  return new Promise<Result>((resolve, reject) => void inTurn(() => openFile(path, use).then(resolve, reject))).catch(
+    (error: unknown) => {
+      throw isRollcallError(error) ? error : unusable(causeOf(error));
+    },
+  );
+}
+
+async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<Result>): Promise<Result> {
+  await using folder = await open(dirname(path), constants.O_DIRECTORY);
+  const within = `/proc/self/fd/${folder.fd}`;
+  if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
+  const own = `${within}/${basename(path)}`;
+  await using file = await open(own, constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  const stats = await file.stat({ bigint: true });
+  if (!stats.isFile()) throw unusable('it is not a regular file');
+  if (stats.nlink > 1n) throw unusable('it has a second name, which would keep the old version');
+  if (stats.size > limits.tokenFileMaxBytes) throw unusable(`it has more than ${limits.tokenFileMaxBytes} bytes`);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(Number(stats.size)));
+  return await use({
+    content: buffer.subarray(0, bytesRead),
+    uid: Number(stats.uid),
+    assertReplaceable: () => access(within, constants.W_OK),
+    async replace(content) {
+      // cron, and patterns such as *.conf, pass over this name.
+      const temporary = `${within}/.${basename(path)}.rollcall`;
+      await rm(temporary, { force: true });
+      try {
+        await writeLike(temporary, content, file, stats);
+        const now = await lstat(own, { bigint: true });
+        if (now.ino !== stats.ino || now.ctimeNs !== stats.ctimeNs || now.size !== stats.size) return false;
+        await rename(temporary, own);
+        await folder.sync();
+        return true;
+      } finally {
+        await rm(temporary, { force: true });
+      }
+    },
+  });
+}
+
+async function writeLike(path: string, content: Uint8Array, model: FileHandle, stats: BigIntStats): Promise<void> {
+  await using file = await open(path, 'wx', 0o600);
+  await file.writeFile(content);
+  await file.chown(Number(stats.uid), Number(stats.gid));
+  if (!copyAttributes(model.fd, file.fd)) throw unusable('its ACL or extended attributes cannot be copied');
+  await file.chmod(Number(stats.mode) & 0o7777);
+  await file.sync();
+}
+
+function unusable(cause: string): RollcallError {
+  return new RollcallError('managed_file_unusable', { cause: CAUSES[cause] ?? cause });
+}

@@ -1,0 +1,2 @@
+/** What `rollcall service connect` needs to know before it hands a file to the agent. */
+export * from '../adapters/managed-files/inspect-file.ts';

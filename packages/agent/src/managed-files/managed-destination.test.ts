@@ -1,0 +1,204 @@
+/** Managed files on a real file system. */
+import { execFileSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { gzipSync } from 'node:zlib';
+import { utf8 } from '@rollcall/core/bytes';
+import { fileIdOf } from '@rollcall/core/internal/managed-files';
+import type { Claim } from '@rollcall/core/internal/run';
+import { SecretBytes } from '@rollcall/core/keys';
+import type { Assignment } from '@rollcall/core/seal';
+import { FakeClock } from '@rollcall/core/testing';
+import { readAgentConfig, type TokenFileConfig } from '@rollcall/protocol';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { askGit } from '../adapters/managed-files/inspect-file.ts';
+import { withFile } from '../adapters/managed-files/with-file.ts';
+import { systemProcesses } from '../adapters/system/system-processes.ts';
+import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
+import { tokenAssignment, tokenText } from '../token-files/token-file.fixture.ts';
+import { createManagedDestination } from './managed-destination.ts';
+
+const COMMAND = '/usr/local/bin/nightly-report';
+const textOf = (version: number) => `# app\r\nTOKEN='${tokenText(version)}'\r\nRUN=${COMMAND}`;
+const sending = (...versions: number[]) => tokenAssignment({ versions });
+const versionOf = (version: number, text: string) => ({ version, value: new SecretBytes('token', utf8(text)) });
+const isRoot = process.getuid?.() === 0;
+
+async function manage(settings: object = {}) {
+  const directory = fs.realpathSync(fs.mkdtempSync(`${tmpdir()}/rollcall-managed-`));
+  onTestFinished(() => fs.rmSync(directory, { recursive: true }));
+  const path = `${directory}/app/.env`;
+  fs.mkdirSync(`${directory}/app`);
+  fs.writeFileSync(path, textOf(1));
+  if (isRoot) fs.chownSync(path, 1234, 5678);
+  const text = JSON.stringify({ token_files: [{ name: 'app', path, secret: 'fleet', in_place: true, ...settings }] });
+  const config = readAgentConfig({ file: 'agent.yaml', text }, {}).tokenFiles?.[0] as TokenFileConfig;
+  const clock = new FakeClock();
+  let claims: Claim[] = [];
+  const system = { files: systemTokenFileStorage, processes: systemProcesses, withFile };
+  const ports = { ...system, clock, directory, log: { warn() {} }, claimsOf: () => claims };
+  const start = () => createManagedDestination(ports as never, 'id');
+  const file = {
+    ...{ directory, path, config, clock, start, destination: start() },
+    read: () => fs.readFileSync(path, 'utf8'),
+    write: (content: string) => fs.writeFileSync(path, content),
+    claim(...all: [Claim['kind'], number][]) {
+      claims = all.map(([kind, version]) => ({ kind, version, id: fileIdOf(path) }));
+    },
+    async put(held: Assignment) {
+      await file.destination.refresh();
+      const assignments = new Map([['fleet', held]]);
+      const stored = await file.destination.put(config, { assignments, isConfirmed: true, mayWrite: true });
+      return stored === 'later' ? expect.unreachable() : stored.status;
+    },
+  };
+  expect(await file.put(sending(1))).toMatchObject({ state: 'reloaded', version: 1 });
+  return file;
+}
+type Managed = Awaited<ReturnType<typeof manage>>;
+
+describe('a managed file', { timeout: 60_000 }, () => {
+  it('changes at the switch and the rollback, and keeps its owner, mode and ACL', async () => {
+    const file = await manage();
+    const python = (code: string) => execFileSync('python3', ['-c', `import os, sys; ${code}`, file.path]).toString();
+    const acl = '0200000001000600ffffffff020004002100000004000000ffffffff10000400ffffffff20000000ffffffff';
+    python(`os.setxattr(sys.argv[1], 'system.posix_acl_access', bytes.fromhex('${acl}'))`);
+    const { uid, gid, mode, ino } = fs.statSync(file.path);
+    await file.put(sending(1, 2));
+    expect(fs.statSync(file.path).ino).toBe(ino);
+    expect(await file.put(sending(2, 1))).toMatchObject({ state: 'reloaded', version: 2 });
+    expect(file.read()).toBe(textOf(2));
+    expect(fs.statSync(file.path)).toMatchObject({ uid, gid, mode });
+    expect(python(`print(os.getxattr(sys.argv[1], 'system.posix_acl_access').hex(), end='')`)).toBe(acl);
+    expect((await file.put(sending(1, 2))).gaps).toBeUndefined();
+    expect(file.read()).toBe(textOf(1));
+    expect(fs.readdirSync(`${file.directory}/app`)).toEqual(['.env']);
+  });
+
+  it('follows the wrapped program that started last, until that version ends', async () => {
+    const file = await manage();
+    const after = async (...claims: Parameters<Managed['claim']>) => {
+      file.claim(...claims);
+      return [(await file.put(sending(2, 1))).state, file.read()];
+    };
+    expect(await after(['reads', 1])).toEqual(['unwritten', textOf(1)]);
+    expect(await after(['reads', 1], ['awaits', 2])).toEqual(['reloaded', textOf(2)]);
+    expect(await after(['reads', 1], ['reads', 2])).toEqual(['reloaded', textOf(2)]);
+    expect(await after(['reads', 2], ['awaits', 1])).toEqual(['unwritten', textOf(1)]);
+    await file.put(sending(2));
+    expect(file.read()).toBe(textOf(2));
+  });
+
+  it('changes only when the restart of its unit begins', async () => {
+    const file = await manage({ restart_unit: 'app.service' });
+    expect(await file.put(sending(2, 1))).toMatchObject({ state: 'unreloaded', version: 1 });
+    await file.destination.beforeReload?.(file.config);
+    expect(file.read()).toBe(textOf(2));
+    expect((await file.put(sending(2, 1))).state).toBe('unreloaded');
+    await file.destination.markLoaded(file.config);
+    expect((await file.put(sending(2, 1))).state).toBe('reloaded');
+  });
+
+  it('is repaired and named for a day after a tool wrote back a forgotten version', async () => {
+    const file = await manage();
+    for (const version of [2, 3]) await file.put(sending(version));
+    file.destination = file.start();
+    file.write(`NEW=1\n${textOf(1)}`);
+    expect((await file.put(sending(3))).gaps).toEqual([{ code: 'file_reverted', place: file.path }]);
+    expect(file.read()).toBe(`NEW=1\n${textOf(3)}`);
+    expect(fs.readFileSync(`${file.directory}/file-id.json`, 'utf8')).not.toContain('token-of');
+    await file.clock.advance(86_400_000);
+    file.write(`NEW=2\n${textOf(3)}`);
+    expect((await file.put(sending(3))).gaps).toBeUndefined();
+  });
+
+  it('restarts its program for at most three repairs an hour', async () => {
+    const file = await manage({ restart_unit: 'app.service' });
+    await file.put(sending(2));
+    for (const problem of [undefined, undefined, undefined, 'managed_file_reverted']) {
+      file.write(textOf(1));
+      expect((await file.put(sending(2))).problem).toBe(problem);
+    }
+    await file.clock.advance(3_600_000);
+    await file.put(sending(2));
+    expect(file.read()).toBe(textOf(2));
+  });
+
+  it('keeps a version that a restored hub has lost', async () => {
+    const file = await manage();
+    await file.put(sending(2));
+    expect((await file.put(sending(1))).problem).toBe('token_file_newer');
+    expect(file.read()).toBe(textOf(2));
+  });
+
+  it.each([
+    ['a disabled version', { ...sending(2), refuse: [versionOf(9, COMMAND)] }],
+    ['the next version', { ...sending(2), accept: [versionOf(2, COMMAND)] }],
+    [
+      'a quote in the next version',
+      { ...sending(1), accept: [...sending(1).accept, versionOf(2, `${tokenText(2)}'`)] },
+    ],
+  ])('lets the hub change nothing else through %s', async (_, held) => {
+    const file = await manage();
+    expect((await file.put(held as Assignment)).problem).toBe('managed_file_unsupported');
+    expect(file.read()).toBe(textOf(1));
+  });
+
+  const swap = (path: string, put: (moved: string) => void) => {
+    fs.renameSync(path, `${path}.moved`);
+    put(`${path}.moved`);
+    return () => {
+      fs.rmSync(path, { force: true });
+      fs.renameSync(`${path}.moved`, path);
+    };
+  };
+  const replacedBy = (text: string) => (file: Managed) => swap(file.path, () => file.write(text));
+  const link = (path: string) => swap(path, (moved) => fs.symlinkSync(moved, path));
+  const faults: [string, string, (file: Managed) => () => void][] = [
+    ['managed_file_unusable', 'is a link', ({ path }) => link(path)],
+    ['managed_file_unusable', 'has a linked folder', ({ directory }) => link(`${directory}/app`)],
+    ['managed_file_unusable', 'has two names', ({ path }) => swap(path, (moved) => fs.linkSync(moved, path))],
+    ['managed_file_unusable', 'is a pipe', ({ path }) => swap(path, () => execFileSync('mkfifo', [path]))],
+    ['managed_file_unusable', 'is gone', ({ path }) => swap(path, () => undefined)],
+    ['managed_file_unusable', 'is too large', replacedBy(textOf(1).padEnd(300_000))],
+    ['managed_file_no_copy', 'has an unknown value', replacedBy(textOf(7))],
+    ['managed_file_unsupported', 'has gzip', replacedBy(`${textOf(1)}\n${gzipSync(textOf(1)).toString('base64')}`)],
+  ];
+
+  it.each(faults)('reports %s while it %s, and changes after the fix', async (code, _, cause) => {
+    const file = await manage();
+    const fix = cause(file);
+    expect(await file.put(sending(2, 1))).toMatchObject({ problem: code, cause: expect.stringContaining(file.path) });
+    fix();
+    expect(file.read()).toBe(textOf(1));
+    await file.put(sending(2, 1));
+    expect(file.read()).toBe(textOf(2));
+  });
+
+  it.runIf(isRoot)('gives no new version to another owner, and follows no link at its temporary name', async () => {
+    const file = await manage();
+    fs.symlinkSync(`${file.directory}/elsewhere`, `${file.directory}/app/..env.rollcall`);
+    fs.chownSync(file.path, 4321, 0);
+    expect((await file.put(sending(2))).problem).toBe('managed_file_unusable');
+    fs.chownSync(file.path, 1234, 0);
+    expect((await file.put(sending(2))).version).toBe(2);
+    expect(fs.existsSync(`${file.directory}/elsewhere`)).toBe(false);
+  });
+
+  it('keeps an edit that someone makes during the write', async () => {
+    const file = await manage();
+    const isReplaced = await withFile(file.path, (opened) => {
+      file.write('edited');
+      return opened.replace(utf8('ours'));
+    });
+    expect([isReplaced, file.read()]).toEqual([false, 'edited']);
+  });
+
+  it('counts as tracked once git has it', async () => {
+    const { directory: cwd, path } = await manage();
+    execFileSync('git', ['init', '-q'], { cwd });
+    expect(askGit(path)).toBe('untracked');
+    execFileSync('git', ['add', '-f', path], { cwd });
+    expect(askGit(path)).toBe('tracked');
+  });
+});

@@ -1,0 +1,70 @@
+/** Decides whether a managed file changes now, and what the agent reports about it. */
+import { chooseHolding } from '@rollcall/core/internal/managed-files';
+import { type Claim, holdingOf, versionIn } from '@rollcall/core/internal/run';
+import { SecretBytes } from '@rollcall/core/keys';
+import type { Assignment } from '@rollcall/core/seal';
+import type { TokenFileState } from '../state/token-file-state.ts';
+import { highestKnownToHub } from '../token-files/plan-token-file.ts';
+import type { Edition, Editions } from './edit-file.ts';
+
+export interface FileFacts extends Editions {
+  readonly content: Buffer;
+  readonly held: Assignment;
+  readonly isConfirmed: boolean;
+  /** The holding that the agent last left in the file. */
+  readonly left: number | undefined;
+  readonly claims: readonly Claim[];
+  /** Whether the agent restarts the program, and whether that begins now. */
+  readonly restart: 'never' | 'later' | 'now';
+  readonly repairsInLastHour: number;
+}
+
+export interface FilePlan extends Edition {
+  readonly action: 'nothing' | 'write' | 'repair';
+  readonly holding: number;
+}
+
+/** More repairs would keep restarting the program. */
+export const RESTARTS_PER_HOUR = 3;
+
+/** Throws if the file cannot take the version that is due. */
+export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' | 'managed_file_reverted' {
+  const { byHolding, held, left, claims, restart } = facts;
+  const present = [...byHolding].filter(([, { content }]) => content.equals(facts.content)).map(([one]) => one);
+  const accepted = held.accept.map(({ version }) => version);
+  // A restored hub or state may have lost the version that the fleet uses.
+  const highest = Math.max(...accepted, highestKnownToHub(held, facts.isConfirmed));
+  if (present.length === 0 && versionIn(left ?? 0) > highest) return 'token_file_newer';
+
+  const last = left ?? present[0];
+  const holding = chooseHolding({ accepted, wanted: wantedOf(held), last, claims, awaitsRestart: restart === 'later' });
+  const edition = byHolding.get(holding);
+  if (edition === undefined) throw facts.error;
+  if (present.includes(holding)) return { ...edition, holding, action: 'nothing' };
+  const isRepair = left !== undefined && byHolding.has(left) && !present.includes(left);
+  if (isRepair && restart !== 'never' && facts.repairsInLastHour >= RESTARTS_PER_HOUR) return 'managed_file_reverted';
+  return { ...edition, holding, action: isRepair ? 'repair' : 'write' };
+}
+
+/** After the plan has been carried out. */
+export function describeFile(
+  { byHolding, copies, held, claims, restart }: FileFacts,
+  { holding, content }: FilePlan,
+  isReloadDue: boolean,
+): Partial<TokenFileState> {
+  const isCurrent = byHolding.get(wantedOf(held))?.content.equals(content) === true;
+  const isWrapped = claims.some(({ kind }) => kind === 'reads');
+  const isDue = isReloadDue || (!isCurrent && restart !== 'never' && !isWrapped);
+  const live = held.accept.find(({ version }) => version === versionIn(holding))?.value;
+  return {
+    state: isDue ? 'unreloaded' : isCurrent ? 'reloaded' : 'unwritten',
+    version: versionIn(holding),
+    live: live instanceof SecretBytes ? live : null,
+    // The token file of a wrapper reports whether its program has the list.
+    ...(held.isKey && { hasList: isWrapped || copies.some(({ takesOther }) => takesOther) }),
+  };
+}
+
+export function wantedOf({ send, accept, list }: Assignment): number {
+  return holdingOf(send, list && accept.find(({ version }) => version !== send)?.version);
+}

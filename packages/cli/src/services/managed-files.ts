@@ -1,0 +1,161 @@
+/** Hands a file of the user to the agent, which then replaces the secrets in it, and takes it back. */
+import { hash } from 'node:crypto';
+import { basename, resolve } from 'node:path';
+import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
+import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { type Copy, findCopies, valueIn } from '@rollcall/core/internal/managed-files';
+import { printable } from '@rollcall/core/wording';
+import { readDropIns } from '../agent-config.ts';
+import type { ConfigFile } from '../config-files.ts';
+import { loadAgent } from '../optional-package.ts';
+import type { Context } from '../verb.ts';
+import { allowWrites, forbidWrites, isSandboxed } from './agent-sandbox.ts';
+import { removeService } from './change-service.ts';
+import { type AgentSetup, findDropIn, readStatus, tokenFilesOf } from './local-agent.ts';
+import { formatDropIn, validate } from './plan-service.ts';
+import type { Settings } from './settings.ts';
+
+export type { HeldSecret };
+
+export interface WantedFile {
+  readonly path: string;
+  /** By default, each secret of this host that the file has. */
+  readonly secrets?: readonly string[] | undefined;
+  readonly force?: boolean | undefined;
+  /** How to reload its program. Without any, a file that is already managed keeps its own. */
+  readonly settings?: Settings | undefined;
+}
+
+export interface ManagedFilePlan {
+  /** Without links. */
+  readonly path: string;
+  readonly secrets: readonly string[];
+  readonly lines: readonly string[];
+  readonly dropIns: readonly ConfigFile[];
+}
+
+const WAIT_MS = 15_000;
+
+export async function readHeldSecrets({ io }: Context, { stateDir }: AgentSetup): Promise<HeldSecret[]> {
+  await loadAgent(io);
+  return (await import('@rollcall/agent/internal/managed-files')).readHeldSecrets(stateDir);
+}
+
+export function secretsIn(content: Uint8Array, held: readonly Pick<HeldSecret, 'secret' | 'versions'>[]): string[] {
+  return held
+    .filter(({ versions }) => findCopies(content, { values: versions.map(({ token }) => valueIn(token)) }).length > 0)
+    .map(({ secret }) => secret);
+}
+
+/** Changes nothing. */
+export async function planManagedFile(
+  context: Context,
+  setup: AgentSetup,
+  wanted: WantedFile,
+): Promise<ManagedFilePlan> {
+  const { secrets: named, force = false, settings = {} } = wanted;
+  const path = await realPathOf(context, wanted.path);
+  const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => named?.includes(secret) ?? true);
+  const { askGit, inspectFile } = await import('@rollcall/agent/internal/managed-files');
+  const found = new Map<string, string>();
+  for (const one of held) {
+    const copies = await inspectFile(path, one).catch((error: unknown) => {
+      throw isRollcallError(error) ? new RollcallError(error.code, { file: path, ...error.details }) : error;
+    });
+    if (copies.length > 0) found.set(one.secret, describeCopies(one, copies));
+  }
+  const hint = 'Check the path, and that `rollcall agent status` lists the secret. For a hash of it, use a template.';
+  if (found.size === 0) throw new RollcallError('managed_file_no_copy', { file: path, hint });
+  const managed = entriesOf(setup, path).map(({ secret }) => secret);
+  const git = force || managed.length > 0 ? 'untracked' : askGit(path);
+  const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
+  if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
+
+  const secrets = [...found.keys()];
+  const dropIns = secrets
+    .filter((secret) => Object.keys(settings).length > 0 || !managed.includes(secret))
+    .map((secret) => {
+      const name = nameOf(path, secret);
+      const { file, others } = findDropIn(setup, name);
+      const text = formatDropIn({ ...settings, name, path, secret, in_place: true });
+      validate(setup, others, { file, text });
+      return { path: file, text };
+    });
+  const sandbox = isSandboxed(setup, path) ? ['  The agent restarts once, to get write access to that folder.'] : [];
+  return { path, secrets, dropIns, lines: [`Keep ${printable(path)} up to date:`, ...found.values(), ...sandbox] };
+}
+
+function describeCopies({ secret, versions }: HeldSecret, copies: readonly Copy[]): string {
+  const hasUser = versions.some(({ token }) => valueIn(token).user !== '');
+  const places = copies.map(({ line, userLine }) => {
+    if (userLine !== undefined) return `line ${line} with its user${userLine === line ? '' : ` in line ${userLine}`}`;
+    return `line ${line}${hasUser ? ' (no user found, so a rotation that changes the user will stop)' : ''}`;
+  });
+  return `  ${secret} in ${places.join(', ')}`;
+}
+
+/** Resolves to whether the file was not managed before. After a failure, the former settings return. */
+export async function manageFile(context: Context, given: AgentSetup, plan: ManagedFilePlan): Promise<boolean> {
+  const { configFiles } = context.io;
+  const [setup, agent] = [await reread(context, given), await loadAgent(context.io)];
+  const isNew = entriesOf(setup, plan.path).length === 0;
+  // Fails before any change if the agent is not running.
+  await readStatus(context, setup.stateDir);
+  try {
+    await allowWrites(context, setup, plan.path);
+    for (const dropIn of plan.dropIns) await configFiles.put(dropIn);
+    await agent.reloadAgent(setup.stateDir);
+    for (const secret of plan.secrets) await awaitAgent(context, setup, plan.path, secret);
+    return isNew;
+  } catch (error) {
+    for (const { path } of plan.dropIns) {
+      const text = setup.dropIns.find(({ file }) => file === path)?.text;
+      await (text === undefined ? configFiles.remove(path) : configFiles.put({ path, text }));
+    }
+    if (isNew) await forbidWrites(context, setup, plan.path);
+    await agent.reloadAgent(setup.stateDir).catch(() => undefined);
+    throw error;
+  }
+}
+
+async function awaitAgent(context: Context, { stateDir }: AgentSetup, path: string, secret: string): Promise<void> {
+  const { clock } = context.io;
+  for (const endMs = clock.monotonic() + WAIT_MS; clock.monotonic() < endMs; await clock.sleep(50)) {
+    const { tokenFiles = [] } = await readStatus(context, stateDir);
+    const file = tokenFiles.find((one) => one.path === path && one.secret === secret);
+    if (file === undefined) throw new RollcallError('drop_in_ignored', { file: path });
+    if (file.version !== null) return;
+    if (file.problem !== null) throw new RollcallError(file.problem as ErrorCode, { cause: file.cause ?? path });
+  }
+  throw new RollcallError('token_file_missing', { file: path });
+}
+
+/** The file keeps the version that it has. Resolves to whether it was managed. */
+export async function releaseFile(context: Context, given: AgentSetup, path: string): Promise<boolean> {
+  const setup = await reread(context, given);
+  const named = entriesOf(setup, resolve(path));
+  const entries = named.length > 0 ? named : entriesOf(setup, await realPathOf(context, path));
+  for (const entry of entries) {
+    await removeService(context, setup, entry.name);
+    await forbidWrites(context, setup, entry.path);
+  }
+  return entries.length > 0;
+}
+
+function entriesOf(setup: AgentSetup, path: string): ReturnType<typeof tokenFilesOf> {
+  return tokenFilesOf(setup).filter((one) => one.inPlace && one.path === path);
+}
+
+/** The same on each host, because instances of a service share their name. */
+function nameOf(path: string, secret: string): string {
+  const words = `file ${basename(path)}`.toLowerCase().replaceAll(/[^a-z\d]+/g, '-');
+  return `${words.slice(0, 40)}-${hash('sha256', `${path} ${secret}`).slice(0, 8)}`;
+}
+
+function realPathOf({ io }: Context, path: string): Promise<string> {
+  return io.configFiles.realPath(resolve(path)).catch(() => resolve(path));
+}
+
+async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
+  return { ...setup, dropIns: await readDropIns(context, setup.main.file) };
+}
