@@ -9,6 +9,7 @@ import { issuerRows } from './issuers.ts';
 import { jwtRows } from './jwt.ts';
 import { kmsRows } from './kms.ts';
 import { kubernetesRows } from './kubernetes.ts';
+import { managedFileRows } from './managed-files.ts';
 import { poolRows } from './pools.ts';
 import { requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
@@ -35,6 +36,7 @@ type Rows = typeof requestRows &
   typeof agentRows &
   typeof identityRows &
   typeof storeRows &
+  typeof managedFileRows &
   typeof kubernetesRows &
   typeof adoptionRows &
   typeof unitRows &
@@ -57,6 +59,7 @@ export const rows: Rows = {
   ...agentRows,
   ...identityRows,
   ...storeRows,
+  ...managedFileRows,
   ...kubernetesRows,
   ...adoptionRows,
   ...unitRows,
