@@ -156,6 +156,6 @@ function realPathOf({ io }: Context, path: string): Promise<string> {
   return io.configFiles.realPath(resolve(path)).catch(() => resolve(path));
 }
 
-async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
+export async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
   return { ...setup, dropIns: await readDropIns(context, setup.main.file) };
 }

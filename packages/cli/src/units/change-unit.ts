@@ -1,12 +1,11 @@
 /** Connects a unit with its grants and files, and undoes that. */
 import { RollcallError } from '@rollcall/core/errors';
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
-import { readDropIns } from '../agent-config.ts';
 import { loadAgent } from '../optional-package.ts';
 import { register } from '../run/register.ts';
 import { removeService } from '../services/change-service.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
-import { manageFile, releaseFile } from '../services/managed-files.ts';
+import { manageFile, releaseFile, reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
 import { type Connection, readConnections, unneeded } from './drop-in.ts';
 import { needsRestart } from './judge-unit.ts';
@@ -17,10 +16,6 @@ import { switchUnit } from './switch-unit.ts';
 
 /** systemd's own default. */
 const PLAIN_START_MS = 90_000;
-
-export async function reread(context: Context, setup: AgentSetup): Promise<AgentSetup> {
-  return { ...setup, dropIns: await readDropIns(context, setup.main.file) };
-}
 
 /** An equal drop-in is not enough, because an earlier command may have been interrupted. */
 export async function isApplied(setup: AgentSetup, { from, to }: UnitPlan, restarts: boolean): Promise<boolean> {
@@ -38,8 +33,9 @@ export async function connectUnit(
   const { from, to, startTimeoutMs } = plan;
   const ports: number[] = [];
   for (const port of to.ports) if ((await context.io.machine.listenersAt(port)).length > 0) ports.push(port);
+  const added: string[] = [];
   try {
-    for (const file of plan.files) await manageFile(context, await reread(context, before), file);
+    for (const file of plan.files) if (await manageFile(context, before, file)) added.push(file.path);
     for (const one of plan.wanted) await register(context, await reread(context, before), one, plan.grant);
     await switchUnit(context, {
       setup: await reread(context, before),
@@ -51,6 +47,7 @@ export async function connectUnit(
       startTimeoutMs,
     });
   } catch (error) {
+    for (const path of added) await releaseFile(context, before, path).catch(() => undefined);
     await restoreAgent(context, before, to.needs);
     throw error;
   }

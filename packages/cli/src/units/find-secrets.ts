@@ -55,7 +55,7 @@ export function findValues(
       variablesOf(token, variableFor(one)).filter(([name]) => name === variableFor(one)),
     ),
   );
-  const users = wanted.flatMap(({ secret }) => tokensOf(secret)).map((token) => readLogin(token)?.login.user);
+  const users = wanted.flatMap(({ secret }) => tokensOf(secret)).map((token) => readLogin(token)?.login['user']);
   const inherited = [...variables].filter(hasSecret);
   const withUser = [...variables].filter(([name, value]) => /user/i.test(name) && users.includes(value));
   return { secretValues: [...inherited, ...own], changing: new Set([...inherited, ...withUser].map(([name]) => name)) };

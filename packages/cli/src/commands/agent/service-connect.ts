@@ -7,7 +7,7 @@ import type { RunOptions } from '../../run/read-options.ts';
 import { type AgentSetup, choiceFlags, readSetup } from '../../services/local-agent.ts';
 import { type ManagedFilePlan, manageFile, planManagedFile } from '../../services/managed-files.ts';
 import { readSettingFlags, settingFlags } from '../../services/settings.ts';
-import { connectUnit, isApplied, reread } from '../../units/change-unit.ts';
+import { connectUnit, isApplied } from '../../units/change-unit.ts';
 import { dropInPathOf, formatSettings } from '../../units/drop-in.ts';
 import { needsRestart } from '../../units/judge-unit.ts';
 import { findExposed } from '../../units/plan-ports.ts';
@@ -86,7 +86,7 @@ async function withFiles(
   const text: string[] = [];
   let changed = false;
   for (const plan of plans) {
-    if (await manageFile(context, await reread(context, setup), plan)) changed = true;
+    if (await manageFile(context, setup, plan)) changed = true;
     text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
   }
   return { json: { changed, files: plans.map(fileJson) }, text };

@@ -4,7 +4,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { wrap } from '../../output/page.ts';
-import { type AgentChoice, type AgentSetup, choiceFlags, tokenFilesOf } from '../../services/local-agent.ts';
+import { type AgentChoice, type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { releaseFile } from '../../services/managed-files.ts';
 import { disconnectUnit } from '../../units/change-unit.ts';
 import { type Connection, readConnections } from '../../units/drop-in.ts';
@@ -35,8 +35,7 @@ export async function disconnect(
     throw new RollcallError('unit_depends', { hint });
   }
   if (!isFile && !/\.service$|@/.test(name)) return undefined;
-  const changed = tokenFilesOf(setup).some(({ path, inPlace }) => inPlace && path === need);
-  if (changed) await releaseFile(context, setup, need);
+  const changed = isFile && (await releaseFile(context, setup, name));
   return { json: { name, changed }, text: [changed ? formatReleased(need) : `${printable(name)} is not connected.`] };
 }
 
