@@ -12,5 +12,6 @@ export const noConfigFiles: ConfigFiles = {
   touch: refuse,
   makeDirectory: refuse,
   remove: refuse,
+  removeTree: refuse,
   removeIfEmpty: refuse,
 };

@@ -21,5 +21,7 @@ export interface ConfigFiles {
   realPath(path: string): Promise<string>;
   makeDirectory(path: string): Promise<void>;
   remove(path: string): Promise<void>;
+  /** Follows no link. */
+  removeTree(path: string): Promise<void>;
   removeIfEmpty(directory: string): Promise<void>;
 }

@@ -28,6 +28,7 @@ export const nodeConfigFiles: ConfigFiles = {
   realPath: (path) => realpath(path),
   makeDirectory,
   remove: (path) => rm(path, { force: true }),
+  removeTree: (path) => rm(path, { force: true, recursive: true }),
   removeIfEmpty: (directory) => rmdir(directory).catch(() => undefined),
 };
 

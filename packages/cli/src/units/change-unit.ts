@@ -2,7 +2,7 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
-import { register } from '../run/register.ts';
+import { register, TLS_SUFFIX } from '../run/register.ts';
 import { removeService } from '../services/change-service.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
 import { manageFile, releaseFile, reread } from '../services/managed-files.ts';
@@ -49,6 +49,7 @@ export async function connectUnit(
   } catch (error) {
     for (const path of added) await releaseFile(context, before, path).catch(() => undefined);
     await restoreAgent(context, before, to.needs);
+    await deleteTokenFiles(context, before, to.needs);
     throw error;
   }
   if (from !== undefined) await release(context, before, from);
@@ -100,5 +101,19 @@ async function release(context: Context, setup: AgentSetup, ended: Connection): 
   const released = unneeded(ended, await readConnections(context)).filter((one) => !isHeld(one));
   for (const one of released)
     await (one.includes('/') ? releaseFile : removeService)(context, await reread(context, setup), one);
+  await deleteTokenFiles(context, setup, released);
   return released;
+}
+
+/** The agent leaves the token file of a removed grant, which would be a stray copy. */
+async function deleteTokenFiles(context: Context, setup: AgentSetup, grants: readonly string[]): Promise<void> {
+  const [{ io }, { home }] = [context, setup];
+  const inUse = tokenFilesOf(await reread(context, setup)).map(({ path }) => path);
+  const names = grants
+    .flatMap((name) => [name, name + TLS_SUFFIX])
+    .filter((name) => !inUse.includes(`${home}/tokens/${name}`));
+  // Each has a link NAME, a file NAME.run, and directories .NAME.rollcall-ID.
+  for (const entry of await io.configFiles.list(`${home}/tokens`))
+    if (names.includes(entry.replace(/^\.(.+)\.rollcall-\w+$|\.run$/, '$1')))
+      await io.configFiles.removeTree(`${home}/tokens/${entry}`);
 }

@@ -105,7 +105,7 @@ export async function planUnit(context: Context, setup: AgentSetup, request: Uni
   const { User = 'root' } = unit.properties;
   const grant = ['root', '0'].includes(User) ? {} : readGrant(User);
   const name = options.name ?? nameOf(unit);
-  if (options.listen && !from?.needs.includes(name) && tokenFilesOf(setup).some((file) => file.name === name))
+  if (options.listen && !from?.needs.includes(name) && (await isNameTaken(context, setup, name)))
     throw usageError(`this host already has a service ${name}`, 'Choose another name with --name.');
   for (const one of wanted) isRegistered(setup, one, grant);
   const needs = [...wanted.map((one) => tokenFileNameOf(one, grant)), ...files.map(({ path }) => path)].sort();
@@ -155,6 +155,15 @@ function formatFlags(
     if (typeof value === 'boolean') return value ? flag : [];
     return [value].flat().flatMap((text) => [flag, kind === '<file>' ? resolve(text) : text]);
   });
+}
+
+/** A proxy may still include the token file of a removed service, and the undo would delete it. */
+async function isNameTaken({ io }: Context, setup: AgentSetup, name: string): Promise<boolean> {
+  const entries = await io.configFiles.list(`${setup.home}/tokens`);
+  return (
+    tokenFilesOf(setup).some((file) => file.name === name) ||
+    (entries.includes(name) && !entries.includes(`${name}.run`))
+  );
 }
 
 /** Whether a person has set up this grant or file apart from any unit. */

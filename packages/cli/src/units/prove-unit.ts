@@ -28,14 +28,19 @@ export async function restartAndProve(
   const invocation = await restart(context, proof.unit);
   const problem = await watch(context, proof, record, invocation);
   if (problem !== undefined || record === undefined || !checksToken(record)) return problem;
-  const until = ({ check }: Checked): boolean => check.ok;
   const [checked] = await checkServices(context, proof.setup.stateDir, {
     name: record.name,
     timeoutMs: CHECK_MS,
-    until,
+    until: passes,
   });
-  const failed = checked?.check.problem;
+  const failed = checked && !passes(checked) && checked.check.problem;
   return failed ? `${failed.text} ${failed.hint}` : undefined;
+}
+
+/** A program that listens beyond loopback works, and a rotation asks about that risk. */
+function passes({ check }: Checked): boolean {
+  const isRisk = ['run_backend_exposed', 'run_backend_unknown'].includes(check.problem?.code ?? '');
+  return check.ok || (isRisk && [check.acceptsToken, check.rejectsWrongToken, check.reportsCallers].every(Boolean));
 }
 
 async function watch(
@@ -100,7 +105,7 @@ async function restart(context: Context, unit: string): Promise<string | undefin
   }
 }
 
-export function describeEnding(properties: Properties, invocation: string | undefined): string | undefined {
+function describeEnding(properties: Properties, invocation: string | undefined): string | undefined {
   const { InvocationID, SubState = '', ExecMainCode, ExecMainStatus } = properties;
   const isRunning = /^(?:condition|start|running|reload)/.test(SubState);
   if (isRunning && invocation !== undefined && InvocationID === invocation) return undefined;

@@ -4,7 +4,7 @@ import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { wrap } from '../../output/page.ts';
 import type { RunOptions } from '../../run/read-options.ts';
-import { type AgentSetup, choiceFlags, readSetup } from '../../services/local-agent.ts';
+import { type AgentSetup, choiceFlags, readSetup, readStatus } from '../../services/local-agent.ts';
 import { type ManagedFilePlan, manageFile, planManagedFile } from '../../services/managed-files.ts';
 import { readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { connectUnit, isApplied } from '../../units/change-unit.ts';
@@ -66,6 +66,8 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     if (unit !== undefined && context.io.configFiles.uid !== 0)
       throw usageError('only root can connect a unit', 'Repeat the command with sudo.');
     const setup = await readSetup(context, options);
+    // Fails before any change if the agent is not running.
+    await readStatus(context, setup.stateDir);
     return unit === undefined
       ? withFiles(context, setup, paths, options)
       : withUnit(context, setup, unit, paths, options);
