@@ -7,6 +7,7 @@ import { useFleet } from './harness/use-fleet.ts';
 
 const fleet = useFleet({ hubFlags: ['--heartbeat', '1s'] });
 const page = readFileSync(join(import.meta.dirname, '../../docs/guides/keep-the-setup-in-git.md'), 'utf8');
+const documented = readBlocks(page).flatMap(({ steps }) => steps.map(({ command }) => command));
 const PASSWORD = 'the-password-of-the-database';
 const PATIENTLY = { withinMs: 120_000, everyMs: 300 };
 
@@ -25,7 +26,7 @@ it('sets up a hub, finds drift, and names what a removal cuts off', { timeout: 4
   fleet().write('app.env', `DATABASE_URL=postgres://app_a:${PASSWORD}@127.0.0.1/app\n`);
   expect(await rollcall(3, 'apply -f fleet.yaml')).toMatch(/fleet\.yaml:21:\s+secrets\.app-db/);
   expect(await rollcall(2, `apply -f fleet.yaml --import app-db=${PASSWORD}`)).toContain('app-db=FILE#VARIABLE');
-  const commands = readBlocks(page).flatMap(({ steps }) => steps.map(({ command }) => command));
+  const commands = documented.slice(0, -2);
   const printed: string[] = [];
   for (const command of commands) printed.push(await rollcall(0, command.replace('rollcall ', '')));
   for (const hinted of commands.slice(1, 4)) expect(printed[0]).toContain(hinted.split(' --token-out')[0]);
@@ -58,4 +59,33 @@ it('sets up a hub, finds drift, and names what a removal cuts off', { timeout: 4
   expect(await rollcall(2, 'apply -f next.yaml --prune')).toMatch(/cuts off:\s+api: .*app on web-1.*--yes/s);
   expect(await rollcall(0, 'apply -f next.yaml --prune --yes')).toContain('Made 3 changes.');
   await fleet().waitUntil('the host has dropped the token', async () => !hasToken(), PATIENTLY);
+});
+
+it('imports a whole environment file, and takes the open decisions later', { timeout: 200_000 }, async () => {
+  fleet().write('hosts.yaml', 'version: 1\nhosts: [db-1, web-2]\npools: {web: {members: [web-2]}}');
+  await rollcall(0, 'apply -f hosts.yaml');
+  const lines = [
+    `DATABASE_URL=postgres://shop:${PASSWORD}-1@127.0.0.1/shop`,
+    `BROKER_URL=amqp://shop:${PASSWORD}-2@127.0.0.1/`,
+    `SECRET_KEY=${PASSWORD}-Qm7xW2pLr9`,
+    'MAIL_TOKEN=Kd8Hn3Vb6Yc1',
+  ];
+  fleet().write('shop.env', lines.join('\n'));
+  const [propose = '', apply = ''] = documented.slice(-2).map((line) => line.replaceAll(/^rollcall | >.*/g, ''));
+  const [proposal = ''] = (await rollcall(0, propose)).split('# end');
+  fleet().write('shop.yaml', proposal);
+  expect(await rollcall(2, 'apply -f shop.yaml')).toContain('--env-file');
+  expect(await rollcall(3, apply)).toMatch(/shop-mail-token.*--weak/s);
+  expect(await rollcall(0, `${apply} --weak`)).toContain('shop-database.policy.every: 30d');
+  await rollcall(0, 'apply -f shop.yaml --dry-run');
+  expect(await rollcall(2, 'rotation start shop-broker')).toContain('cannot generate');
+
+  const decided = proposal
+    .replace('[BROKER_URL]', '$&\n    issuer: db-1')
+    .replace('  use: fixed', '  use: signs\n    lifetime: 14d\n    list: OLD_KEYS=comma\n    policy: {every: 90d}')
+    .replace('  use: fixed', '  use: sent\n    expires: never');
+  fleet().write('shop.yaml', decided);
+  for (const [, hint = ''] of (await rollcall(2, apply)).matchAll(/`rollcall (secret declare.*?)`/g))
+    await rollcall(0, hint);
+  expect(await rollcall(0, 'apply -f shop.yaml')).toContain('shop-secret-key.policy.every: 90d');
 });

@@ -56,11 +56,22 @@ function checkPool({ hosts, expire_after }: DeclaredPool, report: Report): void 
 
 function checkSecret(name: string, secret: DeclaredSecret, report: Report): void {
   if (name === 'master') {
-    for (const key of ['used_by', 'adopt_from', 'issuer', 'verifiers', 'accepted_risks', ...declarationKeys])
+    for (const key of [
+      'variables',
+      'used_by',
+      'adopt_from',
+      'issuer',
+      'verifiers',
+      'accepted_risks',
+      ...declarationKeys,
+    ])
       if (key in secret) report('does not apply to the master key', key);
   } else if (secret.used_by === undefined) report('is required, such as [pool:web] or [all]', 'used_by');
   if (secret.generate && secret.issuer !== undefined)
     report('remove it: a secret with an issuer starts with a value that the other system already accepts', 'generate');
+  if (secret.generate && secret.variables !== undefined)
+    report('remove it: a secret with `variables` starts with their value', 'generate');
+  if (secret.database !== undefined && secret.variables === undefined) report('requires `variables`', 'database');
   if (secret.adopt_from !== undefined && secret.issuer !== undefined)
     report('cannot be combined with issuer; list the Secret in token_files of the agent', 'adopt_from');
   for (const [key, { url }] of Object.entries(secret.verifiers ?? {}))

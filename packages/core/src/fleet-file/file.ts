@@ -1,4 +1,5 @@
 /** The content of a fleet file. `fleetFile` in protocol is its schema. */
+import type { System } from '../issuers/login-url.ts';
 import type { Platform } from '../jwt/index.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { AcceptedRisk } from '../rotation/evidence/risks.ts';
@@ -37,6 +38,9 @@ export interface DeclaredRule {
 
 export interface DeclaredSecret extends Declaration {
   readonly generate?: boolean;
+  /** With `database`: where `apply --env-file` finds the first value. The hub stores neither. */
+  readonly variables?: string[];
+  readonly database?: System;
   readonly adopt_from?: string[];
   readonly used_by?: string[];
   readonly issuer?: string;

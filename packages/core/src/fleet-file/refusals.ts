@@ -72,7 +72,10 @@ function findDataLoss({ kind, action, name, key }: Change, { hub, wanted }: Atte
     return `is never pruned, because stored data may need it; add it to the file, or run \`rollcall secret delete ${name}\``;
   const next = findNamed(wanted.secrets, name) ?? {};
   if (kind !== 'declaration' || key !== 'use' || keepsVersions(next)) return undefined;
-  return `stored data may need this secret; if it does not, first run \`rollcall secret declare ${name} --use ${next.use}\``;
+  // The hub refuses a key that signs without these. A fleet file may come from others, so only plain words enter a command.
+  const needed = next.use === 'signs' ? (['lifetime', 'format'] as const) : [];
+  const flags = needed.map((flag) => (/^[\w:+.-]+$/.test(next[flag] ?? '') ? ` --${flag} ${next[flag]}` : ''));
+  return `stored data may need this secret; if it does not, first run \`rollcall secret declare ${name} --use ${next.use}${flags.join('')}\``;
 }
 
 function isAdmin(operator: unknown): boolean {

@@ -53,6 +53,11 @@ export function namesFor(role: Role, members: Members, secret: string): string[]
   return wanted.flatMap((one) => names.filter((name) => lettersOf(name) === one));
 }
 
+/** The variables with the user, key id, address and settings of this secret. */
+export function partsOf(secret: string, members: Members): string[] {
+  return (Object.keys(ROLES) as Role[]).flatMap((role) => namesFor(role, members, secret));
+}
+
 /** The variables that belong to this secret. A program's other settings and secrets must not reach other hosts. */
 export function relatedTo(secret: string, members: Members): string[] {
   const own = secretIn(members[secret]);
@@ -62,9 +67,7 @@ export function relatedTo(secret: string, members: Members): string[] {
     [secret, name].some((one) => isDatabaseUrl(members[one] ?? ''));
   const copies = Object.keys(members).filter((name) => name === secret || isCopy(name));
   const others = likelySecrets(members);
-  const parts = copies
-    .flatMap((copy) => (Object.keys(ROLES) as Role[]).flatMap((role) => namesFor(role, members, copy)))
-    .filter((name) => !others.includes(name));
+  const parts = copies.flatMap((copy) => partsOf(copy, members)).filter((name) => !others.includes(name));
   return Object.keys(members).filter((name) => copies.includes(name) || parts.includes(name));
 }
 

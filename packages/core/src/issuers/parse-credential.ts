@@ -156,7 +156,7 @@ function encode(shape: Shape['shape'], json: string, secret: string, { database 
 }
 
 /** Made of short words. Other text before `=` may be a secret, such as a line of base64. */
-function isPlainName(name: string): boolean {
+export function isPlainName(name: string): boolean {
   const isWord = (word: string): boolean => /^(?:[A-Z]{0,14}|[A-Z]?[a-z]{1,14})\d{0,2}$/.test(word);
   return MEMBER_NAME.test(name) && name.split(/[_.-]|(?<=[a-z]{2})(?=[A-Z])/).every(isWord);
 }

@@ -33,6 +33,7 @@ const firstValue = Type.Object({
   secret: name(),
   value: secretIn(limits.secretFileMaxBytes),
   variable: createSecretBody.properties.variable,
+  weak: createSecretBody.properties.weak,
 });
 export type FirstValue = Static<typeof firstValue>;
 

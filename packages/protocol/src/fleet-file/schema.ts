@@ -1,5 +1,6 @@
 /** The schema of a fleet file. The command line, the hub and editors all validate with it. */
 import { ALLOWED_URI } from '@rollcall/core/internal/adoption';
+import { systems } from '@rollcall/core/internal/credentials';
 import { snakeKeys } from '@rollcall/core/internal/fleet-file';
 import { limits } from '@rollcall/core/limits';
 import {
@@ -78,6 +79,19 @@ const { use, lifetime, list, format, expires } = declaration.properties;
 
 const secret = closed({
   generate: optional(Type.Boolean(), 'A new secret gets a random value. Otherwise it needs --import NAME=FILE.'),
+  variables: optional(
+    Type.Array(
+      Type.String({
+        kind: 'name',
+        title: 'the name of a variable',
+        maxLength: 64,
+        pattern: '^[A-Za-z_][A-Za-z0-9_]*$',
+      }),
+      { maxItems: 32 },
+    ),
+    'Where apply --env-file finds the first value: the variable with the secret, then its copies, user and address.',
+  ),
+  database: optional(Type.Enum([...systems]), 'With variables: the system that the login is for.'),
   adopt_from: optional(
     Type.Array(
       Type.String({

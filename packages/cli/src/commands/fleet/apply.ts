@@ -15,12 +15,15 @@ import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatApplied, formatDryRun, formatPlan } from '../../output/apply.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result, type Verb, yesOption } from '../../verb.ts';
+import { listWithVariables, readEnvValues, withoutVariables } from './apply-env-file.ts';
 
 interface ApplyOptions extends YesOptions {
   readonly file: string;
   readonly dryRun?: boolean;
   readonly prune?: boolean;
   readonly import?: readonly string[];
+  readonly envFile?: string;
+  readonly weak?: boolean;
 }
 
 export const applyVerb: Verb = defineVerb<ApplyOptions>({
@@ -30,6 +33,7 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
     'The file declares secrets, policies, assignments, pools, identities and operators. The hub makes all changes or none. Each change needs the role of its own command.',
   examples: [
     'rollcall apply --file fleet.yaml --dry-run',
+    'rollcall apply --file fleet.yaml --env-file app.env',
     'rollcall apply --file fleet.yaml --import app-db=./login.txt',
     'rollcall apply --file fleet.yaml --prune',
   ],
@@ -45,6 +49,8 @@ export const applyVerb: Verb = defineVerb<ApplyOptions>({
       flags: '--import <secret=file...>',
       description: 'value of a new secret; FILE#VARIABLE reads an environment file',
     },
+    { flags: '--env-file <file>', description: 'environment file with the `variables` of new secrets' },
+    { flags: '--weak', description: 'allow guessable values (under 22 characters)' },
     yesOption,
   ],
   run: async (context, _args, options) => {
@@ -96,23 +102,32 @@ async function readSources(context: Context, path: string): Promise<ConfigSource
   throw usageError(`${path} has no fleet file`, 'Name a directory with .yaml, .yml or .json files, or one such file.');
 }
 
-async function apply(context: Context, { file, locate }: ReadFleetFile, options: ApplyOptions): Promise<Result> {
+async function apply(context: Context, read: ReadFleetFile, options: ApplyOptions): Promise<Result> {
+  const { locate } = read;
+  const file = withoutVariables(read.file);
   const { view } = context;
   const { prune = false, dryRun = false } = options;
   const imports = parseImports(options.import ?? [], file);
   const plan = await context.hub().call(routes.planSetup, { body: { file, prune } });
   const { changes, kept, mistakes, obstacles, dependents, removals } = plan;
   if (mistakes.length > 0) throw new RollcallError('fleet_file_invalid', { problems: locate(mistakes) });
-  const needsValue = plan.needsValue.filter((name) => !imports.has(name));
+  const inEnvFile = listWithVariables(read.file).filter((name) => !imports.has(name));
+  const given = [...imports.keys(), ...(options.envFile === undefined ? [] : inEnvFile)];
+  const needsValue = plan.needsValue.filter((name) => !given.includes(name));
   const json = { changes, kept, dependents, needsValue, obstacles: locate(obstacles) };
-  const unread = [...imports.keys()].filter((name) => !isNew(plan, name));
+  const unread = given.filter((name) => !isNew(plan, name));
   const notes = unread.map((name) => `note: ${name} exists and keeps its value`);
   const hasDrift = changes.length > 0 || kept.some(({ path }) => isDeclared(file, path));
   if (dryRun || changes.length === 0)
     return { json, notes, text: formatDryRun(json, view), exit: dryRun && hasDrift ? 3 : 0 };
 
-  const values: FirstValue[] = [];
-  for (const [name, given] of imports) if (isNew(plan, name)) values.push(await readValue(context, file, name, given));
+  const values = await readEnvValues(
+    context,
+    read,
+    inEnvFile.filter((name) => isNew(plan, name)),
+    options.envFile,
+  );
+  for (const [name, path] of imports) if (isNew(plan, name)) values.push(await readValue(context, file, name, path));
   const willBeRefused = obstacles.length + needsValue.length > 0;
   const asks = prune && removals !== undefined && !options.yes;
   if (asks && !willBeRefused) {
@@ -120,7 +135,13 @@ async function apply(context: Context, { file, locate }: ReadFleetFile, options:
     await context.confirm('Apply these changes?', options);
   }
   const confirmed = removals !== undefined && !(asks && willBeRefused) && { removals };
-  const applied = await context.hub().call(routes.applySetup, { body: { file, prune, values, ...confirmed } });
+  const body = {
+    file,
+    prune,
+    values: options.weak ? values.map((one) => ({ ...one, weak: true })) : values,
+    ...confirmed,
+  };
+  const applied = await context.hub().call(routes.applySetup, { body });
   for (const found of applied.likelyKeys ?? []) warnOfLikelyKey(context, found.secret, found);
   return { json: { ...json, ...applied }, notes, text: formatApplied({ ...applied, dependents }, view) };
 }

@@ -77,9 +77,12 @@ const create = defineVerb<CreateOptions>({
 });
 
 const importSecret = defineVerb<ImportOptions>({
-  usage: 'import <name>',
+  usage: 'import [name]',
   summary: 'Import a secret that the fleet already uses',
+  details:
+    'Without a name, it imports nothing, and prints a fleet file with all secrets of --env-file for `rollcall apply`.',
   examples: [
+    'rollcall secret import --env-file app.env --issuer db-1 > fleet.yaml',
     'rollcall secret import master --file /root/fleet-secret',
     'rollcall secret import master --file - < /root/fleet-secret',
     'rollcall secret import master --file /root/fleet-secret --scheme hmac-sha256 \\',
@@ -109,6 +112,7 @@ const importSecret = defineVerb<ImportOptions>({
     { flags: '--weak', description: 'allow a guessable shared token (under 22 characters)' },
   ],
   run: async (context, [name], options) => {
+    if (name === undefined) return propose(context, options);
     if (options.issuer !== undefined) return importIssued(context, parseSecretName(name), options);
     if ((options.secretField ?? options.database) !== undefined)
       throw usageError('--secret-field and --database require --issuer');
@@ -215,6 +219,19 @@ export const secretNoun: Noun = {
     owner,
   ],
 };
+
+async function propose(context: Context, options: ImportOptions): Promise<Result> {
+  const { envFile, file, literal, variable, store, key, scheme, info, secretField, database, weak } = options;
+  const ofOneSecret = [file, literal, variable, store, key, scheme, info, secretField, database, weak];
+  if (envFile === undefined || [...ofOneSecret, ...Object.values(pickDeclaration(options))].some(Boolean))
+    throw usageError(
+      'the name of the secret is missing',
+      'Put it after `import`. To propose a fleet file instead, pass only --env-file, --issuer and --used-by.',
+    );
+  // Other commands start faster without the YAML library.
+  const { proposeFleetFile } = await import('./secret-propose.ts');
+  return proposeFleetFile(context, envFile, options);
+}
 
 async function sendSecret(context: Context, body: CreateSecretBody): Promise<SecretRow> {
   const secret = await withCallerHint(() => context.hub().call(routes.createSecret, { body }));

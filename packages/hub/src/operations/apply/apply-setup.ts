@@ -23,7 +23,10 @@ export async function applySetup(
   actor: Operator,
 ): Promise<AnswerOf<typeof routes.applySetup>> {
   const values = new Map(
-    body.values?.map(({ secret, value, variable }) => [secret, { value, ...(variable && { variable }) }]),
+    body.values?.map(({ secret, value, variable, weak = false }) => [
+      secret,
+      { value, weak, ...(variable && { variable }) },
+    ]),
   );
   const applied = await commitChange(hub, async (tx) => {
     const plan = await makePlan(hub, tx, body, actor);

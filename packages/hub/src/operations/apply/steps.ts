@@ -62,7 +62,7 @@ interface Work {
   /** Secrets without a value. Their changes need the usual roles, but take effect at the adoption. */
   readonly waiting: ReadonlySet<string>;
   /** First values by secret, in base64url. */
-  readonly values: ReadonlyMap<string, { readonly value: string; readonly variable?: string }>;
+  readonly values: ReadonlyMap<string, { readonly value: string; readonly variable?: string; readonly weak?: boolean }>;
 }
 
 /** The changes of one phase below one name. */

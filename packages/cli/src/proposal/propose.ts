@@ -1,0 +1,123 @@
+/** Turns the variables of an application into the entries of a fleet file. The result contains no value. */
+import { isRollcallError } from '@rollcall/core/errors';
+import { isPlainName, type Members, urlWithPassword } from '@rollcall/core/internal/credentials';
+import type { EnvVariable } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
+import { findSecrets, type Group, hasInnerPassword, isSecret } from './find-secrets.ts';
+import { readFirstText } from './first-value.ts';
+import { MONTHLY, type Proposed, proposeUse } from './propose-use.ts';
+
+export interface Application {
+  /** Starts the name of each secret, so that the secrets of two applications stay apart. */
+  readonly name: string;
+  readonly variables: ReadonlyMap<string, EnvVariable>;
+  readonly usedBy: readonly string[];
+  readonly issuer?: string | undefined;
+}
+
+export interface Entry extends Proposed {
+  readonly name: string;
+  readonly isWeak?: boolean;
+  /** It cannot be imported until a person has acted on its comment. */
+  readonly isLeftOut?: boolean;
+}
+
+export interface Proposal {
+  readonly entries: readonly Entry[];
+  /** The other variables that have a value. */
+  readonly settings: readonly string[];
+}
+
+/** A scan would find a shorter word in unrelated files. */
+const SHORTEST_SECRET = 9;
+
+export function propose(application: Application): Proposal {
+  // Other text before `=` may be a secret, such as the last line of a PEM key.
+  const named = [...application.variables].filter(
+    ([name]) => isPlainName(name) || /^[A-Z\d]+(?:_+[A-Z\d]+)+$/.test(name),
+  );
+  // The name stands in for a value in doubt, so that its entry appears, and says what to correct.
+  const values = Object.fromEntries(named.map(([name, { value }]) => [name, value ?? name]));
+  const groups = findSecrets(values);
+  const unread = named
+    .filter(([name, { value }]) => value === null && /_(?:UR[IL]|DSN)$/i.test(name) && !isSecret(name, name))
+    .map(([name]) => leftOut([name], whyUnread([name], application) ?? ''));
+  const entries: Entry[] = [];
+  for (const entry of [...groups.map((group) => proposeEntry(group, groups, values, application)), ...unread]) {
+    const name = chooseName(application.name, entry.secret.variables?.[0] ?? '', entries);
+    entries.push({ ...entry, name, secret: { ...entry.secret, used_by: [...application.usedBy] } });
+  }
+  const taken = entries.flatMap(({ secret }) => secret.variables ?? []);
+  return { entries, settings: Object.keys(values).filter((name) => values[name] !== '' && !taken.includes(name)) };
+}
+
+type Unnamed = Omit<Entry, 'name'>;
+
+function proposeEntry(group: Group, groups: readonly Group[], values: Members, application: Application): Unnamed {
+  const variables = [...new Set([...group.map(({ name }) => name), ...group.flatMap(({ parts }) => parts)])];
+  const problem = whyUnread(variables, application);
+  if (problem !== undefined) return leftOut(variables, problem);
+  const first = values[group[0].name] ?? '';
+  if (hasInnerPassword(first) && !urlWithPassword(first))
+    return leftOut(variables, 'Write it as a URL with one host, and with %XX for special characters.');
+  const database = group.find(({ system }) => system !== undefined && system !== 'other')?.system;
+  if (database === undefined && group[0].login.password.length < SHORTEST_SECRET)
+    return leftOut(variables, 'The value is too short to search for. If it is a secret, replace it.');
+  const source = { variables, ...(database && { database }) };
+  try {
+    const { text, variable } = readFirstText(new Map(Object.entries(values)), source);
+    const { secret, comment } =
+      variable === undefined ? proposeLogin(group, groups, database && application) : proposeUse(variables, values);
+    return { secret: { ...source, ...secret }, comment, isWeak: text.length < limits.importedTokenMinCharacters };
+  } catch (error) {
+    if (!isRollcallError(error)) throw error;
+    if (error.code !== 'credential_ambiguous')
+      return leftOut(
+        variables,
+        `Rollcall cannot store it: ${String(error.details['cause'] ?? error.details['reason'])}.`,
+      );
+    const { secret } = proposeLogin(group, groups, application);
+    const comment =
+      'Decide which database it is for: uncomment it, and add `database: postgres`, mysql, redis or other.';
+    return { secret: { variables, ...secret }, comment, isLeftOut: true };
+  }
+}
+
+/** `ofDatabase` is absent for a login that no built-in issuer manages. The hub never generates a login, so it needs no `fixed`. */
+function proposeLogin(group: Group, groups: readonly Group[], ofDatabase: Application | undefined): Proposed {
+  const issuer = ofDatabase?.issuer;
+  const undecided = (doubt: string): Proposed => ({
+    secret: {},
+    comment: `${doubt} It stays fixed until you add \`issuer: HOST\`.`,
+  });
+  if (ofDatabase === undefined) return undecided('Decide whether a command or a person will issue this login.');
+  const twin = groups.find((other) => other !== group && other[0].login.password === group[0].login.password);
+  if (twin !== undefined)
+    return undecided(`${twin[0].name} has the same password. Give each its own before you apply.`);
+  const differs = (part: 'host' | 'port'): boolean => new Set(group.flatMap(({ login }) => login[part] || [])).size > 1;
+  if (differs('host') || differs('port'))
+    return undecided('Decide whether these addresses share their users. If not, split this entry before you apply.');
+  if (issuer === undefined) return undecided('Decide which host manages this login.');
+  return { secret: { issuer, policy: MONTHLY }, comment: '' };
+}
+
+function whyUnread(names: readonly string[], { variables }: Application): string | undefined {
+  const read = names.map((name) => variables.get(name)).find((one) => one?.value === null);
+  if (read?.value !== null) return undefined;
+  return `Line ${read.line} is ambiguous: ${read.problem}. Unless it only repeats other variables, put it in single quotes, and propose again.`;
+}
+
+function leftOut(variables: string[], comment: string): Unnamed {
+  return { secret: { variables, use: 'fixed' }, comment, isLeftOut: true };
+}
+
+function chooseName(application: string, variable: string, earlier: readonly Entry[]): string {
+  const words = `${application}-${variable.replace(/_(?:UR[IL]|PASS(?:WORD)?)$/i, '')}`
+    .toLowerCase()
+    .match(/[a-z\d]+/g);
+  const base = [...new Set(words)].join('-').slice(0, 58).replace(/-$/, '');
+  for (let count = 1; ; count += 1) {
+    const name = count === 1 ? base : `${base}-${count}`;
+    if (!earlier.some((entry) => entry.name === name)) return name;
+  }
+}
