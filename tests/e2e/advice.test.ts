@@ -78,7 +78,7 @@ async function wrapPrograms(): Promise<number> {
   await until('web has the token', async () => (await run('rollcall agent status --json')).includes('"fleet"'));
   const printed = await run('rollcall secret scan fleet', 3);
 
-  write('etc/cron', commandIn(printed, 'run --secret fleet -- ', { PROGRAM: 'sh job' }));
+  await run(commandIn(printed, 'service connect'));
   await run('sh etc/cron');
   await stop(worker);
   start(commandIn(printed, 'run .*--restart', { PROGRAM: 'sh worker' }).replace('--restart', '$& --start-timeout 1s'));

@@ -62,7 +62,7 @@ it('sets up a hub, finds drift, and names what a removal cuts off', { timeout: 4
 });
 
 it('imports a whole environment file, and takes the open decisions later', { timeout: 200_000 }, async () => {
-  fleet().write('hosts.yaml', 'version: 1\nhosts: [db-1, web-2]\npools: {web: {members: [web-2]}}');
+  fleet().write('hosts.yaml', 'version: 1\nhosts: [db-1]\npools: {web: {hosts: web-*}}');
   await rollcall(0, 'apply -f hosts.yaml');
   const lines = [
     `DATABASE_URL=postgres://shop:${PASSWORD}-1@127.0.0.1/shop`,
@@ -78,7 +78,7 @@ it('imports a whole environment file, and takes the open decisions later', { tim
   expect(await rollcall(3, apply)).toMatch(/shop-mail-token.*--weak/s);
   expect(await rollcall(0, `${apply} --weak`)).toContain('shop-database.policy.every: 30d');
   await rollcall(0, 'apply -f shop.yaml --dry-run');
-  expect(await rollcall(2, 'rotation start shop-broker')).toContain('cannot generate');
+  expect(await rollcall(1, 'secret policy shop-broker --every 30d')).toContain('not_supported');
 
   const decided = proposal
     .replace('[BROKER_URL]', '$&\n    issuer: db-1')

@@ -112,6 +112,11 @@ const table = {
   /** Larger files are skipped and counted. */
   scanFileBytes: 67_108_864, // 64 MiB
   copiesPerHost: 64,
+  readersPerCopy: 16,
+  /** A larger file is not searched for hashes. */
+  hashedFileBytes: 1_048_576, // 1 MiB
+  /** For one search, at cost 10 or less. Each further step of the cost counts double. */
+  bcryptComparisons: 100,
   /** How many skipped places a host lists. The rest are only counted. */
   skippedPerHost: 16,
   /** Gaps that an agent reports for one token file, service or scan. */

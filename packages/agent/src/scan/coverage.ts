@@ -20,6 +20,7 @@ export interface Coverage {
   /** An operator has chosen to search fewer processes, so the others do not count as a gap. */
   narrowProcesses(scope: 'none' | 'tree'): void;
   count(kind: 'files' | 'processes'): void;
+  skipHashes(count: number): void;
   skip(place: string, reason: SkipReason): void;
   addGap(code: GapCode, place?: string): void;
   summarize(): Required<Pick<SearchResult, 'unread' | 'skipped' | 'covered' | 'gaps'>>;
@@ -31,6 +32,7 @@ export function createCoverage(tokens: readonly SearchedToken[]): Coverage {
   const gaps = new Map<string, CoverageGap>();
   const listed: Record<SkipReason, SearchResult['skipped']> = { unreadable: [], too_large: [], protected_process: [] };
   let unread = 0;
+  let uncheckedHashes = 0;
   let processScope: string | undefined;
   return {
     addPath: (path) => void paths.add(path),
@@ -39,6 +41,9 @@ export function createCoverage(tokens: readonly SearchedToken[]): Coverage {
     },
     count(kind) {
       counts[kind] += 1;
+    },
+    skipHashes(count) {
+      uncheckedHashes += count;
     },
     skip(place, reason) {
       unread += 1;
@@ -57,6 +62,7 @@ export function createCoverage(tokens: readonly SearchedToken[]): Coverage {
         encodings: [...searchedEncodings],
         secrets: [...new Set(tokens.map(({ secret }) => secret))],
         ...counts,
+        ...(uncheckedHashes > 0 && { uncheckedHashes }),
         ...(processScope !== undefined && { processScope }),
       },
       gaps: keepGaps([...gaps.values()], limits.gapsPerSource),

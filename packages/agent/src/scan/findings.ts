@@ -6,9 +6,11 @@ import { describePlace, type SearchedToken, type SearchResult, type TokenCopy } 
 
 export interface Findings {
   readonly coverage: Coverage;
+  /** The searched processes, and the searched files of units and cron. */
+  readonly visited: { readonly pids: number[]; readonly launchers: Set<string> };
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
-  note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports'>): void;
+  note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'hash'>): void;
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
 }
 
@@ -22,6 +24,7 @@ export function createFindings(tokens: readonly SearchedToken[], report: (copy: 
   let more = 0;
   return {
     coverage,
+    visited: { pids: [], launchers: new Set() },
     match(piece, found) {
       for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);
       return found.size === tokens.length;
@@ -35,7 +38,14 @@ export function createFindings(tokens: readonly SearchedToken[], report: (copy: 
         if (places.has(key)) continue;
         places.add(key);
         if (places.size > limits.copiesPerHost) more += 1;
-        else report({ secret: token.secret, version: token.version, ...where, place });
+        else
+          report({
+            secret: token.secret,
+            version: token.version,
+            ...where,
+            place,
+            ...(token.isLogin && { isLogin: true }),
+          });
       }
     },
     totals: (isComplete) => ({ ...coverage.summarize(), more, isComplete }),

@@ -81,7 +81,8 @@ export function tokensOf(assignments: ReadonlyMap<string, Assignment>): readonly
       const text = 'keys' in value ? undefined : decodeUtf8(value.reveal());
       const use =
         version === send ? 'sent' : refuse.some((refused) => refused.version === version) ? 'disabled' : 'outgoing';
-      return text === undefined ? [] : [{ secret, version, text: secretOf(text), use }];
+      if (text === undefined) return [];
+      return [{ secret, version, text: secretOf(text), use, ...(secretOf(text) !== text && { isLogin: true }) }];
     }),
   );
 }

@@ -19,6 +19,8 @@ export interface SearchedPlaces {
   readonly processes?: 'all' | 'none' | number | undefined;
   /** Path prefixes of the agent's own files. */
   readonly excluded: readonly string[];
+  /** Managed files by real path. The agent keeps that secret current there, and reports what it cannot replace. */
+  readonly managed?: readonly { readonly path: string; readonly secret: string }[];
   readonly cluster?: SearchedCluster;
   readonly stores?: readonly SearchedStore[];
 }
@@ -54,6 +56,8 @@ export interface SearchedToken {
   readonly secret: string;
   readonly version: number;
   readonly text: string;
+  /** `text` is the password of a credential with several fields. */
+  readonly isLogin?: boolean;
   /** `outgoing`: accepted, but the host sends another version. */
   readonly use: 'sent' | 'outgoing' | 'disabled';
 }
@@ -88,6 +92,9 @@ export function fitReport(whole: ScanReport, maxBytes: number): ScanReport {
   let room = Math.min(report.copies.length, limits.copiesPerHost);
   let fitted = keepCopies(report, room);
   const isTooLarge = () => Buffer.byteLength(JSON.stringify({ ...fitted, skipped })) > maxBytes;
+  // Readers only serve advice, so they must not take the room of evidence.
+  if (isTooLarge() && report.copies.some(({ readers }) => readers))
+    return fitReport({ ...whole, copies: whole.copies.map(({ readers: _readers, ...copy }) => copy) }, maxBytes);
   while (skipped.length > 0 && isTooLarge()) skipped = skipped.slice(0, -1);
   while (room > 0 && isTooLarge()) {
     room -= 1;

@@ -13,7 +13,9 @@ export function formatCopies(groups: readonly Problem[], secret: string, view: V
   }));
   const programs = copies.some(isInStore) ? 'the programs on hosts' : 'these programs';
   const fixes = copies.flatMap((copy) =>
-    isInStore(copy) ? (fixOfClusterCopy(copy.place) ?? []) : `Start ${programs} with \`rollcall run\`.`,
+    isInStore(copy)
+      ? (fixOfClusterCopy(copy.place) ?? [])
+      : `Connect ${programs}, and leave the token in the files that they read.`,
   );
   const again = `To search again, and to see the fix for each copy, run \`rollcall secret scan ${secret}\`.`;
   return [

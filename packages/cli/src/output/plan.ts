@@ -58,7 +58,7 @@ function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer,
   const groups = [...Map.groupBy(found, ({ name, ports }) => `${name} (port ${ports.join(', ')})`)];
   return [
     ...wrap(
-      `The last scan found the token in these listening processes. If one checks the token and is not connected yet, start it with \`rollcall run --secret ${secret} --listen ADDRESS --to NEW_PORT -- PROGRAM\`. If it can read a token file, run this on its host instead:`,
+      `The last scan found the token in these listening processes. If one checks the token and is not connected yet, \`rollcall secret scan ${secret}\` prints the command for it. If it can read a token file, run this on its host instead:`,
       view.width,
     ),
     ...firstOf(groups, ([title, same]) => {

@@ -1,9 +1,11 @@
 /** Formats the copies of a shared token that a scan found, with a fix for each. */
 
 import { isHelmHistory } from '@rollcall/core/internal/workloads';
+import { limits } from '@rollcall/core/limits';
 import { findScanGap } from '@rollcall/core/rotation';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type ScanAnswer, shellWord } from '@rollcall/protocol';
+import { chooseFixes, type Fix } from './copy-fixes.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
 import { formatNames, indented, type View } from './page.ts';
 import { formatProblems } from './problems.ts';
@@ -39,9 +41,10 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     copies.map((copy) => ({ host, copy, isOpen: isOpen(copy, answer) })),
   );
   const sorted = [...found.filter((one) => one.isOpen), ...found.filter((one) => !one.isOpen)];
-  const rows = sorted.map(({ host, copy, isOpen: mustChange }) => ({
-    cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)],
-  }));
+  const rows = sorted.flatMap(({ host, copy, isOpen: mustChange }) => [
+    { cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)] },
+    ...(mustChange ? describeReaders(copy) : []).map((text) => ({ cells: ['', '', '', text] })),
+  ]);
   const searched = hosts.filter(isSearched);
   const isNarrowed = hosts.some(({ covered }) => covered?.processScope !== undefined);
   const verdict = isCompleteScan(answer)
@@ -55,9 +58,10 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     { title: 'LOCATION' },
   ];
   const open = sorted.filter((one) => one.isOpen);
-  // A running process probably uses its copy, so the example never names one.
-  const file = open.find(({ copy }) => copy.pid === undefined);
-  const example = file === undefined ? 'HOST:PID' : quoted(`${file.host}:${file.copy.place}`);
+  // A running process probably uses its copy, so the example names neither one nor a file with a reader.
+  const file = open.find(({ copy }) => copy.pid === undefined && !copy.readers?.length);
+  const placeholder = open.some(({ copy }) => copy.pid === undefined) ? 'HOST:PATH' : 'HOST:PID';
+  const example = file === undefined ? placeholder : quoted(`${file.host}:${file.copy.place}`);
   return [
     ...(rows.length === 0 ? indented(verdict, view, 0) : formatTable(columns, rows, view.width)),
     ...(open.length === 0
@@ -65,8 +69,8 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
       : [
           '',
           ...formatFixes(
-            secret,
-            open.map(({ copy }) => copy).filter((copy) => !isHelmRevision(copy)),
+            answer,
+            open.filter(({ copy }) => !isHelmRevision(copy)),
             view,
           ),
           ...formatHelmRevisions(
@@ -87,11 +91,20 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
 }
 
 /** Never suggests pasting the new version: services may not accept it yet, and a daemon would refuse the old one. */
-function formatFixes(secret: string, copies: readonly Copy[], view: View): string[] {
-  const fix = (applies: (copy: Copy) => boolean, text: string, flags: string): string[] =>
-    copies.some(applies)
-      ? [...indented(text, view, 0), `  rollcall run --secret ${printable(secret)} ${flags}-- PROGRAM`]
-      : [];
+function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: Copy }[], view: View): string[] {
+  const copies = found.map(({ copy }) => copy);
+  const onHosts = Map.groupBy(
+    found.filter(({ copy }) => !isInStore(copy) && !isInProxy(copy)),
+    ({ host }) => host,
+  );
+  const fixes = [...onHosts].flatMap(([host, own]) =>
+    chooseFixes(
+      answer,
+      own.map(({ copy }) => copy),
+    ).map((fix) => ({ host, ...fix })),
+  );
+  const ofShared =
+    'Connect every program that shares a file. Once the file is connected, the scan no longer lists it or its readers.';
   const inStore =
     'replace, in a store or in Kubernetes: make its readers use a key that an agent writes, restart them, then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
   const inProxy =
@@ -99,22 +112,25 @@ function formatFixes(secret: string, copies: readonly Copy[], view: View): strin
   return [
     ...(copies.some(isInProxy) ? indented(inProxy, view, 0) : []),
     ...(copies.some(isInStore) ? indented(inStore, view, 0) : []),
-    ...fix(
-      (copy) => copy.pid === undefined && !isInStore(copy) && !isInProxy(copy),
-      'replace: start the job or cron line like this, then remove the copy:',
+    ...(copies.some(({ readers = [] }) => readers.length > 1) ? [...indented(ofShared, view, 0), ''] : []),
+    ...[...Map.groupBy(fixes, ({ text }) => text)].flatMap(([text, same]) => [
+      ...indented(text, view, 0),
+      ...formatCommands(same, view),
       '',
-    ),
-    ...fix(
-      ({ pid, ports }) => pid !== undefined && !ports?.length,
-      'restart: the process got the token when it started. Start it like this:',
-      '--restart ',
-    ),
-    ...fix(
-      ({ ports }) => Boolean(ports?.length),
-      'restart: if a listening process checks the token, move it to NEW_PORT on loopback, and start it like this. Its ADDRESS closes for this one restart. If it only sends the token, use --restart instead of --listen and --to.',
-      '--listen ADDRESS --to NEW_PORT ',
-    ),
+    ]),
   ];
+}
+
+/** Each command once, for all hosts that need it. */
+function formatCommands(fixes: readonly (Fix & { readonly host: string })[], view: View): string[] {
+  const blocks = [...Map.groupBy(fixes, ({ commands }) => commands.join('\n')).values()].map((same) => ({
+    hosts: formatNames([...new Set(same.map(({ host }) => host))]),
+    lines: same[0]?.commands.map((command) => `  ${printable(command)}`) ?? [],
+  }));
+  return blocks.flatMap(({ hosts, lines }, at) => [
+    ...(hosts === blocks[at - 1]?.hosts ? [] : indented(`On ${hosts}${lines.length > 0 ? ':' : '.'}`, view, 0)),
+    ...lines,
+  ]);
 }
 
 function isHelmRevision({ place }: Copy): boolean {
@@ -170,10 +186,19 @@ export function formatUnassigned(secret: string, hosts: number | undefined, view
   return ['', ...indented(note, view, 0), `  rollcall secret assign ${name} HOST`];
 }
 
-function placeOf({ place, pid, ports = [] }: Copy): string {
-  if (pid === undefined) return place;
+function placeOf({ place, pid, ports = [], hash, readers: [own] = [] }: Copy): string {
+  if (pid === undefined) return hash === undefined ? place : `${place} (${hash} hash)`;
   const listening = ports.length === 0 ? '' : `, port ${ports.join(' ')}`;
-  return `${place}, process ${pid}${listening}`;
+  const source = own === undefined ? '' : ` (${own.source}${own.name === place ? '' : ` of ${own.name}`})`;
+  return `${place}, process ${pid}${listening}${source}`;
+}
+
+function describeReaders(copy: Copy): string[] {
+  if (copy.pid !== undefined) return [];
+  return (copy.readers ?? []).map(({ name, pid, source, addresses = [] }) => {
+    const program = [name, ...(pid === undefined ? [] : [`process ${pid}`]), ...addresses].join(', ');
+    return source === 'file' ? `  probably read by ${program}` : `  in the ${source} of ${program}`;
+  });
 }
 
 function fixOf({ pid, dismissed, innerOf }: Copy, mustChange: boolean, { style }: View): Cell {
@@ -193,6 +218,10 @@ function notesOn(hosts: ScanAnswer['hosts']): string[] {
     [named(hasTimedOut), 'Partly searched (timed out):'],
     [named(({ covered }) => covered?.processScope === 'none'), 'Searched no processes (`scan_processes`) on:'],
     [named(({ covered }) => covered?.processScope === 'tree'), 'Searched only one process tree (`scan_processes`) on:'],
+    [
+      named(({ covered }) => covered?.uncheckedHashes !== undefined),
+      `Some bcrypt hashes may be of this token: the budget of ${limits.bcryptComparisons} comparisons ran out. Check them yourself, or narrow \`scan_paths\`, on:`,
+    ],
     [named(skippedOnlyProcesses), 'Skipped processes that the agent may not read on:'],
     [named(({ more }) => more > 0), 'These hosts have more copies than they can list; remove some, then scan again:'],
   ];

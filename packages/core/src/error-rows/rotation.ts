@@ -70,7 +70,7 @@ export const rotationRows = {
   secret_reserved: [409, 1, 'This name is reserved.', 'Choose another name.'],
   secret_exists: [409, 1, 'A secret with this name already exists.', 'Replace its value with `rollcall rotation start NAME`.'],
   copy_unknown: [404, 1, 'The last search of this host found no copy of the token there.', 'See the copies with `rollcall secret scan NAME`. Name a file by its path, and a process by its id: HOST:PATH or HOST:PID.'],
-  copies_found: [409, 3, 'There are copies of the token.', 'Replace or dismiss each of them before the old version is disabled.'],
+  copies_found: [409, 3, 'There are copies of the token.', 'Fix or dismiss each of them before the old version is disabled.'],
   scan_incomplete: [409, 3, 'The search is incomplete.', 'Check the output for what was skipped, then search again.'],
   master_not_searched: [409, 1, 'Only shared tokens can be searched for.', 'The master key is not sent to hosts, so they cannot recognize it.'],
   secret_received: [409, 3, 'Hosts may have received this secret, so it cannot be deleted.', 'Run `rollcall secret unassign NAME HOST`, wait for every host to confirm with a heartbeat, then delete the secret. Or replace the value: `rollcall rotation start NAME`.'],

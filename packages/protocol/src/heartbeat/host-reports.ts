@@ -81,6 +81,8 @@ export const scanCovered = Type.Object({
   processes: count(),
   /** Present if `scan_processes` narrows the search: `none`, or `tree` for one process and its descendants. */
   processScope: Type.Optional(word()),
+  /** The bcrypt hashes that were not compared with every token, because the budget ran out. */
+  uncheckedHashes: Type.Optional(count(1)),
 });
 
 /** A program that reads a token file, and restarts only in its turn. It appears under each of its token files. */
@@ -169,6 +171,21 @@ export const serviceReport = Type.Object({
 });
 export type ServiceReport = Static<typeof serviceReport>;
 
+/** A program that uses a copy. For a file, the agent infers that from what the program names. */
+const copyReader = Type.Object({
+  /** `unit`, `unwrappable` for a unit that `rollcall run` cannot start, `wrapped` if it already does, `cron` or `process`. */
+  kind: word(),
+  /** The unit, the cron line as `FILE:LINE`, or the name of the process. */
+  name: sentence(limits.placeCharacters),
+  pid: Type.Optional(count(1)),
+  /** Where the program gets the token: `environment`, `arguments`, or `file` if it opens the file itself. */
+  source: word(),
+  /** Where it listens: `HOST:PORT`, or `:PORT` for all addresses. */
+  addresses: Type.Optional(Type.Array(sentence(64), { maxItems: limits.portsPerProcess })),
+  /** Present if it has copies of several secrets. */
+  secrets: Type.Optional(Type.Array(name(), { maxItems: limits.namedSecrets })),
+});
+
 /** A copy of a shared token outside the agent's token files: where it is and which version, never a value or a line of a file. */
 export const tokenCopy = Type.Object({
   secret: name(),
@@ -177,6 +194,12 @@ export const tokenCopy = Type.Object({
   place: sentence(limits.placeCharacters),
   /** Set for a process that has the token in its environment or arguments. */
   pid: Type.Optional(count(1)),
+  /** `bcrypt` or `sha256`, if the file has a hash of the token. */
+  hash: Type.Optional(word()),
+  /** The copy is the password of a credential with several fields. */
+  isLogin: Type.Optional(Type.Boolean()),
+  /** Empty if the agent cannot tell. Older agents do not say. */
+  readers: Type.Optional(Type.Array(copyReader, { maxItems: limits.readersPerCopy })),
   /** The service whose inner token this is. */
   innerOf: Type.Optional(name()),
   /** The TCP ports on which this process listens. */

@@ -211,6 +211,8 @@ export const scanAnswer = Type.Object({
   secret: name(),
   /** The version that stays in use after the running rotation, so that its copies do no harm; `null`: no rotation runs. */
   stayingVersion: nullable(count(1)),
+  /** False for a key, a fixed value, or what an issuer or vendor creates: the fleet's services do not check it in requests. */
+  isToken: Type.Optional(Type.Boolean()),
   hosts: Type.Array(
     Type.Object({
       host: hostId(),

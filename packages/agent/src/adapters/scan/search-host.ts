@@ -6,6 +6,8 @@ import { limits } from '@rollcall/core/limits';
 import { readPieces } from '@rollcall/protocol/adapters/search-files';
 import type { Coverage } from '../../scan/coverage.ts';
 import { createFindings, type Findings } from '../../scan/findings.ts';
+import { createHashSearch, type HashSearch } from '../../scan/hashes.ts';
+import { isCronFile, unitOfFile } from '../../scan/launchers.ts';
 import type { SearchedPlaces, SearchedToken, SearchRequest, SearchResult, TokenCopy } from '../../scan/search.ts';
 import { findUntracked } from '../run/find-untracked.ts';
 import {
@@ -32,20 +34,40 @@ export function searchHost(
   findings: Findings = createFindings(tokens, report),
 ): Omit<SearchResult, 'copies'> {
   const isOver = createPace(maxMs, isAbandoned);
-  const { coverage } = findings;
-  const findIn = createFinder(findings, isOver);
+  const { coverage, visited } = findings;
+  const hashes = createHashSearch(tokens);
+  const findIn = createFinder(findings, hashes, isOver);
+  const finish = (isComplete: boolean): Omit<SearchResult, 'copies'> => {
+    const { found, unchecked } = hashes.finish(isOver);
+    for (const { token, ...where } of found) findings.note(new Set([token]), where);
+    coverage.skipHashes(unchecked);
+    return findings.totals(isComplete);
+  };
 
   for (const source of listSources(searched, coverage)) {
+    const { pid, listedPath = '', linkedDirectory } = source;
     if (isOver()) {
       // Linked directories come last, so the search has finished the paths that the operator chose.
-      const { linkedDirectory } = source;
       if (linkedDirectory !== undefined) coverage.addGap('link_unfinished', linkedDirectory);
-      return findings.totals(linkedDirectory !== undefined);
+      return finish(linkedDirectory !== undefined);
     }
-    const found = source.pid === undefined ? findIn(source) : findUntracked(source.pid, () => findIn(source));
+    if (pid !== undefined) visited.pids.push(pid);
+    if (unitOfFile(listedPath) || isCronFile(listedPath)) visited.launchers.add(listedPath);
+    const found =
+      pid === undefined ? withoutManaged(findIn(source), source, searched) : findUntracked(pid, () => findIn(source));
     if (found.size > 0) findings.note(found, source.describe());
   }
-  return findings.totals(true);
+  return finish(true);
+}
+
+function withoutManaged(
+  found: ReadonlySet<SearchedToken>,
+  { files: [file] }: Source,
+  { managed = [] }: SearchedPlaces,
+): ReadonlySet<SearchedToken> {
+  return new Set(
+    [...found].filter((token) => !managed.some(({ path, secret }) => secret === token.secret && path === String(file))),
+  );
 }
 
 interface Source {
@@ -90,14 +112,19 @@ function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'
 /** Returns the tokens that a file or process contains. */
 function createFinder(
   { coverage, match }: Findings,
+  hashes: HashSearch,
   pause: () => unknown,
 ): (source: Source) => ReadonlySet<SearchedToken> {
   return ({ pid, files, listedPath }) => {
     const found = new Set<SearchedToken>();
+    // Hashes count only in the plain text of a file, which is its first piece.
+    let mayHaveHashes = pid === undefined;
     let isRead = files.length > 0;
     for (const file of files) {
       const outcome = readPieces(file, { maxBytes: limits.scanFileBytes }, (piece) => {
         pause();
+        if (mayHaveHashes) hashes.add(file.toString(), piece);
+        mayHaveHashes = false;
         return match(piece, found);
       });
       const path = listedPath ?? file.toString();

@@ -1,12 +1,17 @@
 /**
  * Entry point of the search process. It reads its request from standard input and writes one JSON line per copy, then
- * one with the totals. Its priority is low but not the lowest, or it would never finish on a busy host.
+ * one with the totals, and last a list of the copies with their readers.
+ * Its priority is low but not the lowest, or it would never finish on a busy host.
  */
-import { readFileSync, writeSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { limits } from '@rollcall/core/limits';
+import { attempt } from '@rollcall/run/internal/run-files';
+import { attributeCopies } from '../../scan/attribute-copies.ts';
 import { createFindings } from '../../scan/findings.ts';
+import type { TokenCopy } from '../../scan/search.ts';
+import { listPrograms } from './list-programs.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
 
@@ -14,11 +19,15 @@ import type { SearchInput } from './search-process.ts';
 setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
 const parent = process.ppid;
 const request = JSON.parse(readFileSync(0, 'utf8')) as SearchInput;
-const write = (line: unknown) => writeSync(1, `${JSON.stringify(line)}\n`);
+const write = (line: unknown) => writeFileSync(1, `${JSON.stringify(line)}\n`);
 void search();
 
 async function search(): Promise<void> {
-  const findings = createFindings(request.tokens, write);
+  const copies: TokenCopy[] = [];
+  const findings = createFindings(request.tokens, (copy) => {
+    copies.push(copy);
+    write(copy);
+  });
   if (request.stores !== undefined) {
     const { searchStores } = await import('../../scan/search-stores.ts');
     const { replayStores } = await import('../../scan/read-stores.ts');
@@ -36,4 +45,6 @@ async function search(): Promise<void> {
     isAbandoned: () => process.ppid !== parent,
   };
   write(searchHost(request, options, write, findings));
+  // After the totals, so that a failure here loses only advice.
+  if (copies.length > 0) attempt(() => write(attributeCopies(copies, listPrograms(findings, copies), request.tokens)));
 }

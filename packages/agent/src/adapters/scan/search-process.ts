@@ -63,8 +63,8 @@ function readResult(output: string, { tokens }: SearchRequest): SearchResult {
   const lines = output.slice(0, output.lastIndexOf('\n') + 1).split('\n');
   const found = lines
     .filter((line) => line !== '')
-    .map((line) => JSON.parse(line) as TokenCopy | Omit<SearchResult, 'copies'>);
-  const copies = found.filter((line) => 'place' in line);
+    .map((line) => JSON.parse(line) as TokenCopy | TokenCopy[] | Omit<SearchResult, 'copies'>);
+  const copies = found.find((line) => Array.isArray(line)) ?? found.filter((line) => 'place' in line);
   const totals = found.find((line) => 'isComplete' in line) ?? {
     ...createCoverage(tokens).summarize(),
     more: 0,

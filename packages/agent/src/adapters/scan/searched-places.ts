@@ -18,6 +18,7 @@ export async function searchedPlaces(
   }: Omit<LiveOptions, 'logLevel'>,
 ): Promise<SearchedPlaces> {
   const written = tokenFiles.map(async ({ path }) => join(await resolveDirectory(parentOf(path)), prefixOf(path)));
+  const managed = tokenFiles.filter(({ inPlace }) => inPlace).map(({ path, secret }) => ({ path, secret }));
   const records = { files: systemTokenFileStorage, directory: stateDirectory };
   const stores = await searchedStores(records, tokenFiles, namespaces);
   return {
@@ -25,6 +26,7 @@ export async function searchedPlaces(
     isDefault: scanPaths === defaultScanPaths,
     processes: scanProcesses,
     excluded: [`${stateDirectory}/`, ...(await Promise.all(written))],
+    ...(managed.length > 0 && { managed }),
     ...(namespaces.length > 0 && { cluster: { namespaces, ownSecrets: await listOwnKeys(records, tokenFiles) } }),
     ...(stores.length > 0 && { stores }),
   };

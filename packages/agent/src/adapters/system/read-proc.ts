@@ -1,5 +1,7 @@
 /** Reads processes and mounts from /proc. A process that has since exited has no ports and the name `unknown`. */
-import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { constants, existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { unitOfCgroup } from '../../scan/launchers.ts';
+import type { RunningProcess } from '../../scan/process-owners.ts';
 import { hidesProcesses, type Mount, parseMounts } from '../../scan/visibility.ts';
 
 /** Excludes this process. */
@@ -40,20 +42,69 @@ export function parentOfProcess(pid: number): number | undefined {
   return Number(/^PPid:\s*(\d+)$/m.exec(read(`/proc/${pid}/status`))?.[1]) || undefined;
 }
 
+export function readProcess(pid: number): RunningProcess {
+  const args = read(`/proc/${pid}/cmdline`).split('\0').filter(Boolean);
+  return {
+    pid,
+    parent: parentOfProcess(pid),
+    name: processName(pid),
+    unit: unitOfCgroup(read(`/proc/${pid}/cgroup`)),
+    args,
+  };
+}
+
+/** `undefined` for a process with another root, as in a container, whose paths mean other files. */
+export function workingDirectory(pid: number): string | undefined {
+  return attempt(() => {
+    const [own, its] = [statSync('/'), statSync(`/proc/${pid}/root`)];
+    return own.dev === its.dev && own.ino === its.ino ? readlinkSync(`/proc/${pid}/cwd`) : undefined;
+  }, undefined);
+}
+
+/** What the process has open only for reading. The mode of a link in /proc shows that. */
+export function listReadFiles(pid: number): readonly string[] {
+  const isReadOnly = (link: string): boolean => attempt(() => (lstatSync(link).mode & constants.S_IWUSR) === 0, false);
+  return listDescriptors(pid).filter(isReadOnly).map(targetOf);
+}
+
 /** TCP ports, sorted. */
 export function listeningPorts(pid: number): readonly number[] {
-  const portOf = new Map<string, number>();
-  for (const table of ['tcp', 'tcp6']) {
-    for (const line of read(`/proc/${pid}/net/${table}`).split('\n').slice(1)) {
-      const [, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/);
-      if (state === LISTEN) portOf.set(`socket:[${inode}]`, Number.parseInt(local.slice(local.indexOf(':') + 1), 16));
-    }
-  }
-  if (portOf.size === 0) return [];
-  const ports = list(`/proc/${pid}/fd`).map((fd) =>
-    portOf.get(attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`), '')),
+  const ports = listeningAddresses([pid]).map((address) => Number(address.split(':').at(-1)));
+  return [...new Set(ports)].sort((a, b) => a - b);
+}
+
+/** Of processes that share a network. Each is `HOST:PORT`, or `:PORT` for all addresses. */
+export function listeningAddresses(pids: readonly number[]): readonly string[] {
+  const sockets = new Set(
+    pids
+      .flatMap(listDescriptors)
+      .map(targetOf)
+      .filter((target) => target.startsWith('socket:')),
   );
-  return [...new Set(ports.filter((port) => port !== undefined))].sort((a, b) => a - b);
+  const lines =
+    sockets.size === 0 ? [] : ['tcp', 'tcp6'].flatMap((table) => read(`/proc/${pids[0]}/net/${table}`).split('\n'));
+  const addresses = lines.flatMap((line) => {
+    const [, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/);
+    return state === LISTEN && sockets.has(`socket:[${inode}]`) ? decodeAddress(local) : [];
+  });
+  return [...new Set(addresses)].sort();
+}
+
+/** The kernel prints each 32 bits of the host in the processor's byte order. */
+function decodeAddress(local: string): string {
+  const [hex = '', port = ''] = local.replace(/^0{16}FFFF0000/, '').split(':');
+  const bytes = Buffer.from(hex, 'hex').swap32();
+  const host =
+    bytes.length === 4 ? bytes.join('.') : new URL(`http://[${bytes.toString('hex').match(/.{4}/g)?.join(':')}]`).host;
+  return `${bytes.some(Boolean) ? host : ''}:${Number.parseInt(port, 16)}`;
+}
+
+function listDescriptors(pid: number): readonly string[] {
+  return list(`/proc/${pid}/fd`).map((fd) => `/proc/${pid}/fd/${fd}`);
+}
+
+function targetOf(link: string): string {
+  return attempt(() => readlinkSync(link), '');
 }
 
 const LISTEN = '0A';

@@ -43,12 +43,18 @@ describe('rollcall secret scan', () => {
       'web-1        1  restart  python3, process 812, port 8080',
       'web-1        2  none     /srv/app/node.env',
       '',
-      'replace: start the job or cron line like this, then remove the copy:',
-      '  rollcall run --secret fleet -- PROGRAM',
-      'restart: if a listening process checks the token, move it to NEW_PORT on',
-      'loopback, and start it like this. Its ADDRESS closes for this one restart. If it',
-      'only sends the token, use --restart instead of --listen and --to.',
+      'A process got the token when it started. Start it like this. Move it to NEW_PORT',
+      'on loopback. Its ADDRESS closes for this one restart. --listen refuses requests',
+      'without the token, so use --hold if the program only sends it.',
+      'On web-1:',
       '  rollcall run --secret fleet --listen ADDRESS --to NEW_PORT -- PROGRAM',
+      '',
+      'Rollcall cannot tell which program reads the file, so leave the token in it.',
+      'This command suffices for a job. For a daemon, add its unit, or also start it',
+      'with `rollcall run` and --file.',
+      'On web-1:',
+      '  rollcall service connect /etc/cron.d/quarterly-report',
+      '',
       'If nothing uses a copy, dismiss it:',
       '  rollcall secret dismiss fleet web-1:/etc/cron.d/quarterly-report --reason TEXT',
       '',
@@ -66,7 +72,7 @@ describe('rollcall secret scan', () => {
     ['/etc/systemd/system/nginx.service.d/token.conf', false],
   ])('takes a copy in %s for the old check of a proxy: %s', async (place, isCheck) => {
     const { stdout } = await scan(answer([{ copies: [{ ...cron, place }] }]));
-    expect([stdout.includes('remove that old check'), stdout.includes('rollcall run')]).toEqual([isCheck, !isCheck]);
+    expect([stdout.includes('remove that old check'), stdout.includes('service connect')]).toEqual([isCheck, !isCheck]);
   });
 
   it('never offers to dismiss a running process', async () => {

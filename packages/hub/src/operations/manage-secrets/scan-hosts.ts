@@ -51,8 +51,10 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
     const { kind, isReleased, status } = participant;
     if (kind === 'host' && !isReleased && status === 'active') hosts.push(participant);
   });
+  const { use = 'sent', expiries } = hub.secrets.declaration(secret);
   return {
     secret,
+    isToken: use === 'sent' && expiries === undefined && !hub.secrets.isIssued(secret),
     stayingVersion: rotation !== null && isRunning(rotation) ? stayingVersion(rotation) : null,
     hosts: hosts.flatMap(({ id, fresh }) => {
       const entry = hub.registry.get(id);
@@ -120,7 +122,7 @@ export async function dismissCopy(
   const copies = found.filter(
     (copy) => copy.secret === secret && (copy.pid === undefined ? copy.place : String(copy.pid)) === place,
   );
-  const dismissed: DismissedCopy[] = copies.map(({ secret: _secret, ports: _ports, ...copy }) => ({
+  const dismissed: DismissedCopy[] = copies.map(({ secret: _secret, ports: _ports, readers: _readers, ...copy }) => ({
     ...copy,
     host,
     reason,

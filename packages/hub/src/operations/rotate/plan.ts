@@ -22,7 +22,7 @@ import {
   sortBlockers,
   UNVERIFIED_PROBE,
 } from '@rollcall/core/rotation';
-import { type PlanAnswer, type StartRotationAnswer, version } from '@rollcall/protocol';
+import { type PlanAnswer, type ScanReport, type StartRotationAnswer, version } from '@rollcall/protocol';
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
 import { estimateRestartsMs, planRestarts, predictDownInstances } from '../../fleet/restarts/plan-restarts.ts';
 import { namedHint } from '../../http/named-hint.ts';
@@ -215,12 +215,27 @@ async function findListeningProcesses(
     if (report === undefined || report.covered?.processScope === 'none') return;
     scanned += 1;
     for (const copy of report.copies.filter(({ innerOf }) => innerOf === undefined)) {
-      const { place: name, ports = [] } = copy;
-      if (copy.secret !== secret || ports.length === 0 || findDismissed(dismissed, host, copy) !== undefined) continue;
-      found.set(`${host} ${ports.join()} ${name}`, { host, name, ports });
+      if (copy.secret !== secret || findDismissed(dismissed, host, copy) !== undefined) continue;
+      for (const one of listListeners(copy)) found.set(`${host} ${one.ports.join()} ${one.name}`, { host, ...one });
     }
   });
   return scanned === 0 ? {} : { listeningProcesses: [...found.values()] };
+}
+
+/** The process itself, or the programs that open the file. */
+function listListeners({
+  place,
+  ports = [],
+  readers = [],
+}: ScanReport['copies'][number]): { name: string; ports: number[] }[] {
+  const portOf = (address: string): number => Number(/:(\d{1,5})$/.exec(address)?.[1]);
+  const opening = readers
+    .filter(({ source, kind }) => source === 'file' && kind !== 'wrapped')
+    .map(({ name, addresses = [] }) => ({
+      name,
+      ports: addresses.map(portOf).filter((port) => port > 0 && port <= 65_535),
+    }));
+  return [{ name: place, ports }, ...opening].filter((one) => one.ports.length > 0);
 }
 
 /** Only the hub checks what derives from the master key, so nothing is unverified. */

@@ -145,7 +145,7 @@ function findGone(
   const removal = isComplete && more === 0 && { goneAtMs: nowMs };
   const present = new Set(copies.map(keyOf));
   const earlier = [
-    ...before.copies.map((copy) => ({ ...copy, askedAtMs: before.id, ...removal })),
+    ...before.copies.map(({ readers: _readers, ...copy }) => ({ ...copy, askedAtMs: before.id, ...removal })),
     ...(before.gone ?? []),
   ];
   const gone = earlier.filter((copy) => copy.innerOf === undefined && !present.has(keyOf(copy)));

@@ -84,7 +84,12 @@ function findRecheck(
 }
 
 /** Scan ids are timestamps. Clamp the id, so that a host cannot answer future scan requests in advance. */
-export function recordScan({ scans }: Using<'evidence'>, { sender, body: { scan }, time }: ReceivedHeartbeat): void {
+export function recordScan(
+  { scans, secrets }: Using<'evidence'>,
+  { sender, body: { scan }, time }: ReceivedHeartbeat,
+): void {
   if (scan === undefined) return;
-  scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });
+  // The system that checks an issued credential must have its hash. Agents cannot tell that of a single word.
+  const copies = scan.copies.filter(({ hash, secret }) => hash === undefined || !secrets.isIssued(secret));
+  scans.write(sender.entry, { ...scan, copies, id: Math.min(scan.id, time.nowMs) });
 }

@@ -1,0 +1,63 @@
+/** Finds the files that a program names. A daemon has usually closed its configuration, so open files say too little. */
+import { realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { isWithin, readPieces } from '@rollcall/protocol/adapters/search-files';
+import { attempt } from '@rollcall/run/internal/run-files';
+import { type Launcher, wordsIn } from '../../scan/launchers.ts';
+import { classifyMount } from '../../scan/visibility.ts';
+import { readMounts } from '../system/read-proc.ts';
+
+const SCRIPT_BYTES = 262_144;
+const MOST_WORDS = 64;
+/** Libraries load these from the working directory. */
+const DOTENV = ['.env', '.env.local', '.env.production'];
+
+export interface NamedFiles {
+  readonly realPath: (path: string) => string | undefined;
+  /** Empty unless it is a small text file. */
+  readonly readText: (path: string) => string;
+  /** The real paths in the commands, in the scripts and settings that those name, and in the working directory. */
+  readonly namedBy: (launcher: Launcher) => string[];
+}
+
+/** `wanted` has the paths of the copies. */
+export function createNamedFiles(wanted: readonly string[]): NamedFiles {
+  const names = new Set([...wanted.map((path) => basename(path)), ...DOTENV]);
+  const avoided = [...readMounts()]
+    .filter(([mount, kind]) => classifyMount(kind) !== 'local' && mount !== '/')
+    .map(([mount]) => mount)
+    .filter((mount) => !wanted.some((path) => isWithin(path, mount)));
+  const unlessAvoided = (path: string | undefined): string | undefined =>
+    avoided.some((mount) => isWithin(path ?? '', mount)) ? undefined : path;
+  const realPath = (path: string): string | undefined =>
+    unlessAvoided(path) && unlessAvoided(attempt(() => realpathSync.native(path)));
+
+  const readText = (path: string): string => {
+    const real = realPath(path);
+    let text = '';
+    // Any user can name a device, and opening one may have effects.
+    if (real === undefined || !attempt(() => statSync(real).isFile())) return text;
+    readPieces(real, { maxBytes: SCRIPT_BYTES }, (piece) => {
+      if (!piece.includes(0)) text = piece.subarray(1, -1).toString();
+      return true;
+    });
+    return text;
+  };
+
+  const mentions = new Map<string, string[]>();
+  const mentionedIn = (script: string): string[] => {
+    const found = mentions.get(script) ?? wordsIn(readText(script)).filter((word) => names.has(basename(word)));
+    mentions.set(script, found);
+    return found.slice(0, MOST_WORDS);
+  };
+  const namedBy = ({ words, directory = '/' }: Launcher): string[] => {
+    if (wanted.length === 0) return [];
+    const direct = words.slice(0, MOST_WORDS).flatMap((word) => realPath(resolve(directory, word)) ?? []);
+    const indirect = direct.flatMap((script) =>
+      mentionedIn(script).flatMap((word) => [resolve(directory, word), join(dirname(script), word)]),
+    );
+    const loaded = directory === '/' ? [] : DOTENV.map((name) => join(directory, name));
+    return [...direct, ...[...indirect, ...loaded].flatMap((path) => realPath(path) ?? [])];
+  };
+  return { realPath, readText, namedBy };
+}

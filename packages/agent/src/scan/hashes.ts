@@ -1,0 +1,99 @@
+/**
+ * Finds bcrypt and SHA-256 hashes of tokens. The hub chooses the tokens, and could pass off guesses of a password as tokens.
+ * So only long tokens count, the passwords of system accounts are never tested, and comparisons have a budget.
+ */
+import { hash } from 'node:crypto';
+import { limits } from '@rollcall/core/limits';
+import { compareSync } from 'bcryptjs';
+import type { SearchedToken } from './search.ts';
+
+export interface FoundHash {
+  readonly token: SearchedToken;
+  readonly place: string;
+  readonly hash: 'bcrypt' | 'sha256';
+}
+
+export interface HashSearch {
+  add(place: string, content: Buffer): void;
+  /** Makes the slow comparisons. `unchecked` counts the bcrypt hashes for which the budget did not suffice. */
+  finish(isOver: () => boolean): { readonly found: readonly FoundHash[]; readonly unchecked: number };
+}
+
+/** bcrypt repeats a password with a NUL after it, so a long token with NULs could stand for a short password. */
+const VISIBLE = /^[!-~]+$/;
+const BCRYPT_MAX_BYTES = 72;
+/** Compose doubles each `$`, and shells escape it. In a shadow file, the fields of password aging follow. */
+const BCRYPT = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$([./A-Za-z\d]{53})(?!:\d*:\d*:)/g;
+const SHA256 = /(?<![A-Za-z\d])[\dA-Fa-f]{64}(?![A-Za-z\d])/g;
+const SYSTEM_PASSWORDS = /\/(?:g?shadow|opasswd)\b[^/]*$/;
+/** The examples in libraries would use up the budget. */
+const LIBRARY = /\/(?:site-packages|dist-packages|gems|vendor|pkg\/mod)\//;
+/** Token files and records of stores have digests. They may belong to another agent on this machine. */
+const OWN_PATH = /\/\.[^/]*\.rollcall-/;
+const OWN_CONTENT = /^\s*\{"record":|"disabled":\s*\[\s*\{\s*"version"/;
+
+export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
+  // The server of a login must have its hash, and the issuer changes that.
+  const tokens = all.filter(
+    ({ text, isLogin }) => !isLogin && text.length >= limits.importedTokenMinCharacters && VISIBLE.test(text),
+  );
+  const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
+  const found: FoundHash[] = [];
+  const salted = new Map<string, Set<string>>();
+  let dropped = 0;
+
+  const keep = (text: string, place: string): void => {
+    if (!salted.has(text) && salted.size >= limits.bcryptComparisons) dropped += 1;
+    else salted.set(text, (salted.get(text) ?? new Set<string>()).add(place));
+  };
+  return {
+    add(place, content) {
+      if (tokens.length === 0 || content.length > limits.hashedFileBytes || content.includes(0)) return;
+      if ([SYSTEM_PASSWORDS, LIBRARY, OWN_PATH].some((form) => form.test(place))) return;
+      const text = content.toString('latin1');
+      for (const [, cost, rest] of text.matchAll(BCRYPT)) keep(`$2a$${cost}$${rest}`, place);
+      for (const token of new Set(text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? [])))
+        if (!OWN_CONTENT.test(text)) found.push({ token, place, hash: 'sha256' });
+    },
+    finish(isOver) {
+      const compared = compareSalted(tokens, salted, isOver);
+      return { found: withoutLists([...found, ...compared.found]), unchecked: dropped + compared.unchecked };
+    },
+  };
+}
+
+function digestsOf(text: string): string[] {
+  return [hash('sha256', text), hash('sha256', text).toUpperCase()];
+}
+
+function compareSalted(
+  tokens: readonly SearchedToken[],
+  salted: ReadonlyMap<string, ReadonlySet<string>>,
+  isOver: () => boolean,
+): ReturnType<HashSearch['finish']> {
+  const found: FoundHash[] = [];
+  const [open, unchecked] = [new Map(salted), new Set<string>()];
+  let budget: number = limits.bcryptComparisons;
+  // A rotation is about to end the outgoing versions, so they come first.
+  for (const token of ['outgoing', 'sent', 'disabled'].flatMap((use) => tokens.filter((one) => one.use === use))) {
+    for (const [text, places] of open) {
+      const price = Math.max(1, 2 ** (Number(text.slice(4, 6)) - 10));
+      if (price > budget || isOver()) {
+        unchecked.add(text);
+        continue;
+      }
+      budget -= price;
+      if (!compareSync(token.text.slice(0, BCRYPT_MAX_BYTES), text)) continue;
+      found.push(...[...places].map((place) => ({ token, place, hash: 'bcrypt' as const })));
+      open.delete(text);
+    }
+  }
+  return { found, unchecked: unchecked.size };
+}
+
+/** A server that has the hashes of both versions refuses neither, and must keep the outgoing one until it is disabled. */
+function withoutLists(found: readonly FoundHash[]): FoundHash[] {
+  const keyOf = ({ token, place }: FoundHash): string => `${token.secret} ${place}`;
+  const current = new Set(found.filter(({ token }) => token.use === 'sent').map(keyOf));
+  return found.filter((one) => one.token.use !== 'outgoing' || !current.has(keyOf(one)));
+}

@@ -1,0 +1,80 @@
+/** Reads what systemd units and cron lines start. It serves advice only, so it knows just the usual forms. */
+import { basename } from 'node:path';
+
+export interface Launcher {
+  /** The words of its commands. */
+  readonly words: readonly string[];
+  readonly directory: string | undefined;
+}
+
+export interface UnitFile extends Launcher {
+  readonly environmentFiles: readonly string[];
+  readonly canBeWrapped: boolean;
+}
+
+export interface CronLine extends Launcher {
+  readonly line: number;
+  readonly text: string;
+}
+
+const UNIT_FILE = /\/systemd\/system\/([^/]+\.service)(?:\.d\/[^/]+\.conf)?$/;
+/** cron ignores names with a dot, such as `report.bak`. */
+const CRONTAB = /\/(?:crontab|cron\.d\/[\w-]+|spool\/cron\/(?:crontabs\/)?[^/]+)$/;
+const CRON_SCRIPT = /\/cron\.(?:hourly|daily|weekly|monthly)\/[\w-]+$/;
+
+export function unitOfFile(path: string): string | undefined {
+  return UNIT_FILE.exec(path)?.[1];
+}
+
+export function isCronFile(path: string): boolean {
+  return CRONTAB.test(path) || CRON_SCRIPT.test(path);
+}
+
+/** `text` is /proc/PID/cgroup. The units of a user's own systemd do not count. */
+export function unitOfCgroup(text: string): string | undefined {
+  return /^\d+:(?:name=systemd)?:(?:\/[^/\n]+\.slice)+\/(?!user@)([^/\n]+\.service)(?:\/|$)/m.exec(text)?.[1];
+}
+
+/** Whatever may be a path, except in comments and as the target of `>`. */
+export function wordsIn(text: string): string[] {
+  return text.replaceAll(/^[ \t]*#.*|>[ \t]*\S+/gm, '').match(/[\p{L}\d_./][\p{L}\d_./@+-]*/gu) ?? [];
+}
+
+export function isWrapped(words: readonly string[]): boolean {
+  return words.some((word, at) => basename(word).startsWith('rollcall') && words[at + 1] === 'run');
+}
+
+/** `texts` has the unit file, and then its drop-ins. */
+export function parseUnit(name: string, texts: readonly string[]): UnitFile {
+  const instance = /@(.*)\.service$/.exec(name)?.[1] ?? '';
+  const settings = new Map<string, string[]>();
+  for (const line of texts
+    .join('\n')
+    .replaceAll(/\\\r?\n/g, ' ')
+    .split('\n')) {
+    const [, key = '', value = ''] = /^(\w+)\s*=\s*(.*)$/.exec(line.trim()) ?? [];
+    settings.set(key, value === '' ? [] : [...(settings.get(key) ?? []), value.replaceAll(/%i/gi, () => instance)]);
+  }
+  const all = (key: string): string[] => (settings.get(key) ?? []).map((value) => value.replace(/^-/, ''));
+  const last = (key: string): string => all(key).at(-1) ?? '';
+  const isOn = (key: string): boolean => !/^(?:|no|false|off|0)$/i.test(last(key));
+  const obstacles = ['DynamicUser', 'MemoryDenyWriteExecute', 'RootDirectory', 'RootImage'];
+  return {
+    words: wordsIn(['ExecStart', 'Environment', 'LoadCredential'].flatMap(all).join(' ')),
+    directory: all('WorkingDirectory').at(-1),
+    environmentFiles: all('EnvironmentFile'),
+    canBeWrapped:
+      /^[^@+!|]/.test(last('ExecStart')) &&
+      !['forking', 'dbus'].includes(last('Type')) &&
+      !(last('Type') === 'oneshot' && isOn('RemainAfterExit')) &&
+      !obstacles.some(isOn),
+  };
+}
+
+export function parseCronFile(path: string, content: string): CronLine[] {
+  if (CRON_SCRIPT.test(path)) return [{ line: 1, text: path, words: [path], directory: undefined }];
+  return content.split('\n').flatMap((text, at) => {
+    if (!/^\s*[\d*@]/.test(text)) return [];
+    return { line: at + 1, text, words: wordsIn(text), directory: /\bcd\s+["']?(\/[^\s;&"']+)/.exec(text)?.[1] };
+  });
+}

@@ -1,0 +1,44 @@
+/** Decides which process stands for a program, and whether its unit is its own. */
+
+export interface RunningProcess {
+  readonly pid: number;
+  readonly parent: number | undefined;
+  readonly name: string;
+  readonly unit: string | undefined;
+  readonly args: readonly string[];
+}
+
+export type Processes = ReadonlyMap<number, RunningProcess>;
+
+/** They start one program for their caller. */
+const STARTER = /^(?:(?:ba|da|z)?sh|sudo|su|runuser|flock|timeout|tini|npm.*|yarn|uv|poetry|.*\.sh|rollcall.*)$/;
+/** They start the programs of others, so restarting them is no fix. */
+const SHARED_UNIT =
+  /^(?:sshd?|crond?|anacron|atd|(?:\w+-)?getty|rc-local|cloud-\w+|supervisord?|pm2-\w+|docker|containerd|rollcall-\w+)[.@]/;
+
+/** The process, and then its ancestors. */
+export function lineageOf(first: RunningProcess, processes: Processes): RunningProcess[] {
+  const lineage = new Set([first]);
+  for (const { parent = 0 } of lineage) lineage.add(processes.get(parent) ?? first);
+  return [...lineage];
+}
+
+/** `undefined` if another program in the unit, such as a supervisor, has started the process. `holders` have a token. */
+export function ownUnitOf(
+  one: RunningProcess,
+  processes: Processes,
+  holders: ReadonlySet<number | undefined>,
+): string | undefined {
+  if (one.unit === undefined || SHARED_UNIT.test(one.unit)) return undefined;
+  const inUnit = lineageOf(one, processes).filter(({ unit }) => unit === one.unit);
+  const isOwn = ({ name, pid, args }: RunningProcess): boolean =>
+    name === one.name ||
+    holders.has(pid) ||
+    [name, args[0]?.split('/').at(-1)].some((text) => STARTER.test(text ?? ''));
+  return inUnit.at(-1)?.parent === 1 && inUnit.every(isOwn) ? one.unit : undefined;
+}
+
+/** Workers have the arguments of the process that forked them. */
+export function leaderOf(one: RunningProcess, processes: Processes): RunningProcess {
+  return lineageOf(one, processes).findLast(({ args }) => args.join('\0') === one.args.join('\0')) ?? one;
+}

@@ -1,0 +1,150 @@
+/** Chooses the commands that keep the copies on a host up to date. None removes a token from a file, because a program may read it. */
+import { limits } from '@rollcall/core/limits';
+import { printable } from '@rollcall/core/wording';
+import { type ScanAnswer, shellWord } from '@rollcall/protocol';
+
+type Copy = ScanAnswer['hosts'][number]['copies'][number];
+type Reader = NonNullable<Copy['readers']>[number];
+type Secret = Pick<ScanAnswer, 'secret' | 'isToken'>;
+
+export interface Fix {
+  readonly text: string;
+  readonly commands: readonly string[];
+}
+
+interface Use {
+  readonly copy: Copy;
+  readonly reader: Reader;
+}
+
+/** One program, with all of its copies. */
+interface Program extends Reader {
+  /** As words for a shell. */
+  readonly files: readonly string[];
+  /** Those of `files` that it opens itself. */
+  readonly opened: readonly string[];
+  readonly hasArgument: boolean;
+  readonly portFlag: '--listen' | '--hold' | undefined;
+}
+
+const CONNECT = 'rollcall service connect';
+const IF_SENDER = '--listen refuses requests without the token, so use --hold if the program only sends it.';
+
+export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
+  const plain = copies.filter(({ hash }) => hash === undefined);
+  const uses = plain.flatMap((copy) => readersOf(copy).map((reader): Use => ({ copy, reader })));
+  const programs = [...Map.groupBy(uses, ({ reader }) => `${reader.name} ${reader.pid}`).values()].map((same) =>
+    programOf(secret, same as [Use, ...Use[]]),
+  );
+  const ofDaemons = programs.filter(({ kind }) => kind !== 'cron').flatMap(({ files }) => files);
+  const ofJobs = programs.flatMap(({ files }) => files).filter((file) => !ofDaemons.includes(file));
+  const unknown = filesOf(plain.filter((copy) => readersOf(copy).length === 0));
+  const crowded = plain.filter(({ readers = [] }) => readers.length >= limits.readersPerCopy);
+  return [
+    ...programs.filter(({ kind }) => kind !== 'cron').map((program) => fixProgram(secret, program)),
+    ...fixFiles(
+      'Keep the files of cron jobs up to date.',
+      ofJobs.length === 0 ? [] : [[...new Set(ofJobs)].sort().join(' ')],
+    ),
+    ...fixFiles(
+      'Rollcall cannot tell which program reads the file, so leave the token in it. This command suffices for a job. For a daemon, add its unit, or also start it with `rollcall run` and --file.',
+      unknown,
+    ),
+    ...fixFiles(
+      'More programs may read this file than a host can list. Connect each.',
+      filesOf(crowded).map((file) => `UNIT ${file}`),
+    ),
+    ...copies.flatMap(({ hash }) => (hash === undefined ? [] : fixHash(secret, hash))),
+  ];
+}
+
+/** An older agent names no readers, but a process is its own. */
+function readersOf({ readers = [], place, pid, ports = [] }: Copy): readonly Reader[] {
+  if (readers.length > 0 || pid === undefined) return readers;
+  return [{ kind: 'process', name: place, pid, source: 'unknown', addresses: ports.map((port) => `:${port}`) }];
+}
+
+function programOf({ isToken = true }: Secret, uses: readonly [Use, ...Use[]]): Program {
+  const [{ reader, copy: first }] = uses;
+  const portFlag = isToken && !first.isLogin ? '--listen' : '--hold';
+  return {
+    ...reader,
+    files: filesOf(uses.map(({ copy }) => copy)),
+    opened: filesOf(uses.filter((use) => use.reader.source === 'file').map(({ copy }) => copy)),
+    hasArgument: uses.some((use) => use.reader.source === 'arguments'),
+    portFlag: reader.addresses?.length ? portFlag : undefined,
+  };
+}
+
+function fixProgram({ secret }: Secret, program: Program): Fix {
+  const { kind, name, files } = program;
+  const unit = wordOf(name, /^\w[^/]*\.service$/, 'UNIT');
+  if (kind === 'unit') return fixUnit(secret, unit, program);
+  if (kind === 'unwrappable')
+    return {
+      text: 'Rollcall cannot wrap this unit, so it updates the file with the token, and restarts the unit.',
+      commands: [`${CONNECT} ${files.join(' ') || 'FILE'} --restart-unit ${unit}`],
+    };
+  if (kind === 'wrapped')
+    return {
+      text: `${name} already runs under Rollcall, but has its own copy. Repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}.`,
+      commands: [],
+    };
+  return fixProcess(secret, program);
+}
+
+function fixUnit(secret: string, unit: string, { opened, portFlag, addresses = [], secrets = [] }: Program): Fix {
+  const address = wordOf(addresses.join(' '), /^[\da-f.:[\]]+$/, 'ADDRESS');
+  const isChecked = portFlag === '--listen';
+  // --listen checks the first secret, and --secret leaves out those that it does not name.
+  const named = isChecked && secrets.length > 1 ? [...new Set([secret, ...secrets])] : [];
+  const flags = [
+    ...(portFlag ? [portFlag, address] : []),
+    ...named.map((one) => `--secret ${wordOf(one, /^\w/, 'NAME')}`),
+  ];
+  const text = [
+    'Connect the unit, which restarts it once.',
+    ...(isChecked ? [IF_SENDER] : []),
+    ...(addresses.length > 1 ? ['It has several addresses: name the one that its callers use.'] : []),
+  ];
+  return { text: text.join(' '), commands: [[CONNECT, unit, ...opened, ...flags].join(' ')] };
+}
+
+function fixProcess(secret: string, { files, opened, portFlag, hasArgument }: Program): Fix {
+  const text = [
+    opened.length > 0
+      ? 'A program without a unit of its own reads the file itself. Connect the file, then start the program like this.'
+      : 'A process got the token when it started. Start it like this.',
+    ...(hasArgument ? ['In its arguments, replace the token with {rollcall:VARIABLE}.'] : []),
+    ...(portFlag ? ['Move it to NEW_PORT on loopback. Its ADDRESS closes for this one restart.'] : []),
+    ...(portFlag === '--listen' ? [IF_SENDER] : []),
+  ];
+  const flags = [
+    ...opened.map((file) => `--file ${file}`),
+    portFlag ? `${portFlag} ADDRESS --to NEW_PORT` : '--restart',
+  ];
+  const run = `rollcall run --secret ${secret} ${flags.join(' ')} -- PROGRAM`;
+  return { text: text.join(' '), commands: [...(files.length > 0 ? [`${CONNECT} ${files.join(' ')}`] : []), run] };
+}
+
+function fixFiles(text: string, targets: readonly string[]): Fix[] {
+  return targets.map((target) => ({ text, commands: [`${CONNECT} ${target}`] }));
+}
+
+function fixHash({ secret }: Secret, hash: string): Fix {
+  return {
+    text: `A program checks the token against a hash, which a managed file cannot update. Copy the file to TEMPLATE, with {{send | ${hash}}} in place of the hash. Start the program like this, with {template} in place of the file's path, and then dismiss the file.`,
+    commands: [`rollcall run --secret ${secret} --template TEMPLATE --listen ADDRESS --to NEW_PORT -- PROGRAM`],
+  };
+}
+
+function filesOf(copies: readonly Copy[]): string[] {
+  const paths = copies.filter(({ pid }) => pid === undefined).map(({ place }) => wordOf(place, /^\//, 'FILE'));
+  return [...new Set(paths)].sort();
+}
+
+/** Hosts choose these names. One that could pass for a flag, or that is not shown as it is, becomes a placeholder. */
+function wordOf(text: string, form: RegExp, placeholder: string): string {
+  const isExact = printable(text) === text && !/…|\uFFFD|\[redacted\]/.test(text);
+  return isExact && form.test(text) ? shellWord(text) : placeholder;
+}
