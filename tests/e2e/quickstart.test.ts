@@ -80,8 +80,10 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   await run(step('rotation status'));
   await run(step('rotation advance'), 3);
 
-  writeFileSync(cronFile, `ROLLCALL_STATE=web-3 ${step('run --secret fleet-token -- ')}\n`);
+  await run(`${step('service connect /').replace('/etc', `${dir}/web-3.home`)} --state web-3 --yes`);
+  await expect.poll(() => readFileSync(cronFile, 'utf8'), { timeout: 60_000 }).not.toContain(OLD_TOKEN);
   expect(await run(`sh ${cronFile}`)).toBe('');
+  expect(await run(`ROLLCALL_STATE=web-3 ${step('run --secret fleet-token -- ')}`)).toBe('');
   await run(step('secret scan'));
   const patiently = { ...whileUnproven, withinMs: 60_000, everyMs: 3_000 };
   expect(await waitUntil('the phase ends', () => run(step('rotation advance')), patiently)).toContain('disable');
@@ -91,8 +93,9 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   const { accepted, refusals } = await traffic.stop();
   expect(refusals).toEqual([]);
   expect(accepted).toBeGreaterThan(100);
-  expect(unused()).toEqual([]);
-  // Its prose asks for two more actions: to delete the copies, and to scan again.
+  // That one needs systemd.
+  expect(unused()).toEqual([step('service connect node-daemon')]);
+  // Its prose asks for two more actions: to connect the rest, and to scan again.
   expect((guide.match(/^rollcall /gm)?.length ?? Number.NaN) + 2).toBeLessThanOrEqual(12);
   const terms = findTerms([...read, watched()].join('\n'));
   expect(terms).toEqual(expect.arrayContaining(['join token', 'phase']));

@@ -21,7 +21,7 @@ import { usageError } from './usage-error.ts';
 import { addVerb, type Context, type GlobalOptions, type Result, type Verb } from './verb.ts';
 
 const everyday: Readonly<Record<string, readonly string[]>> = {
-  'Set up': ['hub init', 'secret import', 'host join-token', 'agent join', 'secret scan', 'run'],
+  'Set up': ['hub init', 'secret import', 'host join-token', 'agent join', 'secret scan', 'service connect'],
   Rotate: ['rotation start', 'rotation watch', 'rotation advance'],
   Check: ['status'],
 };

@@ -23,6 +23,8 @@ const ADD_JOBS = 'rollcall service add jobs --secret fleet-token --send-only --g
 const ADD_API =
   'rollcall service add api --secret fleet-token --proxy nginx --url http://127.0.0.1:8080/nodes --inner-token-file ./node.env --inner-token-variable NODE_TOKEN --group www-data';
 const DAEMON = 'http://127.0.0.1:8090/nodes';
+const UNIT = 'http://127.0.0.1:8092/nodes';
+const MANAGED = '/etc/node.env /etc/cron.d/nightly-report /root/.env';
 const suites = sweepsAll ? ['bookworm', 'trixie'] : ['bookworm'];
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
@@ -138,6 +140,20 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     await expect(job('nobody')).rejects.toThrow('run_not_granted');
   });
 
+  it('connects a unit that opens its own file, a cron file, and a file outside the agent’s sandbox', async () => {
+    web1.write('/opt/daemon.pl', readFileSync(join(root, 'tests/e2e/run/daemon.pl')));
+    web1.write('/opt/node-daemon', '#!/bin/sh\nset -a; . /etc/node.env; exec perl /opt/daemon.pl NODE_TOKEN "$2"\n');
+    web1.write('/etc/systemd/system/node-daemon.service', '[Service]\nExecStart=/opt/node-daemon --port 8092\n');
+    await web1.run(`
+      mkdir -p /etc/cron.d; echo NODE_TOKEN=${OLD_TOKEN} | tee ${MANAGED}
+      chmod +x /opt/node-daemon; systemctl start node-daemon`);
+    await eventually(web1, `test "$(${request(OLD_TOKEN, UNIT)})" = 200`);
+    await web1.run(`
+      rollcall service connect /root/.env --yes
+      ${step('service connect /')} --yes
+      ${step('service connect node-daemon').replace(':8080', '127.0.0.1:8092')} --yes`);
+  });
+
   it('gives the proxy of the joining shell to the unit, in a private file', async () => {
     expect(await web3.run('stat -c %a /etc/rollcall/agent.env')).toBe('600');
     await eventually(web3, "journalctl -u rollcall-agent | grep '127.0.0.1:3128.*the proxy failed'");
@@ -178,6 +194,10 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     expect(await web1.run('sort -u /run/caller/statuses')).toBe('200');
     expect(await control.run(request(CURRENT_TOKEN, DAEMON))).toBe('200');
     expect(await control.run(request(OLD_TOKEN, 'http://127.0.0.1:8081/nodes'))).toBe('401');
+    await web1.run(`test "$(sort -u ${MANAGED})" = "NODE_TOKEN=$(cat /etc/rollcall/tokens/jobs/send)"`);
+    expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
+    await web1.run('rollcall service remove node-daemon --yes');
+    expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
     expect(unused()).toEqual([]);
     // The remaining tests wait for few heartbeats.
     await control.run("sed -i 's/^heartbeat: 1s/heartbeat: 5s/' /etc/rollcall/hub.yaml; systemctl reload rollcall-hub");

@@ -10,6 +10,7 @@ const services = inFile('packages/agent/src/advice/services.long.test.ts', true)
 const tokenFiles = inFile('packages/agent/src/advice/token-files.long.test.ts', true);
 const writes = inFile('packages/agent/src/token-files/run-token-files.test.ts', false);
 const destinations = inFile('packages/agent/src/stores/run-destinations.test.ts', false);
+const managed = inFile('packages/agent/src/managed-files/managed-destination.test.ts', false);
 const hub = inFile('packages/hub/src/secrets/shared-tokens/services.test.ts', false);
 const commands = inFile('tests/e2e/connect/commands.test.ts', false);
 const proxies = inFile('tests/e2e/connect/advice.test.ts', true);
@@ -182,6 +183,9 @@ export const hosts: Ledger = {
     'packages/hub/src/fleet/restarts/restart-turns.test.ts',
     false,
   )('names a crashed instance, also after a restart of the hub, until its host is excluded'),
+
+  // Managed files
+  file_reverted: managed('is repaired and named for a day after a tool wrote back a forgotten version'),
 
   // Stores and Kubernetes
   store_misconfigured: unreadFile,

@@ -1,0 +1,146 @@
+/** A daemon that opens its own file for each request, and a cron file. Covers docs/reference/managed-files.md. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { RotationStatus } from '@rollcall/protocol';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { type Child, startChild } from '../harness/child.ts';
+import { freePort } from '../harness/fleet.ts';
+import { useFleet } from '../harness/use-fleet.ts';
+import { sleep } from '../harness/wait-until.ts';
+
+const FIRST = 'the-token-that-was-in-these-files-first';
+const WAIT = { timeout: 90_000, interval: 150 };
+/** It accepts a token only if its file, its argument and an inherited variable all have it. */
+const DAEMON = `
+import http.server, os, sys
+_, path, port, argument, broken = sys.argv
+if os.path.exists(broken) and open(broken).read() != argument: sys.exit(7)
+class Check(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        tokens = {self.headers["X-Node-Token"], open(path).read().split('"')[1], argument, os.environ["PEER"].split("=")[1]}
+        self.send_response(200 if len(tokens) == 1 else 401)
+        self.end_headers()
+    def log_message(self, *_): pass
+http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), Check).serve_forever()
+`;
+
+const fleet = useFleet({ hubFlags: ['--heartbeat', '300ms', '--quiet-window', '2s'] });
+const started: Child[] = [];
+let front = 0;
+
+const envWith = (token: string) => `# Grüße\r\nNODE_TOKEN="${token}"\r\n`;
+const cronWith = (token: string) => `0 3 * * * root curl -H X-Node-Token:${token} localhost\n`;
+const pathOf = (name: string) => join(fleet().dir, 'searched', name);
+const read = (name: string) => readFileSync(pathOf(name), 'utf8');
+const sent = () => /Token:(\S+)/.exec(read('cron'))?.[1] ?? '';
+const status = (): Promise<RotationStatus> => fleet().ask('GET', '/v1/rotations/fleet');
+const service = (...args: string[]) => fleet().rollcall('service', ...args, '--state', fleet().stateOf('a'));
+
+async function rollcall(...args: string[]) {
+  const ran = await fleet().rollcall(...args);
+  expect(ran.code, ran.stdout + ran.stderr).toBe(0);
+}
+
+function run(...args: string[]): Child {
+  const all = ['run', '--state', fleet().stateOf('a'), '--secret', 'fleet', ...args];
+  const env = { PEER: `http://localhost/?token=${FIRST}` };
+  started.push(startChild({ name: 'run', args: all, recorder: fleet().recorder, env }));
+  return started.at(-1) as Child;
+}
+
+async function call(token = sent()): Promise<number> {
+  const response = await fetch(`http://127.0.0.1:${front}/`, { headers: { 'X-Node-Token': token } });
+  await response.text();
+  return response.status;
+}
+
+async function underTraffic(act: () => Promise<void>) {
+  const results = new Set<unknown>();
+  const done = new AbortController();
+  const calling = (async () => {
+    for (; !done.signal.aborted; await sleep(50)) results.add(await call().catch(String));
+  })();
+  await act().finally(() => done.abort());
+  await calling;
+  expect([...results]).toEqual([200]);
+}
+
+const reaches = (phase: string) =>
+  expect.poll(async () => JSON.stringify(await status()), WAIT).toContain(`"phase":"${phase}"`);
+
+beforeAll(async () => {
+  const file = fleet().write('searched/env', envWith(FIRST));
+  fleet().write('searched/cron', cronWith(FIRST));
+  await rollcall('secret', 'import', 'fleet', '--env-file', file, '--variable', 'NODE_TOKEN');
+  const config = fleet().write('state-a.yaml', 'log_level: debug\n');
+  fleet().startAgent('a', '--config', config, '--join', fleet().write('a.token', await fleet().addHost('a')));
+  await fleet().waitUntil('the host has the token', async () => (await fleet().agentStatus('a')).tokens?.length === 1);
+}, 120_000);
+
+afterAll(async () => {
+  await Promise.all(started.map((child) => child.kill('SIGTERM')));
+});
+
+describe('managed files', { timeout: 240_000 }, () => {
+  it('are refused while git tracks them, unless forced', async () => {
+    execFileSync('sh', ['-c', 'git init -q && git add -f cron'], { cwd: pathOf('') });
+    expect((await service('connect', pathOf('cron'), '--yes')).stderr).toContain('managed_file_tracked');
+    expect(await service('connect', pathOf('cron'), '--yes', '--force')).toMatchObject({ code: 0 });
+    expect(await service('connect', pathOf('env'), '--yes')).toMatchObject({ code: 0 });
+    await rollcall('secret', 'scan', 'fleet');
+  });
+
+  it('go with a placeholder in the arguments, and not with a literal copy', async () => {
+    const outcomeOf = async (job: Child) => [(await job.ended).code, job.stderr()];
+    const warning = expect.stringContaining('run_secret_in_arguments');
+    expect(await outcomeOf(run('--', 'true', FIRST))).toEqual([0, warning]);
+    expect(await outcomeOf(run('--file', pathOf('env'), '--', 'true', FIRST))).toEqual([2, warning]);
+    const job = run('--', 'sh', '-c', 'test "$0" = "-t=$NODE_TOKEN"', '-t={rollcall:NODE_TOKEN}');
+    expect(await outcomeOf(job)).toEqual([0, expect.stringContaining('every user of this host')]);
+  });
+
+  it('return with a daemon that fails with the new version, and on a rollback', async () => {
+    front = await freePort();
+    const back = `${await freePort()}`;
+    const program = [
+      'python3',
+      '-c',
+      DAEMON,
+      pathOf('env'),
+      back,
+      '{rollcall:NODE_TOKEN}',
+      fleet().write('only', FIRST),
+    ];
+    run('--file', pathOf('env'), '--listen', `127.0.0.1:${front}`, '--to', back, '--', ...program);
+    await expect.poll(call, WAIT).toBe(200);
+    await underTraffic(async () => {
+      await rollcall('rotation', 'start', 'fleet', '--auto', 'all');
+      await expect.poll(async () => JSON.stringify((await status()).blockers), WAIT).toContain('status 7');
+      await expect.poll(() => read('env'), WAIT).toBe(envWith(FIRST));
+      expect(sent()).not.toBe(FIRST);
+      await rollcall('rotation', 'rollback', 'fleet', '--yes');
+      await reaches('rolled_back');
+    });
+    expect(read('cron')).toBe(cronWith(FIRST));
+    rmSync(join(fleet().dir, 'only'));
+  });
+
+  it('change in step with the daemon, and no request is refused', async () => {
+    await underTraffic(async () => {
+      await rollcall('rotation', 'start', 'fleet', '--auto', 'all');
+      await reaches('done');
+    });
+    expect([read('env'), await call(FIRST)]).toEqual([envWith(sent()), 401]);
+  });
+
+  it('are repaired after a deployment, and keep their version when they are removed', async () => {
+    const current = read('cron');
+    renameSync(fleet().write('deployed', cronWith(FIRST)), pathOf('cron'));
+    await expect.poll(() => read('cron'), WAIT).toBe(current);
+    await expect.poll(async () => (await service('list')).stdout, WAIT).toContain('managed_file_reverted');
+    expect(await service('remove', pathOf('cron'))).toMatchObject({ code: 0 });
+    expect((await service('list')).stdout).not.toContain('cron');
+    expect(read('cron')).toBe(current);
+  });
+});
