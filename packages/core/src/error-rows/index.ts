@@ -18,6 +18,7 @@ import { serviceRows } from './services.ts';
 import { setupRows } from './setup.ts';
 import { storeRows } from './stores.ts';
 import { trustRows } from './trust.ts';
+import { unitRows } from './units.ts';
 import { upgradeRows } from './upgrades.ts';
 import { valueRows } from './values.ts';
 
@@ -38,6 +39,7 @@ type Rows = typeof requestRows &
   typeof managedFileRows &
   typeof kubernetesRows &
   typeof adoptionRows &
+  typeof unitRows &
   typeof jwtRows &
   typeof runRows &
   typeof serviceRows;
@@ -60,6 +62,7 @@ export const rows: Rows = {
   ...managedFileRows,
   ...kubernetesRows,
   ...adoptionRows,
+  ...unitRows,
   ...jwtRows,
   ...serviceRows,
   ...runRows,
