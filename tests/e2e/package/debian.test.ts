@@ -196,7 +196,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     expect(await control.run(request(OLD_TOKEN, 'http://127.0.0.1:8081/nodes'))).toBe('401');
     await web1.run(`test "$(sort -u ${MANAGED})" = "NODE_TOKEN=$(cat /etc/rollcall/tokens/jobs/send)"`);
     expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
-    await web1.run('rollcall service remove node-daemon --yes');
+    await web1.run('rollcall service remove node-daemon');
     expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
     expect(unused()).toEqual([]);
     // The remaining tests wait for few heartbeats.
