@@ -14,7 +14,7 @@ type ListRunFiles = (directory: string) => readonly UsableRunFile[];
 
 /** For an agent that starts later. */
 const FILE_WAIT_MS = 30_000;
-const VARIABLE_WAIT_MS = 10_000;
+export const VARIABLE_WAIT_MS = 10_000;
 
 export async function findSecret(
   context: Context,

@@ -2,10 +2,11 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
 import { loadAgent } from '../optional-package.ts';
+import { VARIABLE_WAIT_MS } from '../run/find-secret.ts';
 import { register, TLS_SUFFIX } from '../run/register.ts';
 import { removeService } from '../services/change-service.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
-import { manageFile, releaseFile, reread } from '../services/managed-files.ts';
+import { manageFile, readHeldSecrets, releaseFile, reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
 import { type Connection, readConnections, unneeded } from './drop-in.ts';
 import { needsRestart } from './judge-unit.ts';
@@ -37,6 +38,7 @@ export async function connectUnit(
   try {
     for (const file of plan.files) if (await manageFile(context, before, file)) added.push(file.path);
     for (const one of plan.wanted) await register(context, await reread(context, before), one, plan.grant);
+    await assertOwnVariables(context, before, plan);
     await switchUnit(context, {
       setup: await reread(context, before),
       unit: to.unit,
@@ -53,6 +55,24 @@ export async function connectUnit(
     throw error;
   }
   if (from !== undefined) await release(context, before, from);
+}
+
+/** `rollcall run` refuses two secrets with one variable. Only a grant tells the default variable of its secret. */
+async function assertOwnVariables(context: Context, setup: AgentSetup, { wanted }: UnitPlan): Promise<void> {
+  const { listRunFiles } = await import('@rollcall/run/internal/launch');
+  const { environmentOf } = await import('@rollcall/run/internal/credentials');
+  const { clock } = context.io;
+  const fileOf = (name: string) =>
+    listRunFiles(`${setup.home}/tokens`).find(({ secret, variable }) => secret === name && variable !== undefined);
+  // `rollcall run` would wait for this too, but with the port closed.
+  const endMs = clock.monotonic() + VARIABLE_WAIT_MS;
+  while (wanted.some(({ secret }) => !fileOf(secret)) && clock.monotonic() < endMs) await clock.sleep(100);
+  const held = await readHeldSecrets(context, setup);
+  const credentials = wanted.flatMap(({ secret, variable }) => {
+    const [file, token] = [fileOf(secret), held.find((one) => one.secret === secret)?.versions[0]];
+    return file && token ? { ...file, ...token, variable: variable ?? file.variable ?? undefined } : [];
+  });
+  environmentOf(credentials, undefined);
 }
 
 /** Gives these grants and files the settings of `before`. */

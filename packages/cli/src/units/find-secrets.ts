@@ -1,14 +1,12 @@
 /** Finds the secrets of this host in a unit's files, variables and arguments. */
 import { resolve } from 'node:path';
-import { RollcallError } from '@rollcall/core/errors';
+import { valueIn } from '@rollcall/core/internal/managed-files';
 import { variablesOf } from '@rollcall/platforms/internal/field-formats';
-import { readLogin } from '@rollcall/platforms/internal/issuers';
 import type { WantedSecret } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { type HeldSecret, secretsIn } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
 import { readIfFile, type Unit } from './read-unit.ts';
-import type { Command } from './syntax.ts';
 import { argumentsOf, type Rewrite } from './wrap-command.ts';
 
 export interface FoundFile {
@@ -45,9 +43,9 @@ export function variableFor({ secret, variable }: WantedSecret): string {
 export function findValues(
   { variables }: Pick<Unit, 'variables'>,
   wanted: readonly WantedSecret[],
-  held: readonly HeldSecret[],
+  held: readonly Pick<HeldSecret, 'secret' | 'versions'>[],
 ): Omit<Rewrite, 'moves'> {
-  const hasSecret = ([, value]: readonly [string, string]): boolean => secretsIn(Buffer.from(value), held).length > 0;
+  const hasSecret = (text: string): boolean => secretsIn(Buffer.from(` ${text}`), held).length > 0;
   const tokensOf = (name: string): string[] =>
     held.find(({ secret }) => secret === name)?.versions.map(({ token }) => token) ?? [];
   const own = wanted.flatMap((one) =>
@@ -55,21 +53,16 @@ export function findValues(
       variablesOf(token, variableFor(one)).filter(([name]) => name === variableFor(one)),
     ),
   );
-  const users = wanted.flatMap(({ secret }) => tokensOf(secret)).map((token) => readLogin(token)?.login['user']);
-  const inherited = [...variables].filter(hasSecret);
-  const withUser = [...variables].filter(([name, value]) => /user/i.test(name) && users.includes(value));
-  return { secretValues: [...inherited, ...own], changing: new Set([...inherited, ...withUser].map(([name]) => name)) };
+  // A short password counts only under a name that fits, and must not be replaced wherever it occurs.
+  const changing = [...variables].filter(
+    ([name, value]) => hasSecret(`${name}=${value}`) || (/user/i.test(name) && usersOf(held).includes(value)),
+  );
+  return {
+    secretValues: [...variables, ...own].filter(([, value]) => hasSecret(value)),
+    changing: new Set(changing.map(([name]) => name)),
+  };
 }
 
-/** Every user can read a drop-in, and the copy would outlive a rotation. */
-export function assertNoSecret(unit: Unit, commands: readonly Command[], held: readonly HeldSecret[]): void {
-  const [secret] = secretsIn(
-    Buffer.from(commands.flatMap((one) => [...one.words, ...argumentsOf(unit, one)]).join('\n')),
-    held,
-  );
-  if (secret === undefined) return;
-  throw new RollcallError('unit_unsupported', {
-    reason: `an argument has ${secret} in a form that no variable has`,
-    hint: `Move that argument into a variable of an EnvironmentFile, and write \${VARIABLE} in its place. If you use --secret, add ${secret}.`,
-  });
+export function usersOf(held: readonly Pick<HeldSecret, 'versions'>[]): string[] {
+  return held.flatMap(({ versions }) => versions.flatMap(({ token }) => valueIn(token).user || []));
 }

@@ -19,8 +19,9 @@ import { type AgentSetup, choiceFlags, tokenFilesOf } from '../services/local-ag
 import { type ManagedFilePlan, planManagedFile, readHeldSecrets } from '../services/managed-files.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, optionKeyOf, type VerbOptions } from '../verb.ts';
+import { checkRewrite } from './check-rewrite.ts';
 import { type Connection, formatDropIn, readConnections, type UnitRecord } from './drop-in.ts';
-import { assertNoSecret, type FoundFile, findFiles, findValues, variableFor } from './find-secrets.ts';
+import { type FoundFile, findFiles, findValues, variableFor } from './find-secrets.ts';
 import { assertWrappable, isJob } from './judge-unit.ts';
 import { planPorts } from './plan-ports.ts';
 import type { Unit } from './read-unit.ts';
@@ -88,7 +89,7 @@ export async function planUnit(context: Context, setup: AgentSetup, request: Uni
   const wanted = readSecrets(options);
   const { moves, ports, to } = await planPorts(context, options, from, others);
   const programs = unit.commands.map((one) => rewriteCommand(unit, one, { moves, ...findValues(unit, wanted, held) }));
-  assertNoSecret(unit, programs, all);
+  for (const program of programs) checkRewrite(unit, program, all);
   const isInArguments = (one: WantedSecret): boolean =>
     programs.some(({ words }) => words.join().includes(placeholderOf(variableFor(one))));
   const secret = wanted.map((one) =>

@@ -15,6 +15,8 @@ type Scope = Pick<Unit, 'id' | 'variables'>;
 
 export const placeholderOf = (variable: string): string => `{rollcall:${variable}}`;
 
+export const hasPlaceholder = (text: string): boolean => text.includes('{rollcall:');
+
 export function argumentsOf({ id, variables }: Scope, { prefix, words }: Command): string[] {
   return words.flatMap((word) => expandWord(word, prefix, id, variables));
 }

@@ -1,7 +1,7 @@
 /** `rollcall service connect`: keeps a systemd unit or a file on the current version of its secrets. */
 import { resolve } from 'node:path';
 import { printable } from '@rollcall/core/wording';
-import { shellWord } from '@rollcall/protocol';
+import { readAgentConfig, shellWord } from '@rollcall/protocol';
 import { wrap } from '../../output/page.ts';
 import type { RunOptions } from '../../run/read-options.ts';
 import { type AgentSetup, choiceFlags, readSetup, readStatus } from '../../services/local-agent.ts';
@@ -13,6 +13,7 @@ import { needsRestart } from '../../units/judge-unit.ts';
 import { findExposed } from '../../units/plan-ports.ts';
 import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
 import { readUnit } from '../../units/read-unit.ts';
+import { hasPlaceholder } from '../../units/wrap-command.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, optionKeyOf, type Result, type Verb, yesOption } from '../../verb.ts';
 import { runVerb } from './run.ts';
@@ -51,7 +52,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   options: [
     ...runFlags,
     ...fileFlags,
-    { flags: '--force', description: 'also manage a file that git tracks' },
+    { flags: '--force', description: 'also manage a file that git tracks, or replace how it is reloaded' },
     yesOption,
   ],
   run: async (context, args, options) => {
@@ -85,13 +86,20 @@ async function withFiles(
   const settings = readSettingFlags(rest, []);
   const plans: ManagedFilePlan[] = [];
   for (const path of paths) plans.push(await planManagedFile(context, setup, { path, secrets, force, settings }));
+  const dropIns = plans.flatMap((plan) => plan.dropIns);
+  const formerOf = (path: string) => setup.dropIns.find(({ file }) => file === path);
+  const changes = dropIns.filter(({ path, text }) => formerOf(path)?.text !== text);
+  if (!force && changes.some(({ path }) => readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload))
+    throw usageError(
+      'the file already reloads or restarts a program, and can have only one such setting',
+      'To replace it, add --force. For several programs, use one --reload-command.',
+    );
   const text: string[] = [];
-  let changed = false;
   for (const plan of plans) {
-    if (await manageFile(context, setup, plan)) changed = true;
+    await manageFile(context, setup, plan);
     text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
   }
-  return { json: { changed, files: plans.map(fileJson) }, text };
+  return { json: { changed: changes.length > 0, files: plans.map(fileJson) }, text };
 }
 
 async function withUnit(
@@ -127,7 +135,16 @@ async function withUnit(
       context.view.width,
     ),
   );
-  return { json, notes: exposed, text: [`Connected ${id}. ${outcome}`, ...waits, formatUndo(id, options)] };
+  return {
+    json,
+    notes: exposed,
+    text: [
+      `Connected ${id}. ${outcome}`,
+      ...waits,
+      'The drop-in has a copy of ExecStart. After a change there, repeat this command.',
+      formatUndo(id, options),
+    ],
+  };
 }
 
 function formatPlan({ to, commands, grant, files }: UnitPlan): string[] {
@@ -137,9 +154,7 @@ function formatPlan({ to, commands, grant, files }: UnitPlan): string[] {
     ...settings.map((line) => `  ${printable(line)}`),
     `Grant ${to.secrets.join(', ')} to ${grant.owner ?? 'root'}.`,
     ...files.flatMap(({ lines }) => lines),
-    ...(settings.join().includes('{rollcall:')
-      ? ['Warning: other users of this host can see a secret in the arguments.']
-      : []),
+    ...(settings.some(hasPlaceholder) ? ['Warning: other users of this host can see a secret in the arguments.'] : []),
   ];
 }
 

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
-import { shellWord } from '@rollcall/protocol';
+import { readAgentConfig, shellWord } from '@rollcall/protocol';
 import { wrap } from '../../output/page.ts';
 import { type AgentChoice, type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { releaseFile } from '../../services/managed-files.ts';
@@ -22,16 +22,18 @@ export async function disconnect(
   name: string,
   options: RemoveOptions,
 ): Promise<Result | undefined> {
+  // A service from `service add` may have the name of a unit.
+  const added = setup.dropIns.find(({ file }) => file.endsWith(`/${name}.yaml`));
+  if (readAgentConfig(added, {}).tokenFiles?.some(({ run }) => run === undefined)) return undefined;
   const connections = await readConnections(context);
   const isFile = name.includes('/');
   const need = isFile ? await context.io.configFiles.realPath(name).catch(() => resolve(name)) : name;
   const user = connections.find(({ needs }) => needs.includes(need));
-  // A service from `service add` may have the name of a unit.
-  if (user === undefined && setup.dropIns.some(({ file }) => file.endsWith(`/${name}.yaml`))) return undefined;
+  if (user === undefined && added !== undefined) return undefined;
   const connection = connections.find(({ unit }) => unit === unitIdOf(name));
   if (connection !== undefined) return removeUnit(context, setup, connection, options);
-  if (user !== undefined) {
-    const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`.`;
+  if (user !== undefined && !options.force) {
+    const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`. To remove only this, add --force.`;
     throw new RollcallError('unit_depends', { hint });
   }
   if (!isFile && !/\.service$|@/.test(name)) return undefined;

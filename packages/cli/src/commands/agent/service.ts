@@ -230,7 +230,10 @@ const remove = defineVerb<RemoveOptions>({
     'rollcall service remove web.service',
     'rollcall service remove /etc/cron.d/report',
   ],
-  options: [{ flags: '--force', description: 'remove a unit even during a rotation' }, ...agentOptions],
+  options: [
+    { flags: '--force', description: 'even a unit during a rotation, or a file that a unit needs' },
+    ...agentOptions,
+  ],
   run: async (context, [name = ''], options) => {
     const setup = await readSetup(context, options);
     const disconnected = await disconnect(context, setup, name, options);
