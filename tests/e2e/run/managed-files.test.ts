@@ -119,7 +119,7 @@ describe('managed files', { timeout: 240_000 }, () => {
       await expect.poll(async () => JSON.stringify((await status()).blockers), WAIT).toContain('status 7');
       await expect.poll(() => read('env'), WAIT).toBe(envWith(FIRST));
       expect(sent()).not.toBe(FIRST);
-      await rollcall('rotation', 'rollback', 'fleet', '--yes');
+      await rollcall('rotation', 'rollback', 'fleet', '--reason', 'test', '--yes');
       await reaches('rolled_back');
     });
     expect(read('cron')).toBe(cronWith(FIRST));
