@@ -37,7 +37,7 @@ export function unitOfCgroup(text: string): string | undefined {
 
 /** Whatever may be a path, except in comments and as the target of `>`. */
 export function wordsIn(text: string): string[] {
-  return text.replaceAll(/^[ \t]*#.*|>[ \t]*\S+/gm, '').match(/[\p{L}\d_./][\p{L}\d_./@+-]*/gu) ?? [];
+  return text.replaceAll(/^[ \t]*#.*|>+[ \t]*\S+/gm, '').match(/[\p{L}\d_./][\p{L}\d_./@+-]*/gu) ?? [];
 }
 
 export function isWrapped(words: readonly string[]): boolean {

@@ -14,9 +14,9 @@ it.each([
   ],
   [
     [JOB, '/etc/crontab'],
-    ['secretKeyRef', 'Start the programs on hosts'],
+    ['secretKeyRef', 'Connect the programs on hosts'],
   ],
-  [['/etc/app.env', '/etc/crontab'], ['Start these programs']],
+  [['/etc/app.env', '/etc/crontab'], ['Connect these programs']],
 ])('gives each fix for %j once', async (places, fixes) => {
   const copies = places.map((place) => ({ place, version: 1, dismissed: null }));
   const call = async (): Promise<object> => ({ stayingVersion: 2, hosts: [{ host: 'k8s', copies }] });
@@ -24,5 +24,5 @@ it.each([
   const status = { rotation: { secret: 'api' }, blockers: [{ who: 'k8s', code: 'copy_found', version: 1, more: 1 }] };
   const lines = await createCopyList(context as unknown as Context)(status as RotationStatus);
   const text = lines.join(' ').replaceAll(/\s+/g, ' ');
-  expect(text.match(/secretKeyRef|dismiss|Start .*?(?= with)/g)).toEqual(fixes);
+  expect(text.match(/secretKeyRef|dismiss|Connect .*?(?=, and)/g)).toEqual(fixes);
 });

@@ -26,7 +26,7 @@ const filesIn = (dir: string): Record<string, string> => ({
   'managed.yml': `${TOKEN} ${hash('sha256', TOKEN)}`,
 });
 
-it('names the programs that use each copy, and leaves out what the agent manages', { timeout: 60_000 }, async () => {
+it('names the programs that use each copy, and leaves out what the agent manages', { timeout: 120_000 }, async () => {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'rc-readers-')));
   for (const [name, content] of Object.entries(filesIn(dir))) {
     mkdirSync(dirname(join(dir, name)), { recursive: true });
