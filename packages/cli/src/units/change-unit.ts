@@ -12,7 +12,7 @@ import { type Connection, readConnections, unneeded } from './drop-in.ts';
 import { needsRestart } from './judge-unit.ts';
 import type { UnitPlan } from './plan-unit.ts';
 import { checksToken, readRunClaims, readWrapperStates } from './prove-unit.ts';
-import { readProperties } from './read-unit.ts';
+import { isUnitFile, readProperties } from './read-unit.ts';
 import { switchUnit } from './switch-unit.ts';
 
 /** systemd's own default. */
@@ -118,7 +118,11 @@ async function release(context: Context, setup: AgentSetup, ended: Connection): 
   const claims = await readRunClaims(setup);
   // Other programs of the same user share a grant.
   const isHeld = (name: string): boolean => claims.get(name)?.some(({ kind }) => kind === 'holds') === true;
-  const released = unneeded(ended, await readConnections(context)).filter((one) => !isHeld(one));
+  const reloadsAnother = (file: string): boolean =>
+    !isUnitFile(file) && tokenFilesOf(setup).some(({ path, reload }) => path === file && reload !== undefined);
+  const released = unneeded(ended, await readConnections(context)).filter(
+    (one) => !isHeld(one) && !reloadsAnother(one),
+  );
   for (const one of released)
     await (one.includes('/') ? releaseFile : removeService)(context, await reread(context, setup), one);
   await deleteTokenFiles(context, setup, released);

@@ -12,6 +12,8 @@ export interface PortsPlan extends Pick<UnitRecord, 'ports' | 'to'> {
 
 const ANY_PORT = '{port}';
 
+const portOf = (address: string): number => Number.parseInt(address.split(':').at(-1) ?? '', 10);
+
 export async function planPorts(
   context: Context,
   options: RunOptions,
@@ -40,7 +42,8 @@ export async function planPorts(
     // If nothing has the public port, the listener may be the program, which the user has already moved.
     const isTaken =
       (await machine.listenersAt(target.port)).length > 0 && (await machine.listenersAt(from.port)).length > 0;
-    if (isTaken && former === undefined && target.port !== from.port)
+    const isOwn = [from.port, ...(former?.ports ?? []), ...(former?.to.map(portOf) ?? [])].includes(target.port);
+    if (isTaken && !isOwn)
       throw new RollcallError('run_backend_taken', { hint: 'Choose another port, or leave out --to.' });
   }
   return { ports, to, moves };
@@ -48,7 +51,7 @@ export async function planPorts(
 
 /** The ports of `to` at which the program listens on every address. */
 export async function findExposed({ io }: Context, { to }: UnitRecord): Promise<number[]> {
-  const ports = to.map((address) => Number(address.split(':').at(-1)));
+  const ports = to.map(portOf);
   const listeners = await Promise.all(ports.map((port) => io.machine.listenersAt(port)));
   return ports.filter((_, at) => listeners[at]?.some((host) => host === '0.0.0.0' || host === '::'));
 }

@@ -29,6 +29,10 @@ export interface Unit {
 const MAX_FILE_BYTES = 1_048_576;
 const SEARCH_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
+export function isUnitFile(path: string): boolean {
+  return /\.service(?:\.d\/[^/]+\.conf)?$/.test(path);
+}
+
 export function unitIdOf(name: string): string {
   return name.endsWith('.service') ? name : `${name}.service`;
 }

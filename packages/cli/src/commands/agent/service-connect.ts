@@ -12,7 +12,7 @@ import { dropInPathOf, formatSettings } from '../../units/drop-in.ts';
 import { needsRestart } from '../../units/judge-unit.ts';
 import { findExposed } from '../../units/plan-ports.ts';
 import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
-import { readUnit } from '../../units/read-unit.ts';
+import { isUnitFile, readUnit } from '../../units/read-unit.ts';
 import { hasPlaceholder } from '../../units/wrap-command.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, optionKeyOf, type Result, type Verb, yesOption } from '../../verb.ts';
@@ -84,6 +84,11 @@ async function withFiles(
 ): Promise<Result> {
   const { secret: secrets, force, ...rest } = options;
   const settings = readSettingFlags(rest, []);
+  if (paths.some(isUnitFile) && settings['reload_command'] === undefined)
+    throw usageError(
+      'systemd would keep the old secret of a unit file',
+      "Connect the unit by its name. For a job, you can add --reload-command '/bin/systemctl daemon-reload' instead.",
+    );
   const plans: ManagedFilePlan[] = [];
   for (const path of paths) plans.push(await planManagedFile(context, setup, { path, secrets, force, settings }));
   const dropIns = plans.flatMap((plan) => plan.dropIns);
