@@ -60,11 +60,11 @@ function inferBody(body: string, value: string): Format {
   return [...repeat(alphabet, body.length - 1), last];
 }
 
-/** Whole classes of letters and digits, but only the symbols that occur. */
+/** Whole classes of letters and digits, but only the symbols that occur and that need no quotes in a file. */
 function alphabetOf(text: string): string {
   const seen = [...new Set(text)].sort();
   const classes = [UPPER, LOWER, DIGITS].filter((all) => seen.some((one) => all.includes(one)));
-  return [...classes, ...seen.filter((one) => !ALPHANUMERIC.includes(one))].join('');
+  return [...classes, ...seen.filter((one) => '_.+/=-'.includes(one))].join('');
 }
 
 /** The next rotation infers its format from the result. So this skips values that look like a narrower format by chance. */
