@@ -39,6 +39,8 @@ export interface RunSecret {
   /** The same, as the agent sees it. */
   readonly agentPath: string;
   readonly variable: string | undefined;
+  /** Variables that Rollcall does not set, because the program gets its login from a managed file. */
+  readonly omits?: readonly string[] | undefined;
   /** A job wants this accepted version instead of the current one. */
   readonly pinned?: number | undefined;
   /** The list of accepted tokens in a mounted Secret. `path` is then a plain file there, and no agent is on this host. */

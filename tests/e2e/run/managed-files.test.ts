@@ -66,8 +66,15 @@ async function underTraffic(act: () => Promise<void>) {
   expect([...results]).toEqual([200]);
 }
 
-const reaches = (phase: string) =>
-  expect.poll(async () => JSON.stringify(await status()), WAIT).toContain(`"phase":"${phase}"`);
+/** A rollback does not end by itself. */
+async function reaches(phase: string) {
+  const look = async () => {
+    const now = await status();
+    if (now.outlook === 'ready') await fleet().rollcall('rotation', 'advance', 'fleet', '--yes');
+    return JSON.stringify(now);
+  };
+  await expect.poll(look, WAIT).toContain(`"phase":"${phase}"`);
+}
 
 beforeAll(async () => {
   const file = fleet().write('searched/env', envWith(FIRST));

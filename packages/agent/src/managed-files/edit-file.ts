@@ -7,6 +7,7 @@ import {
   type Escapes,
   findCopies,
   isDistinct,
+  mask,
   rewrite,
   type Sought,
   type Value,
@@ -26,6 +27,7 @@ export interface Learned {
 /** The file with one holding. */
 export interface Edition {
   readonly content: Buffer;
+  readonly copies: readonly Copy[];
   readonly learned: Learned;
 }
 
@@ -39,7 +41,8 @@ export interface Editions {
 
 /** Configuration management usually has the first value, and a restored backup a recent one. */
 const KEPT = { first: 8, last: 56 } as const;
-const STAND_IN = 'rollcall0stand0in';
+/** A password with fewer characters may be an ordinary word of the file, such as `postgres`. */
+const UNLIKE_A_WORD = 9;
 
 /** Throws `managed_file_no_copy` and `managed_file_unsupported`. */
 export function listEditions(path: string, content: Uint8Array, held: Assignment, learned: Learned): Editions {
@@ -52,17 +55,19 @@ export function listEditions(path: string, content: Uint8Array, held: Assignment
   const sought = findCopies(content, own).length > 0 ? own : all;
   const copies = findCopies(content, sought);
   assertNoneRemains(content, sought, all.values);
-  if (copies.length === 0) throw new RollcallError('managed_file_no_copy');
+  if (copies.every(({ isComment }) => isComment)) throw new RollcallError('managed_file_no_copy');
 
-  const escapes = copies.map((copy) => copy.escapes);
   const byHolding = new Map<number, Edition>();
+  // The variable of a list may have been empty.
+  const countOwn = (some: readonly Copy[]): number =>
+    some.filter((one) => !(one.takesOther && held.list?.variable)).length;
   let error: unknown;
   for (const [version, other] of listHoldings(held)) {
     const keys = [version, other].flatMap((one) => values.get(one ?? 0) ?? []);
     try {
       const next = rewrite(content, sought, keys[0] as Value, keys[1]);
-      const written = findCopies(next, { values: keys, list: held.list });
-      if (written.length !== copies.length)
+      const written = findCopies(next, { values: keys, list: held.list, escapes: copies.map((copy) => copy.escapes) });
+      if (countOwn(written) !== countOwn(copies))
         throw new RollcallError('managed_file_unsupported', { cause: `version ${version} could not be found again` });
       const plain = keys.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));
       const earlier = remember([
@@ -70,7 +75,11 @@ export function listEditions(path: string, content: Uint8Array, held: Assignment
         ...[...copies, ...written].flatMap(({ words }) => words),
         ...plain,
       ]);
-      byHolding.set(holdingOf(version, other), { content: next, learned: { earlier, escapes } });
+      byHolding.set(holdingOf(version, other), {
+        content: next,
+        copies: written,
+        learned: { earlier, escapes: written.map((copy) => copy.escapes) },
+      });
     } catch (thrown) {
       error = thrown;
     }
@@ -87,14 +96,11 @@ function listHoldings({ accept, list }: Assignment): (readonly [version: number,
 
 /** The scan leaves a managed file out, so this repeats its search on what would not be replaced. */
 function assertNoneRemains(content: Uint8Array, sought: Sought, values: readonly Value[]): void {
-  const withoutUsers = {
-    values: sought.values.map(({ secret }) => ({ secret, user: '' })),
-    earlier: sought.earlier?.map((one) => ({ ...one, user: '' })),
-  };
-  const search = createWordSearch(values.filter(isDistinct).map(({ secret }) => Buffer.from(secret)));
-  visitLayers(rewrite(content, withoutUsers, { secret: STAND_IN, user: '' }), (piece) => {
+  const distinct = values.filter((value) => isDistinct(value, UNLIKE_A_WORD));
+  const search = createWordSearch(distinct.map(({ secret }) => Buffer.from(secret)));
+  visitLayers(mask(content, sought, ' '), (piece) => {
     if (search(piece).size === 0) return false;
-    const cause = 'it has a second version, or a copy that is compressed, wrapped or encoded twice';
+    const cause = 'it has a second version, a compressed or wrapped copy, or a short password in an unknown setting';
     throw new RollcallError('managed_file_unsupported', { cause });
   });
 }

@@ -118,10 +118,26 @@ describe('a managed file', { timeout: 60_000 }, () => {
     for (const problem of [undefined, undefined, undefined, 'managed_file_reverted']) {
       file.write(textOf(1));
       expect((await file.put(sending(2))).problem).toBe(problem);
+      expect(file.read()).toBe(textOf(2));
     }
     await file.clock.advance(3_600_000);
-    await file.put(sending(2));
-    expect(file.read()).toBe(textOf(2));
+    expect((await file.put(sending(2))).state).toBe('unreloaded');
+  });
+
+  it('gives the other version of a key to an empty list, and spells an odd key as before', async () => {
+    const file = await manage();
+    const [odd, next] = ['django-insecure-a$b(c#d%e&f0123456789', tokenText(2)];
+    const list = { variable: 'OLD_KEYS', format: 'json' } as const;
+    const both: Assignment = { ...sending(1), isKey: true, list, accept: [versionOf(1, odd), versionOf(2, next)] };
+    file.write(`KEY=${odd}\r\nOLD_KEYS=[]\r\n`);
+    for (const [send, key, other] of [
+      [1, odd, next],
+      [2, next, odd],
+      [1, odd, next],
+    ] as const) {
+      expect(await file.put({ ...both, send })).toMatchObject({ state: 'reloaded', hasList: true });
+      expect(file.read()).toBe(`KEY=${key}\r\nOLD_KEYS='["${other}"]'\r\n`);
+    }
   });
 
   it('keeps a version that a restored hub has lost', async () => {
@@ -161,6 +177,8 @@ describe('a managed file', { timeout: 60_000 }, () => {
     ['managed_file_unusable', 'is a pipe', ({ path }) => swap(path, () => execFileSync('mkfifo', [path]))],
     ['managed_file_unusable', 'is gone', ({ path }) => swap(path, () => undefined)],
     ['managed_file_unusable', 'is too large', replacedBy(textOf(1).padEnd(300_000))],
+    ['managed_file_unusable', 'is being written', ({ path }) => fs.closeSync.bind(null, fs.openSync(path, 'a'))],
+    ['managed_file_no_copy', 'has the token only in a comment', replacedBy(`#TOKEN=${tokenText(1)}\n${textOf(7)}`)],
     ['managed_file_no_copy', 'has an unknown value', replacedBy(textOf(7))],
     ['managed_file_unsupported', 'has gzip', replacedBy(`${textOf(1)}\n${gzipSync(textOf(1)).toString('base64')}`)],
   ];

@@ -11,7 +11,7 @@ import { keepRecord } from '../token-files/keep-record.ts';
 import type { TokenFilePorts } from '../token-files/run-token-files.ts';
 import { gapAt } from '../token-files/watch-readers.ts';
 import { type Editions, type Learned, listEditions } from './edit-file.ts';
-import { describeFile, type FileFacts, planFile, RESTARTS_PER_HOUR, wantedOf } from './plan-file.ts';
+import { describeFile, type FileFacts, type FilePlan, planFile, RESTARTS_PER_HOUR, wantedOf } from './plan-file.ts';
 
 export interface OpenFile {
   readonly content: Buffer;
@@ -82,27 +82,35 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       ...{ content: file.content, held, left, isConfirmed: latest?.isConfirmed === true },
       claims: ports.claimsOf(config.secret).filter((claim) => claim.id === fileIdOf(config.path)),
       restart: config.reload?.restart === undefined ? 'never' : restart,
-      repairsInLastHour: repairsWithin(HOUR_MS),
     };
     const plan = planFile(facts);
     if (typeof plan === 'string') return { state: 'drifted', problem: plan };
     await file.assertReplaceable();
-    if (plan.action !== 'nothing') {
-      // The record comes first, so that the agent recognizes the new value after a crash.
-      await record.update({ ...plan.learned, holding: undefined, isReloadDue: reloads });
-      if (!(await file.replace(plan.content))) return {};
-      hasWritten = true;
-    }
+    if (plan.action !== 'nothing' && !(await write(file, plan, reloads))) return {};
     await record.update({ ...plan.learned, holding: plan.holding, uid });
     if (plan.action === 'repair') await noteRepair(config);
     // This stops a rotation before any host switches to a version that the file could not take.
     if (facts.error !== undefined) throw facts.error;
-    return describeFile(facts, plan, reloads && record.get().isReloadDue);
+    return describeFile(facts, plan, reloads && record.get().isReloadDue, repairsWithin(HOUR_MS));
+  }
+
+  /** The record comes first, so that the agent recognizes the new value after a crash. */
+  async function write(file: OpenFile, { learned, content }: FilePlan, reloads: boolean): Promise<boolean> {
+    const { holding, isReloadDue } = record.get();
+    await record.update({ ...learned, holding: undefined, isReloadDue: reloads });
+    let isReplaced = false;
+    try {
+      isReplaced = await file.replace(content);
+    } finally {
+      if (!isReplaced) await record.update({ holding, isReloadDue });
+    }
+    hasWritten ||= isReplaced;
+    return isReplaced;
   }
 
   function noteRepair({ path }: TokenFileConfig): Promise<void> {
     log.warn('another tool wrote an old version into a managed file, and the agent repaired it', { path });
-    return record.update({ repairsAtMs: [...record.get().repairsAtMs, clock.now()].slice(-RESTARTS_PER_HOUR) });
+    return record.update({ repairsAtMs: [...record.get().repairsAtMs, clock.now()].slice(-RESTARTS_PER_HOUR - 1) });
   }
 
   return {

@@ -16,7 +16,6 @@ export interface FileFacts extends Editions {
   readonly claims: readonly Claim[];
   /** Whether the agent restarts the program, and whether that begins now. */
   readonly restart: 'never' | 'later' | 'now';
-  readonly repairsInLastHour: number;
 }
 
 export interface FilePlan extends Edition {
@@ -24,11 +23,11 @@ export interface FilePlan extends Edition {
   readonly holding: number;
 }
 
-/** More repairs would keep restarting the program. */
+/** After more repairs, the program keeps running with what it has. */
 export const RESTARTS_PER_HOUR = 3;
 
 /** Throws if the file cannot take the version that is due. */
-export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' | 'managed_file_reverted' {
+export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   const { byHolding, held, left, claims, restart } = facts;
   const present = [...byHolding].filter(([, { content }]) => content.equals(facts.content)).map(([one]) => one);
   const accepted = held.accept.map(({ version }) => version);
@@ -42,16 +41,18 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' | 'man
   if (edition === undefined) throw facts.error;
   if (present.includes(holding)) return { ...edition, holding, action: 'nothing' };
   const isRepair = left !== undefined && byHolding.has(left) && !present.includes(left);
-  if (isRepair && restart !== 'never' && facts.repairsInLastHour >= RESTARTS_PER_HOUR) return 'managed_file_reverted';
   return { ...edition, holding, action: isRepair ? 'repair' : 'write' };
 }
 
 /** After the plan has been carried out. */
 export function describeFile(
-  { byHolding, copies, held, claims, restart }: FileFacts,
-  { holding, content }: FilePlan,
+  { byHolding, held, claims, restart }: FileFacts,
+  { holding, content, copies }: FilePlan,
   isReloadDue: boolean,
+  repairsInLastHour: number,
 ): Partial<TokenFileState> {
+  if (isReloadDue && restart !== 'never' && repairsInLastHour > RESTARTS_PER_HOUR)
+    return { state: 'drifted', problem: 'managed_file_reverted' };
   const isCurrent = byHolding.get(wantedOf(held))?.content.equals(content) === true;
   const isWrapped = claims.some(({ kind }) => kind === 'reads');
   const isDue = isReloadDue || (!isCurrent && restart !== 'never' && !isWrapped);

@@ -8,6 +8,7 @@ import { printable } from '@rollcall/core/wording';
 import { readDropIns } from '../agent-config.ts';
 import type { ConfigFile } from '../config-files.ts';
 import { loadAgent } from '../optional-package.ts';
+import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import { allowWrites, forbidWrites, isSandboxed } from './agent-sandbox.ts';
 import { removeService } from './change-service.ts';
@@ -71,6 +72,7 @@ export async function planManagedFile(
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
   if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
 
+  assertRestartable(setup, path, settings);
   const secrets = [...found.keys()];
   const dropIns = secrets
     .filter((secret) => Object.keys(settings).length > 0 || !managed.includes(secret))
@@ -81,8 +83,32 @@ export async function planManagedFile(
       validate(setup, others, { file, text });
       return { path: file, text };
     });
+  const link =
+    path === resolve(wanted.path)
+      ? []
+      : ['  A link leads there. If it changes, as in a new release, connect the file again.'];
   const sandbox = isSandboxed(setup, path) ? ['  The agent restarts once, to get write access to that folder.'] : [];
-  return { path, secrets, dropIns, lines: [`Keep ${printable(path)} up to date:`, ...found.values(), ...sandbox] };
+  return {
+    path,
+    secrets,
+    dropIns,
+    lines: [`Keep ${printable(path)} up to date:`, ...found.values(), ...link, ...sandbox],
+  };
+}
+
+function assertRestartable(setup: AgentSetup, path: string, settings: Settings): void {
+  const unit = settings['restart_unit'] ?? settings['reload_unit'];
+  if (unit === undefined) return;
+  if (/\/systemd\/system\//.test(path))
+    throw usageError(
+      'a restart does not read a unit file again',
+      'Move the secret to an EnvironmentFile, and connect that.',
+    );
+  if (entriesOf(setup, path).some(({ reload }) => reload?.by === 'unit' && reload.unit !== unit))
+    throw usageError(
+      'this file already restarts or reloads another unit',
+      'Remove it first with `rollcall service remove FILE`. For both units, connect each by its name, or name a target.',
+    );
 }
 
 function describeCopies({ secret, versions }: HeldSecret, copies: readonly Copy[]): string {

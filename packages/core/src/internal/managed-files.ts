@@ -2,5 +2,6 @@
 export * from '../managed-files/choose-holding.ts';
 export { digestOf, type Earlier, isDistinct } from '../managed-files/places.ts';
 export * from '../managed-files/rewrite.ts';
+export type { Sought } from '../managed-files/slots.ts';
 export type { Escapes } from '../managed-files/spelling.ts';
 export * from '../managed-files/value.ts';

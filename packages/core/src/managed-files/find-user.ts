@@ -4,7 +4,8 @@ import { leadOf, nameAt } from './places.ts';
 import { findSpelled, type Spelled } from './spelling.ts';
 
 const OPTION = /^(?:-u|-U|--user|--username)$/;
-const OF_SYSTEM = /\b(?:sudo|runuser)\s+(?:-\w\s+)*-u\s*$/;
+/** These name a user of the operating system. */
+const OF_SYSTEM = /\b(?:sudo|runuser|exec|run)\s+(?:--?\w+\s+)*(?:-u|--user)[\s=]*$|^User=$/;
 const COMMENT = /^\s*(?:#|;|\/\/)/;
 const SECTION = /^\s*(?:\[|---|- )/;
 
@@ -13,29 +14,46 @@ const SECTION = /^\s*(?:\[|---|- )/;
  * because a tool may write back only the user or only the password.
  */
 export function findUser(text: string, password: Spelled, users: readonly string[]): Spelled | undefined {
-  const candidates = [...new Set(users)]
-    .flatMap((user) => (user === '' ? [] : findSpelled(text, user)))
-    .filter(
-      ({ from, to }) =>
-        (to <= password.from || from >= password.to) &&
-        !/[\w.-]/.test(text.charAt(to)) &&
-        /(?:^|[^\w.-]|\s-[uU]|:-)$/.test(leadOf(text, from)) &&
-        isInComment(text, from) === isInComment(text, password.from),
-    );
-  const name = nameAt(text, password.from);
-  const isSetting = ({ from }: Spelled): boolean =>
-    (['user', 'id'] as const).some((role) => namesFor(role, { [nameAt(text, from)]: '' }, name).length > 0);
-  const isOption = ({ from }: Spelled): boolean =>
-    OPTION.test(nameAt(text, from)) && !OF_SYSTEM.test(leadOf(text, from));
+  const mentions = [...new Set(users)].flatMap((user) => findMentions(text, password, user));
   const linesTo = ({ from }: Spelled): string[] => linesBetween(text, from, password.from);
-  const rules: readonly ((user: Spelled) => boolean)[] = [
+  const rules: readonly ((user: Mention) => boolean)[] = [
     ({ to }) => to + 1 === password.from && text[to] === ':',
-    (user) => (isSetting(user) || isOption(user)) && linesTo(user).length === 1,
-    (user) => isSetting(user) && isOneSection(linesTo(user)),
-    isOption,
+    (user) => (user.isSetting || user.isOption) && linesTo(user).length === 1,
+    (user) => user.isSetting && isOneSection(linesTo(user)),
+    (user) => user.isOption,
   ];
-  const [user, another] = rules.map((rule) => candidates.filter(rule)).find(({ length }) => length > 0) ?? [];
+  const [user, another] = rules.map((rule) => mentions.filter(rule)).find(({ length }) => length > 0) ?? [];
   return another === undefined ? user : undefined;
+}
+
+/** The places that name this user without a password of their own, so that they may rely on this one. */
+export function findUnpaired(text: string, password: Spelled, user: string): Spelled[] {
+  const hasPassword = ({ from }: Spelled): boolean =>
+    findSpelled(text, nameAt(text, password.from)).some(({ to }) => isOneSection(linesBetween(text, from, to)));
+  const isInUrl = ({ from, to }: Spelled): boolean => text.endsWith('://', from) && text.startsWith(':$', to);
+  return findMentions(text, password, user).filter(
+    (one) => one.isOption || isInUrl(one) || (one.isSetting && !hasPassword(one)),
+  );
+}
+
+interface Mention extends Spelled {
+  /** Its name matches that of the password. */
+  readonly isSetting: boolean;
+  readonly isOption: boolean;
+}
+
+function findMentions(text: string, password: Spelled, user: string): Mention[] {
+  const ofPassword = nameAt(text, password.from);
+  return (user === '' ? [] : findSpelled(text, user)).flatMap((found) => {
+    const { from, to } = found;
+    const [lead, name] = [leadOf(text, from), nameAt(text, from)];
+    const isWord = !/[\w.-]/.test(text.charAt(to)) && /(?:^|[^\w.-]|\s-[uU]|:-)$/.test(lead);
+    const isApart = to <= password.from || from >= password.to;
+    if (!isWord || !isApart || OF_SYSTEM.test(lead) || COMMENT.test(lead) !== isInComment(text, password.from))
+      return [];
+    const isSetting = (['user', 'id'] as const).some((role) => namesFor(role, { [name]: '' }, ofPassword).length > 0);
+    return { ...found, isSetting: isSetting && ofPassword !== '', isOption: OPTION.test(name) };
+  });
 }
 
 export function isInComment(text: string, at: number): boolean {

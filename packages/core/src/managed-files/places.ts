@@ -26,8 +26,8 @@ export function digestOf(spelled: string): string {
 }
 
 /** Whether the secret cannot be in a file by chance, as the password `wordpress` is. */
-export function isDistinct({ secret, user, rest = [] }: Value): boolean {
-  return secret.length >= DISTINCT_CHARACTERS && secret !== user && !rest.includes(secret);
+export function isDistinct({ secret, user, rest = [] }: Value, characters: number = DISTINCT_CHARACTERS): boolean {
+  return secret.length >= characters && secret !== user && !rest.includes(secret);
 }
 
 /** In the order of the text. */

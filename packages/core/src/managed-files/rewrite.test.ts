@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseKeyList } from '../uses/key-list.ts';
-import { findCopies, rewrite, type Sought } from './rewrite.ts';
+import { findCopies, rewrite } from './rewrite.ts';
+import type { Sought } from './slots.ts';
 import type { Value } from './value.ts';
 
 const [OLD, NEW] = ['old0123456789abcdefghij', 'rcf_New-0123456789abcdefghijklmn'];
@@ -12,7 +13,7 @@ const [app, appB] = [
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 
 function replace(text: string, from: Value, to: Value, more: Partial<Sought> = {}, other?: Value): string {
-  return rewrite(Buffer.from(text), { values: [from], ...more }, to, other).toString();
+  return rewrite(Buffer.from(text), { values: [from], path: '/etc/app', ...more }, to, other).toString();
 }
 
 function refusal(act: () => unknown): unknown {
@@ -41,10 +42,11 @@ const logins: Record<string, string> = {
   JDBC: 'url=jdbc:postgresql://db/app?user=«user»&password=«password»',
   'wp-config.php':
     "<?php\ndefine( 'DB_NAME', 'app' );\n\n/** User */\ndefine( 'DB_USER', '«user»' );\n\n/** Password */\ndefine( 'DB_PASSWORD', '«password»' );",
-  'my.cnf': '[mysqld]\nuser = app\n[client]\npassword = «password»\n# user = app\ndatabase=app\nuser = «user»',
-  YAML: 'db:\n  username: «user»\n  host: db\n  port: 1\n  password: "«password»"\ncache:\n  username: app',
-  'YAML list': 'dbs:\n- user: app\n  password: x\n- user: «user»\n  password: «password»\n- user: app',
-  JSON: '{\n  "db": {\n    "user": "«user»",\n    "password": "«password»"\n  },\n  "user": "app"\n}',
+  'my.cnf':
+    '[other]\nuser = app\npassword = x\n[client]\npassword = «password»\n# user = app\ndatabase=app\nuser = «user»',
+  YAML: 'db:\n  username: «user»\n  host: db\n  port: 1\n  password: "«password»"\ncache:\n  username: app\n  password: x',
+  'YAML list': 'dbs:\n- user: app\n  password: x\n- user: «user»\n  password: «password»\n- name: app',
+  JSON: '{\n  "db": {\n    "user": "«user»",\n    "password": "«password»"\n  },\n  "name": "app"\n}',
   XML: '<db>\n  <user>«user»</user>\n  <password>«password»</password>\n</db>',
   Python: "DATABASES = {\n  'NAME': 'app',\n  'USER': '«user»',\n  'PASSWORD': '«password»',\n}",
   cron: '0 3 * * * app sudo -u app mysqldump -u«user» -p«password» app',
@@ -85,11 +87,25 @@ describe('a login', () => {
     [`PASSWORD=${OLD}`, 'no single user'],
     [`[a]\nuser=app\n[b]\npassword=${OLD}`, 'no single user'],
     [`user=app\nusername=app\npassword=${OLD}`, 'no single user'],
+    [`User=app\nEnvironment=PASSWORD=${OLD}`, 'no single user'],
+    [`docker exec -u app db env PGPASSWORD=${OLD} psql`, 'no single user'],
+    [`PGUSER=app\nPGPASSWORD=${OLD}\npg_dump -U app`, 'line 3 names it again'],
+    [`DB_USER=app\nDB_PASS=${OLD}\nURL=mysql://app:$DB_PASS@db`, 'line 3 names it again'],
+    [`[client]\nuser=app\npassword=${OLD}\n[mysqldump]\nuser=app`, 'line 5 names it again'],
     [`URL=postgres://app:${OLD}@db:5432`, 'names no database'],
   ])('cannot change its user in %j, but can change its password', (text, cause) => {
     expect(refusal(() => replace(text, app, appB))).toContain(cause);
     expect(replace(text, app, { ...appB, user: 'app' })).toBe(text.replace(OLD, NEW));
   });
+
+  it.each([`amqp://app:${OLD}@mq`, `postgres://admin:${OLD}@db/app`, `MAIL_PASSWORD=${OLD}`])(
+    'is refused beside another login with its password: %s',
+    (other) => {
+      const [text, next] = [`A=postgres://app:${OLD}@db/app`, { ...app, secret: NEW, system: 'postgres' } as const];
+      expect(refusal(() => replace(`${text}\n${other}`, app, next))).toContain('line 2: another login');
+      expect(replace(text, app, next)).toContain(NEW);
+    },
+  );
 
   it('is refused if another of its fields would stay behind', () => {
     const [text, from] = [`SID=first\nTOKEN=${OLD}`, { ...token(OLD), rest: ['first'] }];
@@ -110,10 +126,11 @@ describe('a token', () => {
     'A=https://h/?t=pa%24s%27w%2frd%25%260123456789%C3%BC',
     `Environment="A=pa$s'w/rd%%&0123456789ü"`,
   ])('gets its spelling back after a rollback: %s', (text) => {
-    const escapes = findCopies(Buffer.from(text), { values: [odd] }).map((copy) => copy.escapes);
+    const copies = findCopies(Buffer.from(text), { values: [odd] });
+    const [escapes, earlier] = [copies.map((copy) => copy.escapes), copies.flatMap(({ words }) => words)];
     const rotated = replace(text, odd, token(NEW));
     expect(rotated).toBe(text.replace(/pa.*(?:ü|%BC)/, NEW));
-    expect(replace(rotated, token(NEW), odd, { escapes })).toBe(text);
+    expect(replace(rotated, token(NEW), odd, { escapes, earlier })).toBe(text);
   });
 
   it.each([
@@ -127,6 +144,12 @@ describe('a token', () => {
 
   it.each([...'"\'`$\\;|&<>(){}#%*, \n'])('cannot bring %j into a file', (mark) => {
     expect(refusal(() => replace(`A=${OLD}`, token(OLD), token(`${NEW}${mark}x`)))).toContain('may need an escape');
+  });
+
+  it('may have its marks in another order only within single quotes', () => {
+    const [from, to] = [token(`(${OLD})$`), token(`$(${NEW})`)];
+    expect(refusal(() => replace(`A="${from.secret}"`, from, to))).toContain('may need an escape');
+    expect(replace(`A='${from.secret}'`, from, to)).toBe(`A='${to.secret}'`);
   });
 
   it('is not replaced inside a longer word', () => {

@@ -15,6 +15,9 @@ export interface Spelled {
 const ALPHANUMERIC = /[A-Za-z\d]/;
 const HARMLESS_IN_URL = /[\w.~-]/;
 const HARMLESS = /[\w.~+/=:@-]/;
+const HARMLESS_IN_QUOTES = /[\w.~+/=:@!#$%^&*()|-]/;
+const IN_SINGLE_QUOTES = /^\s*(?:export )?\w+='(?:\[")?$/;
+const IN_URL = /(?<!jdbc:(?:mariadb|sqlserver)):\/\/[^\s"']*$/;
 const NAMED: Readonly<Record<string, readonly string[]>> = {
   '&': ['&amp;'],
   '<': ['&lt;'],
@@ -52,14 +55,33 @@ function formsOf(mark: string): string[] {
   return [...coded, `&#${mark.charCodeAt(0)};`, ...(NAMED[mark] ?? []), `\\${mark}`, ...doubled, mark];
 }
 
-/** `percent` is set within a URL, and begins an escape there. Returns `undefined` for a mark that cannot be written. */
-export function spell(value: string, escapes: Escapes, percent?: string): string | undefined {
-  const start = /(\\?%+)[\da-f]{2}/i.exec(Object.values(escapes).join(' '))?.[1] ?? percent;
-  const characters = [...toBytes(value)].map((one) => {
-    const isHarmless = (start === undefined ? HARMLESS : HARMLESS_IN_URL).test(one);
-    return escapes[one] ?? (isHarmless ? one : start && start + hexOf(one));
-  });
-  return characters.includes(undefined) ? undefined : characters.join('');
+export interface Surroundings {
+  readonly escapes: Escapes;
+  /** The line before the value. */
+  readonly lead: string;
+  readonly path: string | undefined;
+  /** Whether the file has had exactly this text. */
+  readonly hadIt: (spelled: string) => boolean;
+}
+
+/** Returns `undefined` if a mark cannot be written safely. */
+export function spell(value: string, { escapes, lead, path, hadIt }: Surroundings): string | undefined {
+  const inUrl = IN_URL.test(lead) ? percentIn(path) : undefined;
+  const percent = /(\\?%+)[\da-f]{2}/i.exec(Object.values(escapes).join(' '))?.[1] ?? inUrl;
+  const harmless = path === undefined ? /./ : IN_SINGLE_QUOTES.test(lead) ? HARMLESS_IN_QUOTES : HARMLESS;
+  const write = (one: string): string =>
+    escapes[one] ?? (percent === undefined || HARMLESS_IN_URL.test(one) ? one : percent + hexOf(one));
+  const characters = toBytes(value).split('');
+  const spelled = characters.map(write).join('');
+  const bare = characters.filter((one) => write(one) === one && !harmless.test(one));
+  // In another order, the marks of the first value could mean something: `$(`.
+  return bare.length === 0 || (hadIt(spelled) && bare.every((one) => one in escapes)) ? spelled : undefined;
+}
+
+/** For cron and systemd, a percent sign has a meaning of its own. */
+function percentIn(path = ''): string {
+  if (/\/crontab$|\/cron\.d\/|\/spool\/cron\//.test(path)) return '\\%';
+  return /\.service$|\.service\.d\/.*\.conf$/.test(path) ? '%%' : '%';
 }
 
 function literally(text: string): string {

@@ -1,7 +1,7 @@
 /** The parts of a version that can differ in a file. */
 import { namesFor } from '../issuers/field-names.ts';
 import { secretOf } from '../issuers/fields.ts';
-import { loginIn, namedOf } from '../issuers/login.ts';
+import { type Database, loginIn, namedOf, systemOf } from '../issuers/login.ts';
 import { secretIn } from '../issuers/shaped.ts';
 
 export interface Value {
@@ -10,6 +10,7 @@ export interface Value {
   readonly user: string;
   /** The remaining fields, which Rollcall does not replace. */
   readonly rest?: readonly string[];
+  readonly system?: Database | undefined;
 }
 
 export function valueIn(token: string): Value {
@@ -18,5 +19,5 @@ export function valueIn(token: string): Value {
   const [id = ''] = namesFor('id', named.members, named.secret);
   const user = loginIn(named).user || (named.members[id] ?? '');
   const rest = Object.values(named.members).filter((text) => text !== user && secretIn(text) !== secret);
-  return { secret, user, rest };
+  return { secret, user, rest, system: systemOf(token) };
 }

@@ -2,7 +2,7 @@
  * Replaces the process of the command line. A job takes its place, so signals, terminal and exit status need no
  * forwarding. A daemon gets the wrapper, which starts without the memory of the command line.
  */
-import { accessSync, constants, readlinkSync, statSync } from 'node:fs';
+import { accessSync, constants, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { constants as system } from 'node:os';
 import { extname, resolve } from 'node:path';
 import { isSea } from 'node:sea';
@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { RollcallError } from '@rollcall/core/errors';
 import { fillArguments, hasLiteral, hasPlaceholder } from '../credentials/arguments.ts';
 import { environmentOf } from '../credentials/environment.ts';
-import { type Variables, withStandIns, withVersions } from '../credentials/inherited.ts';
+import { findOmitted, type Variables, withStandIns, withVersions } from '../credentials/inherited.ts';
 import { MARK_VARIABLE } from '../credentials/marks.ts';
 import type { RunPlan } from '../plan.ts';
 import type { ProcessTemplate } from './files/process-template.ts';
@@ -25,11 +25,18 @@ const WRAPPER_NAME = 'rollcall-run';
 
 /** Returns only if the program cannot be executed. */
 export function launch(plan: RunPlan, template?: ProcessTemplate): void {
-  const credentials = plan.secrets.map((secret) => takeCredential(secret));
+  const accepted = plan.secrets.map((secret) => readTokens(secret)?.accept.map(({ token }) => token) ?? []);
+  const files = plan.files?.flatMap((path) => attempt(() => readFileSync(path)) ?? []);
+  const credentials = plan.secrets.map((secret, at) => {
+    const taken = takeCredential(secret);
+    return {
+      ...taken,
+      omits: files && findOmitted(taken, accepted[at] ?? [], { ...plan, variables: process.env, files }),
+    };
+  });
   const variables = environmentOf(credentials, process.env[MARK_VARIABLE]);
   // A daemon gets its own rendering later, and this one only finds mistakes.
   const rendering = credentials[0] && template?.open(credentials[0], plan.command);
-  const accepted = plan.secrets.map((secret) => readTokens(secret)?.accept.map(({ token }) => token) ?? []);
   // A unit may still load the old token, which would stay in the wrapper as a stray copy.
   for (const name of Object.keys(variables)) if (name !== MARK_VARIABLE) delete process.env[name];
   const { variables: inherited, standIns } = withStandIns(process.env, plan.files ? accepted : []);
@@ -44,7 +51,8 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
     execute(plan.command[0], command);
     return;
   }
-  setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify({ ...plan, standIns }) });
+  const secrets = plan.secrets.map((secret, at) => ({ ...secret, omits: credentials[at]?.omits }));
+  setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify({ ...plan, secrets, standIns }) });
   // The arguments are only for `ps`.
   execute(process.execPath, [WRAPPER_NAME, ...wrapperScript(), ...process.argv.slice(2)]);
   throw new RollcallError('run_unsupported');

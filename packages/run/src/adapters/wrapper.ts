@@ -7,6 +7,7 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { CLAIM_IDS, describeStartFailure, readAgentAnswer, toProgramClaims } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { chooseToken } from '../credentials/choose-token.ts';
+import { withVersions } from '../credentials/inherited.ts';
 import { type Address, PORT_PLACEHOLDER, type Port, type RunPlan, type Token } from '../plan.ts';
 import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
 import { CANNOT_START, waitLimitMs } from '../supervisor/restart.ts';
@@ -163,7 +164,7 @@ export class Wrapper {
         return this.#tell({
           type: 'answered',
           answer: survive(() => this.#askAgent()) ?? NO_AGENT,
-          cannotStart: !this.#canRender(),
+          cannotStart: survive(() => this.#rehearseStart()) === undefined,
         });
       case 'start':
         return this.#start(action.run, action.wayBack);
@@ -208,10 +209,15 @@ export class Wrapper {
     return readAgentAnswer(claims, this.#state.settings.id);
   }
 
-  #canRender(): boolean {
-    const [template, file] = [this.#template, this.#state.files[0]];
-    const next = chooseToken(file);
-    return !template || !next || survive(() => template.render({ ...next, list: file?.list })) !== undefined;
+  /** Throws what would otherwise fail only after the old process has stopped. */
+  #rehearseStart(): true {
+    const { files } = this.#state;
+    const next = files.flatMap((file) => chooseToken(file) ?? []);
+    if (next[0] === undefined || next.length < files.length) return true;
+    this.#template?.render({ ...next[0], list: files[0]?.list });
+    withVersions(process.env, this.#plan.standIns ?? [], next);
+    for (const [at, token] of next.entries()) this.#files[at]?.assertManaged(token);
+    return true;
   }
 
   async #start(run: number, wayBack: readonly number[] | undefined): Promise<void> {
@@ -255,7 +261,8 @@ export class Wrapper {
     for (const [at, file] of found.entries()) {
       if (!file) continue;
       if (this.#state.purpose === 'switch') return file.path;
-      credentials.splice(at, 1, this.#take(at, file.version))[0]?.claims.close();
+      if (file.holding === undefined) warn('run_file_outdated', file.path);
+      else credentials.splice(at, 1, this.#take(at, file.holding))[0]?.claims.close();
       this.#files[at]?.follow(credentials[at]);
     }
     return undefined;

@@ -43,6 +43,7 @@ export function environmentOf(
     const all = list ? keyVariables(list, own, token, others) : variablesOf(token, own);
     // The variables of a client library can describe only one login, so a further one gets only its URL.
     for (const [name, value] of format && described.has(format) ? all.slice(0, 1) : all) {
+      if (credential.omits?.includes(prefix + name)) continue;
       if (variables.has(prefix + name)) {
         const hint = 'Give each secret its own variable: --secret VARIABLE=NAME.';
         throw new RollcallError('usage', { reason: `the variable ${prefix + name} would be set twice`, hint });

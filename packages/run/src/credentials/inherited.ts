@@ -2,13 +2,33 @@
  * A unit loads a managed file into variables, and some have the secret under a name that Rollcall does not set. The wrapper
  * keeps those with a stand-in, so that it has no stray copy, and gives each process its own version there.
  */
-import { findCopies, rewrite, valueIn } from '@rollcall/core/internal/managed-files';
+import { findCopies, mask, rewrite, valueIn } from '@rollcall/core/internal/managed-files';
+import { fieldsOf } from '@rollcall/core/issuers';
 import type { StandIn } from '../plan.ts';
-import type { Credential } from './environment.ts';
+import { type Credential, environmentOf } from './environment.ts';
+import { MARK_VARIABLE } from './marks.ts';
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
 const SEPARATOR = '\0\n';
+
+/**
+ * A host may use a login with another address than the import had, such as that of a replica. So if the program already gets
+ * the login from its variables or files, Rollcall sets only the missing variables that its arguments need.
+ */
+export function findOmitted(
+  credential: Credential,
+  accepted: readonly string[],
+  { variables, files, command }: { variables: Variables; files: readonly Buffer[]; command: readonly string[] },
+): string[] {
+  if (fieldsOf(credential.token) === undefined) return [];
+  const names = Object.keys(environmentOf([credential], undefined)).filter((name) => name !== MARK_VARIABLE);
+  const hasIt = (text: Buffer): boolean => findCopies(text, { values: accepted.map(valueIn) }).length > 0;
+  // Otherwise an inherited variable has a version that has ended, and must not stay.
+  const isSupplied = hasIt(toText(variables)) || (files.some(hasIt) && !names.some((name) => name in variables));
+  const isNeeded = (name: string): boolean => !(name in variables) && command.join().includes(`{rollcall:${name}}`);
+  return isSupplied ? names.filter((name) => !isNeeded(name)) : [];
+}
 
 /** `tokens` has the accepted versions of each secret. */
 export function withStandIns(
@@ -20,7 +40,7 @@ export function withStandIns(
     const sought = { values: accepted.map(valueIn) };
     const copies = findCopies(text, sought);
     const value = { secret: `rollcall0stand0in${at}`, user: copies[0]?.words[0]?.user ?? '' };
-    text = rewrite(text, sought, value);
+    text = mask(text, sought, value.secret);
     return { ...value, escapes: copies.map(({ escapes }) => escapes) };
   });
   return { variables: fromText(text), standIns };
@@ -29,7 +49,7 @@ export function withStandIns(
 export function withVersions(
   variables: Variables,
   standIns: readonly StandIn[],
-  credentials: readonly Credential[],
+  credentials: readonly Pick<Credential, 'token' | 'only'>[],
 ): Variables {
   let text = toText(variables);
   for (const [at, standIn] of standIns.entries()) {

@@ -7,11 +7,12 @@ import { access, type FileHandle, lstat, open, readlink, rename, rm } from 'node
 import { basename, dirname } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
-import { copyAttributes } from '@rollcall/run/internal/run-files';
+import { copyAttributes, isUnwritten } from '@rollcall/run/internal/run-files';
 import type { OpenFile } from '../../managed-files/managed-destination.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
 import { type InTurn, takeTurns } from '../../stores/take-turns.ts';
 
+const READ = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const CAUSES: Readonly<Record<string, string>> = {
   ELOOP: 'its path has a symbolic link',
   ENOENT: 'it does not exist',
@@ -36,7 +37,7 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   const within = `/proc/self/fd/${folder.fd}`;
   if ((await readlink(within)) !== dirname(path)) throw unusable('ELOOP');
   const own = `${within}/${basename(path)}`;
-  await using file = await open(own, constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  await using file = await open(own, READ);
   const stats = await file.stat({ bigint: true });
   if (!stats.isFile()) throw unusable('it is not a regular file');
   if (stats.nlink > 1n) throw unusable('it has a second name, which would keep the old version');
@@ -52,6 +53,9 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
       await rm(temporary, { force: true });
       try {
         await writeLike(temporary, content, file, stats);
+        await using control = await open(temporary, READ);
+        // The rest of that process's output would be lost. The control shows whether this file system can tell.
+        if (!isUnwritten(file.fd) && isUnwritten(control.fd)) throw unusable('another process is writing to it');
         const now = await lstat(own, { bigint: true });
         if (now.ino !== stats.ino || now.ctimeNs !== stats.ctimeNs || now.size !== stats.size) return false;
         await rename(temporary, own);

@@ -1,12 +1,19 @@
 /** The managed files of `--file`. The wrapper asks the agent for a version there, and reads the files to see that it has come. */
 import { readFileSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { RollcallError } from '@rollcall/core/errors';
 import { fileIdOf, findCopies, rewrite, valueIn } from '@rollcall/core/internal/managed-files';
 import type { Claim } from '@rollcall/core/internal/run';
 import { holdingOfToken } from '../../credentials/choose-token.ts';
 import type { RunSecret, Token, Tokens } from '../../plan.ts';
 import { type HeldClaims, openClaims, readClaims } from './claim-locks.ts';
 import { attempt, readTokens } from './usable-files.ts';
+
+export interface Outdated {
+  readonly path: string;
+  /** What it has instead, if that is accepted. */
+  readonly holding: number | undefined;
+}
 
 const WAIT_MS = 10_000;
 const LOOK_MS = 25;
@@ -32,21 +39,35 @@ export class ProgramFiles {
     this.#claim();
   }
 
-  /** Resolves to a file that still has another accepted version, if there is one. */
-  async request(token: Token): Promise<{ readonly path: string; readonly version: number } | undefined> {
+  /** Throws `run_file_outdated` if a file has another version, and no agent would change that. */
+  assertManaged(token: Token): void {
+    const stuck = this.#listOutdated(token).find(({ path }) => !this.#isManaged(path));
+    if (stuck !== undefined) throw new RollcallError('run_file_outdated', { cause: stuck.path });
+  }
+
+  /** Resolves to a file that has not got this version. */
+  async request(token: Token): Promise<Outdated | undefined> {
     this.#awaited = token;
     this.#claim();
-    const listBehind = (): string[] => this.#listPaths().filter((path) => this.#has(path, token) === false);
     const endMs = performance.now() + WAIT_MS;
-    while (listBehind().some((path) => this.#isManaged(path)) && performance.now() < endMs) await sleep(LOOK_MS);
+    while (this.#listOutdated(token).some(({ path }) => this.#isManaged(path)) && performance.now() < endMs)
+      await sleep(LOOK_MS);
     [this.#awaited, this.#running] = [undefined, token];
     this.#claim();
-    const others = readTokens(this.#secret)?.accept.filter(({ version }) => version !== token.version) ?? [];
-    const hasOther = (path: string, other: Token): boolean =>
-      [other, { ...other, other: token }].some((one) => this.#has(path, one));
-    return listBehind().flatMap((path) =>
-      others.filter((one) => hasOther(path, one)).map((one) => ({ ...one, path })),
-    )[0];
+    return this.#listOutdated(token)[0];
+  }
+
+  /** An unmanaged file without any version is there for another secret. */
+  #listOutdated(token: Token): Outdated[] {
+    const tokens = readTokens(this.#secret);
+    return this.#listPaths().flatMap((path) => {
+      // Otherwise the program cannot read it either, as when only systemd does.
+      const content = attempt(() => readFileSync(path));
+      if (content === undefined || hasToken(content, token, tokens)) return [];
+      const holdings = tokens?.accept.flatMap((one) => [one, ...tokens.accept.map((other) => ({ ...one, other }))]);
+      const found = holdings?.find((one) => hasToken(content, one, tokens));
+      return found !== undefined || this.#isManaged(path) ? { path, holding: found && holdingOfToken(found) } : [];
+    });
   }
 
   #claim(): void {
@@ -62,16 +83,10 @@ export class ProgramFiles {
   #isManaged(path: string): boolean {
     return readClaims(this.#secret.path).some(({ kind, id }) => kind === 'manages' && id === fileIdOf(path));
   }
-
-  /** `undefined` if the program cannot read the file either, as when only systemd does. */
-  #has(path: string, token: Token): boolean | undefined {
-    const content = attempt(() => readFileSync(path));
-    return content && attempt(() => hasToken(content, token, readTokens(this.#secret))) === true;
-  }
 }
 
-function hasToken(content: Buffer, token: Token, tokens: Tokens | undefined): boolean {
-  const sought = { values: (tokens?.accept ?? [token]).map((one) => valueIn(one.token)), list: tokens?.list };
-  const wanted = rewrite(content, sought, valueIn(token.token), token.other && valueIn(token.other.token));
-  return findCopies(content, sought).length > 0 && wanted.equals(content);
+function hasToken(content: Buffer, { token, other }: Token, tokens: Tokens | undefined): boolean {
+  const sought = { values: (tokens?.accept ?? [{ token }]).map((one) => valueIn(one.token)), list: tokens?.list };
+  const wanted = attempt(() => rewrite(content, sought, valueIn(token), other && valueIn(other.token)));
+  return wanted?.equals(content) === true && findCopies(content, sought).length > 0;
 }

@@ -1,0 +1,35 @@
+import { encodeCredential } from '@rollcall/core/issuers';
+import { expect, it } from 'vitest';
+import { environmentOf } from './environment.ts';
+import { findOmitted, type Variables, withStandIns, withVersions } from './inherited.ts';
+
+const loginOf = (user: string, password: string) =>
+  encodeCredential({ user, password, host: 'primary', port: '5432', dbname: 'shop', parameters: '' });
+const [first, second] = [loginOf('app', 'first/password-0123'), loginOf('app_b', 'second-password-0123')];
+const AT_REPLICA = 'postgres://app:first%2Fpassword-0123@replica/shop';
+
+function start(variables: Variables, token: string, files: Buffer[] = [], command = ['app']): Variables {
+  const credential = { secret: 'db', path: '/db', agentPath: '/db', variable: 'DATABASE_URL', version: 1, token };
+  const omits = findOmitted(credential, [first, second], { variables, files, command });
+  const kept = withStandIns(variables, [[first, second]]);
+  expect(JSON.stringify(kept)).not.toContain('password-0123');
+  const { ROLLCALL_RUN: _, ...own } = environmentOf([{ ...credential, omits }], undefined);
+  return { ...withVersions(kept.variables, kept.standIns, [credential]), ...own };
+}
+
+it('gives an inherited login each version, at the address that this host uses', () => {
+  const variables = { DATABASE_URL: AT_REPLICA, OTHER: 'a=b\nc', EMPTY: '' };
+  expect(start(variables, first)).toEqual(variables);
+  expect(start(variables, second)['DATABASE_URL']).toBe('postgres://app_b:second-password-0123@replica/shop');
+});
+
+it('overrides no login that the program reads from its file, unless an argument needs it', () => {
+  const files = [Buffer.from(`DATABASE_URL=${AT_REPLICA}`)];
+  expect(start({}, second, files)).toEqual({});
+  expect(start({}, second, files, ['app', '{rollcall:PGUSER}'])).toEqual({ PGUSER: 'app_b' });
+});
+
+it('replaces a variable whose version has ended', () => {
+  const started = start({ DATABASE_URL: 'postgres://app:ended@primary/shop' }, second, [Buffer.from(AT_REPLICA)]);
+  expect(started['DATABASE_URL']).toContain('app_b:second');
+});
