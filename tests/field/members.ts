@@ -1,4 +1,5 @@
 import { firstOf } from '../e2e/harness/sweep.ts';
+import { adopt } from './adopt/member.ts';
 import { aria2 } from './aria2/member.ts';
 import { django } from './django/member.ts';
 import { etcd } from './etcd/member.ts';
@@ -15,6 +16,7 @@ import { webhook } from './webhook/member.ts';
 /** By the names of their folders. */
 export const members: ReadonlyMap<string, Member> = new Map([
   ['django', django],
+  ['adopt', adopt],
   ['sessions', sessions],
   ['fernet', fernet],
   ['node-exporter', nodeExporter],

@@ -1,5 +1,5 @@
 /** Machines with systemd and Rollcall's package, on a network without a route out. `control` shares the test's interfaces. */
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootRoot, check, type Machine } from '../../e2e/package/machines.ts';
 
@@ -8,6 +8,7 @@ export interface Host extends Machine {
   readonly address: string;
   /** Copies a file or folder of the repository to the host. */
   copy(from: string, to: string): void;
+  read(path: string): string;
 }
 
 export interface HostsPlan {
@@ -44,7 +45,7 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
     const copy: Host['copy'] = (from, to) => cpSync(from, join(disk, to), { recursive: true });
     copy(plan.deb, '/root/rollcall.deb');
     await machine.run('dpkg -i rollcall.deb; rm rollcall.deb');
-    return { ...machine, name, address, copy };
+    return { ...machine, name, address, copy, read: (path) => readFileSync(join(disk, path), 'utf8') };
   };
   const booting = [boot('control', 0), ...plan.hosts.map((name, at) => boot(name, at + 1))] as const;
   // If one fails, the others must still register their cleanup.

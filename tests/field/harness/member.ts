@@ -8,6 +8,8 @@ export interface Member {
   readonly condaPackages?: readonly string[];
   /** The hosts besides `control`, which has the hub. */
   readonly hosts: readonly string[];
+  /** The member runs `hub init` and joins the hosts itself. */
+  readonly startsHub?: true;
   /** Deploys the system, rotates its secrets, and passes each result to `site.report`. `isShort` asks for one rotation. */
   readonly run: (site: Site, isShort: boolean) => Promise<void>;
 }

@@ -18,7 +18,7 @@ const report = (...more: readonly Row[]): void => void rows.push(...more);
 
 try {
   await using cleanup = new AsyncDisposableStack();
-  const plan = { hosts: member.hosts, image, deb, dir, logs, say, report, signal: stopping.signal };
+  const plan = { ...member, image, deb, dir, logs, say, report, signal: stopping.signal };
   await member.run(await startSite(plan, cleanup), size === 'short');
 } catch (error) {
   say(String(error));

@@ -2,6 +2,7 @@
 import { receiveWebhooks } from '../../../scripts/surface/receive-webhooks.ts';
 import { type Nothing, NotYet, waitUntil } from '../../e2e/harness/wait-until.ts';
 import { bootHosts, type Host, type HostsPlan } from './hosts.ts';
+import type { Member } from './member.ts';
 
 /** A line of the table. One without a bound only informs. */
 export interface Row {
@@ -17,7 +18,7 @@ export interface Notification {
   readonly data: { readonly secret?: string; readonly phase?: string; readonly reason?: string };
 }
 
-export interface SitePlan extends HostsPlan {
+export interface SitePlan extends HostsPlan, Pick<Member, 'startsHub'> {
   readonly say: (text: string) => void;
   readonly report: (...rows: readonly Row[]) => void;
   readonly signal: AbortSignal;
@@ -51,20 +52,10 @@ export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): 
   control.write('/etc/rollcall/webhook-url', receiver.url);
   control.write('/etc/rollcall/webhook-secret', receiver.secret);
   control.write('/root/settings', HUB_SETTINGS);
-  const joinToken = await control.run(`
+  await control.run(`
     chown rollcall /etc/rollcall/webhook-*; chmod 600 /etc/rollcall/webhook-*
-    cat settings >> /etc/rollcall/hub.yaml
-    rollcall hub init --listen ${control.address}:7443 --start >&2
-    rm /var/lib/rollcall.offline-root-key*
-    rollcall host join-token --hosts control,${plan.hosts.join(',')} --token-out token >&2
-    cat token; rm token`);
-  await Promise.all(
-    [control, ...hosts].map((host) => {
-      host.write('/root/join-token', joinToken);
-      return host.run('rollcall agent join < join-token; rm join-token');
-    }),
-  );
-  say('the hosts have joined');
+    cat settings >> /etc/rollcall/hub.yaml`);
+  if (!plan.startsHub) await joinHub(control, hosts).then(() => say('the hosts have joined'));
 
   const until: Site['until'] = (what, probe, withinMs = 180_000) =>
     waitUntil(what, () => (signal.aborted ? Promise.reject(signal.reason as Error) : probe()), {
@@ -86,4 +77,18 @@ export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): 
     for (const { text } of calls()) say(`the hub called: ${text}`);
   });
   return { control, hosts, say, report, notifications, calls, until, eventually };
+}
+
+async function joinHub(control: Host, hosts: readonly Host[]): Promise<void> {
+  const joinToken = await control.run(`
+    rollcall hub init --listen ${control.address}:7443 --start >&2
+    rm /var/lib/rollcall.offline-root-key*
+    rollcall host join-token --hosts control,${hosts.map(({ name }) => name).join(',')} --token-out token >&2
+    cat token; rm token`);
+  await Promise.all(
+    [control, ...hosts].map((host) => {
+      host.write('/root/join-token', joinToken);
+      return host.run('rollcall agent join < join-token; rm join-token');
+    }),
+  );
 }

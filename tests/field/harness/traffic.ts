@@ -1,5 +1,5 @@
 /** Requests at a fixed rate, each on a new connection. Nothing is retried, and a slow answer does not delay the next request. */
-import { get } from 'node:http';
+import { get, type OutgoingHttpHeaders } from 'node:http';
 
 export interface Answer {
   readonly url: string;
@@ -16,19 +16,20 @@ export async function underTraffic(
   perSecond: number,
   urlOf: (number: number) => string,
   work: () => Promise<unknown>,
+  headersOf: () => OutgoingHttpHeaders = () => ({}),
 ): Promise<Answer[]> {
   const answers: Promise<Answer>[] = [];
-  const timer = setInterval(() => answers.push(request(urlOf(answers.length))), 1_000 / perSecond);
+  const timer = setInterval(() => answers.push(request(urlOf(answers.length), headersOf())), 1_000 / perSecond);
   await work().finally(() => clearInterval(timer));
   return Promise.all(answers);
 }
 
-function request(url: string): Promise<Answer> {
+function request(url: string, headers: OutgoingHttpHeaders): Promise<Answer> {
   const sentMs = performance.now();
   return new Promise((resolve) => {
     const end = (failure?: string): void =>
       resolve({ url, tookMs: performance.now() - sentMs, ...(failure !== undefined && { failure }) });
-    get(url, { agent: false, signal: AbortSignal.timeout(GIVE_UP_MS) }, (response) => {
+    get(url, { agent: false, headers, signal: AbortSignal.timeout(GIVE_UP_MS) }, (response) => {
       response.on('error', ({ message }) => end(message));
       response.on('end', () => end(response.statusCode === 200 ? undefined : `status ${response.statusCode}`));
       response.resume();

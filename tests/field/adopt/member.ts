@@ -1,0 +1,77 @@
+/** Daemons and a cron job reach a finished rotation where they are, and leave Rollcall again. */
+import { randomBytes } from 'node:crypto';
+import type { Host } from '../harness/hosts.ts';
+import type { Member } from '../harness/member.ts';
+import { rollBack } from '../harness/rotations.ts';
+import type { Site } from '../harness/site.ts';
+import { underTraffic } from '../harness/traffic.ts';
+import { deploy, envFileOf, readToken } from './deploy.ts';
+import { adoptAndRotate, SECRET } from './operator.ts';
+import { connectBroken, connectOthers, holds, listSetup, readArguments, removeOthers } from './other-units.ts';
+
+const URL = 'http://127.0.0.1:8000/';
+
+export const adopt: Member = {
+  packages: ['python3', 'nginx-light', 'cron'],
+  hosts: ['web-1', 'web-2'],
+  startsHub: true,
+  async run(site) {
+    const [withUnits, withCron] = site.hosts as [Host, Host];
+    const first = randomBytes(24).toString('hex');
+    await deploy(site, withCron, first);
+    const work = (): Promise<void> => adoptAndLeave(site, withUnits, withCron);
+    const answers = await underTraffic(
+      20,
+      () => URL,
+      work,
+      () => ({ 'x-node-token': readToken(site.control) }),
+    );
+    const failures = answers.flatMap(({ failure }) => failure ?? []);
+    const reports = (await withCron.run('cat reports')).split('\n');
+    const old = await fetch(URL, { headers: { 'x-node-token': first } });
+    site.report(
+      {
+        measure: 'Failed requests',
+        result: [`${failures.length} of ${answers.length}`, ...new Set(failures)].join(', '),
+        bound: '0',
+        isMet: failures.length === 0,
+      },
+      holds(
+        `Each of ${reports.length} cron jobs has passed`,
+        reports.every((status) => status === '200'),
+      ),
+      holds('The first token is refused', old.status === 401),
+    );
+  },
+};
+
+async function adoptAndLeave(site: Site, withUnits: Host, withCron: Host): Promise<void> {
+  const all = [site.control, ...site.hosts];
+  let original = '';
+  const { length } = await adoptAndRotate(site, withCron, async () => {
+    original = await connectOthers(site, withUnits);
+  });
+  const expected = envFileOf(readToken(site.control));
+  const again = await withCron.run('rollcall service connect node-daemon /etc/node.env --listen :8080');
+  site.report(
+    { measure: 'Actions until the rotation is done', result: `${length}`, bound: 'at most 10', isMet: length <= 10 },
+    holds('A repeated command changes nothing', again.includes('already connected')),
+    holds('Arguments are as before, with the new token', (await readArguments(site, withUnits)) === original),
+  );
+  site.say('rolling a second rotation back');
+  await rollBack(site, SECRET);
+  site.say('undoing everything');
+  await removeOthers(site, withUnits);
+  for (const host of all) await host.run('rollcall service remove node-daemon');
+  await withCron.run('rollcall service remove /etc/cron.d/report');
+  await connectBroken(site, withCron);
+  const left = (await Promise.all(all.map(listSetup))).join('');
+  site.report(
+    holds('Arguments are the same after the undo', (await readArguments(site, withUnits)) === original),
+    holds(
+      'Only the token has changed in the env files',
+      all.every((host) => host.read('/etc/node.env') === expected),
+    ),
+    { measure: 'Left behind', result: left || 'nothing', isMet: left === '' },
+  );
+}

@@ -1,0 +1,47 @@
+/** The units of `units.sh`, and one that cannot start under Rollcall. */
+import type { Host } from '../harness/hosts.ts';
+import type { Row, Site } from '../harness/site.ts';
+import { file, readToken } from './deploy.ts';
+
+const DAEMONS = ['quoted@one', 'quoted@two', 'literal'];
+
+export const holds = (measure: string, isMet: boolean): Row => ({ measure, result: isMet ? 'yes' : 'no', isMet });
+
+/** Resolves to the arguments that they got from systemd alone. */
+export async function connectOthers(site: Site, host: Host): Promise<string> {
+  host.copy(file('note-arguments'), '/usr/local/bin/note-arguments');
+  host.copy(file('units.sh'), '/root/units.sh');
+  await host.run('sh -e units.sh');
+  const before = await readArguments(site, host);
+  for (const unit of DAEMONS) await host.run(`rollcall service connect ${unit} --start-timeout 3s --yes`);
+  await host.run('rollcall service connect job --yes');
+  return before;
+}
+
+export async function removeOthers(site: Site, host: Host): Promise<void> {
+  for (const unit of DAEMONS) await host.run(`rollcall service remove ${unit}`);
+  const list = await host.run('rollcall service list');
+  site.report(holds('A shared file stays managed for its last unit', list.includes('/etc/default/shared')));
+  await host.run('rollcall service remove job');
+}
+
+/** With a word in place of the current token. */
+export async function readArguments({ eventually }: Site, host: Host): Promise<string> {
+  const read = 'cd /tmp; cat one.json two.json literal.json job.json';
+  await eventually(host, `systemctl start job; ${read}`);
+  return (await host.run(read)).replaceAll(readToken(host), 'CURRENT');
+}
+
+export function listSetup(host: Host): Promise<string> {
+  return host.run(
+    "find /etc/systemd/system /etc/rollcall -path '*/tokens/*' -o -path '*.d/*rollcall*' -o -path '*/agent.d/*'",
+  );
+}
+
+export async function connectBroken({ report }: Site, host: Host): Promise<void> {
+  await host.run(`echo InaccessiblePaths=/etc/rollcall >> /etc/systemd/system/node-daemon.service
+    systemctl daemon-reload`);
+  const output = await host.run('! rollcall service connect node-daemon /etc/node.env --listen :8080 --yes 2>&1');
+  await host.run('. /etc/node.env; curl -fsS -H "X-Node-Token: $NODE_TOKEN" localhost:8080');
+  report(holds('A unit that does not come up runs as before', output.includes('unit_change_undone')));
+}
