@@ -21,7 +21,9 @@ export async function readSecretFile(context: Pick<Context, 'io' | 'progress'>, 
     if (isStandardInput(path)) return io.stdin.read(limits.secretFileMaxBytes);
     const { kind, mode } = await io.files.stat(path);
     if (kind === 'file' && (mode & READABLE_BY_OTHERS) !== 0)
-      context.progress(`note: other users can read ${path}; run chmod 600 on it, or delete it when you are done`);
+      context.progress(
+        `note: other users can read ${path}; unless a program needs it, run chmod 600 on it or delete it`,
+      );
     return io.files.read(path, limits.secretFileMaxBytes);
   });
 }

@@ -2,19 +2,26 @@
 import { limits } from '@rollcall/core/limits';
 import { createWordSearch, spellingsOf } from '@rollcall/core/search';
 import { type Coverage, createCoverage } from './coverage.ts';
-import { describePlace, type SearchedToken, type SearchResult, type TokenCopy } from './search.ts';
+import { describePlace, type ManagedFile, type SearchedToken, type SearchResult, type TokenCopy } from './search.ts';
 
 export interface Findings {
   readonly coverage: Coverage;
   /** The searched processes, and the searched files of units and cron. */
   readonly visited: { readonly pids: number[]; readonly launchers: Set<string> };
+  /** The copies in managed files, which are not reported. */
+  readonly inManagedFiles: readonly TokenCopy[];
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
   note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'hash'>): void;
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
 }
 
-export function createFindings(tokens: readonly SearchedToken[], report: (copy: TokenCopy) => void): Findings {
+export function createFindings(
+  tokens: readonly SearchedToken[],
+  report: (copy: TokenCopy) => void,
+  managed: readonly ManagedFile[] = [],
+): Findings {
+  const inManagedFiles: TokenCopy[] = [];
   const coverage = createCoverage(tokens);
   const noted = new Map<SearchedToken, Set<string>>(tokens.map((token) => [token, new Set()]));
   const tokenOf = new Map<Buffer, SearchedToken>(
@@ -24,6 +31,7 @@ export function createFindings(tokens: readonly SearchedToken[], report: (copy: 
   let more = 0;
   return {
     coverage,
+    inManagedFiles,
     visited: { pids: [], launchers: new Set() },
     match(piece, found) {
       for (const word of findWords(piece)) found.add(tokenOf.get(word) as SearchedToken);
@@ -31,21 +39,26 @@ export function createFindings(tokens: readonly SearchedToken[], report: (copy: 
     },
     note(found, where) {
       const place = describePlace(where.place, tokens);
+      const isPlainFile = (where.pid ?? where.hash) === undefined;
       const key = `${place} ${where.pid}`;
       for (const token of found) {
+        const copy = {
+          secret: token.secret,
+          version: token.version,
+          ...where,
+          place,
+          ...(token.isLogin && { isLogin: true }),
+        };
+        if (isPlainFile && managed.some(({ path, secret }) => path === where.place && secret === token.secret)) {
+          inManagedFiles.push(copy);
+          continue;
+        }
         const places = noted.get(token) as Set<string>;
         // Several symlinks may point to the same file.
         if (places.has(key)) continue;
         places.add(key);
         if (places.size > limits.copiesPerHost) more += 1;
-        else
-          report({
-            secret: token.secret,
-            version: token.version,
-            ...where,
-            place,
-            ...(token.isLogin && { isLogin: true }),
-          });
+        else report(copy);
       }
     },
     totals: (isComplete) => ({ ...coverage.summarize(), more, isComplete }),

@@ -9,6 +9,7 @@ export interface Launcher {
 
 export interface UnitFile extends Launcher {
   readonly environmentFiles: readonly string[];
+  readonly isJob: boolean;
   readonly canBeWrapped: boolean;
 }
 
@@ -63,8 +64,9 @@ export function parseUnit(name: string, texts: readonly string[]): UnitFile {
     words: wordsIn(['ExecStart', 'Environment', 'LoadCredential'].flatMap(all).join(' ')),
     directory: all('WorkingDirectory').at(-1),
     environmentFiles: all('EnvironmentFile'),
+    isJob: last('Type') === 'oneshot',
     canBeWrapped:
-      /^[^@+!|]/.test(last('ExecStart')) &&
+      /^[:-]*[^:@+!|-]/.test(last('ExecStart')) &&
       !['forking', 'dbus'].includes(last('Type')) &&
       !(last('Type') === 'oneshot' && isOn('RemainAfterExit')) &&
       !obstacles.some(isOn),

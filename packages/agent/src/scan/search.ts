@@ -20,9 +20,16 @@ export interface SearchedPlaces {
   /** Path prefixes of the agent's own files. */
   readonly excluded: readonly string[];
   /** Managed files by real path. The agent keeps that secret current there, and reports what it cannot replace. */
-  readonly managed?: readonly { readonly path: string; readonly secret: string }[];
+  readonly managed?: readonly ManagedFile[];
   readonly cluster?: SearchedCluster;
   readonly stores?: readonly SearchedStore[];
+}
+
+export interface ManagedFile {
+  readonly path: string;
+  readonly secret: string;
+  /** What the agent reloads or restarts after a change: a unit, or `any` for a signal or command, which may reach any reader. */
+  readonly reloads?: string | undefined;
 }
 
 export interface SearchedStore {

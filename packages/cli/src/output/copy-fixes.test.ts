@@ -13,6 +13,11 @@ it.each<[object, string[], boolean?]>([
   [{ readers: [{ ...unit, secrets: ['a', 'api'] }] }, ['web.service /a --listen :80 --secret api --secret a']],
   [{ readers: [{ ...unit, addresses: [':80', ':81'] }] }, ['web.service /a --listen ADDRESS']],
   [{ readers: [{ ...unit, kind: 'unwrappable' }] }, ['/a --restart-unit web.service']],
+  [
+    { readers: [{ ...unit, kind: 'unwrappable' }], place: '/etc/systemd/system/web.service' },
+    ['FILE --restart-unit web.service'],
+  ],
+  [{ readers: [{ ...unit, file: '/b' }], pid: 7 }, ['web.service /b --listen :80']],
   [{ readers: [{ ...unit, kind: 'wrapped' }] }, []],
   [{ readers: [{ ...job, kind: 'process' }] }, ['/a', 'run --secret api --file /a --restart -- PROGRAM']],
   [{ readers: [job], place: '/a $(b)' }, ["'/a $(b)'"]],

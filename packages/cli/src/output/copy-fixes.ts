@@ -77,14 +77,10 @@ function programOf({ isToken = true }: Secret, uses: readonly [Use, ...Use[]]): 
 }
 
 function fixProgram({ secret }: Secret, program: Program): Fix {
-  const { kind, name, files } = program;
+  const { kind, name } = program;
   const unit = wordOf(name, /^\w[^/]*\.service$/, 'UNIT');
   if (kind === 'unit') return fixUnit(secret, unit, program);
-  if (kind === 'unwrappable')
-    return {
-      text: 'Rollcall cannot wrap this unit, so it updates the file with the token, and restarts the unit.',
-      commands: [`${CONNECT} ${files.join(' ') || 'FILE'} --restart-unit ${unit}`],
-    };
+  if (kind === 'unwrappable') return fixUnwrappable(unit, program);
   if (kind === 'wrapped')
     return {
       text: `${name} already runs under Rollcall, but has its own copy. Repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}.`,
@@ -108,6 +104,23 @@ function fixUnit(secret: string, unit: string, { opened, portFlag, addresses = [
     ...(addresses.length > 1 ? ['It has several addresses: name the one that its callers use.'] : []),
   ];
   return { text: text.join(' '), commands: [[CONNECT, unit, ...opened, ...flags].join(' ')] };
+}
+
+function fixUnwrappable(unit: string, { files, portFlag }: Program): Fix {
+  // A restart does not make systemd read a changed unit file.
+  const usable = files.filter((file) => !file.includes('/systemd/system/'));
+  const text = [
+    'Rollcall cannot wrap this unit, so it updates its file, and restarts it. Each such unit needs its own file.',
+    ...(usable.length < files.length
+      ? ['First move the token from the unit into an EnvironmentFile, and name that.']
+      : []),
+    ...(portFlag === '--listen'
+      ? [
+          'If the program checks the token, it would refuse callers during a rotation: follow docs/guides/connect-a-service.md instead.',
+        ]
+      : []),
+  ];
+  return { text: text.join(' '), commands: [`${CONNECT} ${usable.join(' ') || 'FILE'} --restart-unit ${unit}`] };
 }
 
 function fixProcess(secret: string, { files, opened, portFlag, hasArgument }: Program): Fix {
@@ -139,7 +152,9 @@ function fixHash({ secret }: Secret, hash: string): Fix {
 }
 
 function filesOf(copies: readonly Copy[]): string[] {
-  const paths = copies.filter(({ pid }) => pid === undefined).map(({ place }) => wordOf(place, /^\//, 'FILE'));
+  const paths = copies
+    .flatMap(({ pid, place, readers }) => (pid === undefined ? place : (readers?.[0]?.file ?? [])))
+    .map((path) => wordOf(path, /^\//, 'FILE'));
   return [...new Set(paths)].sort();
 }
 

@@ -103,8 +103,6 @@ function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: C
       own.map(({ copy }) => copy),
     ).map((fix) => ({ host, ...fix })),
   );
-  const ofShared =
-    'Connect every program that shares a file. Once the file is connected, the scan no longer lists it or its readers.';
   const inStore =
     'replace, in a store or in Kubernetes: make its readers use a key that an agent writes, restart them, then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
   const inProxy =
@@ -112,7 +110,6 @@ function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: C
   return [
     ...(copies.some(isInProxy) ? indented(inProxy, view, 0) : []),
     ...(copies.some(isInStore) ? indented(inStore, view, 0) : []),
-    ...(copies.some(({ readers = [] }) => readers.length > 1) ? [...indented(ofShared, view, 0), ''] : []),
     ...[...Map.groupBy(fixes, ({ text }) => text)].flatMap(([text, same]) => [
       ...indented(text, view, 0),
       ...formatCommands(same, view),
@@ -188,6 +185,7 @@ export function formatUnassigned(secret: string, hosts: number | undefined, view
 
 function placeOf({ place, pid, ports = [], hash, readers: [own] = [] }: Copy): string {
   if (pid === undefined) return hash === undefined ? place : `${place} (${hash} hash)`;
+  if (own?.file !== undefined) return `${place}, process ${pid} (probably read ${own.file} at its start)`;
   const listening = ports.length === 0 ? '' : `, port ${ports.join(' ')}`;
   const source = own === undefined ? '' : ` (${own.source}${own.name === place ? '' : ` of ${own.name}`})`;
   return `${place}, process ${pid}${listening}${source}`;

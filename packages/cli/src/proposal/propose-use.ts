@@ -38,7 +38,7 @@ export function proposeUse(variables: readonly string[], values: Members): Propo
     return {
       secret: { use: 'signs', lifetime: '31d', list, ...format, policy: { every: '90d' } },
       comment:
-        'A session key, as in Django or Flask. Check that no session outlasts `lifetime`, and that it encrypts nothing.',
+        'A session key, as in Django or Flask. Check that no session outlasts `lifetime`, that it encrypts nothing, and that the program reads the list from its environment.',
     };
   return fixed(
     `Decide what it protects. Only sessions or messages: set \`use: signs\`, and their \`lifetime\`, such as 14d. Stored data: set \`use: encrypts\`. Both need the \`list\` in which the program takes a second key, such as ${list ?? 'OLD_KEYS=comma'}${format ? '' : ', and a `format`, such as hex:32'}.`,

@@ -98,7 +98,7 @@ function proposeLogin(group: Group, groups: readonly Group[], ofDatabase: Applic
   if (differs('host') || differs('port'))
     return undecided('Decide whether these addresses share their users. If not, split this entry before you apply.');
   if (issuer === undefined) return undecided('Decide which host manages this login.');
-  return { secret: { issuer, policy: MONTHLY }, comment: '' };
+  return { secret: { issuer, policy: MONTHLY }, comment: 'Check that nothing outside `used_by` has this login.' };
 }
 
 function whyUnread(names: readonly string[], { variables }: Application): string | undefined {

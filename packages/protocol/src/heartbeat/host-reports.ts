@@ -180,6 +180,8 @@ const copyReader = Type.Object({
   pid: Type.Optional(count(1)),
   /** Where the program gets the token: `environment`, `arguments`, or `file` if it opens the file itself. */
   source: word(),
+  /** The managed file that it has read, and that nothing makes it read again. */
+  file: Type.Optional(sentence(limits.placeCharacters)),
   /** Where it listens: `HOST:PORT`, or `:PORT` for all addresses. */
   addresses: Type.Optional(Type.Array(sentence(64), { maxItems: limits.portsPerProcess })),
   /** Present if it has copies of several secrets. */
@@ -192,7 +194,7 @@ export const tokenCopy = Type.Object({
   version: count(1),
   /** The path of a file, or the name of a process. */
   place: sentence(limits.placeCharacters),
-  /** Set for a process that has the token in its environment or arguments. */
+  /** Set for a process that has the token in its environment or arguments, or from a managed file. */
   pid: Type.Optional(count(1)),
   /** `bcrypt` or `sha256`, if the file has a hash of the token. */
   hash: Type.Optional(word()),

@@ -92,6 +92,7 @@ function ofUnit(name: string, launchers: readonly string[], members: readonly Ru
     kind: isWrapped(unit.words) ? 'wrapped' : unit.canBeWrapped ? 'unit' : 'unwrappable',
     name,
     ...running,
+    daemon: unit.isJob ? undefined : members[0]?.pid,
     sourceOf: (copy) =>
       paths.includes(copy.place) ? inUnitFile(copy) : loaded.includes(copy.place) ? 'environment' : sourceOf(copy),
   };
@@ -142,7 +143,7 @@ function describeMembers(
   members: readonly RunningProcess[],
   named: readonly string[],
   { files, copies, contains }: Host,
-): Pick<Program, 'addresses' | 'sourceOf'> {
+): Pick<Program, 'addresses' | 'daemon' | 'sourceOf'> {
   const read = new Set([...named, ...members.flatMap((one) => namedByProcess(one, files))]);
   const sourceOf = (copy: TokenCopy): Source | undefined => {
     if (copy.pid === undefined) return read.has(copy.place) ? 'file' : undefined;
@@ -152,7 +153,7 @@ function describeMembers(
   // The table of sockets is long on a busy host.
   const pids = copies.some(sourceOf) ? members.map(({ pid }) => pid) : [];
   const addresses = listeningAddresses(pids).slice(0, limits.portsPerProcess);
-  return { ...(addresses.length > 0 && { addresses }), sourceOf };
+  return { ...(addresses.length > 0 && { addresses, daemon: pids[0] }), sourceOf };
 }
 
 function namedByProcess({ pid, name, args }: RunningProcess, files: NamedFiles): string[] {

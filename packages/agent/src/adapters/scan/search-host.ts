@@ -31,7 +31,7 @@ export function searchHost(
   { tokens, ...searched }: SearchRequest,
   { maxMs, isAbandoned = () => false }: SearchOptions,
   report: (copy: TokenCopy) => void,
-  findings: Findings = createFindings(tokens, report),
+  findings: Findings = createFindings(tokens, report, searched.managed),
 ): Omit<SearchResult, 'copies'> {
   const isOver = createPace(maxMs, isAbandoned);
   const { coverage, visited } = findings;
@@ -53,21 +53,10 @@ export function searchHost(
     }
     if (pid !== undefined) visited.pids.push(pid);
     if (unitOfFile(listedPath) || isCronFile(listedPath)) visited.launchers.add(listedPath);
-    const found =
-      pid === undefined ? withoutManaged(findIn(source), source, searched) : findUntracked(pid, () => findIn(source));
+    const found = pid === undefined ? findIn(source) : findUntracked(pid, () => findIn(source));
     if (found.size > 0) findings.note(found, source.describe());
   }
   return finish(true);
-}
-
-function withoutManaged(
-  found: ReadonlySet<SearchedToken>,
-  { files: [file] }: Source,
-  { managed = [] }: SearchedPlaces,
-): ReadonlySet<SearchedToken> {
-  return new Set(
-    [...found].filter((token) => !managed.some(({ path, secret }) => secret === token.secret && path === String(file))),
-  );
 }
 
 interface Source {

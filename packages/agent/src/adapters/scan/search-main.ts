@@ -8,9 +8,10 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { limits } from '@rollcall/core/limits';
 import { attempt } from '@rollcall/run/internal/run-files';
-import { attributeCopies } from '../../scan/attribute-copies.ts';
-import { createFindings } from '../../scan/findings.ts';
+import { attributeCopies, findUnconnected } from '../../scan/attribute-copies.ts';
+import { createFindings, type Findings } from '../../scan/findings.ts';
 import type { TokenCopy } from '../../scan/search.ts';
+import { startedBeforeChange } from '../system/read-proc.ts';
 import { listPrograms } from './list-programs.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
@@ -24,10 +25,14 @@ void search();
 
 async function search(): Promise<void> {
   const copies: TokenCopy[] = [];
-  const findings = createFindings(request.tokens, (copy) => {
-    copies.push(copy);
-    write(copy);
-  });
+  const findings = createFindings(
+    request.tokens,
+    (copy) => {
+      copies.push(copy);
+      write(copy);
+    },
+    request.managed,
+  );
   if (request.stores !== undefined) {
     const { searchStores } = await import('../../scan/search-stores.ts');
     const { replayStores } = await import('../../scan/read-stores.ts');
@@ -45,6 +50,15 @@ async function search(): Promise<void> {
     isAbandoned: () => process.ppid !== parent,
   };
   write(searchHost(request, options, write, findings));
-  // After the totals, so that a failure here loses only advice.
-  if (copies.length > 0) attempt(() => write(attributeCopies(copies, listPrograms(findings, copies), request.tokens)));
+  // After the totals, so that a failure here loses only what is inferred.
+  attempt(() => write(withReaders(copies, findings)));
+}
+
+function withReaders(copies: readonly TokenCopy[], findings: Findings): TokenCopy[] {
+  const all = [...copies, ...findings.inManagedFiles];
+  const programs = all.length === 0 ? [] : listPrograms(findings, all);
+  return [
+    ...attributeCopies(copies, programs, request.tokens),
+    ...findUnconnected(findings.inManagedFiles, programs, request, startedBeforeChange),
+  ];
 }

@@ -18,7 +18,9 @@ export async function searchedPlaces(
   }: Omit<LiveOptions, 'logLevel'>,
 ): Promise<SearchedPlaces> {
   const written = tokenFiles.map(async ({ path }) => join(await resolveDirectory(parentOf(path)), prefixOf(path)));
-  const managed = tokenFiles.filter(({ inPlace }) => inPlace).map(({ path, secret }) => ({ path, secret }));
+  const managed = tokenFiles
+    .filter(({ inPlace }) => inPlace)
+    .map(({ path, secret, reload }) => ({ path, secret, reloads: reload && ('unit' in reload ? reload.unit : 'any') }));
   const records = { files: systemTokenFileStorage, directory: stateDirectory };
   const stores = await searchedStores(records, tokenFiles, namespaces);
   return {

@@ -61,6 +61,18 @@ export function workingDirectory(pid: number): string | undefined {
   }, undefined);
 }
 
+export function startedBeforeChange(pid: number, path: string): boolean {
+  // The 22nd field is the start, in hundredths of a second since the boot. The name before it may have spaces.
+  const startOf = (id: number): number => 10 * Number(read(`/proc/${id}/stat`).split(') ').at(-1)?.split(' ')[19]);
+  return attempt(
+    () => performance.timeOrigin + startOf(pid) - startOf(process.pid) < statSync(path).mtimeMs + START_ERROR_MS,
+    true,
+  );
+}
+
+/** Node notes its own start somewhat later than the kernel does. */
+const START_ERROR_MS = 1_000;
+
 /** What the process has open only for reading. The mode of a link in /proc shows that. */
 export function listReadFiles(pid: number): readonly string[] {
   const isReadOnly = (link: string): boolean => attempt(() => (lstatSync(link).mode & constants.S_IWUSR) === 0, false);
