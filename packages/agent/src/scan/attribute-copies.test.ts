@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findUnconnected, type Program } from './attribute-copies.ts';
+import { findUnconnected, type Program, withoutConnected } from './attribute-copies.ts';
 
 const web: Program = { kind: 'unit', name: 'web.service', daemon: 7, sourceOf: () => 'file' };
 const tokens = (['disabled', 'outgoing', 'sent'] as const).map((use, at) => ({
@@ -26,4 +26,14 @@ it.each<[string, Partial<Program> & { reloads?: string; isStale?: boolean }, num
     () => isStale,
   );
   expect(found.map(({ version }) => version)).toEqual(versions);
+});
+
+it.each([
+  ['web', [2]],
+  ['worker', [2, 3]],
+])('if a managed file restarts %s, the processes of web count with the versions %j', (reloads, versions) => {
+  const request = { tokens, paths: [], excluded: [], managed: [{ path: '/a', secret: 'api', reloads }] };
+  const processes = [2, 3].map((version) => ({ secret: 'api', version, place: 'web', pid: version }));
+  const kept = withoutConnected(processes, [{ secret: 'api', version: 3, place: '/a' }], [web], request);
+  expect(kept.map(({ version }) => version)).toEqual(versions);
 });

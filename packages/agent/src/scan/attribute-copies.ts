@@ -1,6 +1,6 @@
 /** Decides which programs use each copy of a token, and how they get it. */
 import { limits } from '@rollcall/core/limits';
-import { describePlace, type SearchedToken, type SearchRequest, type TokenCopy } from './search.ts';
+import { describePlace, type ManagedFile, type SearchedToken, type SearchRequest, type TokenCopy } from './search.ts';
 
 export type Reader = NonNullable<TokenCopy['readers']>[number];
 export type Source = 'environment' | 'arguments' | 'file';
@@ -49,12 +49,37 @@ export function findUnconnected(
     if (pid === undefined || kind === 'wrapped') return [];
     return attributeCopies(inManagedFiles, [program], tokens).flatMap(
       ({ place: file, readers: [reader] = [], ...copy }) => {
-        const { reloads } = managed.find(({ path, secret }) => path === file && secret === copy.secret) ?? {};
-        if (reader?.source !== 'file' || reloads === 'any' || [reloads, `${reloads}.service`].includes(name)) return [];
+        const reloads = reloadOf({ ...copy, place: file }, managed);
+        if (reader?.source !== 'file' || reloads === 'any' || isUnit(reloads, name)) return [];
         const accepted = tokens.filter(({ secret, use }) => secret === copy.secret && use !== 'disabled');
         const version = Math.min(copy.version, ...(isStale(pid, file) ? accepted.map((one) => one.version) : []));
         return { ...copy, version, place: reader.name, pid, readers: [{ ...reader, file }] };
       },
     );
   });
+}
+
+/** A process with the version of its managed file needs no fix, if cron or the agent starts it again. After a switch, it counts. */
+export function withoutConnected(
+  copies: readonly TokenCopy[],
+  inManagedFiles: readonly TokenCopy[],
+  programs: readonly Program[],
+  { managed = [] }: SearchRequest,
+): TokenCopy[] {
+  const follows = (copy: TokenCopy, file: TokenCopy): boolean =>
+    copy.secret === file.secret &&
+    copy.version === file.version &&
+    programs.some(
+      ({ kind, name, sourceOf }) =>
+        (kind === 'cron' || isUnit(reloadOf(file, managed), name)) && sourceOf(copy) && sourceOf(file),
+    );
+  return copies.filter((copy) => copy.pid === undefined || !inManagedFiles.some((file) => follows(copy, file)));
+}
+
+function reloadOf(copy: TokenCopy, managed: readonly ManagedFile[]): string | undefined {
+  return managed.find(({ path, secret }) => path === copy.place && secret === copy.secret)?.reloads;
+}
+
+function isUnit(written: string | undefined, unit: string): boolean {
+  return written !== undefined && [written, `${written}.service`].includes(unit);
 }

@@ -28,6 +28,7 @@ interface Program extends Reader {
 }
 
 const CONNECT = 'rollcall service connect';
+const RUNNING_JOB: Fix = { text: 'A running cron job keeps its token. Wait until it has ended.', commands: [] };
 const IF_SENDER = '--listen refuses requests without the token, so use --hold if the program only sends it.';
 
 export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
@@ -54,6 +55,7 @@ export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
       'More programs may read this file than a host can list. Connect each.',
       filesOf(crowded).map((file) => `UNIT ${file}`),
     ),
+    ...(uses.some(({ copy, reader }) => reader.kind === 'cron' && copy.pid !== undefined) ? [RUNNING_JOB] : []),
     ...copies.flatMap(({ hash }) => (hash === undefined ? [] : fixHash(secret, hash))),
   ];
 }
@@ -126,7 +128,7 @@ function fixUnwrappable(unit: string, { files, portFlag }: Program): Fix {
 function fixProcess(secret: string, { files, opened, portFlag, hasArgument }: Program): Fix {
   const text = [
     opened.length > 0
-      ? 'A program without a unit of its own reads the file itself. Connect the file, then start the program like this.'
+      ? 'A program without a unit of its own probably reads the file itself. Connect the file, then start the program like this.'
       : 'A process got the token when it started. Start it like this.',
     ...(hasArgument ? ['In its arguments, replace the token with {rollcall:VARIABLE}.'] : []),
     ...(portFlag ? ['Move it to NEW_PORT on loopback. Its ADDRESS closes for this one restart.'] : []),

@@ -58,8 +58,8 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     { title: 'LOCATION' },
   ];
   const open = sorted.filter((one) => one.isOpen);
-  // A running process probably uses its copy, so the example names neither one nor a file with a reader.
-  const file = open.find(({ copy }) => copy.pid === undefined && !copy.readers?.length);
+  // A running process probably uses its copy, so the example names neither one nor a file with a reader or a hash.
+  const file = open.find(({ copy }) => (copy.pid ?? copy.hash) === undefined && !copy.readers?.length);
   const placeholder = open.some(({ copy }) => copy.pid === undefined) ? 'HOST:PATH' : 'HOST:PID';
   const example = file === undefined ? placeholder : quoted(`${file.host}:${file.copy.place}`);
   return [

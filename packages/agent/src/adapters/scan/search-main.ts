@@ -8,7 +8,7 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { limits } from '@rollcall/core/limits';
 import { attempt } from '@rollcall/run/internal/run-files';
-import { attributeCopies, findUnconnected } from '../../scan/attribute-copies.ts';
+import { attributeCopies, findUnconnected, withoutConnected } from '../../scan/attribute-copies.ts';
 import { createFindings, type Findings } from '../../scan/findings.ts';
 import type { TokenCopy } from '../../scan/search.ts';
 import { startedBeforeChange } from '../system/read-proc.ts';
@@ -58,7 +58,7 @@ function withReaders(copies: readonly TokenCopy[], findings: Findings): TokenCop
   const all = [...copies, ...findings.inManagedFiles];
   const programs = all.length === 0 ? [] : listPrograms(findings, all);
   return [
-    ...attributeCopies(copies, programs, request.tokens),
+    ...attributeCopies(withoutConnected(copies, findings.inManagedFiles, programs, request), programs, request.tokens),
     ...findUnconnected(findings.inManagedFiles, programs, request, startedBeforeChange),
   ];
 }
