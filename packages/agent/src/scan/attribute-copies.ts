@@ -25,7 +25,9 @@ export function attributeCopies(
       const source = sourceOf(copy);
       return source === undefined ? [] : { copy, source };
     });
-    const secrets = [...new Set(used.map(({ copy }) => copy.secret))].sort().slice(0, limits.namedSecrets);
+    const secrets = [...new Set(used.flatMap(({ copy }) => (copy.hash ? [] : copy.secret)))]
+      .sort()
+      .slice(0, limits.namedSecrets);
     for (const { copy, source } of used) {
       const name = describePlace(program.name, tokens);
       readers.get(copy)?.push({ ...program, name, source, ...(secrets.length > 1 && { secrets }) });

@@ -2,6 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { createWordSearch, spellingsOf } from '@rollcall/core/search';
 import { type Coverage, createCoverage } from './coverage.ts';
+import type { FoundHash } from './hashes.ts';
 import { describePlace, type ManagedFile, type SearchedToken, type SearchResult, type TokenCopy } from './search.ts';
 
 export interface Findings {
@@ -12,7 +13,8 @@ export interface Findings {
   readonly inManagedFiles: readonly TokenCopy[];
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
-  note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'hash'>): void;
+  note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports'>): void;
+  noteHashes(found: readonly FoundHash[]): void;
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
 }
 
@@ -39,7 +41,6 @@ export function createFindings(
     },
     note(found, where) {
       const place = describePlace(where.place, tokens);
-      const isPlainFile = (where.pid ?? where.hash) === undefined;
       const key = `${place} ${where.pid}`;
       for (const token of found) {
         const copy = {
@@ -49,7 +50,10 @@ export function createFindings(
           place,
           ...(token.isLogin && { isLogin: true }),
         };
-        if (isPlainFile && managed.some(({ path, secret }) => path === where.place && secret === token.secret)) {
+        if (
+          where.pid === undefined &&
+          managed.some(({ path, secret }) => path === where.place && secret === token.secret)
+        ) {
           inManagedFiles.push(copy);
           continue;
         }
@@ -60,6 +64,11 @@ export function createFindings(
         if (places.size > limits.copiesPerHost) more += 1;
         else report(copy);
       }
+    },
+    noteHashes(found) {
+      const distinct = new Map(found.map((one) => [`${one.token.secret} ${one.token.version} ${one.place}`, one]));
+      for (const { token, place, hash } of [...distinct.values()].slice(0, limits.copiesPerHost))
+        report({ secret: token.secret, version: token.version, place: describePlace(place, tokens), hash });
     },
     totals: (isComplete) => ({ ...coverage.summarize(), more, isComplete }),
   };

@@ -37,11 +37,6 @@ it.each<[string, string, string, Partial<SearchedToken>]>([
   expect(search(content, place, [{ ...token, ...change }]).kinds).toEqual([]);
 });
 
-it('does not hold a list of both versions against the outgoing one', () => {
-  const next: SearchedToken = { ...token, version: 2, text: `${text}2`, use: 'sent' };
-  expect(search(`${DIGEST} ${hash('sha256', next.text)}`, '/etc/acl', [token, next]).kinds).toEqual(['2 sha256']);
-});
-
 it('counts the hashes beyond its budget', () => {
   expect(search(`$2b$20$${'a'.repeat(53)} ${SALTED}`)).toEqual({ kinds: ['1 bcrypt'], unchecked: 1 });
   const guesses = Array.from({ length: limits.bcryptComparisons }, (_, at) => ({ ...token, text: text + at }));

@@ -57,7 +57,7 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
     },
     finish(isOver) {
       const compared = compareSalted(tokens, salted, isOver);
-      return { found: withoutLists([...found, ...compared.found]), unchecked: dropped + compared.unchecked };
+      return { found: [...found, ...compared.found], unchecked: dropped + compared.unchecked };
     },
   };
 }
@@ -89,11 +89,4 @@ function compareSalted(
     }
   }
   return { found, unchecked: unchecked.size };
-}
-
-/** A server that has the hashes of both versions refuses neither, and must keep the outgoing one until it is disabled. */
-function withoutLists(found: readonly FoundHash[]): FoundHash[] {
-  const keyOf = ({ token, place }: FoundHash): string => `${token.secret} ${place}`;
-  const current = new Set(found.filter(({ token }) => token.use === 'sent').map(keyOf));
-  return found.filter((one) => one.token.use !== 'outgoing' || !current.has(keyOf(one)));
 }

@@ -41,6 +41,13 @@ function setup(result: Partial<SearchResult> = {}) {
 }
 
 describe('a search of the host', () => {
+  it('reports hashes apart from copies', async () => {
+    const hashed = { ...copy(1), hash: 'bcrypt' };
+    const { hold, scans } = setup({ copies: [hashed, copy(2)] });
+    await hold(7);
+    expect(scans.report()).toMatchObject({ copies: [copy(2)], hashes: [hashed] });
+  });
+
   it('happens when the hub asks, for each shared token that the host accepts or refuses', async () => {
     const { requests, hold, scans } = setup();
     await hold(undefined);

@@ -38,13 +38,21 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
     isRunning = true;
     const startedAtMs = clock.monotonic();
     try {
-      const result = await search({ ...(await places()), tokens }, signal);
+      const searched = await places();
+      const result = await search({ ...searched, tokens }, signal);
       // A heartbeat may not fit all copies, so put those that a rotation could break first.
       const order = ['outgoing', 'disabled', 'sent'];
       const orderOf = ({ secret, version }: TokenCopy) =>
         order.indexOf(tokens.find((token) => token.secret === secret && token.version === version)?.use ?? 'sent');
-      const copies = result.copies.toSorted((a, b) => orderOf(a) - orderOf(b));
-      last = { id, ...result, copies };
+      const sorted = result.copies.toSorted((a, b) => orderOf(a) - orderOf(b));
+      const { copies = [], hashes } = Object.groupBy(sorted, ({ hash }) => (hash === undefined ? 'copies' : 'hashes'));
+      last = {
+        id,
+        ...result,
+        copies,
+        ...(hashes && { hashes }),
+        ...(searched.managed && { managedFiles: searched.managed.length }),
+      };
       finished.notify();
       const { unread, isComplete, gaps = [] } = result;
       log.info('searched this host for copies of shared tokens', {

@@ -99,9 +99,10 @@ export function fitReport(whole: ScanReport, maxBytes: number): ScanReport {
   let room = Math.min(report.copies.length, limits.copiesPerHost);
   let fitted = keepCopies(report, room);
   const isTooLarge = () => Buffer.byteLength(JSON.stringify({ ...fitted, skipped })) > maxBytes;
-  // Readers only serve advice, so they must not take the room of evidence.
+  // Readers and hashes only serve advice, so they must not take the room of evidence.
   if (isTooLarge() && report.copies.some(({ readers }) => readers))
     return fitReport({ ...whole, copies: whole.copies.map(({ readers: _readers, ...copy }) => copy) }, maxBytes);
+  if (isTooLarge() && whole.hashes?.length) return fitReport({ ...whole, hashes: whole.hashes.slice(0, -1) }, maxBytes);
   while (skipped.length > 0 && isTooLarge()) skipped = skipped.slice(0, -1);
   while (room > 0 && isTooLarge()) {
     room -= 1;

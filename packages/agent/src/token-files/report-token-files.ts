@@ -131,6 +131,7 @@ function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: As
   const program = {
     checksTokens,
     ...list,
+    ...(tokenFile.inPlace && { inPlace: true }),
     ...(tokenFile.onlySigns && { onlySigns: true }),
     ...cause,
     restartsAtSwitch: tokenFile.restartsAtSwitch === true,

@@ -37,8 +37,8 @@ function hasTimedOut({ isTimedOut, isComplete }: Host): boolean {
 
 export function formatScan(answer: ScanAnswer, view: View): string[] {
   const { secret, hosts } = answer;
-  const found = hosts.flatMap(({ host, copies }) =>
-    copies.map((copy) => ({ host, copy, isOpen: isOpen(copy, answer) })),
+  const found = hosts.flatMap(({ host, copies, hashes = [] }) =>
+    [...copies, ...hashes].map((copy) => ({ host, copy, isOpen: isOpen(copy, answer) })),
   );
   const sorted = [...found.filter((one) => one.isOpen), ...found.filter((one) => !one.isOpen)];
   const rows = sorted.flatMap(({ host, copy, isOpen: mustChange }) => [

@@ -128,6 +128,8 @@ export const tokenFileReport = Type.Object({
   checksTokens: Type.Optional(Type.Boolean()),
   /** For a key that signs or encrypts: its programs get every accepted version. */
   hasList: Type.Optional(Type.Boolean()),
+  /** It is a managed file. */
+  inPlace: Type.Optional(Type.Boolean()),
   /** For a key without a list: the file has `send_only`. */
   onlySigns: Type.Optional(Type.Boolean()),
   /** A program restarts when the host switches, and in no other phase. Older agents do not say. */
@@ -196,7 +198,7 @@ export const tokenCopy = Type.Object({
   place: sentence(limits.placeCharacters),
   /** Set for a process that has the token in its environment or arguments, or from a managed file. */
   pid: Type.Optional(count(1)),
-  /** `bcrypt` or `sha256`, if the file has a hash of the token. */
+  /** Only in `hashes`: `bcrypt` or `sha256`. */
   hash: Type.Optional(word()),
   /** The copy is the password of a credential with several fields. */
   isLogin: Type.Optional(Type.Boolean()),
@@ -219,6 +221,10 @@ export const scanReport = Type.Object({
   /** The number from the response that asked for the search. */
   id: count(),
   copies: Type.Array(tokenCopy, { maxItems: limits.copiesPerHost }),
+  /** Files with a hash of a token. They block nothing, and are apart so that an older hub does not take them for copies. */
+  hashes: Type.Optional(Type.Array(tokenCopy, { maxItems: limits.copiesPerHost })),
+  /** How many managed files the agent had when it searched. */
+  managedFiles: Type.Optional(count(1)),
   /** How many more copies there are. */
   more: count(),
   /** The versions that those copies belong to. If absent, they can belong to any version of any token. */

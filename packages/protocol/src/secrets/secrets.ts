@@ -222,6 +222,7 @@ export const scanAnswer = Type.Object({
       /** When the last completed search was requested. */
       searchedAt: nullable(time()),
       copies: Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) })),
+      hashes: Type.Optional(Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) }))),
       more: count(),
       unread: count(),
       skipped: Type.Array(Type.Object({ ...skippedPlace.properties, dismissed: nullable(sentence(200)) })),

@@ -39,7 +39,7 @@ export function searchHost(
   const findIn = createFinder(findings, hashes, isOver);
   const finish = (isComplete: boolean): Omit<SearchResult, 'copies'> => {
     const { found, unchecked } = hashes.finish(isOver);
-    for (const { token, ...where } of found) findings.note(new Set([token]), where);
+    findings.noteHashes(found);
     coverage.skipHashes(unchecked);
     return findings.totals(isComplete);
   };

@@ -51,12 +51,12 @@ async function search(): Promise<void> {
   };
   write(searchHost(request, options, write, findings));
   // After the totals, so that a failure here loses only what is inferred.
-  attempt(() => write(withReaders(copies, findings)));
+  if (copies.length + findings.inManagedFiles.length > 0) attempt(() => write(withReaders(copies, findings)));
 }
 
 function withReaders(copies: readonly TokenCopy[], findings: Findings): TokenCopy[] {
   const all = [...copies, ...findings.inManagedFiles];
-  const programs = all.length === 0 ? [] : listPrograms(findings, all);
+  const programs = listPrograms(findings, all);
   return [
     ...attributeCopies(withoutConnected(copies, findings.inManagedFiles, programs, request), programs, request.tokens),
     ...findUnconnected(findings.inManagedFiles, programs, request, startedBeforeChange),

@@ -75,6 +75,11 @@ describe('rollcall secret scan', () => {
     expect([stdout.includes('remove that old check'), stdout.includes('service connect')]).toEqual([isCheck, !isCheck]);
   });
 
+  it('lists a hash, and exits 0', async () => {
+    const { exit, stdout } = await scan(answer([{ hashes: [{ ...cron, hash: 'bcrypt' }] }]));
+    expect([exit, stdout]).toEqual([0, expect.stringMatching(/\(bcrypt hash\).*--template/s)]);
+  });
+
   it('never offers to dismiss a running process', async () => {
     expect((await scan(answer([{ copies: [job, cron] }]))).stdout).toContain(`dismiss fleet web-1:${cron.place} `);
     expect((await scan(answer([{ copies: [job] }]))).stdout).toContain('dismiss fleet HOST:PID ');

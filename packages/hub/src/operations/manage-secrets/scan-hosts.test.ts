@@ -53,6 +53,15 @@ async function reachObserve(): Promise<void> {
 }
 
 describe('a rotation', () => {
+  it('does not wait for a hash, which the scan lists', async () => {
+    await reachObserve();
+    const hashes = [{ ...cron, hash: 'bcrypt' }];
+    const scan = { id: hub.clock.now(), copies: [], hashes, more: 0, unread: 0, skipped: [], isComplete: true };
+    await hosts[0]?.heartbeat(hub, { body: { scan } });
+    expect(await blockers()).not.toContain('a copy_found');
+    expect((await dismiss(cron.place)).hosts[0]?.hashes).toMatchObject([{ hash: 'bcrypt', dismissed: 'a backup' }]);
+  });
+
   it('counts hosts without the token in the observe phase, and does not wait for them', async () => {
     await createSecret(hub, { name: 'other', usedBy: ['b'] }, operator);
     await heartbeats(2);

@@ -78,7 +78,7 @@ export async function showUnassigned(hub: Caches, secret: string): Promise<{ una
 }
 
 function describeHost(
-  { scans }: Using<'evidence'>,
+  { scans, secrets }: Using<'evidence'>,
   entry: HostEntry,
   isOnline: boolean,
   secret: string,
@@ -88,17 +88,22 @@ function describeHost(
   const { id: searchedMs = null, copies = [], more = 0, unread = 0, skipped = [], isComplete = true } = report ?? {};
   const listed = markDismissed(skipped, entry.id, dismissed);
   const gaps = report && gapsOf(report, secret);
+  const show = (all: typeof copies): ScanAnswer['hosts'][number]['copies'] =>
+    all
+      .filter((copy) => copy.secret === secret)
+      .map(({ secret: _secret, ...copy }) => ({
+        ...copy,
+        dismissed: findDismissed(dismissed, entry.id, copy)?.reason ?? null,
+      }));
+  // The system that checks an issued credential must have its hash. Agents cannot tell that of a single word.
+  const hashes = secrets.isIssued(secret) ? [] : show(report?.hashes ?? []);
   return {
     host: entry.id,
     isOnline,
     isPending: scans.due(entry) !== undefined,
     searchedAt: toTimeOrNull(searchedMs),
-    copies: copies
-      .filter((copy) => copy.secret === secret)
-      .map(({ secret: _secret, ...copy }) => ({
-        ...copy,
-        dismissed: findDismissed(dismissed, entry.id, copy)?.reason ?? null,
-      })),
+    copies: show(copies),
+    ...(hashes.length > 0 && { hashes }),
     more: report?.moreOf?.every((cut) => cut.secret !== secret) ? 0 : more,
     unread,
     skipped: listed,
@@ -118,8 +123,8 @@ export async function dismissCopy(
 ): Promise<ScanAnswer> {
   const entry = hub.registry.get(host);
   if (entry === undefined) throw new RollcallError('host_unknown', { host });
-  const { copies: found = [], skipped = [] } = hub.scans.of(entry) ?? {};
-  const copies = found.filter(
+  const { copies: found = [], hashes = [], skipped = [] } = hub.scans.of(entry) ?? {};
+  const copies = [...found, ...hashes].filter(
     (copy) => copy.secret === secret && (copy.pid === undefined ? copy.place : String(copy.pid)) === place,
   );
   const dismissed: DismissedCopy[] = copies.map(({ secret: _secret, ports: _ports, readers: _readers, ...copy }) => ({

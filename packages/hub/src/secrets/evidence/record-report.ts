@@ -347,6 +347,7 @@ function toFileReport(hub: Caches, sender: AuthenticatedHost, file: ReportedFile
     ...(checksTokens !== undefined && { checksTokens }),
     ...(restartsAtSwitch !== undefined && { restartsAtSwitch }),
     ...(file.hasList !== undefined && { hasList: file.hasList }),
+    ...(file.inPlace && { inPlace: true }),
     ...(file.onlySigns && { onlySigns: true }),
     ...(file.skipsTurns && { skipsTurns: true }),
     ...(cause && { cause }),

@@ -16,6 +16,7 @@ export interface TokenFileReport {
   readonly restartsAtSwitch?: boolean;
   /** Only for a key. */
   readonly hasList?: boolean;
+  readonly inPlace?: boolean;
   readonly onlySigns?: boolean;
   readonly reencrypters?: readonly Reencrypter[];
   /** The programs that take turns to restart, with those that are missed. */

@@ -53,6 +53,7 @@ export function requestRecheck(hub: Using<'evidence'>, host: HostEntry, rotating
 /**
  * Nobody asks for a scan in an unattended rotation. So a host with a copy is searched again, less often as time passes.
  * So is one whose search has failed, as during a store's outage, or came before the token had reached it.
+ * A new managed file was probably a copy, so that host searches at once, and again later, when its program has restarted.
  */
 function findRecheck(
   hub: Using<'evidence'>,
@@ -61,10 +62,13 @@ function findRecheck(
 ): number | undefined {
   const last = hub.scans.of(host);
   if (last === undefined) return undefined;
+  const files = last.copies.length === 0 ? [] : hub.reports.of(host.id, host.incarnation).tokenFiles;
+  const managedFiles = files.filter(({ inPlace }) => inPlace).length;
+  if (managedFiles > (last.managedFiles ?? 0)) return last.id + 1;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || !needsSearch(hub, rotation)) continue;
-    if (!policyOf(hub, secret).unattended) continue;
+    if (!policyOf(hub, secret).unattended && managedFiles === 0) continue;
     const hasCopy = last.copies.some((copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret));
     const hasFailed = !last.isComplete || last.skipped.some(({ reason }) => reason === 'unreadable');
     const lackedToken = last.covered?.secrets?.includes(secret) === false;
@@ -84,12 +88,7 @@ function findRecheck(
 }
 
 /** Scan ids are timestamps. Clamp the id, so that a host cannot answer future scan requests in advance. */
-export function recordScan(
-  { scans, secrets }: Using<'evidence'>,
-  { sender, body: { scan }, time }: ReceivedHeartbeat,
-): void {
+export function recordScan({ scans }: Using<'evidence'>, { sender, body: { scan }, time }: ReceivedHeartbeat): void {
   if (scan === undefined) return;
-  // The system that checks an issued credential must have its hash. Agents cannot tell that of a single word.
-  const copies = scan.copies.filter(({ hash, secret }) => hash === undefined || !secrets.isIssued(secret));
-  scans.write(sender.entry, { ...scan, copies, id: Math.min(scan.id, time.nowMs) });
+  scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });
 }
