@@ -4,6 +4,7 @@ import type { Fields } from '@rollcall/core/issuers';
 import type { Clock, Random } from '@rollcall/core/ports';
 import type { Run } from './command.ts';
 import type { Issuer } from './issuer.ts';
+import type { Preparation, SetupRequest } from './issuer-setup.ts';
 import type { LogFollower, LogOptions } from './log-follower.ts';
 import type { OwnRefusals } from './own-refusals.ts';
 import type { Environment } from './proxy-choice.ts';
@@ -20,6 +21,8 @@ export interface IssuerProvider<Table extends ItemTable = ItemTable> {
   conflictOf?(settings: ItemOf<Table>, other: ItemOf<Table>): SettingProblem | undefined;
   /** The lines of a script for the system's own client, which gives the issuer its user and rights. It has no password. */
   setupOf?(settings: ItemOf<Table>): Promise<readonly string[]>;
+  /** Logs in as an administrator, and works out the settings and statements for an issuer. Changes nothing. */
+  prepare?(request: SetupRequest<ItemOf<Table>>, context: IssuerContext): Promise<Preparation>;
   /** One login from a host, for a target whose `system` is `chosenBy`. Runs in a child process, and throws the server's reason. */
   tryLogin?(target: LoginTarget, timeoutMs: number, clock: Clock): Promise<void>;
   open(settings: ItemOf<Table>, context: IssuerContext): Promise<Issuer>;

@@ -1,5 +1,6 @@
 /** Runs each issuer beside the agent's loop, so that a hanging one delays no heartbeat and no other issuer. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { encodeBase64url } from '@rollcall/core/bytes';
 import * as decode from '@rollcall/core/internal/decode';
 import { type KeyedOrder, openOrder, orderIdOf, sealReport } from '@rollcall/core/issuers';
@@ -29,6 +30,8 @@ export interface IssuerPorts {
 
 export interface Issuers {
   update(state: AgentState): void;
+  /** An issuer whose settings are the same is not disturbed. */
+  configure(configs: readonly IssuerConfig[]): void;
   readonly reports: ReportsPort;
   readonly stopped: Promise<unknown>;
   /** For `rollcall doctor`. */
@@ -36,11 +39,11 @@ export interface Issuers {
 }
 
 interface Slot {
-  readonly config: IssuerConfig;
+  config: IssuerConfig;
   readonly wakeup: ReturnType<typeof createWakeup>;
   /** An issuer runs one operation at a time. */
   readonly inTurn: InTurn;
-  opened?: OrderPorts;
+  opened?: OrderPorts | undefined;
   problem?: string | undefined;
   nonce: string;
   held?: (KeyedOrder & { readonly reached: Reached }) | undefined;
@@ -54,9 +57,10 @@ const REPORT_CHARACTERS = 16_384;
 export function runIssuers(ports: IssuerPorts, configs: readonly IssuerConfig[], signal: AbortSignal): Issuers {
   const { clock, random, log } = ports;
   const newNonce = () => encodeBase64url(random(16));
-  const slots = configs.map(
-    (config): Slot => ({ config, wakeup: createWakeup(), inTurn: takeTurns(1), nonce: newNonce() }),
-  );
+  /** A removed issuer stays here, idle, so that two loops never share its journal if it returns. */
+  const known = new Map<string, Slot>();
+  const loops: Promise<void>[] = [];
+  let slots: readonly Slot[] = [];
   const heartbeat = createWakeup();
   let last: AgentState | undefined;
   // An early heartbeat must not cut short the backoff after a failure.
@@ -84,9 +88,32 @@ export function runIssuers(ports: IssuerPorts, configs: readonly IssuerConfig[],
     }
   };
 
+  const slotFor = (config: IssuerConfig): Slot => {
+    const slot = known.get(config.secret) ?? {
+      config,
+      wakeup: createWakeup(),
+      inTurn: takeTurns(1),
+      nonce: newNonce(),
+    };
+    slot.config = config;
+    if (!known.has(config.secret)) loops.push(work(ports, slot, hurry, signal));
+    known.set(config.secret, slot);
+    return slot;
+  };
+  const configure = (next: readonly IssuerConfig[]): void => {
+    for (const slot of slots) if (!next.some((config) => isDeepStrictEqual(config, slot.config))) reset(slot);
+    slots = next.map(slotFor);
+  };
+  configure(configs);
+
   return {
-    stopped: Promise.all(slots.map((slot) => work(ports, slot, hurry, signal))),
-    checks: slots.map((slot) => ({ secret: slot.config.secret, run: () => slot.inTurn(() => check(slot)) })),
+    configure,
+    get stopped() {
+      return Promise.all(loops);
+    },
+    get checks() {
+      return slots.map((slot) => ({ secret: slot.config.secret, run: () => slot.inTurn(() => check(slot)) }));
+    },
     update(state) {
       const isNew = state.lastAnswer?.issuers !== last?.lastAnswer?.issuers;
       last = state;
@@ -115,6 +142,17 @@ export function runIssuers(ports: IssuerPorts, configs: readonly IssuerConfig[],
       news: heartbeat.wait,
     },
   };
+}
+
+/** As after a restart of the agent, the hub sends its order again. A step that is running ends first. */
+function reset(slot: Slot): void {
+  slot.held = undefined;
+  slot.unsent = undefined;
+  void slot.inTurn(async () => {
+    const { opened } = slot;
+    slot.opened = undefined;
+    await opened?.issuer.close?.().catch(() => undefined);
+  });
 }
 
 function check({ opened, held, problem }: Slot): Promise<IssuerCheck[]> {

@@ -1,7 +1,13 @@
 /** Reloads the configuration. Some settings apply immediately, and the others need a restart. */
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Log } from '@rollcall/core/ports';
-import { type AgentReloadAnswer, agentConfigTable, compareConfig, type TokenFileConfig } from '@rollcall/protocol';
+import {
+  type AgentReloadAnswer,
+  agentConfigTable,
+  compareConfig,
+  type IssuerConfig,
+  type TokenFileConfig,
+} from '@rollcall/protocol';
 import type { LogLevel } from '@rollcall/protocol/adapters/log';
 
 /** Throws if the configuration is invalid, and then changes nothing. */
@@ -11,6 +17,7 @@ export type Reload = () => Promise<AgentReloadAnswer>;
 export interface LiveOptions {
   readonly logLevel?: LogLevel | undefined;
   readonly tokenFiles?: readonly TokenFileConfig[] | undefined;
+  readonly issuers?: readonly IssuerConfig[] | undefined;
   readonly scanPaths?: readonly string[] | undefined;
   readonly scanProcesses?: 'all' | 'none' | number | undefined;
   readonly scanNamespaces?: readonly string[] | undefined;
@@ -19,7 +26,7 @@ export interface LiveOptions {
 /** `take` applies the live settings. The result lists the changed settings that need a restart. */
 export function createReload(
   started: LiveOptions & { readonly reload?: () => Promise<LiveOptions> },
-  take: (next: LiveOptions) => void,
+  take: (next: LiveOptions) => unknown,
   log: Log,
 ): Reload {
   let running: LiveOptions = started;
@@ -31,10 +38,10 @@ export function createReload(
     try {
       const next = await started.reload();
       const { changed, needRestart } = compareConfig(agentConfigTable, { ...running }, { ...next });
-      const { logLevel, tokenFiles, scanPaths, scanProcesses, scanNamespaces } = next;
-      const live = { logLevel, tokenFiles, scanPaths, scanProcesses, scanNamespaces };
+      const { logLevel, tokenFiles, issuers, scanPaths, scanProcesses, scanNamespaces } = next;
+      const live = { logLevel, tokenFiles, issuers, scanPaths, scanProcesses, scanNamespaces };
       running = { ...running, ...live };
-      take(live);
+      await take(live);
       log.info('reloaded the configuration', { changed, needRestart });
       return { changed: [...changed], needRestart: [...needRestart] };
     } catch (error) {

@@ -15,7 +15,7 @@ import {
   paths,
   positive,
 } from './config-kinds.ts';
-import { issuerList } from './issuer-config.ts';
+import { issuerList, problemsOfAddedIssuers } from './issuer-config.ts';
 import { findJwtProblem, jwtConfigTable } from './jwt-config.ts';
 import { adoptNamespacesRow, scanNamespacesRow } from './kubernetes-config.ts';
 import type { ConfigSource } from './plain-yaml.ts';
@@ -154,7 +154,7 @@ export const agentConfigTable = {
   issuers: {
     key: 'issuers',
     kind: issuerList,
-    isLive: false,
+    isLive: true,
     about: 'Database logins and API keys that this agent creates, tests and disables for the fleet.',
     example: '',
   },
@@ -188,17 +188,23 @@ export function readAgentConfig(
   return config;
 }
 
-/** A drop-in file can only add token files, so no file overrides another. */
+/** A drop-in file can only add token files and issuers, so no file overrides another. */
 function withDropIn(config: AgentConfig, dropIn: ConfigSource): AgentConfig {
   const { tokenFiles: earlier = [] } = config;
-  const { tokenFiles: added = [] } = readConfig({ tokenFiles: agentConfigTable.tokenFiles }, dropIn, {}, {});
+  const table = { tokenFiles: agentConfigTable.tokenFiles, issuers: agentConfigTable.issuers };
+  const { tokenFiles: added = [], issuers } = readConfig(table, dropIn, {}, {});
   const problems = added
     .flatMap((tokenFile, index) => clashes(tokenFile, index, earlier))
     .map(({ name, problem }) => `${dropIn.file}: token_files.${name}: ${problem}`);
   if (earlier.length + added.length > limits.tokenFilesPerHost)
     problems.push(`${dropIn.file}: token_files: an agent can have at most ${limits.tokenFilesPerHost}`);
+  problems.push(...problemsOfAddedIssuers(config.issuers, issuers).map((problem) => `${dropIn.file}: ${problem}`));
   if (problems.length > 0) throw new RollcallError('config_invalid', { problems });
-  return { ...config, tokenFiles: [...earlier, ...added] };
+  return {
+    ...config,
+    tokenFiles: [...earlier, ...added],
+    ...(issuers && { issuers: [...(config.issuers ?? []), ...issuers] }),
+  };
 }
 
 /** Throws `config_invalid` for values that contradict each other. */

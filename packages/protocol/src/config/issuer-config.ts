@@ -46,6 +46,17 @@ export const issuerList: ConfigList<IssuerConfig> = listOf(table, {
     }),
 });
 
+export function problemsOfAddedIssuers(
+  earlier: readonly IssuerConfig[] = [],
+  added: readonly IssuerConfig[] = [],
+): string[] {
+  if (earlier.length + added.length > ISSUERS_PER_HOST)
+    return [`issuers: an agent can have at most ${ISSUERS_PER_HOST}`];
+  return added
+    .flatMap((item) => earlier.flatMap((other) => conflictOf(item, other) ?? []))
+    .map(({ name, problem }) => `issuers.${name}: ${problem}`);
+}
+
 function problemsOf(item: IssuerConfig): SettingProblem[] {
   const keyOf = ({ settings, chosenBy }: (typeof issuerProviders)[number]) => settings[chosenBy]?.key ?? chosenBy;
   const provider = issuerProviderOf(item);

@@ -1,5 +1,5 @@
 /** Connects issuers to real servers and programs. Only an agent that has issuers loads this file. */
-import { issuerProviderOf } from '@rollcall/platforms/internal/issuers';
+import { type IssuerContext, issuerProviderOf } from '@rollcall/platforms/internal/issuers';
 import type { IssuerConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom as random } from '@rollcall/protocol/adapters/random';
@@ -34,12 +34,14 @@ export async function openSystemIssuer(
   const provider = issuerProviderOf(config);
   if (provider === undefined) throw new TypeError('issuers: the settings must choose exactly one provider');
   const { secret, timeoutMs = TIMEOUT_MS } = config;
-  return provider.open(config, {
+  return provider.open(config, { ...systemContext(secret, mark, signal), ownRefusals, serverFiles, timeoutMs });
+}
+
+export function systemContext(secret: string, mark: string, signal: AbortSignal): IssuerContext {
+  return {
     secret,
     mark,
-    ownRefusals,
-    serverFiles,
-    timeoutMs,
+    timeoutMs: TIMEOUT_MS,
     signal,
     clock: createSystemClock(),
     random,
@@ -47,5 +49,5 @@ export async function openSystemIssuer(
     run: runSafeCommand,
     readFile: readInputFile,
     followLog: (options) => createLogFollower(datedLogFiles, options),
-  });
+  };
 }

@@ -15,6 +15,7 @@ import { createDestinations } from '../../stores/run-destinations.ts';
 import { openOnce } from '../../stores/store-ports.ts';
 import { isStateConfirmed } from '../../token-files/is-current.ts';
 import type { SystemAdoptions } from '../adoption/system-adoptions.ts';
+import { createLazyIssuers, type LazyIssuers } from '../issuers/lazy-issuers.ts';
 import { tryLoginInProcess } from '../logins/login-process.ts';
 import { createSystemRuns } from '../run/system-runs.ts';
 import { InnerTokens } from '../scan/inner-tokens.ts';
@@ -40,6 +41,7 @@ export interface Dependents {
   readonly adoptions: SystemAdoptions | undefined;
   readonly storeQuestions: ReturnType<typeof createStoreQuestions>;
   readonly openStore: ReturnType<typeof openOnce>;
+  readonly issuers: LazyIssuers;
 }
 
 export async function openDependents({ options, place, lock, log, state }: Context): Promise<Dependents> {
@@ -90,7 +92,12 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     tokenFiles.configure(configured);
     services.configure(configured);
   };
-  const reload = createReload(options, applyLive, log);
+  const issuers = createLazyIssuers(() => live.issuers);
+  const applyReloaded = (next: LiveOptions): Promise<void> => {
+    applyLive(next);
+    return issuers.configure();
+  };
+  const reload = createReload(options, applyReloaded, log);
   return {
     configured: () => configured,
     live: () => live,
@@ -100,6 +107,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     adoptions,
     storeQuestions,
     openStore,
+    issuers,
   };
 }
 
@@ -110,7 +118,7 @@ export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose'>>
 
 export async function startTokenPart(context: Context, dependents: Dependents): Promise<TokenPart> {
   const { options, place, lock, clock, log, state, ending } = context;
-  const { configured, tokenFiles, services, adoptions, storeQuestions, openStore } = dependents;
+  const { configured, tokenFiles, services, adoptions, storeQuestions, openStore, issuers } = dependents;
   const { directory } = place;
   const running = Promise.all([tokenFiles.run(ending), services.run(ending), adoptions?.run(ending)]);
   const inner = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
@@ -124,13 +132,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
     { clock, log, random: systemRandom, tryLogin: tryLoginInProcess, assignments },
     ending,
   );
-  const issuers =
-    options.issuers &&
-    (await import('../issuers/system-issuers.ts')).startIssuers(
-      { clock, log, place, takeLock: lock.take },
-      options.issuers,
-      ending,
-    );
+  await issuers.start({ clock, log, place, takeLock: lock.take }, ending);
   return {
     scan: scans.report,
     serviceStatus: () => inner.inStatus(services.status()),
@@ -139,7 +141,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       tokenFiles.reports,
       storeQuestions.reports,
       adoptions?.reports ?? plainReport(),
-      issuers?.reports ?? plainReport(),
+      issuers.reports,
       scans.reports,
       logins.reports,
       createPodReports(clock, () => ({ ...options, tokenFiles: configured() }), state, ending),
@@ -153,7 +155,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       tokenFiles.mayReencrypt(next.reencrypt);
       if (isStateConfirmed(next)) tokenFiles.confirm();
       storeQuestions.update(next);
-      issuers?.update(next);
+      issuers.running()?.update(next);
       logins.update(next.lastAnswer?.testLogins);
       scans.hold(next.lastAnswer?.scan, next.durable.assignments);
       // A delivery in the same response must reach the token file first, or the program would restart twice.
@@ -161,11 +163,17 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
     },
     async diagnose() {
       const { checkPlatforms } = await import('../../doctor/check-platforms.ts');
-      return { platforms: await checkPlatforms(clock, { tokenFiles: configured(), openStore, issuers }, ending) };
+      return {
+        platforms: await checkPlatforms(
+          clock,
+          { tokenFiles: configured(), openStore, issuers: issuers.running() },
+          ending,
+        ),
+      };
     },
     async close() {
       await running;
-      await issuers?.stopped;
+      await issuers.running()?.stopped;
     },
   };
 }

@@ -17,7 +17,7 @@ import { createMysqlUsage } from './mysql-usage.ts';
 import { parseServerUrl, type ServerUrl } from './server-url.ts';
 import { errnoOf, type OwnLogin, quoteAccount, type Server, type Session } from './sql.ts';
 
-interface Settings {
+export interface Settings {
   readonly mysql?: string;
   readonly passwordFile?: string;
   readonly logins?: readonly string[];
@@ -29,7 +29,7 @@ interface Settings {
 const REPLICA_TIMEOUT_MS = 10_000;
 /** A firewall may hide the programs' address from the issuer. */
 const OTHER_TIMEOUT_MS = 5_000;
-const TLS_MODES = {
+export const TLS_MODES = {
   off: 'DISABLED',
   preferred: 'PREFERRED',
   required: 'REQUIRED',
@@ -70,7 +70,12 @@ export function openMysqlIssuer(settings: Settings, context: IssuerContext): Iss
   };
 }
 
-function createServer(name: string, url: ServerUrl, passwordFile: string | undefined, context: IssuerContext): Server {
+export function createServer(
+  name: string,
+  url: ServerUrl,
+  passwordFile: string | undefined,
+  context: IssuerContext,
+): Server {
   const ownLogins: OwnLogin[] = [];
   const open = createConnector(url, passwordFile, context);
   return {

@@ -50,6 +50,7 @@ export const mysql: IssuerProvider<typeof settings> = {
       ? { name: 'logins', problem: 'belongs to another issuer' }
       : undefined,
   setupOf: async (given) => (await import('./setup.ts')).setupOf(given.mysql ?? '', given.logins?.length !== 1),
+  prepare: async (request, context) => (await import('./prepare.ts')).prepare(request, context),
   tryLogin: async (target, timeoutMs) => (await import('./try-login.ts')).tryLogin(target, timeoutMs),
   open: async (given, context) => (await import('./driver.ts')).openMysqlIssuer(given, context),
 };

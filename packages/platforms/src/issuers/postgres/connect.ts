@@ -5,6 +5,7 @@ import { decodeText } from '@rollcall/core/text';
 import pg from 'pg';
 import { parseIntoClientConfig } from 'pg-connection-string';
 import { withSystemRoots } from '../../adapters/dial.ts';
+import { connectAs } from '../../adapters/this-machine.ts';
 import type { ServerAddress } from '../../database-settings.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import type { Query, Target } from './sql.ts';
@@ -16,6 +17,8 @@ export interface Endpoint {
   readonly address?: ServerAddress | undefined;
   /** PgBouncer's console refuses options. */
   readonly isConsole?: boolean;
+  /** For the method `peer`: the user of this machine that opens the socket. */
+  readonly peer?: string;
 }
 
 type ConnectPorts = Pick<IssuerContext, 'timeoutMs' | 'signal' | 'readFile' | 'clock'>;
@@ -58,7 +61,7 @@ export function createConnect(server: Endpoint, context: ConnectPorts): Open {
           )
         : undefined;
     try {
-      await client.connect().finally(cancelLoginTimer);
+      await connectAs(server.peer, () => client.connect()).finally(cancelLoginTimer);
       const { processID } = client as unknown as { processID: number };
       const result = await act(async (text, values = []) => (await client.query(text, [...values])).rows, processID);
       await client.end();

@@ -10,6 +10,8 @@ export interface HbaRule {
   readonly address: string | null;
   readonly netmask: string | null;
   readonly method: string;
+  /** Only those about client certificates. */
+  readonly options?: readonly string[];
 }
 
 export interface HbaRole {
@@ -19,7 +21,7 @@ export interface HbaRole {
 }
 
 /** With any other method, a caller does not get in by the credential. */
-const METHODS: ReadonlySet<string | undefined> = new Set(['scram-sha-256', 'md5', 'password', 'trust']);
+export const METHODS: ReadonlySet<string | undefined> = new Set(['scram-sha-256', 'md5', 'password', 'trust']);
 const NO_DATABASE_NAME = /^(?:all|sameuser|samerole|samegroup|replication|\/.*)$/;
 
 const TRANSPORTS: Readonly<Record<string, readonly string[]>> = {

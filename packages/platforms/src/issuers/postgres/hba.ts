@@ -13,11 +13,12 @@ const SERVER = `
   select extract(epoch from pg_conf_load_time())::text as "loadedAt", current_database() as database,
     has_table_privilege('pg_hba_file_rules', 'select')
       and has_function_privilege('pg_hba_file_rules()', 'execute') as "mayRead"`;
-const RULES = `
-  select line_number as line, type, database as databases, user_name as users, address, netmask, auth_method as method
+export const RULES = `
+  select line_number as line, type, database as databases, user_name as users, address, netmask, auth_method as method,
+    array(select one from unnest(options) one where one like 'client%') as options
   from pg_hba_file_rules where type is not null`;
 /** Unlike `pg_has_role`, pg_hba.conf does not count a superuser as a member of every role. */
-const GROUPS = `
+export const GROUPS = `
   with recursive found as (
     select oid from pg_roles where rolname = any($1)
     union select roleid from pg_auth_members join found on member = found.oid)

@@ -22,6 +22,7 @@ export const postgres: IssuerProvider<typeof settings> = {
       ? { name: 'logins', problem: 'belongs to another issuer' }
       : undefined,
   setupOf: async (given) => (await import('./setup.ts')).setupOf(given),
+  prepare: async (request, context) => (await import('./prepare.ts')).prepare(request, context),
   tryLogin: async (target, timeoutMs) => (await import('./try-login.ts')).tryLogin(target, timeoutMs),
   open: async (given, context) => (await import('./driver.ts')).openPostgresIssuer(given, context),
 };

@@ -8,6 +8,8 @@ interface Settings {
   readonly logins?: readonly string[];
 }
 
+export const LACKS_LOG = `current_setting('log_connections') !~* '^(on|true|yes|1)$|all|receipt.*authorization'`;
+
 /** Names appear only in SQL, where quotes protect them, and never in a comment or a command of psql. */
 export function setupOf({ postgres = '', owner = '', logins = [] }: Settings): string[] {
   const url = new URL(postgres);
@@ -22,7 +24,7 @@ ${stopUnless(`current_database() = ${quoteText(database)}`, `Connect to the data
 ${stopUnless(`EXISTS (SELECT FROM pg_roles WHERE rolname = ${quoteText(owner)})`, `The owner ${owner} does not exist.`)}
 SELECT current_setting('is_superuser') AS is_superuser,
   current_setting('server_version_num')::int < 160000 AS is_before_16,
-  current_setting('log_connections') !~* '^(on|true|yes|1)$|all|receipt.*authorization' AS lacks_log,
+  ${LACKS_LOG} AS lacks_log,
   NOT EXISTS (SELECT FROM pg_roles WHERE rolname = ${text}) AS is_new \gset
 
 BEGIN;

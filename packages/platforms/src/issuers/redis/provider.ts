@@ -1,6 +1,6 @@
 import { addressedLoginOf, type Login } from '@rollcall/core/internal/credentials';
 import type { CredentialFormat, IssuerProvider } from '../../issuer-provider.ts';
-import { issuerUserOf, serversOf, settings, usersOf } from './settings.ts';
+import { issuerUserOf, RIGHTS, serversOf, settings, usersOf } from './settings.ts';
 
 /** A login of Redis or Valkey. Their clients have no variable for the user, so programs get the URL. */
 const format: CredentialFormat<Login> = {
@@ -10,9 +10,6 @@ const format: CredentialFormat<Login> = {
   urlVariable: 'REDIS_URL',
   variablesOf: () => ({}),
 };
-
-const RIGHTS =
-  '+acl|setuser +acl|list +acl|log +acl|dryrun +acl|save +config|get +config|rewrite +client|list +client|kill +cluster|nodes +info +multi +exec';
 
 export const redis: IssuerProvider<typeof settings> = {
   settings,
@@ -34,6 +31,7 @@ export const redis: IssuerProvider<typeof settings> = {
       ? { name: 'redis', problem: 'has another issuer for the same user' }
       : undefined,
   setupOf: async (given) => [`ACL SETUSER ${issuerUserOf(given)} on ${RIGHTS}`],
+  prepare: async (request, context) => (await import('./prepare.ts')).prepare(request, context),
   tryLogin: async (...given) => (await import('./try-login.ts')).tryLogin(...given),
   open: async (given, context) => (await import('./driver.ts')).openRedisIssuer(given, context),
 };

@@ -7,6 +7,10 @@ import { absolutePath, type ItemOf, text } from '../../settings.ts';
 export const DEFAULT_USER = 'default';
 export const PAGE = 'docs/reference/redis.md';
 
+/** Of the issuer's own user. */
+export const RIGHTS =
+  '+acl|setuser +acl|list +acl|log +acl|dryrun +acl|save +config|get +config|rewrite +client|list +client|kill +cluster|nodes +info +multi +exec';
+
 /** Named like the options of redis-cli. */
 const TLS_FILES = ['cacert', 'cert', 'key'];
 

@@ -1,0 +1,77 @@
+/** What `rollcall agent issuer-setup` asks of a database's provider, and the decisions that all of them share. */
+import { type Database, type Login, loginOf, wantsTls } from '@rollcall/core/internal/credentials';
+import { type LoginTarget, loginTargetOf } from '@rollcall/core/internal/login-test';
+import { formatServerAddress, parseServerAddress } from './database-settings.ts';
+
+export interface Administrator {
+  /** By default, the usual one of the system. */
+  readonly user: string | undefined;
+  /** Calls `attempt` with the password, or first without one if the operator has given none. */
+  logIn<T>(user: string, attempt: (password: string | undefined) => Promise<T>): Promise<T>;
+}
+
+export interface SetupRequest<Settings = Readonly<Record<string, unknown>>> {
+  /** The entry that the agent already has. It stays as it is. */
+  readonly settings: Settings | undefined;
+  /** The application's login. It may be empty if there are `settings`. */
+  readonly credential: string;
+  /** No other issuer has this user. Any other user that exists keeps its password. */
+  readonly ownUser: string;
+  readonly passwordFile: string;
+  readonly admin: Administrator;
+}
+
+export interface Preparation {
+  /** For a new entry, with the keys of the configuration file. */
+  readonly entry: Readonly<Record<string, string | boolean | readonly string[] | undefined>>;
+  /** With `HIDDEN` for the hash of the password. */
+  readonly statements: readonly string[];
+  readonly setsPassword: boolean;
+  /** Runs the statements. `password` is already in the password file. */
+  run(password: string): Promise<Remarks>;
+}
+
+export interface Remarks {
+  /** What the operator must do before a rotation. */
+  readonly steps: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** A failure that no password would mend. */
+export class SetupRefusal extends Error {}
+
+export const HIDDEN = '<hash of the password>';
+export const WRITE_ENTRY =
+  'write the issuer’s entry yourself: see docs/guides/rotate-a-database-password.md#your-own-settings';
+
+export interface Application extends Login {
+  /** `HOST:PORT` */
+  readonly address: string;
+  readonly tls: LoginTarget['tls'];
+  readonly caFile: string | undefined;
+}
+
+/** If its TLS parameters are not understood, the issuer gets the strictest mode. */
+export function readApplication(credential: string, system: Database): Application {
+  const login = loginOf(credential, system);
+  const address = formatServerAddress({ host: login?.host ?? '', port: Number(login?.port) });
+  if (login === undefined || parseServerAddress(address) === undefined)
+    throw new SetupRefusal(`the login names no user, host and port; ${WRITE_ENTRY}`);
+  const plain = system === 'redis' ? 'off' : 'preferred';
+  const tls = loginTargetOf(credential)?.tls ?? (wantsTls(credential) ? 'verified' : plain);
+  const isCa = ([name]: [string, string]): boolean => /^(?:sslrootcert|ssl[_-]?ca(?:_certs)?|cacert)$/i.test(name);
+  return { ...login, address, tls, caFile: [...new URLSearchParams(login.parameters)].find(isCa)?.[1] };
+}
+
+export function withParameters(url: string, parameters: Readonly<Record<string, string | undefined>>): string {
+  const given = Object.entries(parameters).flatMap(([name, text]) =>
+    text === undefined ? [] : `${name}=${encodeURIComponent(text).replaceAll('%2F', '/')}`,
+  );
+  return given.length === 0 ? url : `${url}?${given.join('&')}`;
+}
+
+/** Names for further logins. The issuer would overwrite a user that exists, so none of them does. */
+export function freeLogins(user: string, taken: readonly string[], letters = 'bcdefgh'): string[] {
+  // MySQL allows 32 characters.
+  return [...letters].map((letter) => `${user.slice(0, 30)}_${letter}`).filter((name) => !taken.includes(name));
+}

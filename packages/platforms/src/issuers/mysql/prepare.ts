@@ -1,0 +1,105 @@
+/** Sets a server up for an issuer, with an administrator's login. */
+import { encodeHex } from '@rollcall/core/bytes';
+import { findExisting, isThisMachine } from '../../adapters/this-machine.ts';
+import { describeError } from '../../error-text.ts';
+import type { IssuerContext } from '../../issuer-provider.ts';
+import {
+  type Administrator,
+  freeLogins,
+  HIDDEN,
+  type Preparation,
+  readApplication,
+  SetupRefusal,
+  type SetupRequest,
+  WRITE_ENTRY,
+  withParameters,
+} from '../../issuer-setup.ts';
+import { createServer, type Settings, TLS_MODES } from './driver.ts';
+import { hashPassword } from './password-hash.ts';
+import { parseServerUrl, type ServerUrl } from './server-url.ts';
+import { type Facts, grantsOf, readFacts } from './setup-grants.ts';
+import { quoteAccount, runAll, type Session, show } from './sql.ts';
+
+type AsAdmin = <T>(act: (session: Session) => Promise<T>) => Promise<T>;
+
+/** Of Debian and of Red Hat. */
+const SOCKETS = ['/run/mysqld/mysqld.sock', '/var/lib/mysql/mysql.sock'];
+const KEEP_COUNTING =
+  'MariaDB counts logins only until it restarts. Add `performance_schema=ON` below [mysqld] in its configuration.';
+
+export async function prepare(request: SetupRequest<Settings>, context: IssuerContext): Promise<Preparation> {
+  const { settings, credential, ownUser } = request;
+  const mysql = settings?.mysql ?? urlFor(request);
+  const url = parseServerUrl(mysql);
+  if (url === undefined)
+    throw new SetupRefusal(`the issuer cannot use the TLS parameters of the login; ${WRITE_ENTRY}`);
+  const asAdmin = await logIn(request.admin, url, context);
+  const facts = await asAdmin(readFacts);
+  const logins = settings?.logins ?? chooseLogins(facts, readApplication(credential, 'mysql').user);
+  const setsPassword = url.user === ownUser || !facts.users.includes(url.user);
+  const account = quoteAccount({ user: url.user, host: '%' });
+  const plugin = facts.isMariadb ? 'mysql_native_password' : 'caching_sha2_password';
+  const { needed, optional } = grantsOf(facts, account, url.database, logins.length > 1);
+  const neededWith = (hash: string): string[] => {
+    const verb = facts.users.includes(url.user) ? 'ALTER' : 'CREATE';
+    return [...(setsPassword ? [`${verb} USER ${account} IDENTIFIED WITH ${plugin} AS '${hash}'`] : []), ...needed];
+  };
+  return {
+    entry: { mysql, logins },
+    statements: [...neededWith(HIDDEN), ...optional].map((text) => `${text};`),
+    setsPassword,
+    run: (password) =>
+      asAdmin(async (session) => {
+        await runAll(session, neededWith(hashPassword(plugin, password, encodeHex(context.random(10)))));
+        const warnings = facts.isMariadb && !facts.hasPerformanceSchema ? [KEEP_COUNTING] : [];
+        for (const text of optional)
+          await session
+            .query(text)
+            .catch((error: unknown) => warnings.push(`The server refused this (${describeError(error)}):\n${text};`));
+        return { steps: [], warnings };
+      }),
+  };
+}
+
+function urlFor({ credential, ownUser }: SetupRequest<Settings>): string {
+  const { address, dbname, tls, caFile, parameters } = readApplication(credential, 'mysql');
+  // With a CA, the default checks the certificate but not its name.
+  const isDefault = caFile === undefined ? tls === 'preferred' : !/verify.?(?:identity|full)/i.test(parameters);
+  return withParameters(`mysql://${ownUser}@${address}/${encodeURIComponent(dbname)}`, {
+    'ssl-mode': isDefault ? undefined : TLS_MODES[tls],
+    'ssl-ca': caFile,
+  });
+}
+
+/** One login suffices where the server tells which of two passwords was used. */
+function chooseLogins({ users, hasErrorLog }: Facts, user: string): string[] {
+  if (!users.includes(user)) throw new SetupRefusal(`the server has no user ${user}`);
+  return hasErrorLog ? [user] : [user, ...freeLogins(user, users).slice(0, 1)];
+}
+
+function logIn(admin: Administrator, url: ServerUrl, context: IssuerContext): Promise<AsAdmin> {
+  const { user = 'root' } = admin;
+  const attempt = (target: ServerUrl, password = ''): Promise<AsAdmin> => {
+    const server = createServer('the server', target, undefined, context);
+    const asAdmin: AsAdmin = (act) =>
+      server.connect(act, { user, password, host: '', port: '', dbname: '', parameters: '' });
+    return asAdmin(async (session) => {
+      if (target.socket !== url.socket && (await show(session, 'variables', ['port'])).get('port') !== String(url.port))
+        throw new Error(`${target.socket} belongs to another server`);
+      return asAdmin;
+    });
+  };
+  const bySocket = async (password?: string): Promise<AsAdmin> => {
+    if (!(await isThisMachine(url.host))) throw new Error('the server is on another machine');
+    const named = url.socket ?? context.environment['MYSQL_UNIX_PORT'];
+    const socket = findExisting(named ? [named] : SOCKETS);
+    if (socket === undefined) throw new Error(`there is no socket ${named ?? SOCKETS[0]}`);
+    return attempt({ ...url, socket, tlsMode: 'DISABLED' }, password);
+  };
+  // Also with a password, root@localhost may get in only through the socket.
+  return admin.logIn(user, (password) =>
+    password === undefined
+      ? bySocket()
+      : attempt(url, password).catch((error: Error) => bySocket(password).catch(() => Promise.reject(error))),
+  );
+}

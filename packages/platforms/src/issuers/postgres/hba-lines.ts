@@ -1,0 +1,49 @@
+/** The lines that an operator must add to pg_hba.conf, which SQL cannot change. */
+import { GROUPS, RULES } from './hba.ts';
+import { findClosedLines, type HbaRule, METHODS, networkOf } from './hba-rules.ts';
+import { type Query, quoteName } from './sql.ts';
+import type { Survey } from './survey.ts';
+
+export function stepForThisHost({ address, settings }: Survey, database: string, users: readonly string[]): string {
+  const network = address === null ? 'samehost' : `${address}/${address.includes(':') ? 128 : 32}`;
+  return stepOf(
+    settings,
+    'at the top',
+    `host ${listOf([database])} ${listOf(users)} ${network} ${passwordMethod(settings)}`,
+  );
+}
+
+/** Repeats each line that admits only the first login, for the others. The last line comes first, so that the numbers stay right. */
+export async function stepsForLogins(
+  query: Query,
+  { settings }: Survey,
+  database: string,
+  { owner, logins: [first = '', ...others] }: { readonly owner: string; readonly logins: readonly string[] },
+): Promise<string[]> {
+  const rules = await query<HbaRule>(RULES);
+  const groups = (await query<{ name: string }>(GROUPS, [[owner]])).map(({ name }) => name);
+  const roleOf = (name: string) => ({ name, groups: [name, ...groups] });
+  const closed = new Set(others.flatMap((name) => findClosedLines(rules, roleOf(first), roleOf(name), database)));
+  return rules
+    .filter((rule) => closed.has(rule) && METHODS.has(rule.method))
+    .toReversed()
+    .map((rule) => {
+      const databases = listOf(rule.databases.map((name) => (name === 'sameuser' ? first : name)));
+      const network = rule.netmask === null ? rule.address : networkOf(rule);
+      const words = [rule.type, databases, listOf(others), network, rule.method, ...(rule.options ?? [])];
+      return stepOf(settings, `above line ${rule.line}`, words.filter(Boolean).join(' '));
+    });
+}
+
+/** `md5` also takes SCRAM, and the application's password may still be stored the old way. */
+function passwordMethod(settings: Survey['settings']): string {
+  return settings['password_encryption'] === 'md5' ? 'md5' : 'scram-sha-256';
+}
+
+function stepOf(settings: Survey['settings'], place: string, line: string): string {
+  return `Add this ${place} of ${settings['hba_file'] ?? 'pg_hba.conf'}, and reload the server:\n${line}`;
+}
+
+function listOf(names: readonly string[]): string {
+  return names.map((name) => (/^[\w.-]+$/.test(name) ? name : quoteName(name))).join(',');
+}

@@ -1,0 +1,79 @@
+/** Sets the servers up for an issuer, with an administrator's login. */
+import { loginOf } from '@rollcall/core/internal/credentials';
+import { parseServerAddress } from '../../database-settings.ts';
+import type { IssuerContext } from '../../issuer-provider.ts';
+import {
+  freeLogins,
+  HIDDEN,
+  type Preparation,
+  readApplication,
+  SetupRefusal,
+  type SetupRequest,
+  withParameters,
+} from '../../issuer-setup.ts';
+import { logIn } from './connection.ts';
+import { atEach, createVisit, readTls } from './servers.ts';
+import { DEFAULT_USER, issuerUserOf, type RedisSettings, RIGHTS, serversOf } from './settings.ts';
+import { UserFiles } from './user-files.ts';
+import { hashOf } from './users.ts';
+
+type Request = SetupRequest<RedisSettings>;
+
+export async function prepare(request: Request, context: IssuerContext): Promise<Preparation> {
+  const { admin, ownUser, passwordFile } = request;
+  const settings = request.settings ?? { redis: urlFor(request), passwordFile };
+  const [user, login] = [issuerUserOf(settings), loginOf(request.credential, 'redis')];
+  const { user: adminUser = DEFAULT_USER } = admin;
+  const tls = await readTls(new URL(settings.redis ?? ''), context);
+  const addresses = serversOf(settings).flatMap((one) => parseServerAddress(one) ?? []);
+  // With requirepass, the application's password is the administrator's.
+  const known = login?.user === adminUser ? login.password : '';
+  const servers = await admin.logIn(adminUser, (password = known) =>
+    Promise.all(
+      addresses.map(async (address) => {
+        const send = async <Reply>(...words: string[]): Promise<Reply> => {
+          const connection = await logIn({ ...address, tls, user: adminUser, password }, context);
+          return connection.send<Reply>(...words).finally(() => connection.close());
+        };
+        const users = await send<string[]>('ACL', 'USERS');
+        return { send, users, setsPassword: user === ownUser || !users.includes(user) };
+      }),
+    ),
+  );
+  const users = servers.flatMap((server) => server.users);
+  if (login !== undefined && !users.includes(login.user))
+    throw new SetupRefusal(`the server has no user ${login.user}`);
+  const setsPassword = servers.some((server) => server.setsPassword);
+  const commandWith = (hash: string | false): string =>
+    `ACL SETUSER ${user} on ${hash ? `resetpass #${hash} ` : ''}${RIGHTS}`;
+  const hasUser = login !== undefined && login.user !== DEFAULT_USER;
+  return {
+    entry: {
+      redis: settings.redis,
+      logins: hasUser ? [login.user, ...freeLogins(login.user, users).slice(0, 1)] : undefined,
+    },
+    statements: [commandWith(setsPassword && HIDDEN), 'ACL SAVE (without an aclfile: CONFIG REWRITE, if that is safe)'],
+    setsPassword,
+    async run(password) {
+      for (const server of servers)
+        await server.send(...commandWith(server.setsPassword && hashOf({ user, password })).split(' '));
+      const files = new UserFiles(settings, context);
+      const steps = await createVisit(
+        settings,
+        context,
+      )((all) =>
+        atEach(all, async (server) =>
+          (await files.save(server)) ? [] : ((await files.inspect(server)).obstacle ?? []),
+        ),
+      );
+      return { steps: steps.flat(), warnings: [] };
+    },
+  };
+}
+
+function urlFor({ credential, ownUser }: Request): string {
+  const { address, tls, caFile } = readApplication(credential, 'redis');
+  return tls === 'off'
+    ? `redis://${ownUser}@${address}`
+    : withParameters(`rediss://${ownUser}@${address}`, { cacert: caFile });
+}
