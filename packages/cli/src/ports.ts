@@ -17,7 +17,7 @@ export interface InputStream {
   /** Reads to the end. Throws `EFBIG` if the input exceeds `maxBytes`. */
   read(maxBytes: number): Promise<Uint8Array>;
   /** Writes the question to standard error, and reads one line from the terminal. */
-  ask(question: string): Promise<string>;
+  ask(question: string, options?: { readonly isHidden: boolean }): Promise<string>;
 }
 
 /** An empty file with mode 0600. Either method closes it. */

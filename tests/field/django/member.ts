@@ -19,6 +19,8 @@ export const django: Member = {
     'python3-redis',
     'redis-server',
   ],
+  // Debian 12 has Django 3.2, without SECRET_KEY_FALLBACKS.
+  condaPackages: ['django=4.2', 'python=3.11'],
   hosts: ['web-1', 'web-2', 'web-3'],
   async run(site, isShort) {
     await deploy(site, isShort);

@@ -67,7 +67,7 @@ export function createNodeIo(process: NodeJS.Process, parts: Parts): Io {
     stdin: {
       isTerminal: process.stdin.isTTY === true,
       read: (maxBytes) => readAtMost(process.stdin, maxBytes),
-      ask: (question) => askOnTerminal(process, question),
+      ask: (question, options) => askOnTerminal(process, question, options?.isHidden),
     },
     env: process.env,
     user: userName(),
@@ -108,15 +108,20 @@ function outputStream(stream: NodeJS.WriteStream): OutputStream {
   };
 }
 
-async function askOnTerminal(process: NodeJS.Process, question: string): Promise<string> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+async function askOnTerminal(process: NodeJS.Process, question: string, isHidden = false): Promise<string> {
+  // Without an output, readline turns the terminal's echo off, and writes none of its own.
+  const terminal = createInterface({
+    input: process.stdin,
+    ...(isHidden ? { terminal: true } : { output: process.stderr }),
+  });
+  if (isHidden) process.stderr.write(question);
   // Ctrl-D and Ctrl-C count as "no". Neither ends the prompt's line.
   const ended = new Promise<undefined>((resolve) => {
     terminal.once('close', () => resolve(undefined));
   });
   try {
     const answer = await Promise.race([terminal.question(question), ended]);
-    if (answer === undefined) process.stderr.write('\n');
+    if (answer === undefined || isHidden) process.stderr.write('\n');
     return answer ?? '';
   } finally {
     terminal.close();

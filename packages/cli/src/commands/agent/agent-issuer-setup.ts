@@ -1,35 +1,72 @@
 /** `rollcall agent issuer-setup`. */
 import { parseSecretName } from '@rollcall/core/keys';
+import { isStandardInput } from '@rollcall/core/text';
 import { issuerProviderOf } from '@rollcall/platforms/internal/issuers';
+import { shellWord } from '@rollcall/protocol';
 import { readAgentSettings } from '../../agent-config.ts';
 import { agentConfigFileOf, stateOption } from '../../agent-state.ts';
-import type { AgentChoice } from '../../services/local-agent.ts';
+import { type CredentialSource, openCredential } from '../../credential-file.ts';
+import { answerOptions } from '../../credential-questions.ts';
+import { type SetupOptions, setUpIssuer } from '../../issuer-setup/set-up-issuer.ts';
+import { type AgentChoice, choiceFlags } from '../../services/local-agent.ts';
 import { usageError } from '../../usage-error.ts';
-import { defineVerb, type Verb } from '../../verb.ts';
+import { type Context, defineVerb, type Result, type Verb, yesOption } from '../../verb.ts';
 
-export const issuerSetup: Verb = defineVerb<AgentChoice>({
+export const issuerSetup: Verb = defineVerb<SetupOptions & CredentialSource>({
   usage: 'issuer-setup <secret>',
-  summary: 'Print the script that prepares a database',
+  summary: 'Set up the issuer of a database login',
   details:
-    'Reads only the issuer’s entry in the agent configuration. Run the script as an administrator of the database. It gives the issuer its user and rights, and contains no password.',
-  examples: ['rollcall agent issuer-setup app-db > setup.sql'],
+    'Logs in as an administrator, shows the statements and settings, and asks. Then it creates the issuer’s user, tests it, and reloads the agent. Without a password, it tries the local socket, and then prompts. With only the name of a configured issuer, it prints a script instead, and changes nothing.',
+  examples: [
+    'rollcall agent issuer-setup app-db --env-file app.env --variable DATABASE_URL',
+    'rollcall agent issuer-setup app-db > setup.sql',
+  ],
   options: [
+    { flags: '--env-file <file>', description: 'environment file with the application’s login' },
+    { flags: '--variable <name>', description: 'its variable in --env-file, or several with commas' },
+    { flags: '--file <file>', description: 'file with only that login, or - for standard input' },
+    ...answerOptions,
+    {
+      flags: '--admin <user>',
+      description: 'administrator of the server (default: postgres, root, or default for Redis)',
+    },
+    { flags: '--admin-password-file <file>', description: 'file with that user’s password, or - for standard input' },
+    yesOption,
     stateOption,
     { flags: '--config <file>', description: 'configuration file of the agent (default: the one from `agent join`)' },
   ],
   async run(context, [name], options) {
     const secret = parseSecretName(name);
-    const config = agentConfigFileOf(context.io, options);
-    const { issuers = [] } = await readAgentSettings(context, { ...options, config });
-    const settings = issuers.find((one) => one.secret === secret);
-    if (settings === undefined)
-      throw usageError(
-        `${config} has no issuer for ${secret}`,
-        'Add it to `issuers`, or name another file with --config.',
-      );
-    const lines = await issuerProviderOf(settings)?.setupOf?.(settings);
-    if (lines === undefined)
-      throw usageError(`the issuer of ${secret} has no script`, 'Only databases need one. Continue with the import.');
-    return { json: { script: `${lines.join('\n')}\n` }, text: [...lines] };
+    const { file, envFile, variable, admin, adminPasswordFile, yes } = options;
+    const source = file ?? envFile;
+    if ((source ?? variable ?? admin ?? adminPasswordFile ?? yes) === undefined)
+      return printScript(context, secret, options);
+    if (variable !== undefined && envFile === undefined) throw usageError('--variable requires --env-file');
+    if ([source, adminPasswordFile].every((path) => path !== undefined && isStandardInput(path)))
+      throw usageError('only one file can be standard input', 'Name a file for the login or for the password.');
+    const own = [
+      admin && `--admin ${shellWord(admin)}`,
+      adminPasswordFile && `--admin-password-file ${shellWord(adminPasswordFile)}`,
+      yes && '--yes',
+    ];
+    const commandOf = (flags: string): string =>
+      `rollcall agent issuer-setup ${secret} ${[flags, ...own].filter(Boolean).join(' ')}${choiceFlags(options)}`;
+    const opened = source === undefined ? undefined : await openCredential(context, secret, options, commandOf);
+    return setUpIssuer(context, secret, await opened?.read(), options);
   },
 });
+
+async function printScript(context: Context, secret: string, options: AgentChoice): Promise<Result> {
+  const config = agentConfigFileOf(context.io, options);
+  const { issuers = [] } = await readAgentSettings(context, { ...options, config });
+  const settings = issuers.find((one) => one.secret === secret);
+  if (settings === undefined)
+    throw usageError(
+      `${config} has no issuer for ${secret}`,
+      'To set one up, name the application’s login with --env-file FILE --variable NAME. Or name another file with --config.',
+    );
+  const lines = await issuerProviderOf(settings)?.setupOf?.(settings);
+  if (lines === undefined)
+    throw usageError(`the issuer of ${secret} has no script`, 'Only databases need one. Continue with the import.');
+  return { json: { script: `${lines.join('\n')}\n` }, text: [...lines] };
+}
