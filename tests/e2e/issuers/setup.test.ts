@@ -1,14 +1,23 @@
 /** `agent issuer-setup` at real servers, with an agent that has started without issuers. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { firstOf } from '../harness/sweep.ts';
 import { createFleet, type Fleet, type Ran } from '../harness/fleet.ts';
 import { hasMysql, startMysqlServer } from '../harness/mysql-server.ts';
 import { findPostgres, startPostgresServer } from '../harness/postgres-server.ts';
 import { findRedis, REDIS_PASSWORD, startRedisServer } from '../harness/redis-server.ts';
+import { firstOf } from '../harness/sweep.ts';
 import { HOST, hubFlags, IssuedSecret } from './issued-secret.ts';
 
 const [PASSWORD, ADMIN_PASSWORD] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')];
@@ -113,7 +122,7 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     expect(statSync(pathOf('shop.issuer-password')).mode & 0o777).toBe(0o600);
     expect(await query('show log_connections')).toEqual([{ log_connections: 'on' }]);
 
-    await admit('host all all 127.0.0.1/32 md5');
+    await admit('host all all 127.0.0.0/8 md5');
     expectExit(await setUp('second', url), 2, 'already rotates this login');
     expectExit(await setUp('second', url.replace('app', 'o%27b')), 0);
     await expectNewVersion('shop', url);

@@ -1,10 +1,10 @@
 /** The administrator's login. Its password stays in the memory of this command. */
-import { RollcallError } from '@rollcall/core/errors';
 import { describeError } from '@rollcall/platforms/internal/error-text';
 import { type Administrator, SetupRefusal } from '@rollcall/platforms/internal/issuers';
 import { readSecretText } from '../input-file.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
+import { setupFailure } from './failure.ts';
 
 export interface AdminOptions {
   readonly admin?: string;
@@ -28,10 +28,7 @@ export async function readAdministrator(
     async logIn(user, attempt) {
       const fail = (error: unknown): never => {
         if (error instanceof SetupRefusal) throw error;
-        throw new RollcallError('issuer_setup_failed', {
-          cause: `cannot log in as ${user}: ${describeError(error)}`,
-          hint: HINT,
-        });
+        throw setupFailure(`cannot log in as ${user}: ${describeError(error)}`, HINT);
       };
       return attempt(given).catch(async (error: unknown) => {
         if (error instanceof SetupRefusal || given !== undefined || !stdin.isTerminal || !stderr.isTerminal)

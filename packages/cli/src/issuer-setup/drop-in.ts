@@ -1,6 +1,5 @@
 /** The drop-in file with the settings of a new issuer. */
 import { hash } from 'node:crypto';
-import { RollcallError } from '@rollcall/core/errors';
 import type { Preparation } from '@rollcall/platforms/internal/issuers';
 import { type ConfigSource, type IssuerConfig, readAgentConfig } from '@rollcall/protocol';
 import { dropInDirectoryOf } from '../agent-config.ts';
@@ -8,6 +7,7 @@ import { loadAgent } from '../optional-package.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
+import { setupFailure } from './failure.ts';
 
 /** Differs for each secret and agent, so that no setup changes the password of another issuer. MySQL allows 32 characters. */
 export function ownUserOf(secret: string, fingerprint: string): string {
@@ -56,17 +56,15 @@ export async function reloadWith(
   const agent = await loadAgent(io);
   if (dropIn === undefined) {
     if (!(await agent.reloadAgent(stateDir)).needRestart.includes('issuers')) return;
-    throw new RollcallError('issuer_setup_failed', {
-      cause: 'the running agent is too old to reload issuers; restart it',
-    });
+    throw setupFailure('the running agent is too old to reload issuers', 'Restart it.');
   }
   await io.configFiles.put({ path: dropIn.file, text: dropIn.text });
   const answer = await agent.reloadAgent(stateDir).catch(() => undefined);
   if (answer?.changed.includes('issuers')) return;
   await io.configFiles.remove(dropIn.file);
   await agent.reloadAgent(stateDir);
-  throw new RollcallError('issuer_setup_failed', {
-    cause: `the running agent did not take ${dropIn.file}`,
-    hint: 'Restart an agent that was upgraded, or pass the file that it was started with as --config. Then repeat the command.',
-  });
+  throw setupFailure(
+    `the running agent did not take ${dropIn.file}`,
+    'Restart an agent that was upgraded, or pass the file that it was started with as --config. Then repeat the command.',
+  );
 }

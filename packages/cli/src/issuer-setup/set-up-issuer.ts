@@ -18,6 +18,7 @@ import { usageError } from '../usage-error.ts';
 import type { Context, Result } from '../verb.ts';
 import { type AdminOptions, readAdministrator } from './administrator.ts';
 import { issuersOf, ownUserOf, planDropIn, reloadWith } from './drop-in.ts';
+import { setupFailure } from './failure.ts';
 import { tryIssuer } from './try-issuer.ts';
 
 export interface SetupOptions extends AgentChoice, AdminOptions {
@@ -102,7 +103,7 @@ async function keepPassword(context: Context, path: string): Promise<string> {
 }
 
 function failureOf(error: unknown): RollcallError {
-  return isRollcallError(error) ? error : new RollcallError('issuer_setup_failed', { cause: describeError(error) });
+  return isRollcallError(error) ? error : setupFailure(describeError(error));
 }
 
 function fail(error: unknown): never {

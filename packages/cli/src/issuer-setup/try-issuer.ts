@@ -13,8 +13,8 @@ export async function tryIssuer(
   const versions = credential === undefined ? [] : [{ version: 1, value: credential }];
   const { gaps } = await issuer.usage(versions, {}, () => undefined);
   const warnings = gaps
-    // This one matters only after a leak, and another gap names the same server.
-    .filter(({ code }) => code !== 'sessions_unseen')
+    // The first matters only after a leak, and the second needs more than one reading.
+    .filter(({ code }) => code !== 'sessions_unseen' && code !== 'logins_unseen')
     .map((gap) => ({ ...gap, names: [] }))
     .map((gap) => fillIn(templatesOf(gap).join(' '), gap, secret, 0));
   const untested = {
