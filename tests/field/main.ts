@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util';
 import { root } from '../e2e/harness/child.ts';
 import { findTool } from '../e2e/harness/tool.ts';
 import { canBootMachines, check } from '../e2e/package/machines.ts';
-import { prepareImage } from './harness/image.ts';
+import { type Disk, prepareImage } from './harness/image.ts';
 import { members } from './members.ts';
 
 const USAGE = `Usage: npm run field -- [--short] [--deb FILE] [${[...members.keys()].join('|')}]...`;
@@ -26,8 +26,9 @@ try {
   const deb = values.deb === undefined ? await buildDeb() : resolve(values.deb);
   for (const [name, member] of members) {
     if (positionals.length > 0 && !positionals.includes(name)) continue;
-    console.log(`${name}: preparing a disk with ${[...member.packages, ...(member.condaPackages ?? [])].join(', ')}`);
-    const image = await prepareImage(member);
+    const disk: Disk = values.short && member.isShortWithoutConda ? { packages: member.packages } : member;
+    console.log(`${name}: preparing a disk with ${[...disk.packages, ...(disk.condaPackages ?? [])].join(', ')}`);
+    const image = await prepareImage(disk);
     if (stopping.signal.aborted || !(await runMember(name, image, deb))) process.exitCode = 1;
   }
 } finally {

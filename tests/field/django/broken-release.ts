@@ -3,6 +3,7 @@ import { type Line, readJournal } from '../harness/journal.ts';
 import { countRestarts } from '../harness/restarts.ts';
 import { untilPhase } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
+import { CACHE } from './adopt.ts';
 import { installRelease, readEvents, type Service } from './deploy.ts';
 import { judgeRequests, underShoppers } from './shoppers.ts';
 
@@ -23,7 +24,7 @@ export async function breakRelease(site: Site, service: Service): Promise<void> 
     );
   let calledAtMs: number | undefined;
   const answers = await underShoppers(async () => {
-    await control.run('rollcall rotation start cache --auto all');
+    await control.run(`rollcall rotation start ${CACHE} --auto all`);
     const { atMs } = await findFailure();
     await until('the operator returns', () => {
       if (site.calls().length > earlier) calledAtMs ??= Date.now();
@@ -46,7 +47,7 @@ export async function breakRelease(site: Site, service: Service): Promise<void> 
     .find((host) => host.name === failure.host)
     ?.run(`systemctl reset-failed ${name}; systemctl restart ${name}`);
   site.say(`repaired the release of ${name}`);
-  await untilPhase(site, 'cache', 'done');
+  await untilPhase(site, CACHE, 'done');
 
   const calls = site.calls().slice(earlier);
   const tookMs = (calledAtMs ?? Number.POSITIVE_INFINITY) - failure.atMs;

@@ -1,4 +1,4 @@
-/** Sets the shop up: PostgreSQL, Redis and nginx on `control`, and three services on each other host. */
+/** Sets the shop up without Rollcall: PostgreSQL, Redis and nginx on `control`, and three services on each other host. */
 import { join } from 'node:path';
 import type { Host } from '../harness/hosts.ts';
 import { readJournal } from '../harness/journal.ts';
@@ -7,6 +7,8 @@ import type { Site } from '../harness/site.ts';
 
 export interface Service {
   readonly name: string;
+  /** For `service connect`. */
+  readonly flags: string;
   /** How many instances a restart may take down. */
   readonly mayBeDown: number;
   /** How the program ends if it cannot import the application. */
@@ -14,35 +16,43 @@ export interface Service {
 }
 
 export const services: readonly Service[] = [
-  { name: 'api', mayBeDown: 0, brokenStatus: 3 },
-  { name: 'web', mayBeDown: 1, brokenStatus: 3 },
-  { name: 'worker', mayBeDown: 1, brokenStatus: 2 },
+  { name: 'api', flags: '--hold :8100 --to {port}', mayBeDown: 0, brokenStatus: 3 },
+  { name: 'web', flags: '--hold :8000 --to 127.0.0.1:8001', mayBeDown: 1, brokenStatus: 3 },
+  { name: 'worker', flags: '', mayBeDown: 1, brokenStatus: 2 },
 ];
 
 const file = (name: string): string => join(import.meta.dirname, 'files', name);
 
-/** With `hasOneLeg`, a rotation of the database login does not return to the first user, and takes half the time. */
-export async function deploy(site: Site, hasOneLeg: boolean): Promise<void> {
+/** Where conda-forge's Django is, if the disk has it. */
+const NEWER_DJANGO = 'PYTHONPATH=/usr/local/lib/python3.11/site-packages';
+
+export async function deploy(site: Site): Promise<void> {
   const { control, hosts } = site;
-  for (const name of ['servers.sh', 'issuers.yaml']) control.copy(file(name), `/root/${name}`);
+  control.copy(file('servers.sh'), '/root/servers.sh');
   control.copy(file('nginx.conf'), '/etc/nginx/conf.d/shop.conf');
-  if (hasOneLeg) await control.run("sed -i 's/alternate: false/alternate: true/' issuers.yaml");
-  await control.run(`sh -e servers.sh ${control.address} ${hosts.map(({ name }) => name).join(' ')}
-    rm /etc/nginx/sites-enabled/default; systemctl start nginx`);
+  const variables = await control.run(`sh -e servers.sh ${control.address} >&2
+    rm /etc/nginx/sites-enabled/default; systemctl start nginx; cat /run/first.env`);
   await Promise.all(
     hosts.map(async (host) => {
       for (const service of services) {
         installRelease(host, service);
         host.copy(file(`${service.name}.service`), `/etc/systemd/system/${service.name}.service`);
       }
-      await site.eventually(host, 'rollcall run --secret app-db --secret cache --restart --grant www-data');
-      await host.run(`chmod -R a+rX /srv; systemctl start ${services.map(({ name }) => name).join(' ')}`);
+      host.write('/etc/shop.env', `${variables}\n${NEWER_DJANGO}\n`);
+      await host.run(
+        `chmod 600 /etc/shop.env; chmod -R a+rX /srv; systemctl start ${services.map(({ name }) => name).join(' ')}`,
+      );
     }),
   );
+  await untilReady(site, 0);
+}
+
+/** Waits until each program has started since that time. */
+export async function untilReady(site: Site, sinceMs: number): Promise<void> {
   for (const service of services)
     await site.until(`${service.name} is ready on each host`, async () => {
-      const events = await readEvents(site, service);
-      return hosts.every(({ name }) => events.some(({ host, versions }) => host === name && versions !== undefined));
+      const starts = (await readEvents(site, service)).filter(({ atMs, versions }) => atMs >= sinceMs && versions);
+      return site.hosts.every(({ name }) => starts.some(({ host }) => host === name));
     });
 }
 

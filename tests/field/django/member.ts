@@ -4,7 +4,9 @@ import { readJournal } from '../harness/journal.ts';
 import type { Member } from '../harness/member.ts';
 import { countRestarts } from '../harness/restarts.ts';
 import { rehearse, rollBack, rotateOnSchedules } from '../harness/rotations.ts';
-import type { Site } from '../harness/site.ts';
+import type { Row, Site } from '../harness/site.ts';
+import { underUsers } from '../harness/users.ts';
+import { adopt, CACHE, DATABASE, SESSION_KEY } from './adopt.ts';
 import { breakRelease } from './broken-release.ts';
 import { deploy, readEvents, services } from './deploy.ts';
 import { judgeRequests, underShoppers } from './shoppers.ts';
@@ -21,19 +23,29 @@ export const django: Member = {
   ],
   // Debian 12 has Django 3.2, without SECRET_KEY_FALLBACKS.
   condaPackages: ['django=4.2', 'python=3.11'],
+  isShortWithoutConda: true,
   hosts: ['web-1', 'web-2', 'web-3'],
   async run(site, isShort) {
-    await deploy(site, isShort);
+    await deploy(site);
     site.say('deployed the shop');
     const acceptedBefore = await tryFirstLogins(site);
+    const meanwhile = await underShoppers(() => adopt(site), 'usual');
+    for (const row of [judgeRequests('web', meanwhile), judgeRequests('api', meanwhile), await judgeJobs(site, 0)])
+      site.report({ ...row, measure: `${row.measure}, while connecting` });
+    const sinceMs = Date.now();
+    // Without the return to the first user, a rotation takes half the time.
+    if (isShort)
+      await site.control.run(`sed -i 's/alternate: false/alternate: true/' /etc/rollcall/agent.d/${DATABASE}.issuer.yaml
+        rollcall agent reload`);
     const rotations = isShort ? 1 : 10;
     const answers = await underShoppers(async () => {
-      await rotateOnSchedules(site, ['app-db', 'cache'], rotations);
-      if (!isShort) await Promise.all([rehearse(site, 'app-db'), rollBack(site, 'cache')]);
+      await rotateOnSchedules(site, [DATABASE, CACHE], rotations);
+      if (isShort) return;
+      await Promise.all([rehearse(site, DATABASE), rollBack(site, CACHE)]);
+      await underUsers(site, () => rotateOnSchedules(site, [SESSION_KEY], 1));
     });
-    site.report(judgeRequests('web', answers), judgeRequests('api', answers));
-    await judgeJobs(site);
-    await judgeRestarts(site, rotations);
+    site.report(judgeRequests('web', answers), judgeRequests('api', answers), await judgeJobs(site, sinceMs));
+    await judgeRestarts(site, rotations, sinceMs);
     const calls = site.calls();
     site.report({
       measure: 'Notifications of a problem',
@@ -57,8 +69,8 @@ export const django: Member = {
  * A stopping worker of Debian 12 leaves one BRPOP unanswered, and loses the job that Redis gives to it, whoever stops
  * the worker: https://github.com/celery/kombu/pull/1733. A job that fails, as with a disabled login, is never excused.
  */
-async function judgeJobs(site: Site): Promise<void> {
-  const query = 'select count(*) filter (where shipped), count(*) from orders';
+async function judgeJobs(site: Site, sinceMs: number): Promise<Row> {
+  const query = `select count(*) filter (where shipped), count(*) from orders where placed >= to_timestamp(${sinceMs / 1_000})`;
   let before = '';
   const counts = await site.until('the workers are idle', async () => {
     await sleep(1_000);
@@ -68,22 +80,22 @@ async function judgeJobs(site: Site): Promise<void> {
     return false;
   });
   const [done = 0, queued = 0] = counts.split('|').map(Number);
-  const journal = await readJournal(site.hosts, 'worker');
+  const journal = (await readJournal(site.hosts, 'worker')).filter(({ atMs }) => atMs >= sinceMs);
   const count = (words: string): number => journal.filter(({ text }) => text.includes(words)).length;
   const [stops, failed] = [count('Warm shutdown'), count('raised unexpected')];
-  site.report({
+  return {
     measure: 'Celery jobs',
     result: `${done} of ${queued} ran, ${failed} failed`,
     bound: `0 failed; Celery may drop 1 at each of ${stops} stops`,
     isMet: done > 0 && failed === 0 && queued - done <= stops,
-  });
+  };
 }
 
-async function judgeRestarts(site: Site, rotations: number): Promise<void> {
+async function judgeRestarts(site: Site, rotations: number, sinceMs: number): Promise<void> {
   const least = rotations * site.hosts.length;
   for (const service of services) {
     const { name, mayBeDown } = service;
-    const { restarts, shared, mostDown } = countRestarts(await readEvents(site, service));
+    const { restarts, shared, mostDown } = countRestarts(await readEvents(site, service), sinceMs);
     site.report(
       {
         measure: `${name}: restarts`,

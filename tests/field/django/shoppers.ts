@@ -6,9 +6,11 @@ const PER_SECOND = 6;
 /** Four, so that nginx sends each page to each of the three hosts. */
 const PAGES = ['browse', 'order', 'browse', 'report'];
 
-export function underShoppers(work: () => Promise<unknown>): Promise<Answer[]> {
+const PORTS = { strict: 8080, usual: 8081 };
+
+export function underShoppers(work: () => Promise<unknown>, nginx: keyof typeof PORTS = 'strict'): Promise<Answer[]> {
   const urlOf = (number: number): string =>
-    `http://127.0.0.1:8080/${number % 2 === 0 ? 'web' : 'api'}/${PAGES[Math.floor(number / 2) % PAGES.length]}`;
+    `http://127.0.0.1:${PORTS[nginx]}/${number % 2 === 0 ? 'web' : 'api'}/${PAGES[Math.floor(number / 2) % PAGES.length]}`;
   return underTraffic(PER_SECOND, urlOf, work);
 }
 

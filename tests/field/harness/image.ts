@@ -9,8 +9,10 @@ import type { Member } from './member.ts';
 const SCRIPT = join(import.meta.dirname, 'add-packages.sh');
 const CONDA_SCRIPT = join(import.meta.dirname, 'add-conda-packages.sh');
 
+export type Disk = Pick<Member, 'packages' | 'condaPackages'>;
+
 /** Returns the path of a cached root: that of the package's tests, with the member's packages. */
-export async function prepareImage({ packages, condaPackages }: Member): Promise<string> {
+export async function prepareImage({ packages, condaPackages }: Disk): Promise<string> {
   const image = await derive(await bootstrapDebian('bookworm'), SCRIPT, ['libatomic1', ...packages]);
   if (condaPackages === undefined) return image;
   const micromamba = findTool('micromamba');

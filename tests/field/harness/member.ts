@@ -6,6 +6,8 @@ export interface Member {
   readonly packages: readonly string[];
   /** Of conda-forge, for a program that Debian lacks. Their commands are in `/usr/local/bin`. */
   readonly condaPackages?: readonly string[];
+  /** A short run does without `condaPackages`, which saves CI their installation. */
+  readonly isShortWithoutConda?: boolean;
   /** The hosts besides `control`, which has the hub. */
   readonly hosts: readonly string[];
   /** Deploys the system, rotates its secrets, and passes each result to `site.report`. `isShort` asks for one rotation. */

@@ -1,8 +1,13 @@
+import json
 import os
 
 import dj_database_url
 
-SECRET_KEY = "nothing is signed"
+SECRET_KEY = os.environ["SECRET_KEY"]
+SECRET_KEY_FALLBACKS = json.loads(os.environ.get("SECRET_KEY_FALLBACKS", "[]"))
+MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware"]
+SESSION_ENGINE = "django.contrib.sessions.backends.signed_cookies"
+SESSION_SAVE_EVERY_REQUEST = True
 ALLOWED_HOSTS = ["*"]
 ROOT_URLCONF = "shop.urls"
 # Each request logs in again, so a login that is disabled too early fails at once.

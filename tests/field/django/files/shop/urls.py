@@ -20,7 +20,14 @@ def order(request):
     return HttpResponse(number)
 
 
+def login(request):
+    request.session["name"] = request.GET["name"]
+    return HttpResponse()
+
+
 urlpatterns = [
+    path("login", login),
+    path("me", lambda request: HttpResponse(status=200 if "name" in request.session else 401)),
     path("browse", lambda request: HttpResponse(ask("select max(id) from orders"))),
     # Slow, so that restarts meet running requests.
     path("report", lambda request: HttpResponse(ask("select pg_sleep(0.4)"))),

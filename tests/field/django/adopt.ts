@@ -1,0 +1,76 @@
+/** Everything that the operator does between joining and having the shop's three secrets on a schedule. */
+import { parse, parseDocument } from 'yaml';
+import type { Host } from '../harness/hosts.ts';
+import type { Site } from '../harness/site.ts';
+import { LIFETIME_S } from '../harness/users.ts';
+import { services, untilReady } from './deploy.ts';
+
+/** The names that the import proposes. */
+export const DATABASE = 'shop-database';
+export const CACHE = 'shop-redis';
+export const SESSION_KEY = 'shop-secret-key';
+
+const MOST_ACTIONS = 10;
+
+/** One command, or the edit of one file. None is retried, and nothing happens between two. */
+type Action = readonly [what: string, act: () => Promise<unknown>];
+
+export async function adopt(site: Site): Promise<void> {
+  const [actions, sinceMs] = [listActions(site), Date.now()];
+  for (const [index, [what, act]] of actions.entries()) {
+    site.say(`action ${index + 1}: ${what}`);
+    await act();
+  }
+  await untilReady(site, sinceMs);
+  const { secrets } = parse(await site.control.run('rollcall export'));
+  const scheduled = [DATABASE, CACHE, SESSION_KEY].filter((name) => secrets[name]?.policy?.every !== undefined);
+  site.report({
+    measure: 'Actions after joining',
+    result: `${actions.length}, for ${scheduled.length} secrets on a schedule`,
+    bound: `at most ${MOST_ACTIONS}, for 3`,
+    isMet: actions.length <= MOST_ACTIONS && scheduled.length === 3,
+  });
+}
+
+function listActions({ control, hosts }: Site): Action[] {
+  const [first] = hosts as [Host];
+  const command = (line: string, where: readonly Host[] = [control]): Action => [
+    line,
+    async () => {
+      for (const host of where) await host.run(line);
+    },
+  ];
+  return [
+    [
+      `copy shop.env from ${first.name}`,
+      async () => control.write('/root/shop.env', await first.run('cat /etc/shop.env')),
+    ],
+    command(
+      `rollcall secret import --env-file shop.env --issuer control --used-by ${hosts.map(({ name }) => name).join()} > fleet.yaml`,
+    ),
+    ['edit fleet.yaml', async () => control.write('/root/fleet.yaml', decide(await control.run('cat fleet.yaml')))],
+    command(`rollcall agent issuer-setup ${DATABASE} --env-file shop.env --variable DATABASE_URL --yes`),
+    command(
+      `rollcall agent issuer-setup ${CACHE} --env-file shop.env --variable REDIS_URL --admin-password-file /run/redis-admin --yes`,
+    ),
+    command('rollcall apply --file fleet.yaml --env-file shop.env'),
+    command('rm shop.env'),
+    ...services.map(({ name, flags }) => command(`rollcall service connect ${name} --yes ${flags}`, hosts)),
+  ];
+}
+
+/** What the proposal leaves to a person. */
+function decide(proposal: string): string {
+  const file = parseDocument(proposal);
+  const set = (path: readonly string[], value: unknown): void => file.setIn(['secrets', ...path], value);
+  set([SESSION_KEY, 'use'], 'signs');
+  set([SESSION_KEY, 'lifetime'], `${LIFETIME_S}s`);
+  set([SESSION_KEY, 'list'], 'SECRET_KEY_FALLBACKS=json');
+  set([SESSION_KEY, 'policy', 'every'], '90d');
+  set(
+    [CACHE, 'accepted_risks'],
+    [{ code: 'logins_unseen', for: 'issuer:control', reason: 'Short jobs get the login from Rollcall' }],
+  );
+  for (const name of [DATABASE, CACHE, SESSION_KEY]) set([name, 'policy', 'unattended'], true);
+  return file.toString();
+}
