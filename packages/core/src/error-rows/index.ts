@@ -9,6 +9,7 @@ import { issuerRows } from './issuers.ts';
 import { jwtRows } from './jwt.ts';
 import { kmsRows } from './kms.ts';
 import { kubernetesRows } from './kubernetes.ts';
+import { managedFileRows } from './managed-files.ts';
 import { poolRows } from './pools.ts';
 import { requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
@@ -17,6 +18,7 @@ import { serviceRows } from './services.ts';
 import { setupRows } from './setup.ts';
 import { storeRows } from './stores.ts';
 import { trustRows } from './trust.ts';
+import { unitRows } from './units.ts';
 import { upgradeRows } from './upgrades.ts';
 import { valueRows } from './values.ts';
 
@@ -34,8 +36,10 @@ type Rows = typeof requestRows &
   typeof agentRows &
   typeof identityRows &
   typeof storeRows &
+  typeof managedFileRows &
   typeof kubernetesRows &
   typeof adoptionRows &
+  typeof unitRows &
   typeof jwtRows &
   typeof runRows &
   typeof serviceRows;
@@ -55,8 +59,10 @@ export const rows: Rows = {
   ...agentRows,
   ...identityRows,
   ...storeRows,
+  ...managedFileRows,
   ...kubernetesRows,
   ...adoptionRows,
+  ...unitRows,
   ...jwtRows,
   ...serviceRows,
   ...runRows,
