@@ -4,13 +4,18 @@ import { findClosedLines, type HbaRule, METHODS, networkOf } from './hba-rules.t
 import { type Query, quoteName } from './sql.ts';
 import type { Survey } from './survey.ts';
 
-export function stepForThisHost({ address, settings }: Survey, database: string, users: readonly string[]): string {
+const STORED_AS_MD5 = `select from pg_authid where rolname = any($1) and rolpassword like 'md5%'`;
+
+export async function stepForThisHost(
+  query: Query,
+  { address, settings, isSuperuser }: Survey,
+  database: string,
+  users: readonly string[],
+): Promise<string> {
+  // The method md5 also takes SCRAM, but not the other way around.
+  const method = isSuperuser && (await query(STORED_AS_MD5, [users])).length > 0 ? 'md5' : 'scram-sha-256';
   const network = address === null ? 'samehost' : `${address}/${address.includes(':') ? 128 : 32}`;
-  return stepOf(
-    settings,
-    'at the top',
-    `host ${listOf([database])} ${listOf(users)} ${network} ${passwordMethod(settings)}`,
-  );
+  return stepOf(settings, 'at the top', `host ${listOf([database])} ${listOf(users)} ${network} ${method}`);
 }
 
 /** Repeats each line that admits only the first login, for the others. The last line comes first, so that the numbers stay right. */
@@ -33,11 +38,6 @@ export async function stepsForLogins(
       const words = [rule.type, databases, listOf(others), network, rule.method, ...(rule.options ?? [])];
       return stepOf(settings, `above line ${rule.line}`, words.filter(Boolean).join(' '));
     });
-}
-
-/** `md5` also takes SCRAM, and the application's password may still be stored the old way. */
-function passwordMethod(settings: Survey['settings']): string {
-  return settings['password_encryption'] === 'md5' ? 'md5' : 'scram-sha-256';
 }
 
 function stepOf(settings: Survey['settings'], place: string, line: string): string {

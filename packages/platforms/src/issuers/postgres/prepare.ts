@@ -71,8 +71,8 @@ export async function prepare(request: Request, context: IssuerContext): Promise
         for (const text of statementsWith(scramVerifier(password, context.random(16)))) await query(text);
         const steps = found.isSuperuser ? await stepsForLogins(query, found, database, { owner, logins }) : [];
         if (login !== undefined && (await isKeptOut(login)))
-          steps.push(stepForThisHost(found, database, [user, ...logins]));
-        else if (await isKeptOut()) steps.push(stepForThisHost(found, database, [user]));
+          steps.push(await stepForThisHost(query, found, database, [user, ...logins]));
+        else if (await isKeptOut()) steps.push(await stepForThisHost(query, found, database, [user]));
         return { steps, warnings: [] };
       }),
   };

@@ -30,7 +30,7 @@ const SERVER = `
   select has_database_privilege('public', current_database(), 'connect') as "isOpenToAll",
     host(inet_client_addr()) as address, ${LACKS_LOG} as "lacksLog",
     current_setting('is_superuser')::bool as "isSuperuser", current_setting('server_version_num')::int < 160000 as "isBefore16",
-    (select json_object_agg(name, setting) from pg_settings where name ~ '^(log|data_directory|cluster_name|hba_file|password_encryption)') as settings`;
+    (select json_object_agg(name, setting) from pg_settings where name ~ '^(log|data_directory|cluster_name|hba_file)') as settings`;
 const ROLES = `
   select r.rolname as name, r.rolsuper as "isSuperuser", r.rolcreaterole as "createsRoles",
     (select substr(one, 6) from unnest(r.rolconfig) one where one like 'role=%' and one <> 'role=none') as "actsAs",
