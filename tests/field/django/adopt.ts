@@ -3,7 +3,7 @@ import { parse, parseDocument } from 'yaml';
 import type { Host } from '../harness/hosts.ts';
 import type { Site } from '../harness/site.ts';
 import { LIFETIME_S } from '../harness/users.ts';
-import { services, untilReady } from './deploy.ts';
+import { type Service, services, untilReady } from './deploy.ts';
 
 /** The names that the import proposes. */
 export const DATABASE = 'shop-database';
@@ -15,31 +15,33 @@ const MOST_ACTIONS = 10;
 /** One command, or the edit of one file. None is retried, and nothing happens between two. */
 type Action = readonly [what: string, act: () => Promise<unknown>];
 
-export async function adopt(site: Site): Promise<void> {
-  const [actions, sinceMs] = [listActions(site), Date.now()];
-  for (const [index, [what, act]] of actions.entries()) {
-    site.say(`action ${index + 1}: ${what}`);
-    await act();
-  }
+/** Each connection watches its program for a while, so a short run connects the services side by side, as from three terminals. */
+export async function adopt(site: Site, isShort: boolean): Promise<void> {
+  const sinceMs = Date.now();
+  let actions = 0;
+  const perform = ([what, act]: Action): Promise<unknown> => {
+    actions += 1;
+    site.say(`action ${actions}: ${what}`);
+    return act();
+  };
+  for (const action of listPreparations(site)) await perform(action);
+  const connections = services.map((service) => connect(site, service));
+  if (isShort) await Promise.all(connections.map(perform));
+  else for (const action of connections) await perform(action);
   await untilReady(site, sinceMs);
   const { secrets } = parse(await site.control.run('rollcall export'));
   const scheduled = [DATABASE, CACHE, SESSION_KEY].filter((name) => secrets[name]?.policy?.every !== undefined);
   site.report({
     measure: 'Actions after joining',
-    result: `${actions.length}, for ${scheduled.length} secrets on a schedule`,
+    result: `${actions}, for ${scheduled.length} secrets on a schedule`,
     bound: `at most ${MOST_ACTIONS}, for 3`,
-    isMet: actions.length <= MOST_ACTIONS && scheduled.length === 3,
+    isMet: actions <= MOST_ACTIONS && scheduled.length === 3,
   });
 }
 
-function listActions({ control, hosts }: Site): Action[] {
+function listPreparations({ control, hosts }: Site): Action[] {
   const [first] = hosts as [Host];
-  const command = (line: string, where: readonly Host[] = [control]): Action => [
-    line,
-    async () => {
-      for (const host of where) await host.run(line);
-    },
-  ];
+  const command = (line: string): Action => [line, () => control.run(line)];
   return [
     [
       `copy shop.env from ${first.name}`,
@@ -55,8 +57,16 @@ function listActions({ control, hosts }: Site): Action[] {
     ),
     command('rollcall apply --file fleet.yaml --env-file shop.env'),
     command('rm shop.env'),
-    ...services.map(({ name, flags }) => command(`rollcall service connect ${name} --yes ${flags}`, hosts)),
   ];
+}
+
+/** Servers take turns. Jobs wait in their queue, so all workers can restart at once. */
+function connect({ hosts }: Site, { name, flags }: Service): Action {
+  const line = `rollcall service connect ${name} --yes ${flags}`;
+  const inTurn = async (): Promise<void> => {
+    for (const host of hosts) await host.run(line);
+  };
+  return [line, name === 'worker' ? () => Promise.all(hosts.map((host) => host.run(line))) : inTurn];
 }
 
 /** What the proposal leaves to a person. */

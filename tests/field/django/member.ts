@@ -29,9 +29,10 @@ export const django: Member = {
     await deploy(site);
     site.say('deployed the shop');
     const acceptedBefore = await tryFirstLogins(site);
-    const meanwhile = await underShoppers(() => adopt(site), 'usual');
+    const meanwhile = await underShoppers(() => adopt(site, isShort), 'usual');
     for (const row of [judgeRequests('web', meanwhile), judgeRequests('api', meanwhile), await judgeJobs(site, 0)])
       site.report({ ...row, measure: `${row.measure}, while connecting` });
+    site.say('connected the shop');
     const sinceMs = Date.now();
     // Without the return to the first user, a rotation takes half the time.
     if (isShort)
