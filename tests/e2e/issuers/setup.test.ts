@@ -186,7 +186,14 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     const url = await server.addLogin('app');
     expectExit(await setUp('cache', url), 1, '--admin-password-file');
     expectExit(await setUp('cache', url, asAdmin('default', REDIS_PASSWORD)), 0);
+    expectExit(
+      await setUp('queue', server.urlOf(''), ['--yes', '--config', fleet.write('other.yaml', '{}')]),
+      1,
+      'did not take',
+    );
+    expect(existsSync(join(fleet.dir, 'other.d/queue.issuer.yaml'))).toBe(false);
     expectExit(await setUp('queue', server.urlOf('')), 0);
+    expectExit(await setUp('rival', server.urlOf('')), 2, 'another issuer for the same user');
     await server.kill();
     await server.start();
     const cache = await expectNewVersion('cache', url);

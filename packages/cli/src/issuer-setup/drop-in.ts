@@ -43,7 +43,7 @@ export function planDropIn(
   return { dropIn: { file, text }, config };
 }
 
-function serverOf({ postgres, mysql, redis }: IssuerConfig): string | undefined {
+export function serverOf({ postgres, mysql, redis }: IssuerConfig): string | undefined {
   return URL.parse(postgres ?? mysql ?? redis ?? '')?.host;
 }
 
@@ -59,6 +59,7 @@ export async function reloadWith(
     throw setupFailure('the running agent is too old to reload issuers', 'Restart it.');
   }
   await io.configFiles.put({ path: dropIn.file, text: dropIn.text });
+  // An error that another file causes is thrown by the second reload.
   const answer = await agent.reloadAgent(stateDir).catch(() => undefined);
   if (answer?.changed.includes('issuers')) return;
   await io.configFiles.remove(dropIn.file);

@@ -10,14 +10,14 @@ import {
   type Preparation,
   type Remarks,
 } from '@rollcall/platforms/internal/issuers';
-import type { ConfigSource } from '@rollcall/protocol';
+import type { ConfigSource, IssuerConfig } from '@rollcall/protocol';
 import { readSecretText } from '../input-file.ts';
 import { type View, wrap } from '../output/page.ts';
 import { type AgentChoice, readSetup, readStatus } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';
 import type { Context, Result } from '../verb.ts';
 import { type AdminOptions, readAdministrator } from './administrator.ts';
-import { issuersOf, ownUserOf, planDropIn, reloadWith } from './drop-in.ts';
+import { issuersOf, ownUserOf, planDropIn, reloadWith, serverOf } from './drop-in.ts';
 import { setupFailure } from './failure.ts';
 import { tryIssuer } from './try-issuer.ts';
 
@@ -69,15 +69,18 @@ export async function setUpIssuer(
   const { dropIn, config } = settings
     ? { config: settings }
     : planDropIn(setup, secret, { ...plan.entry, password_file: passwordFile });
-  context.io.stderr.write(formatPlan(plan, dropIn));
+  context.io.stderr.write(formatPlan(plan, config, dropIn));
   await context.confirm('Continue?', options);
 
   const ran = await plan.run(plan.setsPassword ? await keepPassword(context, passwordFile) : '').catch(fail);
   const issuer = await agent.openSystemIssuer(config, MARK, signal);
   const tried = await tryIssuer(issuer, secret, credential, settings === undefined).catch(failureOf);
   await issuer.close?.();
-  if (tried instanceof Error)
-    return { json: { secret, ...ran }, text: formatRemarks(ran, context.view), failure: tried };
+  if (tried instanceof Error) {
+    const kept = `The user ${ownUser} and ${passwordFile} stay for the next attempt. If you give up, delete both.`;
+    const left = { secret, steps: ran.steps, warnings: [...ran.warnings, ...(settings ? [] : [kept])] };
+    return { json: left, text: formatRemarks(left, context.view), failure: tried };
+  }
   await reloadWith(context, setup, dropIn);
 
   // The test may find the same obstacle, and name its server.
@@ -110,13 +113,13 @@ function fail(error: unknown): never {
   throw failureOf(error);
 }
 
-function formatPlan({ statements }: Preparation, dropIn: ConfigSource | undefined): string {
+function formatPlan({ statements }: Preparation, config: IssuerConfig, dropIn: ConfigSource | undefined): string {
   const block = (title: string, lines: readonly string[]): string =>
     `${title}:\n${lines.map((line) => `  ${printable(line)}\n`).join('')}\n`;
   const settings = dropIn
     ? block(`This goes into ${dropIn.file}`, dropIn.text.trim().split('\n'))
     : 'The settings of the issuer stay as they are.\n';
-  return block('This runs at the server', statements) + settings;
+  return block(`This runs at ${serverOf(config)}`, statements) + settings;
 }
 
 /** Further lines of a remark are for copying, so they are never wrapped. */

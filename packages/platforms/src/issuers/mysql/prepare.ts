@@ -18,7 +18,7 @@ import { createServer, type Settings, TLS_MODES } from './driver.ts';
 import { hashPassword } from './password-hash.ts';
 import { parseServerUrl, type ServerUrl } from './server-url.ts';
 import { type Facts, grantsOf, readFacts } from './setup-grants.ts';
-import { quoteAccount, runAll, type Session, show } from './sql.ts';
+import { quoteAccount, quoteText, runAll, type Session, show } from './sql.ts';
 
 type AsAdmin = <T>(act: (session: Session) => Promise<T>) => Promise<T>;
 
@@ -37,7 +37,10 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
   const facts = await asAdmin(readFacts);
   const logins = settings?.logins ?? chooseLogins(facts, readApplication(credential, 'mysql').user);
   const setsPassword = url.user === ownUser || !facts.users.includes(url.user);
-  const account = quoteAccount({ user: url.user, host: '%' });
+  const [existing] = await asAdmin(({ query }) =>
+    query<{ name: string }>(`select host as name from mysql.user where user = ${quoteText(url.user)} order by 1`),
+  );
+  const account = quoteAccount({ user: url.user, host: existing?.name ?? '%' });
   const plugin = facts.isMariadb ? 'mysql_native_password' : 'caching_sha2_password';
   const { needed, optional } = grantsOf(facts, account, url.database, logins.length > 1);
   const neededWith = (hash: string): string[] => {

@@ -20,7 +20,7 @@ import { addressOf, createConnect, type Endpoint } from './connect.ts';
 import { stepForThisHost, stepsForLogins } from './hba-lines.ts';
 import type { PostgresSettings } from './settings.ts';
 import { type Query, quoteName, scramVerifier } from './sql.ts';
-import { logOf, planRoles, type Survey, survey } from './survey.ts';
+import { logOf, planRoles, type Survey, survey, warnOfMissingRoles } from './survey.ts';
 
 type Request = SetupRequest<PostgresSettings>;
 type AsAdmin = <T>(act: (query: Query) => Promise<T>) => Promise<T>;
@@ -73,7 +73,7 @@ export async function prepare(request: Request, context: IssuerContext): Promise
         if (login !== undefined && (await isKeptOut(login)))
           steps.push(await stepForThisHost(query, found, database, [user, ...logins]));
         else if (await isKeptOut()) steps.push(await stepForThisHost(query, found, database, [user]));
-        return { steps, warnings: [] };
+        return { steps, warnings: warnOfMissingRoles(await survey(query, user), user) };
       }),
   };
 }

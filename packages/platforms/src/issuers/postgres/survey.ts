@@ -62,6 +62,12 @@ export function planRoles({ roles, isBefore16 }: Survey, issuer: string, managed
   ];
 }
 
+export function warnOfMissingRoles({ roles }: Survey, issuer: string): string[] {
+  return roles
+    .filter(({ name, isUsed }) => ['pg_read_all_stats', 'pg_signal_backend'].includes(name) && !isUsed)
+    .map(({ name }) => `The issuer lacks a role. Ask a superuser to run:\nGRANT ${name} TO ${quoteName(issuer)};`);
+}
+
 /** Without the collector, a server does not know where its output goes. Debian names that file after the cluster. */
 export function logOf(settings: Survey['settings']): string | undefined {
   const { logging_collector: collects, log_destination: formats = '', cluster_name: cluster = '' } = settings;
