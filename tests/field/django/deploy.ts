@@ -23,8 +23,8 @@ export const services: readonly Service[] = [
 
 const file = (name: string): string => join(import.meta.dirname, 'files', name);
 
-/** Where conda-forge's Django is, if the disk has it. */
-const NEWER_DJANGO = 'PYTHONPATH=/usr/local/lib/python3.11/site-packages';
+/** Debian's Python, with conda-forge's Django if the disk has it. */
+const NEWER_DJANGO = 'PYTHONPATH=/usr/local/lib/python3.11/site-packages\nPATH=/usr/bin';
 
 export async function deploy(site: Site): Promise<void> {
   const { control, hosts } = site;
