@@ -6,6 +6,8 @@ export interface Member {
   readonly packages: readonly string[];
   /** Of conda-forge, for a program that Debian lacks. Their commands are in `/usr/local/bin`. */
   readonly condaPackages?: readonly string[];
+  /** A short run does without `condaPackages`, which saves CI their installation. */
+  readonly isShortWithoutConda?: boolean;
   /** The hosts besides `control`, which has the hub. */
   readonly hosts: readonly string[];
   /** The member runs `hub init` and joins the hosts itself. */
