@@ -68,6 +68,7 @@ join: /etc/rollcall/join-token
 #token_files:
 #  - name: web  # Name shown in the agent status.
 #    path: /etc/rollcall/token-files/web  # The agent makes this a symbolic link to a directory with the token in several formats: docs/guides/token-files.md.
+#    # in_place: true  # Set by `rollcall service connect`: path is a file of your own, in which the agent replaces only the secret: docs/reference/managed-files.md.
 #    # store: vault://secret/ci/fleet-token  # Instead of path: command, aws-sm://NAME_OR_ARN, gcp-sm://projects/PROJECT/secrets/NAME, kubernetes://NAMESPACE/NAME or vault://MOUNT/PATH. See docs/guides/secret-stores.md.
 #    # content: {API_TOKEN: send}  # With store: the file of a token directory that becomes the whole value, or a file for each key.
 #    # retire_versions: false  # Set it to false to leave earlier store versions as they are, for consumers that pin one. By default, the agent disables and destroys them with their token.
@@ -118,7 +119,7 @@ join: /etc/rollcall/join-token
 #    # audience: billing  # With identity: write a JWT-SVID for this audience instead of the certificate. With allowed_identities: the audience that the check call requires.
 #    # allowed_identities: [/service/control-plane, /host/web-1/caller]  # Identities that pass the check call with a JWT-SVID, without the shared token; none by default.
 
-# Database logins and API keys that this agent creates, tests and disables for the fleet.
+# Database logins and API keys that this agent creates, tests and disables for the fleet. Reloaded on SIGHUP.
 #issuers:
 #  - secret: app-db  # The secret that this issuer manages.
 #    # command: [/usr/local/bin/storage-keys]  # A program that manages the credential. Test it with `rollcall agent test-issuer`.

@@ -26,7 +26,7 @@ const agentLayers = [
   ['adapters'],
   ['doctor', 'startup', 'upgrade'],
   ['loop'],
-  ['adoption', 'issuers', 'kubernetes', 'logins', 'run', 'services', 'stores'],
+  ['adoption', 'issuers', 'kubernetes', 'logins', 'managed-files', 'run', 'services', 'stores'],
   ['hub'],
   ['clock', 'deliveries', 'host-keys', 'identities', 'listener', 'scan', 'token-files'],
   ['reports', 'state'],

@@ -193,7 +193,8 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect(file.read()).toBe(textOf(2));
   });
 
-  it.runIf(isRoot)('gives no new version to another owner, and follows no link at its temporary name', async () => {
+  // Skipped without root, which alone can change an owner.
+  it.skipIf(!isRoot)('gives no new version to another owner, and follows no link at its temporary name', async () => {
     const file = await manage();
     fs.symlinkSync(`${file.directory}/elsewhere`, `${file.directory}/app/..env.rollcall`);
     fs.chownSync(file.path, 4321, 0);
