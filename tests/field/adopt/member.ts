@@ -59,6 +59,7 @@ async function adoptAndLeave(site: Site, withUnits: Host, withCron: Host): Promi
     holds('Arguments are as before, with the new token', (await readArguments(site, withUnits)) === original),
   );
   site.say('rolling a second rotation back');
+  await site.control.run(`rollcall secret policy ${SECRET} --unattended`);
   await rollBack(site, SECRET);
   site.say('undoing everything');
   await removeOthers(site, withUnits);
