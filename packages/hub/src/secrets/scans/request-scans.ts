@@ -2,6 +2,7 @@
 
 import { isKey } from '@rollcall/core/internal/uses';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
+import type { ScanReport } from '@rollcall/protocol';
 import {
   field,
   type Part,
@@ -75,16 +76,25 @@ function findRecheck(
     if (!hasCopy && !hasFailed && !lackedToken) continue;
     const receivedAtMs = Math.floor(wanted?.ackedAt ?? 0);
     if (lackedToken && receivedAtMs > last.id) return receivedAtMs;
-    const metOutage = last.skipped.some(({ place }) => place.endsWith(' (unreachable)'));
-    // A path may never become readable, so the pause doubles with each such search.
-    const backoffMs = lackedToken ? 0 : (last.id - scanDueMs(rotation, last.id)) / (hasCopy || metOutage ? 8 : 1);
-    const heartbeats = metOutage ? OUTAGE_RECHECK_HEARTBEATS : RECHECK_HEARTBEATS;
-    const pauseMs = Math.max(heartbeats * hub.settings.heartbeatMs, backoffMs);
+    const pauseMs = pauseAfter(last, rotation, hub.settings.heartbeatMs, { hasCopy, lackedToken });
     // The id stays the same while the host searches.
     const pauses = Math.floor((hub.clock.now() - last.id) / pauseMs);
     if (pauses > 0) return last.id + Math.floor(pauses * pauseMs);
   }
   return undefined;
+}
+
+function pauseAfter(
+  last: ScanReport,
+  rotation: Rotation,
+  heartbeatMs: number,
+  { hasCopy, lackedToken }: Readonly<Record<'hasCopy' | 'lackedToken', boolean>>,
+): number {
+  const metOutage = last.skipped.some(({ place }) => place.endsWith(' (unreachable)'));
+  // A path may never become readable, so the pause doubles with each such search.
+  const backoffMs = lackedToken ? 0 : (last.id - scanDueMs(rotation, last.id)) / (hasCopy || metOutage ? 8 : 1);
+  const heartbeats = metOutage ? OUTAGE_RECHECK_HEARTBEATS : RECHECK_HEARTBEATS;
+  return Math.max(heartbeats * heartbeatMs, backoffMs);
 }
 
 /** Scan ids are timestamps. Clamp the id, so that a host cannot answer future scan requests in advance. */
