@@ -174,7 +174,9 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
           .sort();
       expect(await grantsOf(user)).toEqual(await grantsOf('rollcall'));
       rmSync(pathOf(`${flavor}.issuer-password`));
-      expectExit(await setUp(flavor, url), 0);
+      await server.query(`create user boss@localhost identified by '${ADMIN_PASSWORD}';
+        grant all on *.* to boss@localhost with grant option`);
+      expectExit(await setUp(flavor, url, asAdmin('boss', ADMIN_PASSWORD)), 0);
       await expectNewVersion(flavor, url);
     },
   );

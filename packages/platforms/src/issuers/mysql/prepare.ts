@@ -99,10 +99,10 @@ function logIn(admin: Administrator, url: ServerUrl, context: IssuerContext): Pr
     if (socket === undefined) throw new Error(`there is no socket ${named ?? SOCKETS[0]}`);
     return attempt({ ...url, socket, tlsMode: 'DISABLED' }, password);
   };
-  // Also with a password, root@localhost may get in only through the socket.
-  return admin.logIn(user, (password) =>
-    password === undefined
-      ? bySocket()
-      : attempt(url, password).catch((error: Error) => bySocket(password).catch(() => Promise.reject(error))),
-  );
+  return admin.logIn(user, (password) => {
+    if (password === undefined) return bySocket();
+    const byAddress = attempt(url, password);
+    // Also with a password, root@localhost may get in only through the socket. If both fail, the first error counts.
+    return byAddress.catch(() => bySocket(password)).catch(() => byAddress);
+  });
 }
