@@ -107,6 +107,8 @@ export interface RunFile {
 }
 
 export const RUN_FILE_SUFFIX = '.run';
+/** This file has the digests of the versions that the managed files of the secret have had. */
+export const EARLIER_SUFFIX = '.earlier';
 
 export interface Token {
   readonly version: number;

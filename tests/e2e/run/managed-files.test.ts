@@ -141,6 +141,11 @@ describe('managed files', { timeout: 240_000 }, () => {
     expect([read('env'), await call(FIRST)]).toEqual([envWith(sent()), 401]);
   });
 
+  it('give the current version to a program whose unit has loaded a disabled one', async () => {
+    const job = run('--file', pathOf('env'), '--', 'printenv', 'PEER');
+    expect([(await job.ended).code, job.stdout()]).toEqual([0, `http://localhost/?token=${sent()}\n`]);
+  });
+
   it('are repaired after a deployment, and keep their version when they are removed', async () => {
     const current = read('cron');
     renameSync(fleet().write('deployed', cronWith(FIRST)), pathOf('cron'));

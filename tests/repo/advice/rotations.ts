@@ -192,6 +192,16 @@ export const rotations: Ledger = {
     RUN,
     true,
   )('restarts daemons that call each other, and waits for each process with the old version'),
+  run_secret_in_arguments: {
+    file: 'tests/e2e/run/managed-files.test.ts',
+    title: 'go with a placeholder in the arguments, and not with a literal copy',
+    traffic: false,
+  },
+  run_file_outdated: {
+    file: 'packages/run/src/adapters/files/program-files.test.ts',
+    title: 'keeps a program from restarting until an agent manages its file, and then waits for the write',
+    traffic: false,
+  },
   run_version_retired: wrapped('%s: the program is restarted'),
   run_restart_failed: wrapped('%s: the program is restarted'),
   run_token_refused: testsIn(RUN, false)('is not ready while a daemon reads another variable'),

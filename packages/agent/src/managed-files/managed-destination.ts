@@ -129,6 +129,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       const status: TokenFileState = {
         ...{ name, path, secret, inPlace: true, state: 'unwritten', version: null, live: null },
         revision: holding.assignments.get(secret)?.revision ?? null,
+        earlier: record.get().earlier,
         ...found,
         ...(problem && { cause: cause === problem ? path : `${path}: ${cause}` }),
         ...(repairsWithin(DAY_MS) > 0 && { gaps: [gapAt('file_reverted', path)] }),

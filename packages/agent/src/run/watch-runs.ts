@@ -1,6 +1,6 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
-import { fileIdOf } from '@rollcall/core/internal/managed-files';
+import { type Earlier, fileIdOf } from '@rollcall/core/internal/managed-files';
 import { type Claim, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
@@ -19,6 +19,8 @@ export interface RunPorts {
   readonly clock: Clock;
   /** Creates or updates the run file. `undefined` keeps the variable that it has. */
   readonly prepare: (config: TokenFileConfig, variable: string | null | undefined) => Promise<void>;
+  /** Lets wrappers recognize an old version that systemd has loaded from a managed file before its repair. */
+  readonly shareEarlier?: (config: TokenFileConfig, earlier: readonly Earlier[]) => Promise<void>;
   /** Keeps further programs from starting with a token file that is no longer updated, and ends its grant. */
   readonly revoke: (config: TokenFileConfig) => Promise<void>;
   readonly readClaims: (path: string) => readonly Claim[];
@@ -37,6 +39,7 @@ interface Watched {
   readonly config: TokenFileConfig;
   readonly programs: WrappedPrograms;
   prepared?: string | undefined;
+  shared?: string;
   /** The revision for which no process was behind, according to both claims and marks. */
   clearAt?: number | null | undefined;
   marked?: { readonly found: readonly Claim[]; readonly revision: number | null; readonly untilMs: number };
@@ -110,11 +113,20 @@ export function withRuns(
     return found;
   }
 
+  /** After a failure, such as a full disk, the next look tries again. */
+  async function shareEarlier(one: Watched): Promise<void> {
+    const earlier = files.states().flatMap((file) => (file.secret === one.config.secret ? (file.earlier ?? []) : []));
+    const text = JSON.stringify(earlier);
+    if (earlier.length > 0 && text !== one.shared) await ports.shareEarlier?.(one.config, earlier);
+    one.shared = text;
+  }
+
   /** `file` is already on disk. A process claims a version before it reads the file again, so none can slip through. */
   async function look(one: Watched, file: TokenFileState): Promise<Partial<TokenFileState>> {
     const variable = variables.get(file.secret);
     if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
     one.prepared = JSON.stringify({ variable });
+    if (managed.length > 0) await shareEarlier(one).catch(() => undefined);
     const claims = ports.readClaims(file.path);
     one.programs.read(claims);
     answer(one.config, one.programs);

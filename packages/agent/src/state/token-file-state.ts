@@ -1,5 +1,6 @@
 /** What the work on a token file leaves for heartbeats and for the agent's status. */
 import type { ErrorCode } from '@rollcall/core/errors';
+import type { Earlier } from '@rollcall/core/internal/managed-files';
 import type { SecretBytes } from '@rollcall/core/keys';
 import type { CoverageGap, TokenFileReport } from '@rollcall/protocol';
 
@@ -50,6 +51,8 @@ export interface TokenFileState
   /** `rollcall run` starts its programs. */
   readonly isRun?: true;
   readonly inPlace?: true;
+  /** Digests of the versions that this managed file has had. They stay on the host. */
+  readonly earlier?: readonly Earlier[];
   readonly gaps?: TokenFileGap[];
   readonly problem?: ErrorCode;
   /** The underlying error, such as a system error code. */

@@ -8,6 +8,7 @@ import { extname, resolve } from 'node:path';
 import { isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
 import { RollcallError } from '@rollcall/core/errors';
+import { type Value, valueIn } from '@rollcall/core/internal/managed-files';
 import { fillArguments, hasLiteral, hasPlaceholder } from '../credentials/arguments.ts';
 import { environmentOf } from '../credentials/environment.ts';
 import { findOmitted, type Variables, withStandIns, withVersions } from '../credentials/inherited.ts';
@@ -15,7 +16,7 @@ import { MARK_VARIABLE } from '../credentials/marks.ts';
 import type { RunPlan } from '../plan.ts';
 import type { ProcessTemplate } from './files/process-template.ts';
 import { takeCredential } from './files/take-credential.ts';
-import { attempt, readTokens } from './files/usable-files.ts';
+import { attempt, readEarlier, readTokens } from './files/usable-files.ts';
 import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
 import { say, warn } from './system/log.ts';
 
@@ -25,13 +26,17 @@ const WRAPPER_NAME = 'rollcall-run';
 
 /** Returns only if the program cannot be executed. */
 export function launch(plan: RunPlan, template?: ProcessTemplate): void {
-  const accepted = plan.secrets.map((secret) => readTokens(secret)?.accept.map(({ token }) => token) ?? []);
+  const known = plan.secrets.map((secret) => ({
+    secret,
+    values: readTokens(secret)?.accept.map(({ token }) => valueIn(token)) ?? [],
+    earlier: plan.files && readEarlier(secret),
+  }));
   const files = plan.files?.flatMap((path) => attempt(() => readFileSync(path)) ?? []);
-  const credentials = plan.secrets.map((secret, at) => {
-    const taken = takeCredential(secret);
+  const credentials = known.map((one) => {
+    const taken = takeCredential(one.secret);
     return {
       ...taken,
-      omits: files && findOmitted(taken, accepted[at] ?? [], { ...plan, variables: process.env, files }),
+      omits: files && findOmitted(taken, one, { ...plan, variables: process.env, files }),
     };
   });
   const variables = environmentOf(credentials, process.env[MARK_VARIABLE]);
@@ -39,10 +44,13 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const rendering = credentials[0] && template?.open(credentials[0], plan.command);
   // A unit may still load the old token, which would stay in the wrapper as a stray copy.
   for (const name of Object.keys(variables)) if (name !== MARK_VARIABLE) delete process.env[name];
-  const { variables: inherited, standIns } = withStandIns(process.env, plan.files ? accepted : []);
+  const { variables: inherited, standIns } = withStandIns(process.env, plan.files ? known : []);
   const all = { ...withVersions(inherited, standIns, credentials), ...variables };
   const command = fillArguments(rendering?.command ?? plan.command, all);
-  checkArguments(plan, accepted.flat());
+  checkArguments(
+    plan,
+    known.flatMap(({ values }) => values),
+  );
   // The first process of a container must reap orphans, which an ordinary job does not.
   if (!plan.restarts && process.pid !== 1) {
     setVariables(all);
@@ -64,8 +72,8 @@ function setVariables(variables: Variables): void {
 }
 
 /** A command line that worked in 0.4.0 must still start, so it gets only a warning for a literal copy. */
-function checkArguments({ command, files, isQuiet }: RunPlan, tokens: readonly string[]): void {
-  if (attempt(() => hasLiteral(command, tokens)) !== false) {
+function checkArguments({ command, files, isQuiet }: RunPlan, values: readonly Value[]): void {
+  if (attempt(() => hasLiteral(command, values)) !== false) {
     if (files !== undefined || hasPlaceholder(command)) throw new RollcallError('run_secret_in_arguments');
     warn('run_secret_in_arguments');
   }

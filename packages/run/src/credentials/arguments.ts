@@ -1,6 +1,6 @@
 /** Secrets in the arguments of a program. */
 import { RollcallError } from '@rollcall/core/errors';
-import { findCopies, valueIn } from '@rollcall/core/internal/managed-files';
+import { findCopies, type Value } from '@rollcall/core/internal/managed-files';
 import type { RunPlan } from '../plan.ts';
 import type { Variables } from './inherited.ts';
 
@@ -10,8 +10,8 @@ export function hasPlaceholder([, ...args]: RunPlan['command']): boolean {
   return args.some((text) => text.search(PLACEHOLDER) >= 0);
 }
 
-export function hasLiteral([, ...args]: RunPlan['command'], tokens: readonly string[]): boolean {
-  return findCopies(Buffer.from(` ${args.join(' ')}`), { values: tokens.map(valueIn) }).length > 0;
+export function hasLiteral([, ...args]: RunPlan['command'], values: readonly Value[]): boolean {
+  return findCopies(Buffer.from(` ${args.join(' ')}`), { values }).length > 0;
 }
 
 /** Throws `usage` for a variable that the program does not get. */

@@ -1,3 +1,4 @@
+import { valueIn } from '@rollcall/core/internal/managed-files';
 import { encodeCredential } from '@rollcall/core/issuers';
 import { expect, it } from 'vitest';
 import { environmentOf } from './environment.ts';
@@ -6,12 +7,13 @@ import { findOmitted, type Variables, withStandIns, withVersions } from './inher
 const loginOf = (user: string, password: string) =>
   encodeCredential({ user, password, host: 'primary', port: '5432', dbname: 'shop', parameters: '' });
 const [first, second] = [loginOf('app', 'first/password-0123'), loginOf('app_b', 'second-password-0123')];
+const sought = { values: [first, second].map(valueIn) };
 const AT_REPLICA = 'postgres://app:first%2Fpassword-0123@replica/shop';
 
 function start(variables: Variables, token: string, files: Buffer[] = [], command = ['app']): Variables {
   const credential = { secret: 'db', path: '/db', agentPath: '/db', variable: 'DATABASE_URL', version: 1, token };
-  const omits = findOmitted(credential, [first, second], { variables, files, command });
-  const kept = withStandIns(variables, [[first, second]]);
+  const omits = findOmitted(credential, sought, { variables, files, command });
+  const kept = withStandIns(variables, [sought]);
   expect(JSON.stringify(kept)).not.toContain('password-0123');
   const { ROLLCALL_RUN: _, ...own } = environmentOf([{ ...credential, omits }], undefined);
   return { ...withVersions(kept.variables, kept.standIns, [credential]), ...own };
@@ -29,7 +31,7 @@ it('overrides no login that the program reads from its file, unless an argument 
   expect(start({}, second, files, ['app', '{rollcall:PGUSER}'])).toEqual({ PGUSER: 'app_b' });
 });
 
-it('replaces a variable whose version has ended', () => {
+it('replaces a variable whose version is unknown', () => {
   const started = start({ DATABASE_URL: 'postgres://app:ended@primary/shop' }, second, [Buffer.from(AT_REPLICA)]);
   expect(started['DATABASE_URL']).toContain('app_b:second');
 });

@@ -2,7 +2,7 @@
  * A unit loads a managed file into variables, and some have the secret under a name that Rollcall does not set. The wrapper
  * keeps those with a stand-in, so that it has no stray copy, and gives each process its own version there.
  */
-import { findCopies, mask, rewrite, valueIn } from '@rollcall/core/internal/managed-files';
+import { findCopies, mask, rewrite, type Sought, valueIn } from '@rollcall/core/internal/managed-files';
 import { fieldsOf } from '@rollcall/core/issuers';
 import type { StandIn } from '../plan.ts';
 import { type Credential, environmentOf } from './environment.ts';
@@ -18,26 +18,25 @@ const SEPARATOR = '\0\n';
  */
 export function findOmitted(
   credential: Credential,
-  accepted: readonly string[],
+  sought: Sought,
   { variables, files, command }: { variables: Variables; files: readonly Buffer[]; command: readonly string[] },
 ): string[] {
   if (fieldsOf(credential.token) === undefined) return [];
   const names = Object.keys(environmentOf([credential], undefined)).filter((name) => name !== MARK_VARIABLE);
-  const hasIt = (text: Buffer): boolean => findCopies(text, { values: accepted.map(valueIn) }).length > 0;
-  // Otherwise an inherited variable has a version that has ended, and must not stay.
+  const hasIt = (text: Buffer): boolean => findCopies(text, sought).length > 0;
+  // Otherwise an inherited variable has an unknown version, and must not stay.
   const isSupplied = hasIt(toText(variables)) || (files.some(hasIt) && !names.some((name) => name in variables));
   const isNeeded = (name: string): boolean => !(name in variables) && command.join().includes(`{rollcall:${name}}`);
   return isSupplied ? names.filter((name) => !isNeeded(name)) : [];
 }
 
-/** `tokens` has the accepted versions of each secret. */
+/** `secrets` has the known versions of each secret. */
 export function withStandIns(
   variables: Variables,
-  tokens: readonly (readonly string[])[],
+  secrets: readonly Sought[],
 ): { readonly variables: Variables; readonly standIns: StandIn[] } {
   let text = toText(variables);
-  const standIns = tokens.map((accepted, at) => {
-    const sought = { values: accepted.map(valueIn) };
+  const standIns = secrets.map((sought, at) => {
     const copies = findCopies(text, sought);
     const value = { secret: `rollcall0stand0in${at}`, user: copies[0]?.words[0]?.user ?? '' };
     text = mask(text, sought, value.secret);

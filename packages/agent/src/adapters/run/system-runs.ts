@@ -1,9 +1,10 @@
 /** The agent's side of run files, and its search for marked processes. */
 import { constants } from 'node:fs';
-import { open, readdir, readFile, rm } from 'node:fs/promises';
+import { open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import type { Earlier } from '@rollcall/core/internal/managed-files';
 import { type Claim, GRANTS_TURNS } from '@rollcall/core/internal/run';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import { marksIn, RUN_FILE_SUFFIX, type RunFile } from '@rollcall/run/internal/credentials';
+import { EARLIER_SUFFIX, marksIn, RUN_FILE_SUFFIX, type RunFile } from '@rollcall/run/internal/credentials';
 import { attempt, Claims, readClaims } from '@rollcall/run/internal/run-files';
 import type { RunPorts } from '../../run/watch-runs.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
@@ -21,7 +22,7 @@ const tracking = new Map<string, Claims>();
 export function createSystemRuns(scope: () => SearchedPlaces['processes']): Omit<RunPorts, 'clock'> {
   // Each look sets the claims again.
   const setClaims: RunPorts['setClaims'] = (path, claims) => attempt(() => tracking.get(path)?.set(claims));
-  return { prepare, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
+  return { prepare, shareEarlier, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
 }
 
 /** A run file that cannot be read reports that itself. */
@@ -33,6 +34,7 @@ export function readAllClaims(tokenFiles: readonly TokenFileConfig[]): Claim[] {
 async function revoke({ path, owner, group }: TokenFileConfig): Promise<void> {
   tracking.get(path)?.close();
   tracking.delete(path);
+  await rm(path + EARLIER_SUFFIX, { force: true }).catch(() => undefined);
   await takeBack(path + RUN_FILE_SUFFIX, 0o200).catch(() => undefined);
   if (owner !== undefined || group !== undefined) await endGrant(path).catch(() => undefined);
 }
@@ -83,6 +85,18 @@ async function prepare(
   } finally {
     await file.close();
   }
+}
+
+/** It has the readers of the run file. */
+async function shareEarlier({ path, mode }: TokenFileConfig, record: readonly Earlier[]): Promise<void> {
+  const { uid, gid } = await stat(path + RUN_FILE_SUFFIX);
+  const temporary = `${path}${EARLIER_SUFFIX}.tmp`;
+  await rm(temporary, { force: true });
+  await using file = await open(temporary, 'wx', 0o600);
+  await file.writeFile(JSON.stringify({ record }));
+  await file.chown(uid, gid);
+  await file.chmod(mode);
+  await rename(temporary, path + EARLIER_SUFFIX);
 }
 
 /** The owner of the file can make it any size. */

@@ -1,9 +1,10 @@
 /** Reads token files as the user of `rollcall run`, without the agent. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { RollcallError } from '@rollcall/core/errors';
+import type { Earlier } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { tokensOfMount } from '../../credentials/mounted-tokens.ts';
-import { RUN_FILE_SUFFIX, type RunFile, type RunSecret, type Tokens } from '../../plan.ts';
+import { EARLIER_SUFFIX, RUN_FILE_SUFFIX, type RunFile, type RunSecret, type Tokens } from '../../plan.ts';
 
 export interface UsableRunFile extends RunFile {
   readonly name: string;
@@ -45,6 +46,10 @@ export function readTokens({
   const tokens = attempt(read) ?? attempt(read);
   if (!Array.isArray(tokens?.accept) || !Array.isArray(tokens.disabled)) return undefined;
   return tokens.secret === secret ? tokens : { accept: [], disabled: [] };
+}
+
+export function readEarlier({ path }: RunSecret): readonly Earlier[] | undefined {
+  return attempt(() => (JSON.parse(readFileSync(path + EARLIER_SUFFIX, 'utf8')) as { record: Earlier[] }).record);
 }
 
 export function attempt<T>(act: () => T): T | undefined {

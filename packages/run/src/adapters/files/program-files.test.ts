@@ -1,0 +1,29 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { fileIdOf } from '@rollcall/core/internal/managed-files';
+import { expect, it, onTestFinished } from 'vitest';
+import { Claims, readClaims } from './claim-locks.ts';
+import { ProgramFiles } from './program-files.ts';
+
+it('keeps a program from restarting until an agent manages its file, and then waits for the write', async () => {
+  const directory = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-files-`));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [path, env] = [`${directory}/token`, `${directory}/env`];
+  const old = { version: 1, token: 'the-first-token-of-the-fleet' };
+  const next = { version: 2, token: 'the-second-token-of-the-fleet' };
+  mkdirSync(path);
+  writeFileSync(`${path}/tokens.json`, JSON.stringify({ secret: 'fleet', send: 2, accept: [next, old], disabled: [] }));
+  writeFileSync(`${path}.run`, '');
+  writeFileSync(env, `TOKEN=${old.token}`);
+  const files = new ProgramFiles({ secret: 'fleet', path, agentPath: path, variable: undefined }, [env]);
+
+  expect(() => files.assertManaged(next)).toThrow(expect.objectContaining({ code: 'run_file_outdated' }));
+  expect(await files.request(next)).toEqual({ path: env, holding: 1 });
+
+  new Claims(path).set([{ kind: 'manages', version: 0, id: fileIdOf(env) }]);
+  files.assertManaged(next);
+  const requested = files.request(next);
+  expect(readClaims(path)).toContainEqual({ kind: 'awaits', version: 2, id: fileIdOf(env), detail: 0 });
+  writeFileSync(env, `TOKEN=${next.token}`);
+  expect(await requested).toBeUndefined();
+});
