@@ -41,7 +41,7 @@ export async function setUpIssuer(
   if (provider?.prepare === undefined)
     throw usageError(
       `found no login of PostgreSQL, MySQL or Redis for ${secret}`,
-      'Name the application’s login with --env-file FILE --variable NAME.',
+      'Name the application’s login with --env-file FILE --variable NAME, and add --database if it names no system. For another format, put a URL such as mysql://USER:PASSWORD@HOST/DB into a file, and use --file.',
     );
   if (credential !== undefined && system !== provider.chosenBy)
     throw usageError(

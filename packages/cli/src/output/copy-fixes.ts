@@ -48,7 +48,7 @@ export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
       ofJobs.length === 0 ? [] : [[...new Set(ofJobs)].sort().join(' ')],
     ),
     ...fixFiles(
-      'Rollcall cannot tell which program reads the file, so leave the token in it. This command suffices for a job. For a daemon, add its unit, or also start it with `rollcall run` and --file.',
+      'Rollcall cannot tell which program reads the file, so leave the token in it. This command suffices for a job, or for PHP, which reads it at each request. For a daemon, add its unit, or also start it with `rollcall run` and --file.',
       unknown,
     ),
     ...fixFiles(
@@ -85,7 +85,7 @@ function fixProgram({ secret }: Secret, program: Program): Fix {
   if (kind === 'unwrappable') return fixUnwrappable(unit, program);
   if (kind === 'wrapped')
     return {
-      text: `${name} already runs under Rollcall, but has its own copy. Repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}.`,
+      text: `${name} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}.`,
       commands: [],
     };
   return fixProcess(secret, program);

@@ -16,7 +16,9 @@ export function isSandboxed({ hasSystemd }: AgentSetup, path: string): boolean {
 export async function allowWrites({ io }: Context, setup: AgentSetup, path: string): Promise<void> {
   if (!isSandboxed(setup, path) || !(await io.machine.hasUnit(UNIT))) return;
   const folder = JSON.stringify(`-${dirname(path)}`).replaceAll('%', '%%');
-  const text = generatedText('[Service]', `ReadWritePaths=${folder}`);
+  // For the same path, ProtectHome would win.
+  const home = dirname(path) === '/root' ? ['ProtectHome=no', 'ReadOnlyPaths=-/home -/run/user'] : [];
+  const text = generatedText('[Service]', `ReadWritePaths=${folder}`, home);
   if (!(await io.configFiles.put({ path: dropInOf(path), text }))) return;
   await io.machine.systemctl(['daemon-reload']);
   await io.machine.systemctl(['restart'], UNIT);

@@ -55,7 +55,7 @@ export function judgeService(
     url: service?.url ?? null,
     ok: problem === null,
     retiredInnerVersion: service?.retiredInnerVersion,
-    hasToken: fileProblem === null,
+    hasToken: fileProblem === null || (fileProblem.code === 'managed_file_reverted' && file.state === 'reloaded'),
     acceptsToken:
       probe === undefined ? null : valid.length > 0 && valid.every((version) => probe.accepts.includes(version)),
     rejectsWrongToken:

@@ -6,5 +6,5 @@ export const managedFileRows = {
   managed_file_unsupported: [409, 3, 'Rollcall cannot safely replace the secret in a file, and has left it unchanged.', 'Edit what the cause names, or write the file from a template: docs/reference/managed-files.md.'],
   managed_file_unusable: [409, 3, 'Rollcall cannot read or replace a managed file.', 'Correct what the cause names. If the file has moved, run `rollcall service remove FILE`, and connect the new path.'],
   managed_file_tracked: [409, 3, 'Git tracks this file, so a commit would publish each new version, and a checkout would bring back an old one.', 'Take the file out of git, or repeat the command with --force.'],
-  managed_file_reverted: [409, 3, 'Another tool has written an old version back into a managed file.', 'Make that tool, such as Ansible or Puppet, keep the value that it finds. This ends a day after its last write.'],
+  managed_file_reverted: [409, 3, 'Another tool has written an old version back into a managed file.', '`rollcall service list` names the file. Make Ansible, Puppet or whatever writes it leave the lines of the secret alone. This ends a day after its last write.'],
 } as const;

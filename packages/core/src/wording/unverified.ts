@@ -139,7 +139,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   file_reverted: [
     'Another tool has written an old version back into {place}, and the agent has repaired that.',
-    'Make that tool, such as Ansible or Puppet, keep the value that it finds. This ends a day after its last write.',
+    'Make that tool, such as Ansible or Puppet, leave the lines of the secret alone. This ends a day after its last write.',
   ],
   path_shared: [
     'Another agent also writes {place}.',

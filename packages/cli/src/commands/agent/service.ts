@@ -177,7 +177,7 @@ const list = defineVerb<AgentChoice>({
     const rows = services.map(({ name, secret, path, url, ok, problem }) => ({
       cells: [name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
     }));
-    const none = ['This agent has no services. See `rollcall service add --help`.'];
+    const none = ['This agent has no services. See `rollcall service --help`.'];
     return {
       json: { services },
       text:
