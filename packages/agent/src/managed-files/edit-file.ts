@@ -36,7 +36,7 @@ export interface Editions {
   /** For each holding that a program can get now. */
   readonly byHolding: ReadonlyMap<number, Edition>;
   /** Why one of them is missing. */
-  readonly error?: unknown;
+  readonly error: Error | undefined;
 }
 
 /** Configuration management usually has the first value, and a restored backup a recent one. */
@@ -61,7 +61,7 @@ export function listEditions(path: string, content: Uint8Array, held: Assignment
   // The variable of a list may have been empty.
   const countOwn = (some: readonly Copy[]): number =>
     some.filter((one) => !(one.takesOther && held.list?.variable)).length;
-  let error: unknown;
+  let error: Error | undefined;
   for (const [version, other] of listHoldings(held)) {
     const keys = [version, other].flatMap((one) => values.get(one ?? 0) ?? []);
     try {
@@ -81,7 +81,7 @@ export function listEditions(path: string, content: Uint8Array, held: Assignment
         learned: { earlier, escapes: written.map((copy) => copy.escapes) },
       });
     } catch (thrown) {
-      error = thrown;
+      error = thrown as Error;
     }
   }
   return { copies, byHolding, error };

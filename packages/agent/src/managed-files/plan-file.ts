@@ -38,7 +38,7 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   const last = left ?? present[0];
   const holding = chooseHolding({ accepted, wanted: wantedOf(held), last, claims, awaitsRestart: restart === 'later' });
   const edition = byHolding.get(holding);
-  if (edition === undefined) throw facts.error;
+  if (edition === undefined) throw facts.error as Error;
   if (present.includes(holding)) return { ...edition, holding, action: 'nothing' };
   const isRepair = left !== undefined && byHolding.has(left) && !present.includes(left);
   return { ...edition, holding, action: isRepair ? 'repair' : 'write' };

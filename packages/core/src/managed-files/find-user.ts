@@ -1,8 +1,10 @@
 /** Finds the user that belongs to a password. The same word often names the database, or the user of another login. */
+import { RollcallError } from '../errors.ts';
 import { namesFor } from '../issuers/field-names.ts';
 import { leadOf, nameAt } from './places.ts';
 import { findSpelled, type Spelled } from './spelling.ts';
 
+const MAX_MENTIONS = 500;
 const OPTION = /^(?:-u|-U|--user|--username)$/;
 /** These name a user of the operating system. */
 const OF_SYSTEM = /\b(?:sudo|runuser|exec|run)\s+(?:--?\w+\s+)*(?:-u|--user)[\s=]*$|^User=$/;
@@ -44,10 +46,13 @@ interface Mention extends Spelled {
 
 function findMentions(text: string, password: Spelled, user: string): Mention[] {
   const ofPassword = nameAt(text, password.from);
-  return (user === '' ? [] : findSpelled(text, user)).flatMap((found) => {
+  const all = user === '' ? [] : findSpelled(text, user).filter(({ to }) => !/[\w.-]/.test(text.charAt(to)));
+  if (all.length > MAX_MENTIONS)
+    throw new RollcallError('managed_file_unsupported', { cause: `it names the user more than ${MAX_MENTIONS} times` });
+  return all.flatMap((found) => {
     const { from, to } = found;
     const [lead, name] = [leadOf(text, from), nameAt(text, from)];
-    const isWord = !/[\w.-]/.test(text.charAt(to)) && /(?:^|[^\w.-]|\s-[uU]|:-)$/.test(lead);
+    const isWord = /(?:^|[^\w.-]|\s-[uU]|:-)$/.test(lead);
     const isApart = to <= password.from || from >= password.to;
     if (!isWord || !isApart || OF_SYSTEM.test(lead) || COMMENT.test(lead) !== isInComment(text, password.from))
       return [];

@@ -19,7 +19,7 @@ export interface Place extends Spelled {
 const DISTINCT_CHARACTERS = 16;
 const LEAD_CHARACTERS = 400;
 /** What stands between a name and its value in env files, YAML, JSON, PHP, XML and command lines. */
-const NAME = /([\w.-]+)(?:["']\s+value=|=["']?\$\{\w+:?-)?[\s"'\\[\]=:,>]*$/;
+const NAME = /(?<![\w.-])([\w.-]+)(?:["']\s+value=|=["']?\$\{\w+:?-)?[\s"'\\[\]=:,>]*$/;
 
 export function digestOf(spelled: string): string {
   return hash('sha256', spelled);

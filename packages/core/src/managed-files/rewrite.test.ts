@@ -77,6 +77,15 @@ describe('a login', () => {
       expect(replace(text, app, appB, { values: [app, appB] })).toBe(`user=app_b\npassword=${NEW}`);
   });
 
+  it.each([
+    [`app:${OLD}\n`, 32, 'more than 32 copies'],
+    ['app\n', 500, 'more than 500 times'],
+  ])('is refused in a file that has %j over %i times', (line, most, cause) => {
+    const withLines = (count: number) => replace(`app:${OLD}\n${line.repeat(count)}`, app, appB);
+    expect(withLines(most - 1)).toContain(NEW);
+    expect(refusal(() => withLines(most))).toContain(cause);
+  });
+
   it('changes inside base64', () => {
     const [before, after] = [app, appB].map((one) => `{\n"auth": "${base64(fill('«user»:«password»', one))}"}`);
     expect(replace(before ?? '', app, appB)).toBe(after);
@@ -142,7 +151,7 @@ describe('a token', () => {
     expect(text).toBe('curl http://h/?t=a%2Bb%2Fc%3D -H X:a+b/c='.replaceAll('%', percent));
   });
 
-  it.each([...'"\'`$\\;|&<>(){}#%*, \n'])('cannot bring %j into a file', (mark) => {
+  it.each('"\'`$\\;|&<>(){}#%*, \n'.split(''))('cannot bring %j into a file', (mark) => {
     expect(refusal(() => replace(`A=${OLD}`, token(OLD), token(`${NEW}${mark}x`)))).toContain('may need an escape');
   });
 

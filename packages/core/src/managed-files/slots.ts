@@ -22,7 +22,7 @@ export interface Slot extends Place {
   readonly user: Spelled | undefined;
 }
 
-const MAX_PLACES = 100;
+const MAX_PLACES = 32;
 const BETWEEN_KEYS = /^(?:\\?")?(?:, ?| )(?:\\?")?$/;
 
 export function findSlots(text: string, { values, earlier = [], list }: Sought): Slot[] {
