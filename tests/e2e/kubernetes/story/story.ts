@@ -164,7 +164,8 @@ async function expectOnlyLastToken({ rollcall, stored, ask, untilAnswered, token
 async function leaveRollcall(story: Story): Promise<void> {
   const { helm, kubectl, get, expectServed } = story;
   await kubectl('logs -n rollcall -l app.kubernetes.io/name=rollcall --tail=-1');
-  await helm('uninstall rollcall -n rollcall --cascade foreground --wait');
+  // Helm's default watcher sometimes fails for an object that is being deleted. The legacy one polls.
+  await helm('uninstall rollcall -n rollcall --cascade foreground --wait=legacy');
   await kubectl('rollout restart -n shop deployment/by-run');
   await kubectl('delete -n shop pods -l app=worker');
   await kubectl('rollout status -n shop deployment/by-run');
