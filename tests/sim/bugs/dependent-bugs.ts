@@ -59,9 +59,9 @@ export const dependentBugs: readonly Bug[] = [
   {
     name: 'restart-resets-repairs',
     description: 'a restart of the agent resets the count of repairs',
-    file: 'agent/dist/stores/store-record.js',
-    from: 'emptyRecord ? stored.record :',
-    to: 'emptyRecord ? (BUG(), { ...stored.record, repairsAtMs: [] }) :',
+    file: 'agent/dist/token-files/keep-record.js',
+    from: 'empty ? stored.record :',
+    to: 'empty ? (BUG(), { ...stored.record, repairsAtMs: [] }) :',
     breaks: 'bounded repairs',
     scenario: 'dependents',
   },
