@@ -15,7 +15,9 @@ import { askGit } from '../adapters/managed-files/inspect-file.ts';
 import { withFile } from '../adapters/managed-files/with-file.ts';
 import { systemProcesses } from '../adapters/system/system-processes.ts';
 import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
+import { runReload } from '../token-files/run-reload.ts';
 import { tokenAssignment, tokenText } from '../token-files/token-file.fixture.ts';
+import { freshMemory } from '../token-files/token-file-memory.ts';
 import { createManagedDestination } from './managed-destination.ts';
 
 const COMMAND = '/usr/local/bin/nightly-report';
@@ -97,6 +99,19 @@ describe('a managed file', { timeout: 60_000 }, () => {
     expect((await file.put(sending(2, 1))).state).toBe('unreloaded');
     await file.destination.markLoaded(file.config);
     expect((await file.put(sending(2, 1))).state).toBe('reloaded');
+  });
+
+  it('does not restart its program while it cannot be written', async () => {
+    const file = await manage({ restart_command: ['/bin/true'] });
+    await file.put(sending(2, 1));
+    const memory = freshMemory(file.config, { destination: file.destination, wake() {} });
+    const ports = { clock: file.clock, files: systemTokenFileStorage, processes: systemProcesses };
+    const when = { signal: new AbortController().signal, isUrgent: () => false };
+    const restart = () => runReload(ports as never, [memory], when);
+    const writer = fs.openSync(file.path, 'a');
+    expect((await restart()).failure?.problem).toBe('managed_file_unusable');
+    fs.closeSync(writer);
+    expect([(await restart()).failure, file.read()]).toEqual([undefined, textOf(2)]);
   });
 
   it('is repaired and named for a day after a tool wrote back a forgotten version', async () => {

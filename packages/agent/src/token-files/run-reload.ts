@@ -49,8 +49,11 @@ export async function runReload(
   try {
     // An unknown owner must not keep the program from losing a revoked token.
     const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
-    // A drained program must come back, and the next check reports why its file has not changed.
-    for (const one of files) await one.loop.destination.beforeReload?.(one.config).catch(() => undefined);
+    for (const one of files)
+      await one.loop.destination.beforeReload?.(one.config).catch((error: unknown) => {
+        // A restart with the unchanged file would repeat without end. But a drained program must come back.
+        if (!when.isUrgent() && files.every((other) => other.config.reload?.restart?.drain === undefined)) throw error;
+      });
     await reloadProgram(ports, { ...config, reload }, { ownerId, signal, timeouts: file.reload.timeouts });
   } catch (error) {
     const failure = failureOf(error);
