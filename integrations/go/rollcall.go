@@ -46,6 +46,8 @@ const (
 	// Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name.
 	maxWaitingUses = 10000
 	userAgentBytes = 128
+	// The longest token that the hub accepts.
+	tokenBytes = 4096
 )
 
 // Rollcall has the tokens of one token file. Goroutines can share it.
@@ -91,7 +93,8 @@ type tokens struct {
 
 type acceptedToken struct {
 	version int
-	digest  [sha256.Size]byte
+	length  int
+	padded  []byte
 }
 
 type use struct {
@@ -247,17 +250,21 @@ func (t *tokens) accepts(version int) bool {
 	return false
 }
 
-// find returns the version of a token, or 0 for an unknown token. It compares digests, and always all of them, so that
-// its duration reveals neither the length of an accepted token nor which one matched.
+// find returns the version of a token, or 0 for an unknown token. It compares every byte that the caller sent with every
+// accepted token. Those are padded, so the duration reveals neither their length nor which one matched.
 func (t *tokens) find(token []byte) (version int, isAccepted bool) {
-	digest := sha256.Sum256(token)
-	version, matches := t.disabled[digest], 0
 	for _, accepted := range t.accepted {
-		same := subtle.ConstantTimeCompare(accepted.digest[:], digest[:])
+		if len(token) > len(accepted.padded) {
+			continue
+		}
+		same := subtle.ConstantTimeCompare(accepted.padded[:len(token)], token)
+		same &= subtle.ConstantTimeEq(int32(accepted.length), int32(len(token)))
 		version = subtle.ConstantTimeSelect(same, accepted.version, version)
-		matches |= same
 	}
-	return version, matches == 1
+	if version == 0 {
+		return t.disabled[sha256.Sum256(token)], false
+	}
+	return version, true
 }
 
 // TokenToSend returns the token for requests to others. Call it for each request, because a rotation changes the token.
@@ -329,7 +336,8 @@ func parse(text []byte) (*tokens, error) {
 		parsed.disabled[digest] = one.Version
 	}
 	for _, one := range file.Accept {
-		parsed.accepted = append(parsed.accepted, acceptedToken{one.Version, sha256.Sum256([]byte(one.Token))})
+		padded := fmt.Appendf(nil, "%-*s", tokenBytes, one.Token)
+		parsed.accepted = append(parsed.accepted, acceptedToken{one.Version, len(one.Token), padded})
 		if one.Version == file.Send {
 			parsed.toSend = one.Token
 		}

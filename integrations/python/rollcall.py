@@ -43,6 +43,8 @@ USES_PER_REPORT = 500
 # Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name.
 MAX_WAITING_USES = 10_000
 USER_AGENT_CHARACTERS = 128
+# The longest token that the hub accepts.
+TOKEN_BYTES = 4096
 REPORTER, SWEEPER = "rollcall", "rollcall-streams"
 ENDED = "rollcall: the token of this request is no longer accepted"
 # Some proxies add the port to a forwarded address: 192.0.2.7:40112 or [2001:db8::7]:40112.
@@ -74,20 +76,19 @@ class Rollcall:
         """WSGI middleware: answers 401 unless the request has an accepted token."""
 
         def guarded(environ: dict[str, Any], start_response: Callable[..., object]) -> Iterable[bytes]:
-            address, forwarded_for = environ.get("REMOTE_ADDR"), environ.get("HTTP_X_FORWARDED_FOR")
-            user_agent = environ.get("HTTP_USER_AGENT")
+            caller = environ.get("REMOTE_ADDR"), environ.get("HTTP_X_FORWARDED_FOR"), environ.get("HTTP_USER_AGENT")
             tokens = self._current()
             if tokens.query_parameter is None:
                 value = environ.get(tokens.wsgi_header)
             else:
                 value = _query_value(environ.get("QUERY_STRING", ""), tokens.query_parameter)
-            version = self.check(value, address, forwarded_for, user_agent)
+            version = self._check(tokens, value, caller)
             if version is None:
                 # A new list for each response, because servers and middleware add their headers to it.
                 start_response("401 Unauthorized", list(tokens.refusal_headers))
                 return [REFUSAL]
             environ["rollcall.version"] = version
-            stream = self._watch(version, (address, forwarded_for, user_agent), lambda: _shut_down(environ))
+            stream = self._watch(version, caller, lambda: _shut_down(environ))
             try:
                 body = application(environ, start_response)
             except BaseException:
@@ -122,7 +123,7 @@ class Rollcall:
                 value = header(tokens.header)
             else:
                 value = _query_value(scope.get("query_string", b"").decode("latin-1"), tokens.query_parameter)
-            version = self.check(value, *caller)
+            version = self._check(tokens, value, caller)
             if version is not None:
                 call = _AsgiCall(receive, send, partial(self._watch, version, caller))
                 return await call.run(application, {**scope, "rollcall.version": version})
@@ -145,13 +146,7 @@ class Rollcall:
 
         `value` is that of the header or decoded query parameter with the token, and `address` that of the connection.
         """
-        tokens = self._current()
-        token = tokens.token_in(value or "")
-        version, is_accepted = tokens.find(token.encode("utf-8", "surrogatepass"))
-        if not token or version is None:
-            return None
-        self._count(version, address, forwarded_for, user_agent)
-        return version if is_accepted else None
+        return self._check(self._current(), value, (address, forwarded_for, user_agent))
 
     def watch(
         self,
@@ -194,6 +189,15 @@ class Rollcall:
             self._can_read = False
         return self._tokens
 
+    def _check(self, tokens: _Tokens, value: str | None, caller: tuple[str | None, ...]) -> int | None:
+        token = tokens.token_in(value or "").encode("utf-8", "surrogatepass")
+        accepted = tokens.find_accepted(token)
+        version = accepted or tokens.disabled.get(sha256(token).hexdigest())
+        if not token or version is None:
+            return None
+        self._count(version, caller)
+        return accepted
+
     def _watch(self, version: int, caller: tuple[str | None, ...], end: Callable[[], object]) -> _Stream:
         stream = _Stream(version, caller, end, self._streams)
         self._streams.add(stream)
@@ -229,14 +233,15 @@ class Rollcall:
                 if not streams:
                     return
                 self._threads.add(SWEEPER)
-            accepted = {version for _, version in self._current().accepted}
+            accepted = {version for version, _, _ in self._current().accepted}
             for stream in streams & before:
-                self._count(stream.version, *stream.caller)
+                self._count(stream.version, stream.caller)
                 if stream.version not in accepted:
                     stream.end()
             before = streams
 
-    def _count(self, version: int, address: str | None, forwarded_for: str | None, user_agent: str | None) -> None:
+    def _count(self, version: int, caller: tuple[str | None, ...]) -> None:
+        address, forwarded_for, user_agent = caller
         source = _source(address, forwarded_for, self._tokens.trusted_proxies)
         use = version, source, (user_agent or "")[:USER_AGENT_CHARACTERS]
         with self._lock:
@@ -398,7 +403,8 @@ class _Tokens:
         self.text = text
         try:
             file = json.loads(text)
-            self.accepted = [(sha256(one["token"].encode()).digest(), one["version"]) for one in file["accept"]]
+            encoded = [(one["version"], one["token"].encode()) for one in file["accept"]]
+            self.accepted = [(version, len(token), token.ljust(TOKEN_BYTES)) for version, token in encoded]
             # Callers of a disabled version are refused, and reported to the agent.
             self.disabled = {one["sha256"]: one["version"] for one in file.get("disabled", [])}
             self.to_send = None  # After the agent has withdrawn the token, no token is accepted or sent.
@@ -431,16 +437,14 @@ class _Tokens:
             return ""
         return password if scheme.lower() == "basic" and user == self.basic_user else ""
 
-    def find(self, token: bytes) -> tuple[int | None, bool]:
-        """Returns the version of a token, or None for an unknown token, and whether that version is accepted.
+    def find_accepted(self, token: bytes) -> int | None:
+        """Compares every byte that the caller sent with every accepted token.
 
-        Compares digests, and always all of them, so that the duration reveals neither the length of an accepted token
-        nor which one matched.
+        Those are padded, so the duration reveals neither their length nor which one matched.
         """
-        digest = sha256(token).digest()
-        found = self.disabled.get(digest.hex()), False
-        for accepted, version in self.accepted:
-            found = (found, (version, True))[compare_digest(accepted, digest)]
+        found, sent = None, len(token)
+        for version, length, padded in self.accepted:
+            found = (found, version)[compare_digest(padded[:sent], token) & (length == sent)]
         return found
 
 

@@ -35,7 +35,7 @@ interface Tokens {
   readonly text: string;
   /** `undefined` after the agent has withdrawn the token. Then no token is accepted. */
   readonly toSend: string | undefined;
-  readonly accepted: readonly { readonly version: number; readonly digest: string }[];
+  readonly accepted: readonly { readonly version: number; readonly length: number; readonly padded: Uint16Array }[];
   /** Disabled versions by the hex SHA-256 of their token. Their callers are refused, and reported to the agent. */
   readonly disabled: ReadonlyMap<string, number>;
   readonly header: string;
@@ -82,6 +82,8 @@ const USES_PER_REPORT = 500;
 /** Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name. */
 const MAX_WAITING_USES = 10_000;
 const USER_AGENT_CHARACTERS = 128;
+/** The longest token that the hub accepts. */
+const TOKEN_CHARACTERS = 4_096;
 
 export class Rollcall {
   readonly #path: string;
@@ -149,9 +151,8 @@ export class Rollcall {
     const tokens = this.#current();
     const token = tokenIn(value ?? '', tokens);
     if (!token) return undefined;
-    const digest = hash('sha256', token, 'hex');
-    const accepted = findAccepted(tokens, digest);
-    const version = accepted ?? tokens.disabled.get(digest);
+    const accepted = findAccepted(tokens, token);
+    const version = accepted ?? tokens.disabled.get(hash('sha256', token, 'hex'));
     if (version === undefined) return undefined;
     this.#countCaller(version, caller);
     return accepted;
@@ -291,15 +292,16 @@ function tokenIn(value: string, { isBearer, basicUser, queryParameter }: Tokens)
 }
 
 /**
- * Compares every character of every digest, so that the duration reveals neither the length of an accepted token nor
- * which one matched. `timingSafeEqual` would need a new buffer for each request.
+ * Compares every character that the caller sent with every accepted token. Those are padded, so the duration reveals neither
+ * their length nor which one matched. `timingSafeEqual` would need a new buffer for each request.
  */
-function findAccepted({ accepted }: Tokens, digest: string): number | undefined {
+function findAccepted({ accepted }: Tokens, token: string): number | undefined {
   let found: number | undefined;
-  for (const one of accepted) {
-    let difference = 0;
-    for (let at = 0; at < digest.length; at += 1) difference |= one.digest.charCodeAt(at) ^ digest.charCodeAt(at);
-    found = difference === 0 ? one.version : found;
+  for (const { version, length, padded } of accepted) {
+    if (token.length > padded.length) continue;
+    let difference = token.length ^ length;
+    for (let at = 0; at < token.length; at += 1) difference |= (padded[at] as number) ^ token.charCodeAt(at);
+    found = difference === 0 ? version : found;
   }
   return found;
 }
@@ -315,7 +317,8 @@ function parseTokens(text: string, path: string): Tokens {
       toSend: file.withdrawn ? undefined : accept.find(({ version }: AcceptedToken) => version === send).token,
       accepted: accepted.map(({ version, token }) => ({
         version,
-        digest: hash('sha256', token, 'hex'),
+        length: token.length,
+        padded: Uint16Array.from(token.padEnd(TOKEN_CHARACTERS).split(''), (unit) => unit.charCodeAt(0)),
       })),
       disabled: new Map(disabled.map((one: { sha256: string; version: number }) => [one.sha256, one.version])),
       header,

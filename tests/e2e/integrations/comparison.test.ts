@@ -1,4 +1,4 @@
-/** Each library makes the same comparisons, whatever the length of a token and whichever version it matches. */
+/** The comparisons of each library depend only on the length that the caller sent, and on no accepted token. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,19 +11,22 @@ const accept = [
   { version: 1, token: 'a'.repeat(22) },
   { version: 2, token: 'b'.repeat(200) },
 ];
-const cases = [...accept, ...[1, 22, 200].map((length) => ({ version: 0, token: 'c'.repeat(length) }))];
+const refused = ['c', 'c'.repeat(22), 'c'.repeat(200), 'a'.repeat(21), 'a'.repeat(23)];
+const cases = [...accept, ...refused.map((token) => ({ version: 0, token })), { version: 0, token: 'a'.repeat(4_096) }];
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-compare-'));
 writeFileSync(join(directory, 'tokens.json'), JSON.stringify({ send: 1, accept }));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-const twoDigestsEach = cases.map(({ version }) => `32 32\n32 32\n${version}\n`).join('');
+const twoComparisonsEach = cases
+  .map(({ version, token: { length } }) => `${length} ${length}\n${length} ${length}\n${version}\n`)
+  .join('');
 
 async function traceOf({ command: [program = '', ...args], env = {} }: Program, ...more: string[]): Promise<string> {
   const tokens = cases.map(({ token }) => token);
   return (await runTool(program, [...args, ...more, ...tokens], { env, withinMs: 60_000 })).stderr;
 }
 
-it('TypeScript reads both sides of two whole digests', () => {
+it('TypeScript compares the whole token with both versions', () => {
   const rollcall = new Rollcall(directory);
   // The first check reads the file again.
   rollcall.check('', {});
@@ -32,20 +35,30 @@ it('TypeScript reads both sides of two whole digests', () => {
     const found = rollcall.check(token, {}) ?? 0;
     const reads = spy.mock.calls.length;
     spy.mockRestore();
-    expect([found, reads]).toEqual([version, 2 * 2 * 64]);
+    expect([found, reads]).toEqual([version, 2 * token.length]);
   }
 });
 
+it('TypeScript takes no padding for a part of the token', () => {
+  const rollcall = new Rollcall(directory);
+  const found = [22, 23, 4_096, 4_097].map((length) => rollcall.check('a'.repeat(22).padEnd(length), {}));
+  expect(found).toEqual([1, undefined, undefined, undefined]);
+});
+
 // Skipped without Python.
-it.skipIf(findTool('python3') === undefined)('Python compares two digests', async () => {
-  expect(await traceOf(pythonProgram('compare.py', directory))).toBe(twoDigestsEach);
+it.skipIf(findTool('python3') === undefined)('Python compares the whole token with both versions', async () => {
+  expect(await traceOf(pythonProgram('compare.py', directory))).toBe(twoComparisonsEach);
 });
 
 // Skipped without Go.
-it.skipIf(findTool('go') === undefined)('Go compares two digests', { timeout: 360_000 }, async () => {
-  const traced = 'func(a, b []byte) int { println(len(a), len(b)); return $&(a, b) }';
-  const program = await buildGoService('compare.go', (source) =>
-    source.replaceAll('subtle.ConstantTimeCompare', traced),
-  );
-  expect(await traceOf(program, directory)).toBe(twoDigestsEach);
-});
+it.skipIf(findTool('go') === undefined)(
+  'Go compares the whole token with both versions',
+  { timeout: 360_000 },
+  async () => {
+    const traced = 'func(a, b []byte) int { println(len(a), len(b)); return $&(a, b) }';
+    const program = await buildGoService('compare.go', (source) =>
+      source.replaceAll('subtle.ConstantTimeCompare', traced),
+    );
+    expect(await traceOf(program, directory)).toBe(twoComparisonsEach);
+  },
+);
