@@ -36,7 +36,8 @@ async function findTokenFile(
   const { clock } = context.io;
   const { secret, service } = wanted;
   const name = tokenFileNameOf(wanted);
-  const { setup, failure = await notGranted(context, options, wanted) } = await readOwnSetup(context, options);
+  const { setup, failure } = await readOwnSetup(context, options);
+  const explainMissing = async (): Promise<RollcallError> => failure ?? notGranted(context, options, wanted);
   const homes = setup ? [setup.home] : homesOf(agentConfigFileOf(context.io, options));
   const list = (): UsableRunFile[] =>
     homes.flatMap((home) => listRunFiles(`${home}/tokens`)).filter((file) => file.secret === secret);
@@ -56,7 +57,7 @@ async function findTokenFile(
     const file = files.find(isOwn) ?? files.find(mayBorrow);
     if (file === undefined) {
       if (!isComing && all.length > files.length) throw new RollcallError('run_secret_withdrawn', { secret });
-      if (setup === undefined) throw failure;
+      if (setup === undefined) throw await explainMissing();
       if (waitedMs >= FILE_WAIT_MS) throw new RollcallError('run_secret_missing', { secret });
       continue;
     }

@@ -88,8 +88,14 @@ export async function readSetup(context: Context, choice: AgentChoice): Promise<
   };
 }
 
-export function tokenFilesOf({ main, stateDir, dropIns }: AgentSetup): readonly TokenFileConfig[] {
-  return readAgentConfig(main, {}, { state: stateDir }, dropIns).tokenFiles ?? [];
+/** Parsing YAML is the largest part of a job's start. */
+const parsed = new WeakMap<AgentSetup, readonly TokenFileConfig[]>();
+
+export function tokenFilesOf(setup: AgentSetup): readonly TokenFileConfig[] {
+  const { main, stateDir, dropIns } = setup;
+  const tokenFiles = parsed.get(setup) ?? readAgentConfig(main, {}, { state: stateDir }, dropIns).tokenFiles ?? [];
+  parsed.set(setup, tokenFiles);
+  return tokenFiles;
 }
 
 export interface OwnDropIn {
