@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { build, type InputOptions, type OutputAsset, type OutputChunk, type OutputOptions } from 'rolldown';
 import { buildDashboard } from '../dashboard.ts';
+import { deferImports } from './defer-imports.ts';
 import { type LockedPackage, lockedPackage, root } from './workspace.ts';
 
 export interface Bundle {
@@ -38,6 +39,7 @@ export const chunkFormat: OutputOptions = {
   comments: false,
   // V8 keeps the source in memory, at twice the size unless it is ASCII.
   charset: 'ascii',
+  plugins: [{ name: 'defer-imports', renderChunk: deferImports }],
 };
 
 export async function createBundle(scratch: string): Promise<Bundle> {

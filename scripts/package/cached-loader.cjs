@@ -10,8 +10,11 @@ const { crc32 } = require('node:zlib');
 const cacheDirectory = join(__dirname, `cache-${process.version}-${process.platform}-${process.arch}`);
 const CHECKSUM_BYTES = 4;
 const chunks = new Map();
+let defers = false;
 
-function load(id) {
+/** `replace` comes from scripts/package/defer-imports.ts. */
+function load(id, replace) {
+  if (replace && defers) return new Proxy({}, { get: (_, name) => replace(load(id))[name] });
   if (!id.startsWith('./')) return require(id);
   if (!chunks.has(id)) {
     const filename = join(__dirname, id);
@@ -63,6 +66,11 @@ function writeCache(id) {
   writeFileSync(`${cacheDirectory}/${id}.bin`, Buffer.concat([bytecode, checksum]));
 }
 
-module.exports = load;
+module.exports = (entry) => {
+  const command = process.argv.slice(2).find((word) => !word.startsWith('-'));
+  // A daemon loads its imports at once, because an upgrade can replace these files while it runs.
+  defers = entry === './entry-main.js' && command !== 'hub' && command !== 'agent';
+  return load(entry);
+};
 // Only the build writes the cache, with `node cached-loader.cjs CHUNK...`.
 if (require.main === module) process.argv.slice(2).forEach(writeCache);

@@ -6,9 +6,6 @@ import type { Bundle } from './bundle.ts';
 import type { Runtime } from './runtime.ts';
 import { stripElf } from './strip-elf.ts';
 
-/** Node's snapshot and V8's compilers stay resident once they are used. `loader.cjs` turns the compilers on. */
-const SMALL_START = ['--no-node-snapshot', '--no-sparkplug', '--no-maglev', '--no-turbofan'];
-
 /** Returns the path of a Node that can inject into `target`. The format of the injected data is specific to a version. */
 export function findInjector(target: Runtime, runtimes: readonly Runtime[]): string {
   const native = runtimes.find(({ arch, version }) => arch === process.arch && version === target.version);
@@ -38,7 +35,7 @@ export function buildExecutable(
     useCodeCache: false,
     // Neither SIGUSR1 nor NODE_OPTIONS may open a debugger or load code in a process that holds keys.
     // Node looks for `--env-file` in all arguments up to `--`, even in ours.
-    execArgv: ['--disable-sigusr1', ...SMALL_START, '--'],
+    execArgv: ['--disable-sigusr1', '--'],
     execArgvExtension: 'none',
   };
   const node = stripElf(readFileSync(join(runtime.directory, 'bin/node')));

@@ -42,6 +42,14 @@ it.each([
   expect(run(line)).toMatchObject({ compiled: [], libraries });
 });
 
+it('a command needs no chunk that it does not use, and a daemon needs all at its start', () => {
+  rmSync(join(dir, 'chunk-tcp-sockets.js'));
+  expect(run('secret list --help').stdout).toContain('Usage:');
+  expect(run('agent start --help').stdout).toBe('');
+  cpSync(dirname(mainFile), dir, { recursive: true });
+  expect(run('agent start --help').stdout).toContain('Usage:');
+});
+
 const edited = version.replaceAll(/\d/g, '9');
 
 it.each<[string, string, (text: string) => string, string]>([

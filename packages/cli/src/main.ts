@@ -1,5 +1,4 @@
 /** `rollcall`: the composition root. */
-import process from 'node:process';
 import { createNodeIo } from './adapters/node-io.ts';
 import { runProcess } from './adapters/run-process.ts';
 import type { Parts } from './ports.ts';
