@@ -24,7 +24,7 @@ export const compromised: Verb = defineVerb<Options>({
   usage: 'compromised <host>',
   summary: 'Lock out a stolen host, and replace what it knew',
   details:
-    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. Safe to repeat. Exits 3 while a rotation waits for you.',
+    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. Safe to repeat until the host is reinstalled: then it reports the new machine. Exits 3 while a rotation waits for you.',
   examples: [
     'rollcall host compromised web-2 --dry-run',
     'rollcall host compromised web-2 --since 3d --deadline 1h',
