@@ -67,9 +67,8 @@ function writeCache(id) {
 }
 
 module.exports = (entry) => {
-  const command = process.argv.slice(2).find((word) => !word.startsWith('-'));
   // A daemon loads its imports at once, because an upgrade can replace these files while it runs.
-  defers = entry === './entry-main.js' && command !== 'hub' && command !== 'agent';
+  defers = entry === './entry-main.js' && !/ (?:hub|agent) (?:start|join|init)\b/.test(process.argv.join(' '));
   return load(entry);
 };
 // Only the build writes the cache, with `node cached-loader.cjs CHUNK...`.
