@@ -336,7 +336,10 @@ func parse(text []byte) (*tokens, error) {
 		parsed.disabled[digest] = one.Version
 	}
 	for _, one := range file.Accept {
-		padded := fmt.Appendf(nil, "%-*s", tokenBytes, one.Token)
+		padded := []byte(one.Token)
+		for len(padded) < tokenBytes {
+			padded = append(padded, '~')
+		}
 		parsed.accepted = append(parsed.accepted, acceptedToken{one.Version, len(one.Token), padded})
 		if one.Version == file.Send {
 			parsed.toSend = one.Token

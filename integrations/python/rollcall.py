@@ -63,6 +63,7 @@ class Rollcall:
         self._tokens = _Tokens(_read(self._path), self._path)
         self._read_at = time.monotonic()
         self._can_read = True
+        self._reading = threading.RLock()  # for changes of the fields above
         self._lock = threading.Lock()  # for the fields below
         # Not yet reported: how often each caller used each version, by (version, source, user agent).
         self._uses: dict[tuple[int, str, str], int] = {}
@@ -174,20 +175,25 @@ class Rollcall:
 
     def _current(self) -> _Tokens:
         """Reads the file at most five times a second. If that fails, the last tokens remain valid."""
+        if time.monotonic() - self._read_at >= READ_EVERY_SECONDS:
+            # Other threads must wait, because after an idle time the last tokens can be of any age.
+            with self._reading:
+                self._read_again()
+        return self._tokens
+
+    def _read_again(self) -> None:
         now = time.monotonic()
         if now - self._read_at < READ_EVERY_SECONDS:
-            return self._tokens
-        self._read_at = now
+            return
         try:
             text = _read(self._path)
             if text != self._tokens.text:
                 self._tokens = _Tokens(text, self._path)
-            self._can_read = True
+            self._read_at, self._can_read = now, True
         except (OSError, ValueError) as error:
-            if self._can_read:
+            could_read, self._read_at, self._can_read = self._can_read, now, False
+            if could_read:
                 log.error("The last tokens remain valid: %s", error)
-            self._can_read = False
-        return self._tokens
 
     def _check(self, tokens: _Tokens, value: str | None, caller: tuple[str | None, ...]) -> int | None:
         token = tokens.token_in(value or "").encode("utf-8", "surrogatepass")
@@ -273,9 +279,9 @@ class Rollcall:
 
 
 def _forget_threads() -> None:
-    """A fork copies no threads, and one of them may have held the lock."""
+    """A fork copies no threads, and one of them may have held a lock."""
     for instance in _instances:
-        instance._lock, instance._threads = threading.Lock(), set()
+        instance._reading, instance._lock, instance._threads = threading.RLock(), threading.Lock(), set()
 
 
 if hasattr(os, "register_at_fork"):
@@ -404,7 +410,7 @@ class _Tokens:
         try:
             file = json.loads(text)
             encoded = [(one["version"], one["token"].encode()) for one in file["accept"]]
-            self.accepted = [(version, len(token), token.ljust(TOKEN_BYTES)) for version, token in encoded]
+            self.accepted = [(version, len(token), token.ljust(TOKEN_BYTES, b"~")) for version, token in encoded]
             # Callers of a disabled version are refused, and reported to the agent.
             self.disabled = {one["sha256"]: one["version"] for one in file.get("disabled", [])}
             self.to_send = None  # After the agent has withdrawn the token, no token is accepted or sent.

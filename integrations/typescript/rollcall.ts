@@ -89,6 +89,7 @@ export class Rollcall {
   readonly #path: string;
   #tokens: Tokens;
   #isFresh = false;
+  #readAtMs = 0;
   #canRead = true;
   /** Not yet reported, by version and caller. */
   readonly #uses = new Map<string, Use>();
@@ -151,8 +152,8 @@ export class Rollcall {
     const tokens = this.#current();
     const token = tokenIn(value ?? '', tokens);
     if (!token) return undefined;
-    const accepted = findAccepted(tokens, token);
-    const version = accepted ?? tokens.disabled.get(hash('sha256', token, 'hex'));
+    const accepted = findAccepted(tokens, token) ?? this.#findInNewer(token);
+    const version = accepted ?? this.#tokens.disabled.get(hash('sha256', token, 'hex'));
     if (version === undefined) return undefined;
     this.#countCaller(version, caller);
     return accepted;
@@ -181,6 +182,7 @@ export class Rollcall {
     if (this.#isFresh) return this.#tokens;
     // A timer is cheaper than reading the clock for each request.
     this.#isFresh = true;
+    this.#readAtMs = performance.now();
     setTimeout(() => {
       this.#isFresh = false;
     }, READ_EVERY_MS).unref();
@@ -193,6 +195,13 @@ export class Rollcall {
       this.#canRead = false;
     }
     return this.#tokens;
+  }
+
+  /** For a token that would be refused. A long synchronous handler can have delayed the timer of `#current`. */
+  #findInNewer(token: string): number | undefined {
+    const before = this.#tokens;
+    if (performance.now() - this.#readAtMs >= READ_EVERY_MS) this.#isFresh = false;
+    return this.#current() === before ? undefined : findAccepted(this.#tokens, token);
   }
 
   #watch(version: number, caller: Caller, end: () => void, socket: Duplex | undefined): () => void {
@@ -318,7 +327,7 @@ function parseTokens(text: string, path: string): Tokens {
       accepted: accepted.map(({ version, token }) => ({
         version,
         length: token.length,
-        padded: Uint16Array.from(token.padEnd(TOKEN_CHARACTERS).split(''), (unit) => unit.charCodeAt(0)),
+        padded: Uint16Array.from(token.padEnd(TOKEN_CHARACTERS, '~').split(''), (unit) => unit.charCodeAt(0)),
       })),
       disabled: new Map(disabled.map((one: { sha256: string; version: number }) => [one.sha256, one.version])),
       header,

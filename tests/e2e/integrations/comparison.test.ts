@@ -11,7 +11,8 @@ const accept = [
   { version: 1, token: 'a'.repeat(22) },
   { version: 2, token: 'b'.repeat(200) },
 ];
-const refused = ['c', 'c'.repeat(22), 'c'.repeat(200), 'a'.repeat(21), 'a'.repeat(23)];
+/** The last one ends with the libraries' padding. */
+const refused = ['c', 'c'.repeat(22), 'c'.repeat(200), 'a'.repeat(21), 'a'.repeat(23), `${'a'.repeat(22)}~`];
 const cases = [...accept, ...refused.map((token) => ({ version: 0, token })), { version: 0, token: 'a'.repeat(4_096) }];
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-compare-'));
 writeFileSync(join(directory, 'tokens.json'), JSON.stringify({ send: 1, accept }));
@@ -28,6 +29,7 @@ async function traceOf({ command: [program = '', ...args], env = {} }: Program, 
 
 it('TypeScript compares the whole token with both versions', () => {
   const rollcall = new Rollcall(directory);
+  using _ = vi.spyOn(performance, 'now').mockReturnValue(0);
   // The first check reads the file again.
   rollcall.check('', {});
   for (const { version, token } of cases) {
@@ -37,12 +39,6 @@ it('TypeScript compares the whole token with both versions', () => {
     spy.mockRestore();
     expect([found, reads]).toEqual([version, 2 * token.length]);
   }
-});
-
-it('TypeScript takes no padding for a part of the token', () => {
-  const rollcall = new Rollcall(directory);
-  const found = [22, 23, 4_096, 4_097].map((length) => rollcall.check('a'.repeat(22).padEnd(length), {}));
-  expect(found).toEqual([1, undefined, undefined, undefined]);
 });
 
 // Skipped without Python.
