@@ -1,4 +1,4 @@
-/** A service behind nginx, HAProxy and Caddy, as docs/guides/connect-a-service.md sets them up, while its token is rotated under load. */
+/** A service behind nginx, HAProxy and Caddy, as docs/reference/proxies.md sets them up, while its token is rotated under load. */
 
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** No proxy setup of docs/guides/connect-a-service.md prints a token, even while the service, the agent or a reload fails. */
+/** No proxy setup of docs/reference/proxies.md prints a token, even while the service, the agent or a reload fails. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, existsSync } from 'node:fs';

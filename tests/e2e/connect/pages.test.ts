@@ -21,7 +21,8 @@ import { gid, uid, useUserHost } from './user-host.ts';
 const OLD = 'the-old-shared-token-0123456789abcdef';
 const INNER = 'the-token-of-the-daemon';
 const PAGES = [
-  'docs/guides/connect-a-service.md',
+  'docs/reference/proxies.md',
+  'docs/guides/token-files.md',
   'docs/guides/recipes.md',
   'docs/reference/services.md',
   'docs/guides/leave-rollcall.md',

@@ -1,4 +1,4 @@
-/** docs/guides/library-in-a-pod.md, as a second service in the rotation of the sidecar example. */
+/** docs/reference/library-in-a-pod.md, as a second service in the rotation of the sidecar example. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,7 +14,7 @@ import type { Hub } from './hub.ts';
 export const RELAYED = 'http://library';
 
 export async function startRelayed({ cluster, installAgent }: Hub, app: Application): Promise<void> {
-  const [, values = ''] = /```yaml\n(.*?)```/s.exec(read('docs/guides/library-in-a-pod.md')) ?? [];
+  const [, values = ''] = /```yaml\n(.*?)```/s.exec(read('docs/reference/library-in-a-pod.md')) ?? [];
   await installAgent('sidecar', 'keeper', parse(values).agent);
   await cluster.kubectl('wait -n sidecar secret/library-token --for=create --timeout=7m');
   // So short that only the pod's own answers protect its callers.
