@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { encodeCredential } from '../issuers/fields.ts';
 import { parseKeyList } from '../uses/key-list.ts';
 import { findCopies, rewrite } from './rewrite.ts';
 import type { Sought } from './slots.ts';
-import type { Value } from './value.ts';
+import { type Value, valueIn } from './value.ts';
 
 const [OLD, NEW] = ['old0123456789abcdefghij', 'rcf_New-0123456789abcdefghijklmn'];
 const token = (secret: string): Value => ({ secret, user: '' });
@@ -115,6 +116,17 @@ describe('a login', () => {
       expect(replace(text, app, next)).toContain(NEW);
     },
   );
+
+  it.each(['dbname', 'host'])('returns to a user that has the name of its %s', (field) => {
+    const login = (user: string, password: string, name = 'app') =>
+      valueIn(
+        encodeCredential({ user, password, host: 'db', port: '5432', dbname: 'shop', parameters: '', [field]: name }),
+      );
+    const file = (user: string, password: string) => `${field} = app\nuser = ${user}\npassword = ${password}`;
+    const [text, from] = [file('app_a', OLD), login('app_a', OLD)];
+    expect(replace(text, from, login('app', NEW))).toBe(file('app', NEW));
+    expect(refusal(() => replace(text, from, login('app', NEW, 'other')))).toContain('a field besides');
+  });
 
   it('is refused if another of its fields would stay behind', () => {
     const [text, from] = [`SID=first\nTOKEN=${OLD}`, { ...token(OLD), rest: ['first'] }];

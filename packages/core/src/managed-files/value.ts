@@ -18,6 +18,12 @@ export function valueIn(token: string): Value {
   if (named === undefined) return { secret, user: '' };
   const [id = ''] = namesFor('id', named.members, named.secret);
   const user = loginIn(named).user || (named.members[id] ?? '');
-  const rest = Object.values(named.members).filter((text) => text !== user && secretIn(text) !== secret);
+  // A database or its host often has the name of the user, and keeps that name when the user changes.
+  const address = (['dbname', 'host', 'engine'] as const).flatMap((role) =>
+    namesFor(role, named.members, named.secret),
+  );
+  const rest = Object.entries(named.members)
+    .filter(([name, text]) => address.includes(name) || (text !== user && secretIn(text) !== secret))
+    .map(([, text]) => text);
   return { secret, user, rest, system: systemOf(token) };
 }
