@@ -1,4 +1,4 @@
-# Runs a service that checks tokens with a Rollcall library; see docs/guides/library-in-a-pod.md.
+# Runs a service that checks tokens with a Rollcall library; see docs/reference/library-in-a-pod.md.
 # Replace both images, and the service's port.
 apiVersion: v1
 kind: Service
