@@ -1,4 +1,4 @@
-import { countOf, formatAge, formatInstant, formatSpan, printable } from '@rollcall/core/wording';
+import { countOf, formatAge, formatInstant, formatSkew, formatSpan, printable } from '@rollcall/core/wording';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createLiveBlock } from './live-block.ts';
@@ -110,6 +110,42 @@ describe('pages', () => {
     expect(wrap('aa bb cc', 5)).toEqual(['aa bb', 'cc']);
     expect(wrap('aa bbbbbbbbbb cc', 5)).toEqual(['aa', 'bbbbbbbbbb', 'cc']);
     expect(wrap('', 5)).toEqual(['']);
+  });
+
+  it('break a line anywhere but inside a time or a command', () => {
+    const ms = fc
+      .tuple(fc.integer({ min: -99, max: 99 }), fc.constantFrom(1, 1e3, 6e4, 36e5, 864e5))
+      .map(([count, unit]) => count * unit);
+    const time = ms.map((offset) => new Date(NOW_MS + offset).toISOString());
+    const word = fc.constantFrom('the', 'web-1', 'hosts', 'within', '12', '--file', '/etc/a.env');
+    const args = fc.array(word, { minLength: 1 }).map((words) => words.join(' '));
+    const phrase = fc.oneof(
+      word,
+      ms.map(formatSpan),
+      ms.map(formatSkew),
+      fc.integer({ min: 1, max: 99 }).map((days) => countOf(days, 'day')),
+      time.map((at) => formatAge(at, NOW_MS)),
+      time.map((at) => formatInstant(at, NOW_MS)),
+      args.map((text) => `\`rollcall ${text}\``),
+    );
+    const group = fc.oneof(
+      phrase.chain((text) => fc.constantFrom([text], [`${text}.`], [`(${text}),`])),
+      args.chain((text) =>
+        fc.constantFrom(['run:', `chmod ${text}.`], ['Run', `GRANT ${text}.`], ['Next:', `rollcall ${text}.`]),
+      ),
+    );
+    fc.assert(
+      fc.property(fc.array(group, { minLength: 1 }), fc.integer({ min: 1, max: 100 }), (groups, width) => {
+        const pieces = groups.flat();
+        const text = pieces.join(' ');
+        expect(wrap(text, 1)).toEqual(pieces);
+        const lines = wrap(text, width);
+        expect(lines.join(' ')).toBe(text);
+        expect(lines.filter((line) => line.length > width && !pieces.includes(line))).toEqual([]);
+        expect(pieces.filter((piece) => !lines.some((line) => line.includes(piece)))).toEqual([]);
+      }),
+      { numRuns: 500 },
+    );
   });
 
   it('align values', () => {

@@ -24,10 +24,17 @@ export function formatFields(fields: readonly (readonly [string, Cell])[], view:
   });
 }
 
-/** A word, or a command in backticks. Commands stay on one line so that they can be copied. */
-const WORD = /(?:`[^`]*`|\S)+/g;
+/** Phrases that stay on one line, so that a command can be copied, and a time can be read at a glance. */
+const UNBROKEN: readonly RegExp[] = [
+  /`[^`]*`/,
+  // Agents and issuers send commands without backticks: "run: chmod …", "run GRANT …". These end with their sentence.
+  /(?:(?<=\brun: )[a-z]|(?<=\b[Rr]un )[A-Z]{5,} |(?<=: )rollcall ).*?(?=\. |$)/,
+  // "3 s", "in 2 days", "2026-11-29T14:00:00Z (3 s ago)"
+  /(?:\dZ \()?\b(?:in )?\d+ (?:ms|s|min|h|d|(?:millisecond|second|minute|hour|day)s?)\b(?: (?:ago|ahead|behind)\b)?/,
+];
+const WORD = new RegExp(`(?:${UNBROKEN.map(({ source }) => source).join('|')}|\\S)+`, 'g');
 
-/** Wraps at word boundaries. A word longer than `width` is not split. */
+/** Wraps at word boundaries. A word, command or time that is longer than `width` gets a line of its own. */
 export function wrap(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';
