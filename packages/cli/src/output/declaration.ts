@@ -14,6 +14,9 @@ export function formatLikelyKey(secret: string, { likelyUse }: Pick<SecretRow, '
     : wrap(`Warning: ${adviseDeclaring(secret, likelyUse)}`, view.width).map(view.style.warn);
 }
 
+const CONNECT = '  rollcall service connect UNIT';
+const WITHOUT_UNIT = 'If it has no unit, start it with:';
+
 function formatNextSteps(secret: SecretRow): string[] {
   const { name, use, list, expires } = secret;
   const run = `  rollcall run --secret ${name}`;
@@ -33,9 +36,11 @@ function formatNextSteps(secret: SecretRow): string[] {
         ]
       : []),
     ...(use === 'signs'
-      ? ['Start each program that has the key with:', `${run} --restart -- PROGRAM`]
+      ? ['Connect each program that has the key:', CONNECT, WITHOUT_UNIT, `${run} --restart -- PROGRAM`]
       : [
-          'Start each program that has data with:',
+          'Connect each program that has data:',
+          `${CONNECT} --reencrypt COMMAND --verify COMMAND`,
+          WITHOUT_UNIT,
           `${run} --name NAME --restart \\`,
           '    --reencrypt COMMAND --verify COMMAND -- PROGRAM',
         ]),

@@ -1,7 +1,7 @@
 /** Formats what a rotation would depend on. */
 import { describeOutcome, describePlan, isOfAgents, isOnlyHeld, startOf } from '@rollcall/core/internal/plan-wording';
 import { serviceId } from '@rollcall/core/rotation';
-import { describeWaiting, judgePhase, printable } from '@rollcall/core/wording';
+import { describeWaiting, judgePhase } from '@rollcall/core/wording';
 import type { PlanAnswer } from '@rollcall/protocol';
 import { formatLikelyKey } from './declaration.ts';
 import { formatIssuerNotes } from './issuer.ts';
@@ -45,7 +45,7 @@ function formatRefusal({ refusal }: PlanAnswer, view: View): string[] {
   ];
 }
 
-/** One command for all hosts that run the same program on the same ports. */
+/** Leaves the commands to the scan, which knows the unit and the files of each process. */
 function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer, view: View): string[] {
   if (listeningProcesses === undefined)
     return wrap(`To find services, run \`rollcall secret scan ${secret}\`, and plan again.`, view.width);
@@ -57,17 +57,10 @@ function formatSuggestions({ secret, services, listeningProcesses }: PlanAnswer,
   if (found.length === 0) return [];
   const groups = [...Map.groupBy(found, ({ name, ports }) => `${name} (port ${ports.join(', ')})`)];
   return [
-    ...wrap(
-      `The last scan found the token in these listening processes. If one checks the token and is not connected yet, \`rollcall secret scan ${secret}\` prints the command for it. If it can read a token file, run this on its host instead:`,
-      view.width,
+    'The last scan found the token in these listening processes:',
+    ...firstOf(groups, ([title, same]) =>
+      indented(`${title} on ${formatNames(same.map(({ host }) => host))}`, view, 2).map(view.style.bold),
     ),
-    ...firstOf(groups, ([title, same]) => {
-      // Hosts choose the names of their processes, so only the port goes into a command.
-      const port = same[0]?.ports[0];
-      return [
-        ...indented(`${title} on ${formatNames(same.map(({ host }) => host))}`, view, 2).map(view.style.bold),
-        `    rollcall service add port-${port} --secret ${printable(secret)} --url http://127.0.0.1:${port}/`,
-      ];
-    }),
+    ...wrap(`If one is not connected yet, \`rollcall secret scan ${secret}\` prints the command for it.`, view.width),
   ];
 }

@@ -11,7 +11,7 @@ const staysListed = 'This stays listed until the rotation ends, so check the job
 export const unverifiedExplanations: Readonly<Record<string, readonly [sentence: string, fix: string]>> = {
   no_service: [
     'No service is probed. Rollcall cannot tell which tokens your programs accept, or who calls them.',
-    'Start each program that checks the token with `rollcall run --secret SECRET --listen ADDRESS --to NEW_PORT -- PROGRAM`. If it does not speak HTTP, use --hold, and accept this item. For a proxy or a library, use `rollcall service add`: see docs/guides/connect-a-service.md. For an adopted Kubernetes Secret, set `rollcall/probe`.',
+    'Connect each program that checks the token: `rollcall service connect UNIT --listen ADDRESS`. Without a unit, use `rollcall run --secret SECRET --listen ADDRESS --to NEW_PORT -- PROGRAM`. If it does not speak HTTP, use --hold, and accept this item. For a proxy or a library, use `rollcall service add`: see docs/guides/connect-a-service.md. For an adopted Kubernetes Secret, set `rollcall/probe`.',
   ],
   probe_missing: [
     'A program checks tokens with this token file, but nothing probes it or reports its callers.',
@@ -19,7 +19,7 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   no_program: [
     'No program gets this key from Rollcall, so none would learn its new version.',
-    'Start each program that uses the key with `rollcall run --secret SECRET --restart -- PROGRAM`.',
+    'Connect each program that uses the key: `rollcall service connect UNIT`. Without a unit, use `rollcall run --secret SECRET --restart -- PROGRAM`.',
   ],
   list_missing: [
     'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',
@@ -51,11 +51,11 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
   ],
   caller_not_switched: [
     'The last request from {program} used {version}, {at}. If it still has that version, it will be rejected.',
-    'Change it to `rollcall run --secret SECRET -- PROGRAM`, and run it once. If it already reads the current token, its next run clears this.',
+    'Connect its unit or file on its host: `rollcall service connect UNIT_OR_FILE`. If it has neither, start it with `rollcall run --secret SECRET -- PROGRAM`. Then run it once. If it already reads the current token, its next run clears this.',
   ],
   caller_ambiguous: [
     'Both versions came from {program}, {version} last {at}. These may be two programs, of which one has not switched.',
-    'Unless you have just fixed it, find the job with `rollcall secret scan SECRET`, and change it to `rollcall run --secret SECRET -- PROGRAM`. After a quiet window without {version}, the status says when this clears.',
+    'Unless you have just fixed it, find the job with `rollcall secret scan SECRET`, and connect its unit or file: `rollcall service connect UNIT_OR_FILE`. If it has neither, start it with `rollcall run --secret SECRET -- PROGRAM`. After a quiet window without {version}, the status says when this clears.',
   ],
   callers_forgotten: [
     'The hub’s list of callers was full or damaged, so it may lack one that has not switched.',

@@ -136,7 +136,7 @@ export const joinVerb: Verb = defineVerb<JoinOptions>({
           : [
               'Next:',
               '  rollcall secret scan SECRET  # on the hub',
-              `  rollcall run --secret SECRET${stateFlag} -- PROGRAM`,
+              `  rollcall service connect UNIT_OR_FILE${stateFlag}`,
             ]),
       ],
     };

@@ -456,7 +456,8 @@ it('rollcall rotation plan offers to connect only the ports that are not service
     listeningProcesses: [8080, 9090].map((port) => ({ host: 'a', name: 'daemon', ports: [port] })),
   };
   const { stdout } = await transcript(['rotation', 'plan', 'fleet'], { answers: { planRotation } });
-  expect(stdout.match(/service add \S+/g)).toEqual(['service add port-9090']);
+  expect(stdout.match(/daemon .*/g)).toEqual(['daemon (port 9090) on a']);
+  expect(stdout).toContain('`rollcall secret scan fleet` prints the command');
 });
 
 describe('rollcall rotation watch', () => {
