@@ -49,7 +49,11 @@ async function rotateToken(): Promise<void> {
   await fleet.startAgents();
   say('The scan shows where the token is:');
   await type('secret', 'scan', 'fleet-token');
-  say('Each daemon now gets the token from `rollcall run`. Its code stays the same.');
+  say(
+    'On a real host, `rollcall service connect UNIT` would now restart each daemon',
+    'under `rollcall run`. The demo has no systemd, so it runs that command itself.',
+    'The code of the daemons stays the same.',
+  );
   await fleet.startDaemons();
 
   await until('all services report their callers', async () => {
@@ -90,6 +94,7 @@ async function rotateToken(): Promise<void> {
   say(
     'Done. All services refuse the old token.',
     `The fleet has sent ${accepted} valid requests, and none of them was refused.`,
+    'To do this with your own token, follow README.md.',
   );
 }
 

@@ -64,8 +64,7 @@ export class Terminal {
     const [args, file] = words.at(-2) === '>' ? [words.slice(0, -2), words.at(-1)] : [words, undefined];
     const ran = await this.run(...args);
     if (file !== undefined) writeFileSync(join(this.#dir, file), ran.stdout, { mode: 0o600 });
-    const shown = file === undefined ? ran.text : '';
-    for (const line of shown.trimEnd().split('\n')) if (line !== '') this.show(line.replaceAll(`${this.#dir}/`, ''));
+    else this.show(ran.text.trimEnd().replaceAll(`${this.#dir}/`, ''));
     if (ran.exit !== 0 && ran.exit !== 3) throw new Error(`the command exited with ${ran.exit}: ${ran.text}`);
     return ran;
   };
