@@ -108,7 +108,7 @@ describe.skipIf(!hasHelm)('a token in a Kubernetes Secret', () => {
     }
     await reloadWith({ scan_namespaces: ['shop', 'archive', 'kube-system'] });
     const { stdout } = await fleet.rollcall('secret', 'scan', 'fleet');
-    expect(stdout).toContain('No copies of fleet');
+    expect(stdout).toMatch(/No copies of fleet(?!.*LOCATION)/s);
     expect(stdout).not.toContain('scan_namespaces');
   });
 });

@@ -321,7 +321,7 @@ describe.skipIf(!hasVault || !hasMoto)('secret stores (needs vault and moto_serv
     expect(await printed('secret', 'scan', 'fleet')).toMatch(/ci\/fleet#legacy .*use a key that an agent writes/);
     await underTraffic(async () => {
       await vault.call('POST', 'secret/data/ci/fleet', { data: { token } });
-      expect(await printed('secret', 'scan', 'fleet')).toContain('No copies of fleet');
+      expect(await printed('secret', 'scan', 'fleet')).toMatch(/No copies of fleet(?!.*LOCATION)/s);
     });
   });
 

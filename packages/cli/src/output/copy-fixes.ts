@@ -48,7 +48,7 @@ export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
       ofJobs.length === 0 ? [] : [[...new Set(ofJobs)].sort().join(' ')],
     ),
     ...fixFiles(
-      'Rollcall cannot tell which program reads the file, so leave the token in it. This command suffices for a job, or for PHP, which reads it at each request. For a daemon, add its unit, or also start it with `rollcall run` and --file.',
+      'Connect each file, and leave the token in it: Rollcall cannot tell which program reads it. That is enough for a job, or for PHP, which reads it at each request. For a daemon, add its unit to the command. If it has no unit, also start it with `rollcall run` and --file.',
       unknown,
     ),
     ...fixFiles(

@@ -29,7 +29,7 @@ export function lacksOnlyHistory({ gaps, skipped, guessable }: RepositoryScan): 
   );
 }
 
-export function formatRepository(scan: RepositoryScan, directory: string, view: View): string[] {
+export function formatRepository(scan: RepositoryScan, directory: string, view: View, isVerbose: boolean): string[] {
   const { secret, copies, references, history, isComplete } = scan;
   const rows = [
     ...copies.map(({ path, version }) => [`version ${version}`, path]),
@@ -47,9 +47,14 @@ export function formatRepository(scan: RepositoryScan, directory: string, view: 
     : lacksOnlyHistory(scan)
       ? `The search is incomplete: the files in ${printable(directory)} have no copies of ${secret}, but the history may.`
       : `The search is incomplete, so ${printable(directory)} may have copies of ${secret}.`;
+  const finding = `Found ${secret} in ${countOf(rows.length, 'place')}.${isComplete ? '' : ' There may be more: the search is incomplete.'}`;
   return [
-    ...(rows.length === 0 ? [verdict] : formatTable([{ title: 'FOUND' }, { title: 'FILE' }], rows, view.width)),
-    ...[...adviceOn(scan), ...coverageOf(scan, directory)].flatMap((note) => ['', ...indented(note, view, 0)]),
+    view.style.bold(rows.length === 0 ? verdict : finding),
+    ...(rows.length === 0 ? [] : ['', ...formatTable([{ title: 'FOUND' }, { title: 'FILE' }], rows, view.width)]),
+    ...[...adviceOn(scan), ...coverageOf(scan, directory, isVerbose)].flatMap((note) => [
+      '',
+      ...indented(note, view, 0),
+    ]),
   ];
 }
 
@@ -66,7 +71,11 @@ function adviceOn({ secret, copies, references, history }: RepositoryScan): stri
   ].filter((note) => note !== false);
 }
 
-function coverageOf({ covered, gaps, skipped, guessable }: RepositoryScan, directory: string): string[] {
+function coverageOf(
+  { covered, gaps, skipped, guessable }: RepositoryScan,
+  directory: string,
+  isVerbose: boolean,
+): string[] {
   const others = skipped.filter(({ path }) => !gaps.some(({ place }) => place === path));
   return [
     ...[...Map.groupBy(gaps, ({ code }) => code)].map(([code, alike]) =>
@@ -76,6 +85,7 @@ function coverageOf({ covered, gaps, skipped, guessable }: RepositoryScan, direc
       `Skipped version ${guessable.join(', ')}: the hub does not share digests of guessable tokens. Put the token in a file and run: \`grep -rlFf FILE ${shellWord(printable(directory))}\``,
     others.length > 0 &&
       `Skipped: ${formatNames(others.map(({ path, reason }) => `${printable(path)} (${reason.replace('_', ' ')})`))}`,
-    `Searched ${countOf(covered.files, 'file')} and ${countOf(covered.commits, 'commit')}, without node_modules. Encodings: ${covered.encodings.join(', ')}.`,
+    `Searched ${countOf(covered.files, 'file')} and ${countOf(covered.commits, 'commit')}, without node_modules.`,
+    isVerbose && `Encodings: ${covered.encodings.join(', ')}`,
   ].filter((note) => note !== false);
 }

@@ -81,10 +81,10 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
     ...formatFields([...fields, ...formatIssuerNotes(status, view), ...reportField(rotation)], view),
     ...formatHostsAhead(rotation.secret, status, view),
-    ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...(isAdvancing(rotation.phase) ? formatLikelyKey(rotation.secret, status, view) : []),
     ...formatVerdict(status, view, detail),
     ...formatEarlierDeadline(rotation, view),
+    ...formatUnassigned(rotation.secret, status.unassignedHosts, view),
     ...(isEnded(rotation.phase) ? [] : formatOutlook(status, view)),
     ...formatUnconfirmed(status.unconfirmed, view),
     ...formatInnerTokens(

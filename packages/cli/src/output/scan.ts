@@ -45,11 +45,6 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     { cells: [host, String(copy.version), fixOf(copy, mustChange, view), placeOf(copy)] },
     ...(mustChange ? describeReaders(copy) : []).map((text) => ({ cells: ['', '', '', text] })),
   ]);
-  const searched = hosts.filter(isSearched);
-  const isNarrowed = hosts.some(({ covered }) => covered?.processScope !== undefined);
-  const verdict = isCompleteScan(answer)
-    ? `No copies of ${secret} to fix on ${countOf(searched.length, 'searched host')}${isNarrowed ? ', except maybe in processes' : ''}.`
-    : `There may be copies of ${secret}: the search is complete on ${searched.length} of ${countOf(hosts.length, 'host')}.`;
   const columns = [
     { title: 'HOST', elastic: 12 },
     { title: 'VERSION', align: 'right' as const },
@@ -63,7 +58,8 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   const placeholder = open.some(({ copy }) => copy.pid === undefined) ? 'HOST:PATH' : 'HOST:PID';
   const example = file === undefined ? placeholder : quoted(`${file.host}:${file.copy.place}`);
   return [
-    ...(rows.length === 0 ? indented(verdict, view, 0) : formatTable(columns, rows, view.width)),
+    ...indented(describeFinding(answer, open), view, 0).map(view.style.bold),
+    ...(rows.length === 0 ? [] : ['', ...formatTable(columns, rows, view.width)]),
     ...(open.length === 0
       ? []
       : [
@@ -86,8 +82,21 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
     ...formatSkipped(answer, view),
     ...notesOn(hosts).flatMap((note) => ['', ...indented(note, view, 0)]),
     ...formatUnassigned(secret, answer.unassignedHosts, view),
-    ...formatCovered(hosts, view),
   ];
+}
+
+function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy: Copy }[]): string {
+  const { secret, hosts } = answer;
+  const extent = `the search is complete on ${hosts.filter(isSearched).length} of ${countOf(hosts.length, 'host')}.`;
+  if (open.length > 0) {
+    const places = countOf(open.length, 'place');
+    const affected = countOf(new Set(open.map(({ host }) => host)).size, 'host');
+    const finding = `Found ${secret} in ${places} to fix, on ${affected}. Follow the steps below.`;
+    return isCompleteScan(answer) ? finding : `${finding} There may be more: ${extent}`;
+  }
+  if (!isCompleteScan(answer)) return `There may be copies of ${secret}: ${extent}`;
+  const isNarrowed = hosts.some(({ covered }) => covered?.processScope !== undefined);
+  return `No copies of ${secret} to fix on ${countOf(hosts.length, 'searched host')}${isNarrowed ? ', except maybe in processes' : ''}.`;
 }
 
 /** Never suggests pasting the new version: services may not accept it yet, and a daemon would refuse the old one. */
@@ -162,20 +171,6 @@ function formatGaps({ secret, hosts }: ScanAnswer, view: View): string[] {
     .filter(({ searchedAt, isPending, isTimedOut }) => searchedAt !== null && !isPending && isTimedOut !== undefined)
     .flatMap(({ host, gaps = [{ code: 'coverage_unknown' }] }) => gaps.map((gap) => ({ ...gap, names: [host] })));
   return problems.length === 0 ? [] : ['', 'Gaps in the search:', ...formatProblems(problems, secret, view)];
-}
-
-function formatCovered(hosts: readonly Host[], view: View): string[] {
-  const all = hosts.flatMap(({ covered, isPending }) => (isPending ? [] : (covered ?? [])));
-  if (all.length === 0) return [];
-  const total = (kind: 'files' | 'processes') => all.reduce((sum, covered) => sum + covered[kind], 0);
-  const paths = [...new Set(all.flatMap((covered) => covered.paths))].map(printable);
-  const encodings = all.map((covered) => covered.encodings).reduce((a, b) => a.filter((name) => b.includes(name)));
-  const lines = [
-    `Searched files: ${total('files')}. Searched processes: ${total('processes')}.`,
-    ...(paths.length === 0 ? [] : [`Paths, without node_modules, .cache and git objects: ${formatNames(paths)}`]),
-    `Encodings: ${printable(encodings.join(', '))}`,
-  ];
-  return ['', ...lines.flatMap((line) => indented(line, view, 0))];
 }
 
 /** An agent can search only for a token that it has. */

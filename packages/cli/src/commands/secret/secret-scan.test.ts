@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
-import { spellingsOf } from '@rollcall/core/search';
+import { searchedEncodings, spellingsOf } from '@rollcall/core/search';
 import type { ScanAnswer, SecretRow, TokenDigestsAnswer } from '@rollcall/protocol';
 import { describe, expect, it } from 'vitest';
 import { findReferences } from '../../search-repository.ts';
@@ -38,6 +38,8 @@ describe('rollcall secret scan', () => {
     const { exit, stdout } = await scan(answer([{ copies: [updated, cron, job] }, {}]));
     expect(exit).toBe(3);
     expect(stdout.split('\n')).toEqual([
+      'Found fleet in 2 places to fix, on 1 host. Follow the steps below.',
+      '',
       'HOST   VERSION  FIX      LOCATION',
       'web-1        1  replace  /etc/cron.d/quarterly-report',
       'web-1        1  restart  python3, process 812, port 8080',
@@ -49,9 +51,10 @@ describe('rollcall secret scan', () => {
       'On web-1:',
       '  rollcall run --secret fleet --listen ADDRESS --to NEW_PORT -- PROGRAM',
       '',
-      'Rollcall cannot tell which program reads the file, so leave the token in it.',
-      'This command suffices for a job, or for PHP, which reads it at each request. For',
-      'a daemon, add its unit, or also start it with `rollcall run` and --file.',
+      'Connect each file, and leave the token in it: Rollcall cannot tell which program',
+      'reads it. That is enough for a job, or for PHP, which reads it at each request.',
+      'For a daemon, add its unit to the command. If it has no unit, also start it with',
+      '`rollcall run` and --file.',
       'On web-1:',
       '  rollcall service connect /etc/cron.d/quarterly-report',
       '',
@@ -73,6 +76,31 @@ describe('rollcall secret scan', () => {
   ])('takes a copy in %s for the old check of a proxy: %s', async (place, isCheck) => {
     const { stdout } = await scan(answer([{ copies: [{ ...cron, place }] }]));
     expect([stdout.includes('remove that old check'), stdout.includes('service connect')]).toEqual([isCheck, !isCheck]);
+  });
+
+  it.each([
+    [answer([{ copies: [updated] }]), /^No copies of fleet to fix on 1 searched host\. HOST/],
+    [answer([{ copies: [updated], more: 1 }]), /^There may be copies of fleet: .* 0 of 1 host\. HOST/],
+    [answer([{ copies: [cron] }, { isComplete: false }]), /^Found .* There may be more: .* 1 of 2 hosts\. HOST/],
+    [answer([{ hashes: [{ ...cron, hash: 'bcrypt' }] }]), /^Found fleet in 1 place to fix/],
+  ])('leads with the finding: %#', async (found, finding) => {
+    expect((await scan(found)).stdout.replaceAll(/\s+/g, ' ')).toMatch(finding);
+  });
+
+  it('shows what it searched on request, or if that limits the finding', async () => {
+    const covered = { paths: ['/opt'], files: 5, processes: 2, encodings: [...searchedEncodings] };
+    const paths = 'Searched 2 processes, and 5 files in:\n  /opt\n';
+    const parts = [paths, 'Encodings: plain, json', 'Not every agent searched these encodings: gzip\n'];
+    const shown = async (found: ScanAnswer, ...flags: readonly string[]) => {
+      const { stdout } = await scan(found, ...flags);
+      return parts.map((part) => stdout.includes(part));
+    };
+    const withCopy = { covered, copies: [cron] };
+    const limited = { covered: { ...covered, encodings: searchedEncodings.filter((name) => name !== 'gzip') } };
+    expect(await shown(answer([withCopy]))).toEqual([false, false, false]);
+    expect(await shown(answer([withCopy]), '--verbose')).toEqual([true, true, false]);
+    expect(await shown(answer([{ covered }]))).toEqual([true, false, false]);
+    expect(await shown(answer([withCopy, limited]))).toEqual([false, false, true]);
   });
 
   it('lists a hash, and exits 0', async () => {
@@ -231,6 +259,15 @@ describe('rollcall secret scan --repo', () => {
     });
     expect(stdout).not.toContain(token);
     expect(asked.map(({ body }) => body)).toEqual([undefined, undefined]);
+  });
+
+  it.each([[[]], [['--verbose']]])('leads with the finding, and names the encodings on request: %j', async (flags) => {
+    const { stdout } = await transcript(['secret', 'scan', 'fleet', '--repo', '/repo', ...flags], {
+      answers: { showSecret: secret, tokenDigests: digests },
+      files: { '/repo': {}, '/repo/a': { text: token } },
+    });
+    expect(stdout).toMatch(/^Found fleet in 1 place\.\n/);
+    expect(stdout.includes('Encodings: plain')).toBe(flags.length > 0);
   });
 
   it('exits 0 only if the scan is complete', async () => {

@@ -6,11 +6,18 @@ import { routes, type ScanAnswer } from '@rollcall/protocol';
 import { formatNames } from '../../output/page.ts';
 import { formatRepository, lacksOnlyHistory } from '../../output/repository-scan.ts';
 import { formatScan, isCompleteScan, isOpen } from '../../output/scan.ts';
+import { formatCoverage } from '../../output/scan-coverage.ts';
 import { searchRepository } from '../../search-repository.ts';
 import { usageError } from '../../usage-error.ts';
 import { type Context, defineVerb, type Result } from '../../verb.ts';
 
-export const scan = defineVerb<{ readonly repo?: string; readonly history?: boolean }>({
+interface ScanOptions {
+  readonly repo?: string;
+  readonly history?: boolean;
+  readonly verbose?: boolean;
+}
+
+export const scan = defineVerb<ScanOptions>({
   usage: 'scan <secret>',
   summary: 'Find copies of a shared token',
   details:
@@ -20,10 +27,11 @@ export const scan = defineVerb<{ readonly repo?: string; readonly history?: bool
     { flags: '--repo <dir>', description: 'search this local directory and its git history instead of the hosts' },
     { flags: '--history', description: 'with --repo, exit 3 if history is missing, as in a shallow clone' },
     { flags: '--no-history', description: 'with --repo, search only the current files' },
+    { flags: '--verbose', description: 'also show what was searched, and in which encodings' },
   ],
-  run: (context, [text], { repo, history }) => {
+  run: (context, [text], { repo, ...options }) => {
     const name = parseSecretName(text);
-    return repo === undefined ? scanHosts(context, name) : scanRepository(context, name, repo, history);
+    return repo === undefined ? scanHosts(context, name, options) : scanRepository(context, name, repo, options);
   },
 });
 
@@ -46,7 +54,7 @@ export const dismiss = defineVerb<{ readonly reason: string }>({
   },
 });
 
-async function scanHosts(context: Context, name: string): Promise<Result> {
+async function scanHosts(context: Context, name: string, { verbose: isVerbose = false }: ScanOptions): Promise<Result> {
   const { clock } = context.io;
   const params = { name };
   let answer = await context.hub().call(routes.scanHosts, { params });
@@ -64,7 +72,7 @@ async function scanHosts(context: Context, name: string): Promise<Result> {
   const isComplete = isCompleteScan(answer);
   return {
     json: { ...answer, isComplete },
-    text: formatScan(answer, context.view),
+    text: [...formatScan(answer, context.view), ...formatCoverage(answer, context.view, { isVerbose, hasCopies })],
     ...(hasCopies ? { exit: 3, failure: new RollcallError('copies_found') } : {}),
     ...(hasCopies || isComplete ? {} : { exit: 3, failure: new RollcallError('scan_incomplete') }),
   };
@@ -81,7 +89,7 @@ async function scanRepository(
   context: Context,
   name: string,
   directory: string,
-  history: boolean | undefined,
+  { history, verbose: isVerbose = false }: ScanOptions,
 ): Promise<Result> {
   const params = { name };
   const { versions, stores = [] } = await context.hub().call(routes.showSecret, { params });
@@ -92,7 +100,7 @@ async function scanRepository(
     { name, versions, stores, digests },
   );
   const json = { secret: name, ...found, guessable: digests.guessable };
-  const text = formatRepository(json, directory, context.view);
+  const text = formatRepository(json, directory, context.view, isVerbose);
   const isEnough = found.isComplete || (history === undefined && lacksOnlyHistory(json));
   if (found.copies.length + found.references.length > 0 || found.history.some(({ isAccepted }) => isAccepted)) {
     return { json, text, exit: 3, failure: new RollcallError('copies_found') };
