@@ -115,7 +115,7 @@ function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: C
   const inStore =
     'replace, in a store or in Kubernetes: make its readers use a key that an agent writes, restart them, then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
   const inProxy =
-    'replace, in the configuration of a proxy: if it checks the token there, connect the service first. Then remove that old check, which would reject the new version, and reload the proxy. See docs/guides/connect-a-service.md. If it sends the token, see docs/guides/token-files.md.';
+    'replace, in the configuration of a proxy: if it checks the token there, connect the service first. Then remove that old check, which would reject the new version, and reload the proxy. See docs/reference/proxies.md. If it sends the token, see docs/guides/token-files.md.';
   return [
     ...(copies.some(isInProxy) ? indented(inProxy, view, 0) : []),
     ...(copies.some(isInStore) ? indented(inStore, view, 0) : []),
