@@ -6,6 +6,7 @@ import type { PhaseEvidence } from '@rollcall/core/internal/phase-evidence';
 import { parseJson } from '@rollcall/core/json';
 import type { AuditRecord } from '@rollcall/protocol';
 import { inBatches } from '../database/batches.ts';
+import { compileOnce } from '../database/compile-once.ts';
 import type { Db, Tx } from '../database/schema.ts';
 import type { Vault } from '../database/vault.ts';
 import { type AuditRow, growTree, readTree } from './tree.ts';
@@ -56,6 +57,8 @@ export function auditChange(
   return appendAudit(tx, { at: clock.now(), actor, action, target, outcome: 'done', details });
 }
 
+const insertRows = compileOnce((db, rows: readonly AuditRow[]) => db.insertInto('audit').values(rows));
+
 /**
  * Appends the records in this order. Every change has a record in its transaction, so checking the actor here means that
  * no change commits after the revocation of its operator. Record a change before it revokes its own actor.
@@ -70,12 +73,20 @@ export async function appendAudits(tx: Tx, entries: readonly AuditEntry[]): Prom
   const rows = entries.map((entry, at) => toRow(entry, last + 1 + at));
   // If earlier records are not in the tree yet, these wait for `adoptRecords` too.
   for (const batch of inBatches(vault && tree?.size === last ? await growTree(tx, vault, tree, rows) : rows)) {
-    await tx.insertInto('audit').values(batch).execute();
+    await insertRows(tx, batch);
   }
 }
 
+const selectLastSeq = compileOnce((db) =>
+  db
+    .selectFrom('audit')
+    .select('seq')
+    .orderBy('seq', 'desc')
+    .limit((e) => e.lit(1)),
+);
+
 export async function lastAuditSeq(db: Db): Promise<number> {
-  const last = await db.selectFrom('audit').select('seq').orderBy('seq', 'desc').limit(1).executeTakeFirst();
+  const [last] = await selectLastSeq(db);
   return last?.seq ?? 0;
 }
 

@@ -3,6 +3,7 @@
  * lookup.
  */
 import { sql } from 'kysely';
+import { compileOnce } from './compile-once.ts';
 import type { Db, Tx } from './schema.ts';
 
 /** Used instead of a host id for changes that concern every host, such as a new master key version. */
@@ -20,9 +21,13 @@ export interface ChangeSpan {
   readonly last: number;
 }
 
+const selectAfter = compileOnce((db, after: number) =>
+  db.selectFrom('changes').selectAll().where('version', '>', after).orderBy('version'),
+);
+
 /** Oldest first. */
 export async function listChanges(db: Db, after: number): Promise<Change[]> {
-  return db.selectFrom('changes').selectAll().where('version', '>', after).orderBy('version').execute();
+  return selectAfter(db, after);
 }
 
 /** For a change that no trigger notes. */
@@ -35,10 +40,16 @@ export async function noteChange(tx: Tx, host: string = EVERY_HOST): Promise<voi
     .execute();
 }
 
+const selectLast = compileOnce((db) =>
+  db.selectFrom('changes').select('version').orderBy('version', 'desc').limit(sql.lit(1)),
+);
+const selectOfHost = compileOnce((db, host: string) =>
+  db.selectFrom('changes').select('version').where('host', '=', host),
+);
+
 /** The version of the newest change, or of the newest change of `host`; 0: none. */
 export async function readLastChange(db: Db, host?: string): Promise<number> {
-  const query = db.selectFrom('changes').select('version').orderBy('version', 'desc').limit(1);
-  const row = await (host === undefined ? query : query.where('host', '=', host)).executeTakeFirst();
+  const [row] = await (host === undefined ? selectLast(db) : selectOfHost(db, host));
   return row?.version ?? 0;
 }
 

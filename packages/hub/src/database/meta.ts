@@ -1,7 +1,9 @@
 /** Key-value storage for hub state, such as the epoch, the trust domain and the stored time. */
 import { RollcallError } from '@rollcall/core/errors';
+import { compileOnce } from './compile-once.ts';
 import { isMissingTable } from './failures.ts';
 import type { MetaKey } from './meta-keys.ts';
+import { type KeyedReader, keyedReader } from './read-ahead.ts';
 import type { Db, MetaTable, Tx } from './schema.ts';
 import { openRow, sealRow } from './trust-row.ts';
 import type { Vault } from './vault.ts';
@@ -14,10 +16,11 @@ export async function readMeta(db: Db, vault: Vault, key: MetaKey): Promise<stri
 }
 
 /** Reads a value that may be missing. */
-export async function findMeta(db: Db, vault: Vault, key: MetaKey): Promise<string | undefined> {
-  const row = await db.selectFrom('meta').selectAll().where('key', '=', key).executeTakeFirst();
-  return row === undefined ? undefined : openRow<MetaTable>(vault, 'meta', row).value;
-}
+export const findMeta: KeyedReader<string | undefined, MetaKey> = keyedReader(
+  compileOnce((db, keys: readonly string[]) => db.selectFrom('meta').selectAll().where('key', 'in', keys)),
+  (row, key) => row.key === key,
+  ([row], vault) => row && openRow<MetaTable>(vault, 'meta', row).value,
+);
 
 export async function deleteMeta(tx: Tx, key: MetaKey): Promise<void> {
   await tx.deleteFrom('meta').where('key', '=', key).execute();
@@ -37,13 +40,15 @@ export async function findKekFingerprint(db: Db): Promise<string | undefined> {
   }
 }
 
-export async function writeMeta(db: Db, vault: Vault, key: MetaKey, value: string): Promise<void> {
-  const row = sealRow<MetaTable>(vault, 'meta', { key, value });
-  await db
+const upsertMeta = compileOnce((db, row: MetaTable) =>
+  db
     .insertInto('meta')
     .values(row)
-    .onConflict((c) => c.column('key').doUpdateSet(row))
-    .execute();
+    .onConflict((c) => c.column('key').doUpdateSet(row)),
+);
+
+export async function writeMeta(db: Db, vault: Vault, key: MetaKey, value: string): Promise<void> {
+  await upsertMeta(db, sealRow<MetaTable>(vault, 'meta', { key, value }));
 }
 
 /** With the wrong key, the hub could read nothing, and would write rows that the right key cannot read. */

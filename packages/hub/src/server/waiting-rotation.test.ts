@@ -38,9 +38,9 @@ async function reachObserve(terms: { deadlineMs?: number } = {}): Promise<void> 
 }
 
 async function countStatements(work: (at: TestHub) => Promise<unknown>): Promise<number> {
-  const transformQuery = vi.fn(({ node }) => node);
-  await work({ ...hub, db: hub.db.withPlugin({ transformQuery, transformResult: async ({ result }) => result }) });
-  return transformQuery.mock.calls.length;
+  const transformResult = vi.fn(async ({ result }) => result);
+  await work({ ...hub, db: hub.db.withPlugin({ transformQuery: ({ node }) => node, transformResult }) });
+  return transformResult.mock.calls.length;
 }
 
 it('the probe job takes two statements until a probe is due', async () => {

@@ -6,6 +6,7 @@
 import { limits } from '@rollcall/core/limits';
 import { sql } from 'kysely';
 import { inBatches } from '../../database/batches.ts';
+import { compileOnce } from '../../database/compile-once.ts';
 import { everyHost, type HostFilter, onlyHosts } from '../../database/host-filter.ts';
 import { readPages } from '../../database/read-pages.ts';
 import type { Db, Schema, Tx } from '../../database/schema.ts';
@@ -42,6 +43,10 @@ export interface Updates {
   readonly asNewAtMs: number;
 }
 
+const selectAfter = compileOnce((db, after: number) =>
+  db.selectFrom('updates').selectAll().where('version', '>', after).orderBy('version'),
+);
+
 export async function createUpdates(deps: {
   readonly db: Db;
   readonly clock: Pick<HubClock, 'monotonic'>;
@@ -61,12 +66,7 @@ export async function createUpdates(deps: {
 
   const read = async (tx: Tx) => {
     const beganAtMs = clock.monotonic();
-    const rows = await tx
-      .selectFrom('updates')
-      .selectAll()
-      .where('version', '>', readUpTo)
-      .orderBy('version')
-      .execute();
+    const rows = await selectAfter(tx, readUpTo);
     const newest = rows.at(-1)?.version ?? readUpTo;
     const hasGap = newest - readUpTo !== rows.length;
     const foreign = rows.filter(({ replica }) => replica !== replicas.id);

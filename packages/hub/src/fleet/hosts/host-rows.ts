@@ -3,6 +3,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { isServiceIdentity, type ServiceIdentity } from '@rollcall/core/keys';
 import { sql } from 'kysely';
 import { inBatches, upsertRows } from '../../database/batches.ts';
+import { compileOnce } from '../../database/compile-once.ts';
 import { readPages } from '../../database/read-pages.ts';
 import type { Db, HostsTable, Tx } from '../../database/schema.ts';
 import { openNoRow, openRow, type Readable, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
@@ -21,13 +22,17 @@ export async function findHost(db: Db, vault: Vault, id: string): Promise<HostRe
   return row === undefined ? undefined : openRow<HostsTable>(vault, 'hosts', row);
 }
 
+const selectHosts = compileOnce((db, ids: readonly string[]) =>
+  db.selectFrom('hosts').selectAll().where('id', 'in', ids),
+);
+
 /** Like `findHost`, for at most `limits.storeBatchRows` hosts. */
 export async function findHosts(
   db: Db,
   vault: Vault,
   ids: readonly string[],
 ): Promise<Map<string, Readable<HostRecord>>> {
-  const rows = await db.selectFrom('hosts').selectAll().where('id', 'in', ids).execute();
+  const rows = await selectHosts(db, ids);
   return new Map(rows.map((row) => [row.id, open(vault, row)]));
 }
 

@@ -4,14 +4,14 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { lacksHostToken } from '@rollcall/core/pins';
 import { liveMasterVersions } from '@rollcall/core/rotation';
 import { suiteOf } from '@rollcall/core/seal';
-import { onlyHosts } from '../../database/host-filter.ts';
-import type { Tx } from '../../database/schema.ts';
+import { compileOnce } from '../../database/compile-once.ts';
+import type { Schema, Tx } from '../../database/schema.ts';
 import { awaitOrUnavailable } from '../../database/trust-row.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { listMasterVersions } from '../../secrets/versions/master-versions.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { findHosts, type HostRecord } from '../hosts/host-rows.ts';
-import { findKeysWhere, historyOf, keysInState, type PinnedKey } from '../pins/host-keys.ts';
+import { findKeysOfHosts, historyOf, keysInState, type PinnedKey } from '../pins/host-keys.ts';
 import { newestPin } from '../registry/recorded-credentials.ts';
 import type { ProvenChallenge } from './challenges.ts';
 
@@ -40,7 +40,7 @@ export async function readActingHosts(
 ): Promise<(answer: AnsweredChallenge) => ProvenHost> {
   const ids = answers.map(({ id }) => id);
   const hosts = await findHosts(tx, hub.vault, ids);
-  const keysByHost = await findKeysWhere(tx, hub.vault, onlyHosts(ids));
+  const keysByHost = await findKeysOfHosts(tx, hub.vault, ids);
   const challenges = answers.map(({ proven }) => proven);
   const unused = await useChallenges(tx, challenges, hub.clock.now());
   return ({ id, proven }) => {
@@ -111,22 +111,24 @@ export function bytesOf(text: string): Uint8Array {
 
 // Answered challenges, stored until they have expired on every replica, so that an answer is valid only once.
 
+const insertUnused = compileOnce((db, rows: readonly Schema['used_challenges'][]) =>
+  db
+    .insertInto('used_challenges')
+    .values(rows)
+    .onConflict((c) => c.column('id').doNothing())
+    .returningAll(),
+);
+const deleteExpired = compileOnce((db, ms: number) => db.deleteFrom('used_challenges').where('expires_at', '<=', ms));
+
 /** Returns the ids that had not been used before. `id`: SHA-256 of the challenge's id, in hex. */
 export async function useChallenges(
   tx: Tx,
   challenges: readonly { readonly id: string; readonly expiresAtMs: number }[],
   nowMs: number,
 ): Promise<Set<string>> {
-  const rows = await tx
-    .insertInto('used_challenges')
-    .values(challenges.map(({ id, expiresAtMs }) => ({ id, expires_at: expiresAtMs })))
-    .onConflict((c) => c.column('id').doNothing())
-    .returningAll()
-    .execute();
-  await tx
-    .deleteFrom('used_challenges')
-    .where('expires_at', '<=', nowMs - USED_CHALLENGE_KEPT_MS)
-    .execute();
+  const used = challenges.map(({ id, expiresAtMs }) => ({ id, expires_at: expiresAtMs }));
+  const rows = await insertUnused(tx, used);
+  await deleteExpired(tx, nowMs - USED_CHALLENGE_KEPT_MS);
   // A challenge may have expired while its request waited for the transaction, and its earlier row may be gone.
   return new Set(rows.filter((row) => row.expires_at > nowMs).map(({ id }) => id));
 }

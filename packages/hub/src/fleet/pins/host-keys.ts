@@ -3,10 +3,11 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { type HeldPin, type HeldPins, noProofs, type ProofHistory } from '@rollcall/core/pins';
 import { upsertRows } from '../../database/batches.ts';
+import { compileOnce } from '../../database/compile-once.ts';
 import type { HostFilter } from '../../database/host-filter.ts';
 import { createIntern } from '../../database/intern.ts';
 import type { Db, HostKeysTable, Tx } from '../../database/schema.ts';
-import { openByHost, openRow, type Readable, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
+import { openByHost, openRow, type Readable, readOrUnreadable, sealRow, verifyRow } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
 import type { HostRecord } from '../hosts/host-rows.ts';
 
@@ -71,14 +72,28 @@ const unused = {
   proofs: null,
 };
 
+const selectOfHosts = compileOnce((db, hosts: readonly string[]) =>
+  db.selectFrom('host_keys').selectAll().where('host', 'in', hosts).orderBy('since').orderBy('fingerprint'),
+);
+
 /**
  * The keys of one host, oldest first. Throws `store_unreadable` if one row is corrupt, because that row may be the
  * pinned key.
  */
 export async function findHostKeys(db: Db, vault: Vault, host: string): Promise<HostKeyRecord[]> {
-  const query = db.selectFrom('host_keys').selectAll().where('host', '=', host);
-  const rows = await query.orderBy('since').orderBy('fingerprint').execute();
+  const rows = await selectOfHosts(db, [host]);
   return rows.map((row) => openRow<HostKeysTable>(vault, 'host_keys', row) as HostKeyRecord);
+}
+
+/** Like `findHostKeys`, for the hosts of one transaction. */
+export async function findKeysOfHosts(
+  db: Db,
+  vault: Vault,
+  hosts: readonly string[],
+): Promise<Map<string, Readable<readonly HostKeyRecord[]>>> {
+  const byHost = Map.groupBy(await selectOfHosts(db, hosts), ({ host }) => host);
+  const verify = (row: HostKeysTable): HostKeyRecord => verifyRow(vault, 'host_keys', row) as HostKeyRecord;
+  return new Map([...byHost].map(([host, rows]) => [host, readOrUnreadable(() => rows.map(verify))]));
 }
 
 /**

@@ -5,13 +5,18 @@
 import { decodeBase64url } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import { fingerprint, suiteOf } from '@rollcall/core/seal';
+import { sql } from 'kysely';
 import type { TrustKeeper } from '../../continuity/trust-record/trust-record.ts';
-import { onlyHosts } from '../../database/host-filter.ts';
+import { compileOnce } from '../../database/compile-once.ts';
 import type { Db } from '../../database/schema.ts';
 import type { HostTrust } from '../registry/host-entry.ts';
 
 /** Resolves to `undefined` if the database no longer has the key with that fingerprint. */
 export type ReadPinnedKey = (host: Pick<HostTrust, 'id' | 'pinFingerprint'>) => Promise<Uint8Array | undefined>;
+
+const selectPinned = compileOnce((db, ids: readonly string[]) =>
+  db.selectFrom('host_keys').select(['host', 'public']).where('host', 'in', ids).where('state', '=', sql.lit('pinned')),
+);
 
 /**
  * Concurrent callers share a query, and only one query runs at a time. Its callers then all encrypt without a pause, so
@@ -24,8 +29,7 @@ export function createPinnedKeyReader(db: Db, trust: Pick<TrustKeeper, 'record'>
     const ids: string[] = [];
     const keys = last.then(async () => {
       if (open?.ids === ids) open = undefined;
-      const query = db.selectFrom('host_keys').select(['host', 'public']).where(onlyHosts(ids)('host'));
-      return new Map((await query.where('state', '=', 'pinned').execute()).map((row) => [row.host, row.public]));
+      return new Map((await selectPinned(db, ids)).map((row) => [row.host, row.public]));
     });
     last = keys;
     // Waiting callers fail with this query, or each batch would wait for its own timeout.

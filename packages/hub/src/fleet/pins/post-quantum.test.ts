@@ -111,13 +111,13 @@ describe('a challenge', () => {
   });
 
   it('shares its query with all concurrent ones', async () => {
-    const queries = vi.spyOn(hub.db, 'selectFrom');
+    const queries = vi.spyOn(hub.db.getExecutor(), 'executeQuery');
     await Promise.all(Array.from({ length: 50 }, (_, n) => ask(n % 2 === 0 ? 'current' : `unknown-${n}`, 'x-wing')));
     expect(queries).toHaveBeenCalledTimes(1);
   });
 
   it('fails with the query that it waits for, and reads in batches after that', async () => {
-    const queries = vi.spyOn(hub.db, 'selectFrom').mockImplementationOnce(() => {
+    const queries = vi.spyOn(hub.db.getExecutor(), 'executeQuery').mockImplementationOnce(() => {
       throw new Error('no answer');
     });
     const askMany = async () => {

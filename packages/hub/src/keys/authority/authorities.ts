@@ -16,6 +16,7 @@ import {
   signIntermediate,
   spkiSha256,
 } from '@rollcall/x509';
+import { compileOnce } from '../../database/compile-once.ts';
 import type { AuthoritiesTable, Db, Tx } from '../../database/schema.ts';
 import { openRow, sealRow } from '../../database/trust-row.ts';
 import type { Place, Vault } from '../../database/vault.ts';
@@ -29,9 +30,11 @@ export const authorityKeyPlace = (version: number): Place => ({
   column: 'key',
 });
 
+const selectAuthorities = compileOnce((db) => db.selectFrom('authorities').selectAll().orderBy('version'));
+
 /** Oldest first. Throws `store_unreadable`. */
 export async function listAuthorities(db: Db, vault: Vault): Promise<AuthorityRecord[]> {
-  const rows = await db.selectFrom('authorities').selectAll().orderBy('version').execute();
+  const rows = await selectAuthorities(db);
   return rows.map((row) => openRow<AuthoritiesTable>(vault, 'authorities', row));
 }
 

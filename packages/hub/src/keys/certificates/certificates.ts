@@ -1,8 +1,8 @@
 /** Certificates issued to hosts, with the incarnation of the host and how it proved its identity. */
 
 import { equalBytes } from '@rollcall/core/bytes';
-import { sql } from 'kysely';
 import { inBatches } from '../../database/batches.ts';
+import { compileOnce } from '../../database/compile-once.ts';
 import { readPages } from '../../database/read-pages.ts';
 import type { CertificatesTable, Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnavailable, openRow, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
@@ -11,12 +11,16 @@ import { deleteGrantedNames } from '../names/name-rows.ts';
 
 export type CertificateRecord = Omit<CertificatesTable, 'mac'>;
 
+const insertRows = compileOnce((db, rows: readonly CertificatesTable[]) => db.insertInto('certificates').values(rows));
+
 export async function insertCertificates(tx: Tx, vault: Vault, records: readonly CertificateRecord[]): Promise<void> {
-  await tx
-    .insertInto('certificates')
-    .values(records.map((record) => sealRow<CertificatesTable>(vault, 'certificates', record)))
-    .execute();
+  const rows = records.map((record) => sealRow<CertificatesTable>(vault, 'certificates', record));
+  await insertRows(tx, rows);
 }
+
+const selectBySerial = compileOnce((db, serial: string) =>
+  db.selectFrom('certificates').selectAll().where('serial', '=', serial),
+);
 
 /**
  * The record of exactly these bytes. A serial alone proves nothing: an attacker with an authority's key can reuse it.
@@ -27,11 +31,20 @@ export async function findCertificate(
   vault: Vault,
   { serial, der }: { readonly serial: string; readonly der: Uint8Array },
 ): Promise<CertificateRecord | undefined> {
-  // Runs for new connections, where the query builder would cost more than the query.
-  const [row] = (await sql<CertificatesTable>`select * from certificates where serial = ${serial}`.execute(db)).rows;
+  const [row] = await selectBySerial(db, serial);
   const record = row === undefined ? undefined : openRow<CertificatesTable>(vault, 'certificates', row);
   return record !== undefined && equalBytes(record.certificate, der) ? record : undefined;
 }
+
+const selectOfKeys = compileOnce((db, hosts: readonly string[], keys: readonly string[], nowMs: number) =>
+  db
+    .selectFrom('certificates')
+    .selectAll()
+    .where('host', 'in', hosts)
+    .where('not_after', '>', nowMs)
+    .where('key_sha256', 'in', keys)
+    .orderBy('issued_at', 'desc'),
+);
 
 /** Unexpired certificates of these hosts and keys, newest first. A damaged row is left out, so the host gets a new one. */
 export async function listCertificatesOfKeys(
@@ -43,14 +56,7 @@ export async function listCertificatesOfKeys(
     nowMs,
   }: { readonly hosts: readonly string[]; readonly keys: readonly string[]; readonly nowMs: number },
 ): Promise<CertificateRecord[]> {
-  const rows = await db
-    .selectFrom('certificates')
-    .selectAll()
-    .where('host', 'in', hosts)
-    .where('not_after', '>', nowMs)
-    .where('key_sha256', 'in', keys)
-    .orderBy('issued_at', 'desc')
-    .execute();
+  const rows = await selectOfKeys(db, hosts, keys, nowMs);
   return rows
     .map((row) => readOrUnreadable(() => openRow<CertificatesTable>(vault, 'certificates', row)))
     .filter((record) => record !== 'unreadable');
@@ -117,9 +123,13 @@ export async function describeUnrevocable(
   return last === undefined ? {} : { certificatesUntil: new Date(last.not_after).toISOString() };
 }
 
+const deleteExpired = compileOnce((db, hosts: readonly string[], ms: number) =>
+  db.deleteFrom('certificates').where('host', 'in', hosts).where('not_after', '<', ms),
+);
+
 /** Deletes certificates of these hosts that expired before `ms`. The audit log still lists them. */
 export async function deleteExpiredCertificates(tx: Tx, hosts: readonly string[], ms: number): Promise<void> {
-  await tx.deleteFrom('certificates').where('host', 'in', hosts).where('not_after', '<', ms).execute();
+  await deleteExpired(tx, hosts, ms);
 }
 
 /** For a host that has ended. Keeps the certificates that other programs accept, because the revocation list needs them. */

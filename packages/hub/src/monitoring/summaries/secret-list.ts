@@ -12,11 +12,11 @@ import { routes } from '@rollcall/protocol';
 import type { SecretSummary, SummariesQuery } from '@rollcall/protocol/internal/summaries';
 import type { OperatorRegister } from '../../access/operators/register-operator.ts';
 import { lastAuditSeq } from '../../audit/audit.ts';
+import { readAhead } from '../../database/read-ahead.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Using } from '../../hub.ts';
 import { predictRotation } from '../../operations/rotate/plan.ts';
 import { surveyFleet } from '../../operations/show-fleet/survey-fleet.ts';
-import { PASS_SLICE_MS } from '../../transactions/in-slices.ts';
 import { readSummaries } from './read-summaries.ts';
 
 type Deps = Using<'evidence' | 'liveness' | 'replicas' | 'wakeups'>;
@@ -26,6 +26,8 @@ type Outcome = Pick<SecretSummary, 'readiness' | 'obstacle'>;
 const FEW_SECRETS = 10;
 /** Other requests begin no further plan after this time. */
 const PLANNING_MS = 250;
+/** A pause takes a millisecond, which is longer than most plans. */
+const PLANNING_SLICE_MS = 5;
 
 export function registerSummaryRoutes(on: OperatorRegister, hub: Deps): void {
   const list = new SecretList(hub);
@@ -85,14 +87,19 @@ export class SecretList {
     const unplanned = new Set(missing.map(([name]) => name));
     const plannedMs = (name: string): number => this.#plans.get(name)?.monotonicMs ?? 0;
     const kept = [...outdated, ...renew].sort(([a], [b]) => plannedMs(a) - plannedMs(b));
-    for (const [name, stamp] of [...missing, ...kept]) {
+    let pausedAtMs = monotonicMs;
+    const due = [...missing, ...kept].map(([name]) => name);
+    for (const [name, db] of readAhead(this.#hub.db, due, registry.size)) {
+      const stamp = stamps.get(name) as string;
       const plannedAt = toTime(clock.now());
-      this.#plans.set(name, { ...(await findReadiness(this.#hub, name)), stamp, monotonicMs, plannedAt });
+      this.#plans.set(name, { ...(await findReadiness({ ...this.#hub, db }, name)), stamp, monotonicMs, plannedAt });
       unplanned.delete(name);
       if (isCheap) continue;
       if (clock.monotonic() - monotonicMs >= PLANNING_MS) break;
       // SQLite answers without yielding, and heartbeats must not wait for all plans.
-      if (clock.monotonic() - monotonicMs >= PASS_SLICE_MS) await clock.sleep(0);
+      if (clock.monotonic() - pausedAtMs < PLANNING_SLICE_MS) continue;
+      await clock.sleep(0);
+      pausedAtMs = clock.monotonic();
     }
     const shown = [...this.#plans].filter(([name]) => stamps.has(name) && !unplanned.has(name));
     return new Map(

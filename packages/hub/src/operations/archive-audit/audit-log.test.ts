@@ -192,7 +192,7 @@ it('builds one proof for all hosts with the same size, and shows nothing when it
   const { size } = await headOf();
   await append(hub.db, 9);
   await headOf();
-  const queries = vi.spyOn(hub.db, 'selectFrom');
+  const queries = vi.spyOn(hub.db.getExecutor(), 'executeQuery');
   for (let host = 0; host < 1_000; host += 1) hub.auditCheckpoints.answer(`web-${host}`, size);
   await hub.auditCheckpoints.refresh();
   expect(hub.auditCheckpoints.answer('web-1', size)).toContain('"proof"');

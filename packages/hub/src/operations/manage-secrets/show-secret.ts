@@ -16,6 +16,7 @@ import {
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
 import { findEnding, findRecorded } from '../../continuity/lost-changes/lost-rotations.ts';
 import { showRestoreGap } from '../../continuity/lost-changes/restore-gap.ts';
+import { readAhead } from '../../database/read-ahead.ts';
 import type { Db } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { type RevertedHub, showReverted } from '../../fleet/liveness/show-reverted.ts';
@@ -134,7 +135,8 @@ async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db,
 
 export async function listSecretRows(hub: SecretHub & Pick<Hub, 'db'>): Promise<SecretRow[]> {
   const rows: SecretRow[] = [];
-  for (const name of await listSecretNames(hub.db)) rows.push(await showSecret(hub, hub.db, name));
+  const names = await listSecretNames(hub.db);
+  for (const [name, db] of readAhead(hub.db, names, hub.registry.size)) rows.push(await showSecret(hub, db, name));
   return rows;
 }
 

@@ -59,22 +59,28 @@ const OBSTACLE = {
 export async function planRotation(hub: Deps, secret: string, batch: number = GROWING_BATCH): Promise<PlanAnswer> {
   await hub.updates.catchUp();
   await hub.trust.testWrite();
-  return predictRotation(hub, secret, batch);
-}
-
-/** For planning several secrets. The caller catches up with other replicas and tests the trust record once for all. */
-export async function predictRotation(hub: Deps, secret: string, batch: number = GROWING_BATCH): Promise<PlanAnswer> {
-  const kind = await readCredentialKind(hub, hub.db, secret);
+  const plan = await predictRotation(hub, secret, batch);
   const disabled = hub.secrets.versions(secret).filter(({ state }) => state === 'disabled');
   return {
-    ...(await planners[kind](hub, secret, batch)),
-    kind,
+    ...plan,
     ...(await showLikelyUse(hub, hub.db, secret)),
-    ...showFormatChange(hub, secret, kind),
+    ...showFormatChange(hub, secret, plan.kind),
     ...(hub.secrets.declaration(secret).expiries && { hasExpiry: true }),
-    ...(await findRefusal(hub, secret)),
-    ...(kind === 'issued' && disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
+    ...(plan.kind === 'issued' && disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
   };
+}
+
+/**
+ * The part of a plan that decides whether a secret is ready. The caller catches up with other replicas and tests the
+ * trust record once for all secrets.
+ */
+export async function predictRotation(
+  hub: Deps,
+  secret: string,
+  batch: number = GROWING_BATCH,
+): Promise<PlanAnswer & { kind: CredentialKind }> {
+  const kind = await readCredentialKind(hub, hub.db, secret);
+  return { ...(await planners[kind](hub, secret, batch)), kind, ...(await findRefusal(hub, secret)) };
 }
 
 const planners: Record<CredentialKind, (hub: Deps, secret: string, batch: number) => Promise<PlanAnswer>> = {

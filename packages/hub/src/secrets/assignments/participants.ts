@@ -2,6 +2,8 @@
 import { RollcallError } from '@rollcall/core/errors';
 import { ALL_HOSTS, CALLER_PREFIX, POOL_PREFIX, parseParticipant, poolNamedBy } from '@rollcall/core/keys';
 import { inBatches } from '../../database/batches.ts';
+import { compileOnce } from '../../database/compile-once.ts';
+import { type KeyedReader, keyedReader } from '../../database/read-ahead.ts';
 import type { Db, ParticipantsTable, Tx } from '../../database/schema.ts';
 import { openRow, sealRow } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
@@ -103,15 +105,13 @@ export function showParticipant(stored: string): string {
 }
 
 /** Host ids, `pool:NAME`, `caller:NAME` or `*`; sorted. */
-export async function listParticipants(db: Db, vault: Vault, secret: string): Promise<string[]> {
-  const rows = await db
-    .selectFrom('participants')
-    .selectAll()
-    .where('secret', '=', secret)
-    .orderBy('participant')
-    .execute();
-  return rows.map((row) => openRow<ParticipantsTable>(vault, 'participants', row).participant);
-}
+export const listParticipants: KeyedReader<string[]> = keyedReader(
+  compileOnce((db, secrets: readonly string[]) =>
+    db.selectFrom('participants').selectAll().where('secret', 'in', secrets).orderBy('participant'),
+  ),
+  (row, secret) => row.secret === secret,
+  (rows, vault) => rows.map((row) => openRow<ParticipantsTable>(vault, 'participants', row).participant),
+);
 
 /** The names of the shared tokens that a host or `pool:NAME` has. Without `host`: those that a new host gets. */
 export async function listTokensOf(db: Db, vault: Vault, host = ANY_HOST): Promise<string[]> {

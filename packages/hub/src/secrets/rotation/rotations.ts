@@ -3,6 +3,8 @@
  */
 import { isRunning, type PauseReason, type Rotation } from '@rollcall/core/rotation';
 import { sql } from 'kysely';
+import { compileOnce } from '../../database/compile-once.ts';
+import { type KeyedReader, keyedReader } from '../../database/read-ahead.ts';
 import type { Db, RotationsTable, Tx } from '../../database/schema.ts';
 import { openRow, type Readable, readOrUnreadable, sealRow } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
@@ -28,16 +30,18 @@ export async function listRunning(db: Db, vault: Vault): Promise<Map<string, Rea
 }
 
 /** Finds a rotation by id, or the latest rotation of the named secret. Throws `store_unreadable` for a damaged row. */
-export async function findRotation(db: Db, vault: Vault, idOrSecret: string): Promise<Rotation | undefined> {
-  const row = await db
-    .selectFrom('rotations')
-    .selectAll()
-    .where((e) => e.or([e('id', '=', idOrSecret), e('secret', '=', idOrSecret)]))
-    // By version and not by time, because the clock may have been set back since an earlier rotation.
-    .orderBy('to_version', 'desc')
-    .executeTakeFirst();
-  return row === undefined ? undefined : decode(vault, row);
-}
+export const findRotation: KeyedReader<Rotation | undefined> = keyedReader(
+  compileOnce((db, keys: readonly string[]) =>
+    db
+      .selectFrom('rotations')
+      .selectAll()
+      .where((e) => e.or([e('id', 'in', keys), e('secret', 'in', keys)]))
+      // By version and not by time, because the clock may have been set back since an earlier rotation.
+      .orderBy('to_version', 'desc'),
+  ),
+  (row, key) => row.id === key || row.secret === key,
+  ([row], vault) => row && decode(vault, row),
+);
 
 export async function listRotations(db: Db, vault: Vault): Promise<Rotation[]> {
   const rows = await db

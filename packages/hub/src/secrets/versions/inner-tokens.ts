@@ -3,10 +3,11 @@ import { serviceId } from '@rollcall/core/rotation';
 import type { SecretRow } from '@rollcall/protocol';
 import { inSlices } from '../../transactions/in-slices.ts';
 import type { AheadHub } from '../assignments/hosts-ahead.ts';
+import { MASTER } from './secrets.ts';
 
 /** Includes offline hosts, because their daemons keep running. */
 export async function showInnerTokens(hub: AheadHub, secret: string): Promise<Pick<SecretRow, 'innerTokens'>> {
-  if (!hub.secrets.tokens().includes(secret)) return {};
+  if (secret === MASTER) return {};
   const byVersion = new Map<number | undefined, string[]>(
     hub.secrets.versions(secret).map(({ version }) => [version, []]),
   );

@@ -4,7 +4,9 @@ import { RollcallError } from '@rollcall/core/errors';
 import { type MasterScheme, SecretBytes } from '@rollcall/core/keys';
 import { secretKind, type TokenVersion } from '@rollcall/core/rotation';
 import { upsertRows } from '../../database/batches.ts';
+import { compileOnce } from '../../database/compile-once.ts';
 import { findMeta } from '../../database/meta.ts';
+import { type KeyedReader, keyedReader } from '../../database/read-ahead.ts';
 import { deleteRecordsOfSecret } from '../../database/records.ts';
 import type { Db, SecretsTable, SecretVersionsTable, Tx } from '../../database/schema.ts';
 import { openRow, sealRow } from '../../database/trust-row.ts';
@@ -44,12 +46,15 @@ export const versionPlace = (secret: string, version: number): Place => ({
   column: 'value',
 });
 
-export async function findSecret(db: Db, vault: Vault, name: string): Promise<SecretRecord | undefined> {
-  const row = await db.selectFrom('secrets').selectAll().where('name', '=', name).executeTakeFirst();
-  if (row === undefined) return undefined;
-  const { weak, created_at: createdAtMs } = openRow<SecretsTable>(vault, 'secrets', row);
-  return { name, weak: weak === 1, createdAtMs };
-}
+export const findSecret: KeyedReader<SecretRecord | undefined> = keyedReader(
+  compileOnce((db, names: readonly string[]) => db.selectFrom('secrets').selectAll().where('name', 'in', names)),
+  (row, name) => row.name === name,
+  ([row], vault) => {
+    if (row === undefined) return undefined;
+    const { name, weak, created_at: createdAtMs } = openRow<SecretsTable>(vault, 'secrets', row);
+    return { name, weak: weak === 1, createdAtMs };
+  },
+);
 
 /** The master key comes first. Not verified, so that one corrupt row does not hide the other secrets. */
 export async function listSecretNames(db: Db): Promise<string[]> {
@@ -73,31 +78,31 @@ export async function writeSecret(tx: Tx, vault: Vault, { name, weak, createdAtM
 }
 
 /** Oldest first. Throws `store_unreadable` if one of them cannot be trusted. */
-export async function listVersions(db: Db, vault: Vault, secret: string): Promise<VersionRecord[]> {
-  const rows = await db
-    .selectFrom('secret_versions')
-    .selectAll()
-    .where('secret', '=', secret)
-    .orderBy('version')
-    .execute();
-  return rows.map((stored) => {
-    const row = openRow<SecretVersionsTable>(vault, 'secret_versions', stored);
-    const { value_ciphertext: ciphertext, version, scheme } = row;
-    return {
-      secret,
-      version,
-      state: row.state,
-      scheme: scheme === null ? null : (JSON.parse(scheme) as MasterScheme),
-      value:
-        ciphertext === null
-          ? undefined
-          : new SecretBytes(secretKind(secret).name, vault.decrypt(versionPlace(secret, version), ciphertext)),
-      digest: row.digest,
-      createdAtMs: row.created_at,
-      disabledAtMs: row.disabled_at,
-      enabledUntilMs: row.enabled_until,
-    };
-  });
+export const listVersions: KeyedReader<VersionRecord[]> = keyedReader(
+  compileOnce((db, secrets: readonly string[]) =>
+    db.selectFrom('secret_versions').selectAll().where('secret', 'in', secrets).orderBy('version'),
+  ),
+  (row, secret) => row.secret === secret,
+  (rows, vault) => rows.map((row) => openVersion(vault, row)),
+);
+
+function openVersion(vault: Vault, stored: SecretVersionsTable): VersionRecord {
+  const row = openRow<SecretVersionsTable>(vault, 'secret_versions', stored);
+  const { secret, value_ciphertext: ciphertext, version, scheme } = row;
+  return {
+    secret,
+    version,
+    state: row.state,
+    scheme: scheme === null ? null : (JSON.parse(scheme) as MasterScheme),
+    value:
+      ciphertext === null
+        ? undefined
+        : new SecretBytes(secretKind(secret).name, vault.decrypt(versionPlace(secret, version), ciphertext)),
+    digest: row.digest,
+    createdAtMs: row.created_at,
+    disabledAtMs: row.disabled_at,
+    enabledUntilMs: row.enabled_until,
+  };
 }
 
 /** Creates a new version without storing it. */

@@ -66,7 +66,7 @@ export async function listUnconfirmedAfterRotation(hub: AheadHub): Promise<Uncon
 
 /** The field for a response about one secret. It is absent if every host has confirmed. */
 export async function showUnconfirmed(hub: AheadHub, secret: string): Promise<{ unconfirmed?: UnconfirmedRow[] }> {
-  if (!hub.secrets.tokens().includes(secret)) return {};
+  if (secret === MASTER) return {};
   const unconfirmed = await listUnconfirmed(hub, secret);
   return unconfirmed.length === 0 ? {} : { unconfirmed };
 }
