@@ -7,6 +7,7 @@ import { encodeBase64url } from '@rollcall/core/bytes';
 import { openStorage } from '@rollcall/hub/parts';
 import { freePort } from '../free-port.ts';
 import { askOperator, type HubAddress, readOperator } from '../heartbeat/registry.ts';
+import { type SeededSecret, seedSecrets } from '../observe/secrets.ts';
 import { master, writeHosts } from '../scale/seed.ts';
 import { waitFor } from '../wait-for.ts';
 import type { Workspace } from '../workspace.ts';
@@ -26,6 +27,7 @@ export async function startSeededHub(
   main: string,
   hosts: number,
   flags: readonly string[] = [],
+  secrets: readonly SeededSecret[] = [],
 ): Promise<SeededHub> {
   const dir = join(workspace.dir, 'hub');
   const address = { port: await freePort(), metricsPort: await freePort(), operatorSocket: join(dir, 'operator.sock') };
@@ -51,6 +53,7 @@ export async function startSeededHub(
   await askOperator(address, '/v1/secrets', { name: 'master', value: encodeBase64url(master) });
   await empty.stop();
   const { root } = await writeHosts({ dir }, hosts);
+  await seedSecrets({ dir }, secrets);
   // Brings the trust record and the checkpoint up to date.
   await (await start()).stop();
   const { pid } = await start();

@@ -1,5 +1,5 @@
 /**
- * Compares the processor time that the hub at `HEAD` and that of release 0.3.0 need to switch a fleet to a new shared token.
+ * Compares the processor time that the hub at `HEAD` and that of release 0.4.0 need to switch a fleet to a new shared token.
  * Both get the same hosts, which each keep a connection and follow wake-ups. The argument is the number of hosts.
  */
 import { buildRelease, releases } from '../../tests/e2e/harness/previous-release.ts';
@@ -9,7 +9,7 @@ import { connectHosts } from '../scale/connected-fleet.ts';
 import { inWorkspace } from '../workspace.ts';
 import { startSeededHub } from './seeded-hub.ts';
 
-const RELEASE = '0.3.0';
+const RELEASE = '0.4.0';
 const hosts = Number(process.argv[2] ?? 10_000);
 
 const before = await measure(await buildRelease(releases.find(({ name }) => name === RELEASE)?.commit ?? ''));
@@ -18,7 +18,7 @@ process.stdout.write(
   JSON.stringify([
     figure('switch-release.cpu_before', before, `ms per host at ${RELEASE}`),
     figure('switch-release.cpu', now, 'ms per host'),
-    atMost('switch-release.of_before', now / before, `of the time at ${RELEASE}`, 0.5),
+    atMost('switch-release.of_before', now / before, `of the time at ${RELEASE}`, 1),
   ]),
 );
 
