@@ -12,7 +12,8 @@ import { startSeededHub } from './seeded-hub.ts';
 
 const RELEASE = '0.3.0';
 const SECRETS = 1_000;
-const HOSTS = 20;
+/** That release allows 16 secrets on a host. */
+const HOSTS = 100;
 const ROUNDS = 5;
 
 /** In milliseconds of the hub's processor time. */
