@@ -25,8 +25,9 @@ it('builds once for each shape, and binds the values of each call', async () => 
   expect(build).toHaveBeenCalledTimes(4);
 });
 
-it('refuses a query that computes with an argument', async () => {
+it('refuses a query that computes with an argument, or lacks one', async () => {
   const { db } = await createTestDatabase();
   const select = compileOnce((from, name: string) => selectValues(from, [`issuer ${name}`], ''));
   await expect(select(db, 'api')).rejects.toThrow('cannot compute');
+  await expect(insert(db, [{ key: 'a', value: undefined as never, mac }])).rejects.toThrow('every value');
 });

@@ -51,6 +51,8 @@ function isRow(arg: unknown): arg is Readonly<Record<string, unknown>> {
 function flatten(arg: unknown, values: unknown[]): string {
   if (Array.isArray(arg)) return `[${arg.map((item) => flatten(item, values)).join()}]`;
   if (isRow(arg)) return Object.keys(arg).join() + flatten(Object.values(arg), values);
+  // Kysely would leave out such a column, and PostgreSQL would store null.
+  if (arg === undefined) throw new TypeError('a query that is compiled once needs every value');
   values.push(arg);
   return '?';
 }
