@@ -26,6 +26,7 @@ import { findIdentity } from '../identities/held-identities.ts';
 import { reportRevocations } from '../identities/revocations.ts';
 import { bundleToReport } from '../identities/trust-bundle.ts';
 import { presentedToken } from '../listener/acceptance.ts';
+import { memoize } from '../reports/memoize.ts';
 import { fitReport } from '../scan/search.ts';
 import type { AgentState, Moment } from '../state/agent-state.ts';
 import type { DurableState, PendingJoin } from '../state/durable-state.ts';
@@ -40,6 +41,16 @@ import { auditSizeToSend } from './witness-audit.ts';
 /** How long after the hub's last response a host proves its versions: three of the longest heartbeat intervals. */
 export const TOKENS_KNOWN_FOR_MS = 180_000;
 
+const listProofs = memoize(proveVersions);
+const listHeld = memoize((assignments: DurableState['assignments']): HeartbeatBody['held'] =>
+  Object.fromEntries(
+    [...assignments].map(([secret, { epoch, revision, issuedAt }]) => [
+      secret,
+      { epoch, revision, ...(secret !== 'master' && { issuedAtMs: Date.parse(issuedAt) }) },
+    ]),
+  ),
+);
+
 export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>, now: Moment): TransportRequest {
   const { durable } = state;
   const needsValues = state.lastAnswer?.needsValues === true;
@@ -53,13 +64,8 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     host: durable.host,
     hostKey: wantsHostKey(state) ? keyToPublish(state).public.published : keyToPublish(state).public.fingerprint,
     ...(durable.counter === undefined ? {} : { counter: durable.counter }),
-    held: Object.fromEntries(
-      [...durable.assignments].map(([secret, { epoch, revision, issuedAt }]) => [
-        secret,
-        { epoch, revision, ...(secret !== 'master' && { issuedAtMs: Date.parse(issuedAt) }) },
-      ]),
-    ),
-    proofs: needsValues || !isUpToDate(state, now) ? [] : proveVersions(assignmentsInUse(state), digestKey),
+    held: listHeld(durable.assignments),
+    proofs: needsValues || !isUpToDate(state, now) ? [] : listProofs(assignmentsInUse(state), digestKey),
     refused: refusals(state),
     ...(state.leaseHolder === undefined ? {} : { leaseHolder: state.leaseHolder }),
     bundle: bundleToReport(state),
@@ -80,10 +86,15 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
   };
   const complete = state.omitsDetails === true ? withoutDetails(body) : withScan(body, state, now);
   const { seq, sentAt, ...report } = complete;
+  const json = JSON.stringify(report);
   const auditSize = auditSizeToSend(state);
   return {
-    ...post(hubAddress(state), routes.heartbeat.path, complete),
-    report: { digest: hash('sha256', JSON.stringify(report), 'base64url'), seq, sentAt },
+    url: hubAddress(state),
+    method: 'POST',
+    path: routes.heartbeat.path,
+    // The report can be large, so it is serialized only once.
+    body: utf8(`{"seq":${seq},"sentAt":"${sentAt}",${json.slice(1)}`),
+    report: { digest: hash('sha256', json, 'base64url'), seq, sentAt },
     headers: {
       ...jsonHeaders,
       authorization: `Bearer ${encodeToken('rcb', key.reveal())}`,
@@ -277,7 +288,7 @@ const jsonHeaders = {
 function post(
   url: string,
   path: string,
-  body: TimeBody | JoinBody | HeartbeatBody | ChallengeBody | CertificateBody | JwtBody | KeyProofBody,
+  body: TimeBody | JoinBody | ChallengeBody | CertificateBody | JwtBody | KeyProofBody,
 ): Pick<TransportRequest, 'url' | 'method' | 'path'> & { body: Uint8Array } {
   return { url, method: 'POST', path, body: utf8(JSON.stringify(body)) };
 }

@@ -55,6 +55,8 @@ export function createTokenCounters(
   const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept));
   let known: ReadonlyMap<string, Assignment> = new Map();
   let redact: Redact | undefined;
+  /** The last reports, until a count or a caller changes. */
+  let last: { readonly room: number; readonly reports: readonly TokenReport[] } | undefined;
   const record = (counter: Counter, version: number, caller: SeenCaller, count: number) => {
     redact ??= redactorOf(known);
     remember(counter, version, withoutTokens(caller, redact), count);
@@ -65,6 +67,7 @@ export function createTokenCounters(
       known = assignments;
     },
     hold(accepted) {
+      last = undefined;
       const secrets = Map.groupBy(accepted, ({ secret }) => secret);
       for (const secret of counters.keys()) if (!secrets.has(secret)) counters.delete(secret);
       for (const [secret, tokens] of secrets) {
@@ -77,6 +80,7 @@ export function createTokenCounters(
       }
     },
     note(tokens, caller, count = 1) {
+      last = undefined;
       for (const token of new Set(tokens)) {
         const counter = counters.get(token.secret);
         if (token.role === 'disabled') {
@@ -92,8 +96,9 @@ export function createTokenCounters(
       }
     },
     reports(room = limits.useSamplesPerHeartbeat) {
+      if (last?.room === room) return last.reports;
       const chosen = new Set(chooseCallers([...counters.values()], room));
-      return [...counters].slice(0, limits.namedSecrets).map(([secret, { id, uses, callers }]) => ({
+      const reports = [...counters].slice(0, limits.namedSecrets).map(([secret, { id, uses, callers }]) => ({
         secret,
         counter: id,
         uses: [...uses].map(([version, count]) => ({ version, count })),
@@ -102,8 +107,12 @@ export function createTokenCounters(
           .sort((a, b) => a.atMs - b.atMs)
           .map(sampleOf),
       }));
+      last = { room, reports };
+      return reports;
     },
     reported(reports) {
+      if (reports.every(({ samples }) => samples.length === 0)) return;
+      last = undefined;
       const reported = new Set(reports.flatMap(({ samples }) => samples));
       for (const { callers } of counters.values()) {
         for (const caller of callers.values()) {
@@ -119,6 +128,7 @@ export function createTokenCounters(
       }
     },
     restart() {
+      last = undefined;
       for (const [secret, { uses, callers }] of counters) {
         for (const version of uses.keys()) uses.set(version, 0);
         counters.set(secret, { id: encodeBase64url(random(COUNTER_BYTES)), uses, callers });

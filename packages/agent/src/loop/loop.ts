@@ -75,12 +75,17 @@ export async function runLoop(
 }
 
 function moment({ clock, random, reports, tokenFiles, scan, makeCertificateRequest }: LoopPorts): Moment {
+  let states: readonly TokenFileState[] | undefined;
   return {
     wallMs: clock.now(),
     monotonicMs: clock.monotonic(),
     random,
     ...(reports === undefined ? {} : { reports: reports.take() }),
-    ...(tokenFiles === undefined ? {} : { tokenFiles: tokenFiles() }),
+    // Most responses are handled without them.
+    get tokenFiles() {
+      states ??= tokenFiles?.() ?? [];
+      return states;
+    },
     ...(scan === undefined ? {} : { scan: scan() }),
     ...(makeCertificateRequest === undefined ? {} : { makeCertificateRequest }),
   };

@@ -64,6 +64,7 @@ export function withRuns(
   const removed = new Map<string, TokenFileConfig>();
   let held = initial;
   let watched: readonly Watched[] = [];
+  let byName: ReadonlyMap<string, Watched> = new Map();
   let managed: readonly TokenFileConfig[] = [];
 
   function answer({ path, secret }: TokenFileConfig, programs: WrappedPrograms): void {
@@ -84,6 +85,7 @@ export function withRuns(
           },
       );
     for (const { config } of watched) removed.delete(config.path);
+    byName = new Map(watched.map((one) => [one.config.name, one]));
     reconfigured.notify();
   }
 
@@ -159,7 +161,7 @@ export function withRuns(
       await ports.revoke(config);
     }
     for (const one of watched) {
-      const file = files.states().find(({ name }) => name === one.config.name);
+      const file = files.states(one.config.name).find(({ name }) => name === one.config.name);
       if (file === undefined || !isWritten(file)) continue;
       const found = await look(one, file).catch((error: unknown): Partial<TokenFileState> => {
         one.prepared = undefined;
@@ -183,7 +185,7 @@ export function withRuns(
   }
 
   function withProcesses(file: TokenFileState): TokenFileState {
-    const one = watched.find(({ config }) => config.name === file.name);
+    const one = byName.get(file.name);
     if (one === undefined) return file;
     const known = {
       ...file,
@@ -240,7 +242,7 @@ export function withRuns(
     holdVariables(next) {
       for (const [secret, variable] of next ?? []) variables.set(secret, variable);
     },
-    states: () => files.states().map(withProcesses),
+    states: (name) => files.states(name).map(withProcesses),
     reports: joinReports(files.reports, wakingReport(changed), {
       ...plainReport(askForVariables),
       taken: () => {

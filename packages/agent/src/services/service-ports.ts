@@ -45,5 +45,5 @@ export interface ServicePorts {
   /** Absent if services have no real sockets. */
   readonly listConnections?: ListConnections;
   /** Absent if services get their tokens without token files. */
-  readonly tokenFiles?: (() => readonly TokenFileState[]) | undefined;
+  readonly tokenFiles?: ((name: string) => readonly TokenFileState[]) | undefined;
 }

@@ -195,7 +195,7 @@ export function createService(
       ports.tokenFiles === undefined || config.reload?.restart !== undefined
         ? undefined
         : () => {
-            const file = ports.tokenFiles?.().find((one) => one.name === name);
+            const file = ports.tokenFiles?.(name).find((one) => one.name === name);
             if (file?.state !== 'reloaded' || file.revision !== held.get(secret)?.revision) return undefined;
             return (token) => probeResultOf(ports.ask(service, marks.uncountedUserAgentFor(token), token));
           },
@@ -348,7 +348,7 @@ export function createReloadWait({ clock, tokenFiles }: ServicePorts, name: stri
   return {
     untilMs: () => untilMs,
     isOver(assignment) {
-      const file = tokenFiles?.().find((one) => one.name === name);
+      const file = tokenFiles?.(name).find((one) => one.name === name);
       if (file === undefined) return true;
       // After a failure, no reload is in sight, and only a probe shows which tokens the program accepts.
       const hasFailed = file.problem !== undefined && file.problem !== 'token_file_restart_waiting';

@@ -16,6 +16,7 @@ import type {
   TokenFileConfig,
   TokenReport,
 } from '@rollcall/protocol';
+import { memoize } from '../reports/memoize.ts';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup } from '../reports/reports.ts';
 import { causeOf } from '../state/files-on-disk.ts';
@@ -81,6 +82,7 @@ export function createServices(
 
   /** A service keeps its counts when its configuration changes. */
   const reconfigure = async (): Promise<void> => {
+    if (services.length === wanted.length && wanted.every((config, at) => isSame(services[at], config))) return;
     const leaving = services.filter((service) => !wanted.some((config) => isSame(service, config)));
     await Promise.all(leaving.map((service) => service.close()));
     const kept = leaving.map((service) => service.encode());
@@ -224,8 +226,10 @@ export function createServices(
   };
 }
 
-function isSame(service: Service, config: ServiceTokenFile): boolean {
-  return JSON.stringify(service.config) === JSON.stringify(config);
+const textOf = memoize((config: ServiceTokenFile) => JSON.stringify(config));
+
+function isSame(service: Service | undefined, config: ServiceTokenFile): boolean {
+  return service !== undefined && textOf(service.config) === textOf(config);
 }
 
 /** For a service that was added or changed since the last pass. */

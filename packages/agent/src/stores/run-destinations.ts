@@ -79,8 +79,8 @@ export function createDestinations(
       each((loop) => loop.holdIdentities(find));
     },
     mayRestart: reloads.grant,
-    states: () =>
-      each((loop) => loop.states())
+    states: (name) => loops.size === 1 ? directories.states(name) :
+      each((loop) => loop.states(name))
         .flat()
         .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0)),
     reports: directories.reports,

@@ -5,12 +5,13 @@ import type { TokenFileConfig } from '@rollcall/protocol';
 import { causeOf } from '../state/files-on-disk.ts';
 import { type Attempt, type AttemptPorts, attemptTokenFile, failureOf, sweepTokenFile } from './attempt-token-file.ts';
 import { checksTokens, lastPermissions, permissionsFor, templateNames } from './desired-token-file.ts';
-import type { Destination, Holding } from './destination.ts';
+import type { Destination, Holding, Stored } from './destination.ts';
 import { inspectTokenFile } from './live-token-file.ts';
 import { hasRevokedToken, type TokenFileRecord } from './plan-token-file.ts';
 import { clearLeftovers, publish } from './publish.ts';
 import { newDirectoryName } from './token-file-names.ts';
 import { keepRecords, type RecordPorts } from './token-file-record.ts';
+import { VerifiedFiles } from './verified-files.ts';
 import { watchReaders } from './watch-readers.ts';
 
 export interface DirectoryPorts extends RecordPorts, Pick<AttemptPorts, 'accounts' | 'random' | 'hubRoot' | 'host'> {
@@ -26,6 +27,7 @@ export function createDirectoryDestination(
   const ports = { ...given, remember: records.remember, usableTemplates: new Map() };
   const { files, log } = ports;
   const readers = watchReaders(ports);
+  const verified = new VerifiedFiles(files);
   const swept = new WeakSet<TokenFileConfig>();
 
   /** The last resort, whatever the configuration says about the path. Returns whether it has emptied the files. */
@@ -65,26 +67,51 @@ export function createDirectoryDestination(
     }
   }
 
+  async function update(config: TokenFileConfig, holding: Holding): Promise<Stored | 'later'> {
+    const { name, path, secret } = config;
+    await readers.before(path);
+    const templates = templateNames(config, records.get(path));
+    const attempt = await attemptTokenFile(ports, config, holding, records.get(path));
+    if (attempt === 'later') return attempt;
+    let { status } = attempt;
+    const record = records.get(path) ?? { name, path, templates, isReloadDue: false };
+    const isVerified = attempt.hasWritten && status.problem === undefined;
+    if (!isVerified && (await emptyIfRevoked(record, holding.assignments, secret, attempt.revoked)))
+      status = { ...status, state: 'unwritten', version: null, live: null };
+    if (!swept.has(config)) await sweepTokenFile(ports, path, records.get(path));
+    swept.add(config);
+    return { status, hasWritten: attempt.hasWritten };
+  }
+
+  async function updateIfTouched(
+    config: TokenFileConfig,
+    holding: Holding,
+  ): Promise<(Stored & { readonly isUntouched?: true }) | 'later'> {
+    const [held, record] = [holding.assignments.get(config.secret), records.get(config.path)];
+    // A template and a certificate can change without the assignment.
+    if (held === undefined || held.revision !== record?.written?.revision || config.template !== undefined)
+      return update(config, holding);
+    const { permissions, error } = await permissionsFor(ports, config, record);
+    const known = await verified.recall(config, [held, record, holding.isConfirmed, permissions.uid, permissions.gid, error]);
+    if ('unchanged' in known) return { status: known.unchanged, hasWritten: false, isUntouched: true };
+    const stored = await update(config, holding);
+    if (stored !== 'later' && !stored.hasWritten) known.remember(stored.status);
+    return stored;
+  }
+
   return {
     refresh: records.refresh,
     async put(config, holding) {
-      const { name, path, secret } = config;
-      await readers.before(path);
+      const { path, secret } = config;
       const templates = templateNames(config, records.get(path));
-      const attempt = await attemptTokenFile(ports, config, holding, records.get(path));
-      if (attempt === 'later') return attempt;
-      let { status } = attempt;
-      const record = records.get(path) ?? { name, path, templates, isReloadDue: false };
-      const isVerified = attempt.hasWritten && status.problem === undefined;
-      if (!isVerified && (await emptyIfRevoked(record, holding.assignments, secret, attempt.revoked)))
-        status = { ...status, state: 'unwritten', version: null, live: null };
-      if (!swept.has(config)) await sweepTokenFile(ports, path, records.get(path));
-      swept.add(config);
+      const stored = await updateIfTouched(config, holding);
+      if (stored === 'later') return stored;
+      const { status, hasWritten, isUntouched = false } = stored;
       const held = holding.assignments.get(secret);
       const isDropped = held === undefined ? holding.identity === 'unassigned' : isDrop(held);
-      const gaps = await readers.after({ path, templates, isDropped }, config, held);
+      const gaps = await readers.after({ path, templates, isDropped, isUntouched }, config, held);
       const warning = records.unreadable() === undefined ? undefined : failureOf(records.unreadable());
-      return { status: gaps.length > 0 ? { ...status, gaps } : status, hasWritten: attempt.hasWritten, warning };
+      return { status: gaps.length > 0 ? { ...status, gaps } : status, hasWritten, warning };
     },
     async revokeFormer(assignments) {
       const paths = new Set(configured().map(({ config }) => config.path));

@@ -34,6 +34,8 @@ export interface TokenFileStorage extends Omit<Files, 'stat'> {
   removeDirectory(path: string): Promise<void>;
   /** Changes the content without replacing the file. Rejects unless it is a regular file of the user `uid`. */
   overwrite(path: string, bytes: Uint8Array, uid: number): Promise<void>;
+  /** Changes with the content, permissions or identity of any path. `undefined` if that is not certain. Never rejects. */
+  fingerprint?(paths: readonly string[]): Promise<string | undefined>;
   readMounts(): Promise<Mounts>;
 }
 

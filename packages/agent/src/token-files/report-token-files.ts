@@ -15,6 +15,7 @@ import {
 } from '@rollcall/protocol';
 import { useOf } from '../identities/held-identities.ts';
 import { type FindIdentity, stampOf } from '../identities/svid.ts';
+import { memoize } from '../reports/memoize.ts';
 import type { AgentState } from '../state/agent-state.ts';
 import type { TokenFileState } from '../state/token-file-state.ts';
 import { gapErrors } from '../state/token-file-state.ts';
@@ -35,14 +36,15 @@ export function reportTokenFiles(
   // A rotation of the master key does not wait for files with keys that were derived from it.
   const tokens = states.filter(({ secret }) => secret !== 'master' && !isIdentity(secret));
   if (tokens.length === 0) return {};
-  return { tokenFiles: tokens.map((state) => report(state, key, assignments.get(state.secret))) };
+  return { tokenFiles: tokens.map((state) => reportOnce(state, key, assignments.get(state.secret))) };
 }
 
 /** Whether the program of any token file may still use an older certificate or trust bundle than the agent has. */
 export function hasStaleFiles(states: readonly TokenFileState[], find: FindIdentity): boolean {
   const isStale = ({ secret, state, stamp }: TokenFileState) => {
+    if (!isIdentity(secret)) return false;
     const held = find(secret);
-    if (!isIdentity(secret) || held === 'unassigned') return false;
+    if (held === 'unassigned') return false;
     return held === undefined || state !== 'reloaded' || stamp !== stampOf(held);
   };
   return states.some(isStale);
@@ -51,7 +53,7 @@ export function hasStaleFiles(states: readonly TokenFileState[], find: FindIdent
 /** Whether renewals cannot reach a program. Its certificate would then expire, although the agent has a valid one. */
 export function hasBlockedRenewal(states: readonly TokenFileState[]): boolean {
   return states.some(
-    ({ secret, problem }) => isIdentity(secret) && problem !== undefined && problem !== 'identity_not_assigned',
+    ({ secret, problem }) => problem !== undefined && isIdentity(secret) && problem !== 'identity_not_assigned',
   );
 }
 
@@ -105,6 +107,8 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
     ...(hasCause ? { cause } : {}),
   };
 }
+
+const reportOnce = memoize(report);
 
 function report(tokenFile: ReportedState, key: SecretBytes<'host-key'>, held: Assignment | undefined): TokenFileReport {
   const { name, path, secret, version: written, revision, state, problem, live, checksTokens = false } = tokenFile;

@@ -4,8 +4,9 @@
  */
 import { backoffMs } from '@rollcall/core/liveness';
 import type { Assignment } from '@rollcall/core/seal';
-import type { TokenFileConfig } from '@rollcall/protocol';
+import { isIdentity, type ProgramReport, type TokenFileConfig } from '@rollcall/protocol';
 import { type FindIdentity, identityFor, stampOf } from '../identities/svid.ts';
+import { memoize } from '../reports/memoize.ts';
 import { problemLine } from '../reports/problem-line.ts';
 import type { ReportsPort } from '../reports/reports.ts';
 import { createWakeup, wakingReport } from '../reports/reports.ts';
@@ -41,8 +42,8 @@ export interface TokenFiles {
   readonly holdIdentities: (find: FindIdentity) => void;
   readonly mayRestart: Reloads['grant'];
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
-  /** The state of every token file, in configuration order. The hub waits only for the files listed here. */
-  readonly states: () => readonly TokenFileState[];
+  /** The state of every token file in configuration order, or of the named one. The hub waits only for the files listed here. */
+  readonly states: (name?: string) => readonly TokenFileState[];
   /** Hurries a heartbeat when the state of a token file has changed, because a rotation may wait for that. */
   readonly reports: ReportsPort;
   /** Repeats failed reloads now, because an operator is testing a fix. Restarts keep their backoff. */
@@ -150,7 +151,7 @@ export function createTokenFiles(
       memory.reload.retryAtMs = 0;
     }
     const shown = withReloadProblem(status, memory);
-    note(memory, shown.problem === undefined ? { ...shown, ...stored.warning } : shown);
+    note(memory, shown.problem === undefined && stored.warning ? { ...shown, ...stored.warning } : shown);
   }
 
   function withReloadProblem(status: TokenFileState, memory: Memory): TokenFileState {
@@ -190,7 +191,7 @@ export function createTokenFiles(
     },
     holdIdentities: (find) => {
       findIdentity = find;
-      for (const memory of memories) {
+      for (const memory of listIdentities(memories)) {
         const stamp = stampOf(find(memory.config.secret));
         if (stamp === memory.stamp) continue;
         memory.stamp = stamp;
@@ -221,19 +222,10 @@ export function createTokenFiles(
       reloads.track(loop, memories);
       due();
     },
-    states: () =>
-      memories.map((memory) => {
+    states: (name) =>
+      (name === undefined ? memories : (groupByName(memories).get(name) ?? [])).map((memory) => {
         const { config, status } = memory;
-        const program = reloads.report(memory);
-        const [assignment, checksTokens] = [held.get(config.secret), destination.checksTokens(config)];
-        return {
-          ...(status ?? uncheckedState(config)),
-          // A restarted program counts as a sender only with `send_only`, whatever its template lists.
-          checksTokens: checksTokens || (program !== undefined && !config.sendOnly),
-          ...(assignment?.isKey && { hasList: status?.hasList ?? givesList(config, assignment, checksTokens) }),
-          ...(assignment?.isKey && config.sendOnly && config.store === undefined && { onlySigns: true }),
-          ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
-        };
+        return stateOf(config, status, held.get(config.secret), destination.checksTokens(config), reloads.report(memory));
       }),
     reports: wakingReport(changed),
     retryReloads: () => {
@@ -268,6 +260,27 @@ export function createTokenFiles(
     wake = () => undefined;
   }
 }
+
+const groupByName = memoize((memories: readonly Memory[]) => Map.groupBy(memories, ({ config }) => config.name));
+
+const listIdentities = memoize((memories: readonly Memory[]) => memories.filter(({ config }) => isIdentity(config.secret)));
+
+const stateOf = memoize(
+  (
+    config: TokenFileConfig,
+    status: TokenFileState | undefined,
+    assignment: Assignment | undefined,
+    checksTokens: boolean,
+    program: ProgramReport | undefined,
+  ): TokenFileState => ({
+    ...(status ?? uncheckedState(config)),
+    // A restarted program counts as a sender only with `send_only`, whatever its template lists.
+    checksTokens: checksTokens || (program !== undefined && !config.sendOnly),
+    ...(assignment?.isKey && { hasList: status?.hasList ?? givesList(config, assignment, checksTokens) }),
+    ...(assignment?.isKey && config.sendOnly && config.store === undefined && { onlySigns: true }),
+    ...(program && { programs: [program], ...(config.sendOnly && { restartsAtSwitch: true }) }),
+  }),
+);
 
 /** Whether the programs of this token file get every accepted version of a key. The agent does not see the readers of a store. */
 function givesList(config: TokenFileConfig, { list }: Assignment, checksTokens: boolean): boolean {

@@ -15,7 +15,12 @@ export interface ReaderWatch {
   /** Call this before the agent changes the path, so that a change by another agent can be told from its own. */
   readonly before: (path: string) => Promise<void>;
   /** Also updates mounted directories, so call this before the program reloads. A former path has no `config`. */
-  readonly after: (at: MountedPath, config?: TokenFileConfig, held?: Assignment) => Promise<TokenFileGap[]>;
+  readonly after: (at: CheckedPath, config?: TokenFileConfig, held?: Assignment) => Promise<TokenFileGap[]>;
+}
+
+interface CheckedPath extends MountedPath {
+  /** The link is known to be as it was at the last call, so `before` was left out. */
+  readonly isUntouched?: boolean;
 }
 
 interface WatchedPath {
@@ -71,10 +76,12 @@ export function watchReaders(ports: MountedPorts & { readonly clock: Clock; read
     },
     after: async (at, config, held) => {
       const watched = watchedAt(at.path);
-      const target = await targetOf(at.path);
+      const target = at.isUntouched ? watched.target : await targetOf(at.path);
       const hasMoved = target !== watched.target;
       if (hasMoved && target !== undefined) watched.targets.add(target);
-      const mounted = await mountGaps(at, hasMoved || watched.logged.length > 0, isIdentity(config?.secret ?? ''));
+      // Hidden processes give every path a gap, and are no reason to read the mounts again for each.
+      const hadGaps = watched.logged.length > (latest?.mounts.isComplete === false && at.isUntouched ? 1 : 0);
+      const mounted = await mountGaps(at, hasMoved || hadGaps, isIdentity(config?.secret ?? ''));
       const shared = clock.monotonic() < watched.sharedUntilMs ? [gapAt('path_shared', at.path)] : [];
       const gaps = [...(config === undefined ? [] : [...shared, ...formatGaps(config, held)]), ...mounted].slice(
         0,

@@ -6,6 +6,7 @@ import { inspectPath } from '@rollcall/protocol/adapters/safe-paths';
 import { systemCode } from '../../state/files-on-disk.ts';
 import type { Found, TokenFileStorage } from '../../token-files/ports.ts';
 import { readWithPermissions, systemFiles } from '../system/system-files.ts';
+import { fingerprint } from './fingerprint.ts';
 import { readMounts } from './read-mounts.ts';
 
 export const systemTokenFileStorage: TokenFileStorage = {
@@ -27,6 +28,7 @@ export const systemTokenFileStorage: TokenFileStorage = {
   link: symlink,
   removeDirectory: rmdir,
   overwrite,
+  fingerprint,
   readMounts,
 };
 
