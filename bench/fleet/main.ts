@@ -63,6 +63,26 @@ async function listen({ atEnd }: Workspace, server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}/`;
 }
 
+export interface LibraryService {
+  /** For its token file. */
+  readonly settings: { readonly probe_url: string; readonly socket: string };
+  /** Call this once the token file exists. */
+  readonly start: () => Pick<Host, 'tokenToSend'>;
+}
+
+export async function openService(workspace: Workspace, path: string): Promise<LibraryService> {
+  const { Rollcall }: Pick<Libraries, 'Rollcall'> = await load('rollcall');
+  const server = createServer();
+  return {
+    settings: { probe_url: `http://${await listen(workspace, server)}`, socket: `${path}.sock` },
+    start: () => {
+      const rollcall = new Rollcall(path);
+      server.on('request', (request, response) => rollcall.middleware(request, response, () => response.end()));
+      return { tokenToSend: () => rollcall.tokenToSend() };
+    },
+  };
+}
+
 /** An agent, and a service that checks the token and that the agent probes. */
 export async function startProbedHost(
   workspace: Workspace,
@@ -70,14 +90,9 @@ export async function startProbedHost(
   id: string,
   ...otherFiles: object[]
 ): Promise<Omit<Host, 'mtlsUrl'>> {
-  const { Rollcall }: Pick<Libraries, 'Rollcall'> = await load('rollcall');
-  const path = join(workspace.dir, id);
-  const server = createServer();
-  const url = `http://${await listen(workspace, server)}`;
-  await fleet.startAgent(id, { probe_url: url, socket: `${path}.sock` }, ...otherFiles);
-  const rollcall = new Rollcall(path);
-  server.on('request', (request, response) => rollcall.middleware(request, response, () => response.end()));
-  return { id, url, tokenToSend: () => rollcall.tokenToSend() };
+  const { settings, start } = await openService(workspace, join(workspace.dir, id));
+  await fleet.startAgent(id, settings, ...otherFiles);
+  return { id, url: settings.probe_url, ...start() };
 }
 
 async function startHost(workspace: Workspace, fleet: RealFleet, id: string): Promise<Host> {

@@ -44,7 +44,7 @@ export function benchVaultAgents(size = 20): Promise<BenchResult[]> {
       atMost(`vault_agents.${id}_ratio`, ours[id] / theirs[id], 'times that of Vault, polling each second', bound),
     ];
     return [
-      ...compare('change', `ms until the file is on ${size} hosts`, 1),
+      ...compare('change', `ms until the file is on ${size} hosts`, 0.5),
       figure('vault_agents.send', sendMs, `ms until ${size} hosts send the token, with probes`),
       figure('vault_agents.send_ratio', sendMs / theirs.change, 'times that of Vault, polling each second'),
       ...compare('requests', 'in an idle heartbeat interval', 0.2),
