@@ -454,7 +454,7 @@ func post(socket string, uses map[use]int) bool {
 			"version": one.version, "source": address, "userAgent": one.userAgent, "count": count,
 		})
 	}
-	body, _ := json.Marshal(map[string]any{"uses": list})
+	body, _ := json.Marshal(map[string]any{"uses": list, "rereadMs": readEvery.Milliseconds()})
 	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	response, err := client.Post("http://agent/v1/usage", "application/json", bytes.NewReader(body))

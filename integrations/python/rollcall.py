@@ -478,7 +478,8 @@ def _post(path: str, uses: dict[tuple[int, str, str], int]) -> bool:
         {"version": version, "source": source, "userAgent": user_agent, "count": count}
         for (version, source, user_agent), count in uses.items()
     ]
-    body = json.dumps({"uses": items}, ensure_ascii=False).encode("utf-8", "replace")
+    report = {"uses": items, "rereadMs": round(READ_EVERY_SECONDS * 1000)}
+    body = json.dumps(report, ensure_ascii=False).encode("utf-8", "replace")
     connection = http.client.HTTPConnection("agent")
     try:
         connection.sock = socket.socket(socket.AF_UNIX)

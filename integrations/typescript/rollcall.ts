@@ -383,7 +383,7 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
 
 /** Returns whether the agent has answered. If not, the uses must be sent again. */
 async function post(socketPath: string, uses: readonly Use[]): Promise<boolean> {
-  const status = (await sendReport(socketPath, JSON.stringify({ uses }))) ?? 500;
+  const status = (await sendReport(socketPath, JSON.stringify({ uses, rereadMs: READ_EVERY_MS }))) ?? 500;
   // The agent would refuse the same report again, and all later uses would wait behind it.
   const isRefused = status >= 400 && status < 500 && status !== 429;
   if (isRefused) console.error(`rollcall: the agent refused a report of usage with status ${status}`);

@@ -18,7 +18,7 @@ async function setUp() {
     { clock, random: seededRandom('probes'), log },
     {
       ask: () => send,
-      askAfterSwitch: () => (program.isReloaded ? send : undefined),
+      early: { ask: () => (program.isReloaded ? send : undefined), settleMs: () => undefined },
       onReport: () => undefined,
       failure: 'service_probe_failed',
       repeat: { everyMs: 60_000, afterMs: SETTLE_MS, times: 1, passes: 3 },

@@ -16,8 +16,15 @@ export interface ProbedVerifier {
   readonly ask: () => Probe | undefined;
   /** Probes that are due wait while this returns `false`. Those that an operator asks for do not. */
   readonly isReady?: () => boolean;
-  /** For a probe right after a switch, before `repeat.afterMs`. Returns `undefined` until the program has reloaded. */
-  readonly askAfterSwitch?: (() => Probe | undefined) | undefined;
+  /** For a probe before `repeat.afterMs`. */
+  readonly early?:
+    | {
+        /** Returns `undefined` until the token file is written and its reload has ended. */
+        readonly ask: () => Probe | undefined;
+        /** How long every instance then needs to use the new tokens, if there is evidence for that. */
+        readonly settleMs: () => number | undefined;
+      }
+    | undefined;
   /** Called when a probe result changes. */
   readonly onReport: () => void;
   /** Logged when the verifier accepts or refuses the wrong tokens. */
@@ -71,7 +78,7 @@ interface Held {
 
 export function createProbes(
   { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Log },
-  { ask, askAfterSwitch, isReady, onReport, failure, about, repeat }: ProbedVerifier,
+  { ask, early, isReady, onReport, failure, about, repeat }: ProbedVerifier,
 ): Probes {
   const at = { random, now: () => clock.now() };
   const held = new Map<string, Held>();
@@ -114,19 +121,18 @@ export function createProbes(
     }
   };
 
-  /**
-   * A switch does not change what the verifier must accept, so it needs no time to settle, and the next batch of hosts
-   * need not wait. The regular probe still follows. Only that one reports a failure, because the program may be reloading.
-   */
-  const probeAfterSwitch = async (one: Held): Promise<void> => {
+  /** The regular probe still follows. Only that one reports a failure, because the program may be reloading. */
+  const probeEarly = async (one: Held, settleMs: number): Promise<void> => {
     const isWanted = () => held.get(one.assignment.secret) === one && one.report === undefined;
     const untilMs = one.dueAtMs;
     let send: Probe | undefined;
     while (send === undefined) {
       await clock.sleep(RELOAD_CHECK_MS);
       if (!isWanted() || clock.monotonic() >= untilMs) return;
-      send = askAfterSwitch?.();
+      send = early?.ask();
     }
+    if (settleMs > 0) await clock.sleep(settleMs);
+    if (!isWanted()) return;
     const { judged } = await probe(one.plan, send);
     if (!judged.passed || !isWanted()) return;
     one.report = judged;
@@ -167,8 +173,11 @@ export function createProbes(
         const dueAtMs = repeat === undefined ? Number.NEGATIVE_INFINITY : clock.monotonic() + repeat.afterMs;
         const one: Held = { assignment, plan: planProbe(before, assignment), dueAtMs, passesMissing: 0 };
         held.set(secret, one);
-        const isSwitch = before?.send !== assignment.send && report?.passed === true && hasPassed(one.plan, report);
-        if (isSwitch && askAfterSwitch !== undefined) probeAfterSwitch(one).catch(() => undefined);
+        if (early === undefined || report?.passed !== true) continue;
+        // A switch does not change what the verifier must accept, so it needs no time to settle.
+        const isSwitch = before?.send !== assignment.send && hasPassed(one.plan, report);
+        const settleMs = isSwitch ? 0 : early.settleMs();
+        if (settleMs !== undefined) probeEarly(one, settleMs).catch(() => undefined);
       }
     },
     start,

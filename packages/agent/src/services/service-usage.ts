@@ -84,10 +84,25 @@ const reportedUse = decode.object({
   count: decode.where(decode.integer(), (count) => count <= MAX_USES),
 });
 
+export interface UsageReport {
+  readonly uses: readonly ReturnType<typeof reportedUse>[];
+  /** No check of the sender uses an older copy of the token file. `Infinity` unless the report states that. */
+  readonly rereadMs: number;
+}
+
 /** Reads the body of `POST /v1/usage`. Throws `malformed_json`. */
-export function parseUsage(body: Uint8Array): readonly ReturnType<typeof reportedUse>[] {
-  const uses = decode.field('uses', decode.anyList(limits.usesPerReport))(parseJson(body), 'usage');
-  return uses.map((use) => reportedUse(use, 'use'));
+export function parseUsageReport(body: Uint8Array): UsageReport {
+  const json = parseJson(body);
+  const uses = decode.field('uses', decode.anyList(limits.usesPerReport))(json, 'usage');
+  const { rereadMs } = decode.anyObject(json, 'usage');
+  return {
+    uses: uses.map((use) => reportedUse(use, 'use')),
+    rereadMs: typeof rereadMs === 'number' && rereadMs >= 0 ? rereadMs : Number.POSITIVE_INFINITY,
+  };
+}
+
+export function parseUsage(body: Uint8Array): UsageReport['uses'] {
+  return parseUsageReport(body).uses;
 }
 
 export type KeptService = ReturnType<typeof keptService>;

@@ -10,7 +10,7 @@ import type { Assignment } from '@rollcall/core/seal';
 import type { AgentProbeAnswer, CoverageGap, ServiceReport, ServiceStatus, TokenReport } from '@rollcall/protocol';
 import { createCallerAddress } from '@rollcall/protocol/internal/network';
 import { probeResultOf } from '../listener/probe-plan.ts';
-import { createProbes } from '../listener/probes.ts';
+import { createProbes, type ProbedVerifier } from '../listener/probes.ts';
 import type { SeenCaller } from '../listener/token-counters.ts';
 import { problemLine } from '../reports/problem-line.ts';
 import { causeText } from '../state/files-on-disk.ts';
@@ -19,11 +19,11 @@ import { type CheckView, checkCaller, createJwtCheck, createServiceTokens, type 
 import { createProbeMarks, NONCE_BYTES, withoutMark } from './probe-marks.ts';
 import { createReportingProof } from './reporting-proof.ts';
 import type { ServicePorts, ServiceRequests, ServiceSockets, ServiceTokenFile } from './service-ports.ts';
-import { createServiceUsage, parseUsage, readKeptService } from './service-usage.ts';
+import { createServiceUsage, parseUsageReport, readKeptService, type UsageReport } from './service-usage.ts';
 import { createProxyWatch } from './watch-proxy.ts';
 import { WrappedPods } from './wrapped-pods.ts';
 
-/** After a new revision, how long a service gets to reload its token before the agent probes it. */
+/** After a new revision, how long a service gets to reload its token before the agent's regular probe. */
 export const SERVICE_RELOAD_MS = 2_000;
 export const SERVICE_PROBE_MS = 60_000;
 /** Probe requests per token. A load balancer may send each one to a different instance. */
@@ -91,6 +91,8 @@ export function createService(
   let socketError: ErrorCode | undefined;
   let socketCause: string | undefined;
   let isClosed = false;
+  /** The longest that any report has stated. Unlike a list of loaded versions, it also holds while a worker is idle. */
+  let rereadMs = 0;
 
   const note = (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>, count = 1, atMs = clock.now()): void => {
     const prober = marks.proberOf(token.version, caller.userAgent);
@@ -125,15 +127,16 @@ export function createService(
     },
     refuseUsage,
     reportUsage(body) {
-      let uses: ReturnType<typeof parseUsage>;
+      let report: UsageReport;
       try {
-        uses = parseUsage(body);
+        report = parseUsageReport(body);
       } catch (error) {
         refuseUsage();
         throw error;
       }
+      rereadMs = Math.max(rereadMs, report.rereadMs);
       let unknown: number | undefined;
-      for (const { version, source, userAgent, count } of uses) {
+      for (const { version, source, userAgent, count } of report.uses) {
         const token = tokens.byVersion.get(version);
         if (token === undefined) unknown = version;
         else note(token, { address: source, userAgent, route: '', declaredHost: null }, count);
@@ -174,6 +177,18 @@ export function createService(
       : createAccessLog(ports, { service: name, path, isShared, before, usage, onRequest });
   const readLog = () => accessLog?.read((held.get(secret)?.accept.length ?? 0) > 1);
 
+  const early: ProbedVerifier['early'] = {
+    ask: () => {
+      const file = ports.tokenFiles?.(name).find((one) => one.name === name);
+      if (file?.state !== 'reloaded' || file.revision !== held.get(secret)?.revision) return undefined;
+      return (token) => probeResultOf(ports.ask(service, marks.uncountedUserAgentFor(token), token));
+    },
+    // The reports must account for the whole last probe. A proxy, a reload or a store means that others read the token too.
+    settleMs: () => {
+      const hasOtherReaders = hasProxy || (config.reload ?? config.template ?? config.store ?? pods) !== undefined;
+      return !hasOtherReaders && proof.hasSeenLastProbe() && rereadMs < SERVICE_RELOAD_MS ? rereadMs : undefined;
+    },
+  };
   // No load balancer is in the way if each request goes to every endpoint.
   const times = service.probeEndpoints === undefined ? SERVICE_PROBE_REQUESTS : 1;
   const probes = createProbes(ports, {
@@ -191,14 +206,7 @@ export function createService(
       };
     },
     // After a restart, the next host's turn depends on the probe, so that one always waits.
-    askAfterSwitch:
-      ports.tokenFiles === undefined || config.reload?.restart !== undefined
-        ? undefined
-        : () => {
-            const file = ports.tokenFiles?.(name).find((one) => one.name === name);
-            if (file?.state !== 'reloaded' || file.revision !== held.get(secret)?.revision) return undefined;
-            return (token) => probeResultOf(ports.ask(service, marks.uncountedUserAgentFor(token), token));
-          },
+    early: ports.tokenFiles === undefined || config.reload?.restart !== undefined ? undefined : early,
     isReady: () => reload.isOver(held.get(secret)),
     onReport,
     failure: 'service_probe_failed',

@@ -10,6 +10,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { seededRandom } from '../fleet.fixture.ts';
 import { CALLERS_PER_TOKEN } from '../listener/caller-list.ts';
 import { dropping, holding, tokenRevision, tokenText } from '../listener/listener.fixture.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
 import type { LogFiles } from './follow-log.ts';
 import { SERVICE_PROBE_MS, SERVICE_RELOAD_MS } from './service.ts';
 import type { ServiceRequests } from './service-ports.ts';
@@ -30,6 +31,8 @@ let isDirectoryUnsafe = false;
 let requests: ServiceRequests;
 /** Versions that the program accepts, and whether it reports all, some or none of its callers. */
 let program: { accepts: readonly number[]; reports: 'all' | 'some' | 'none'; isDown: boolean };
+/** What the program's reports state. */
+let rereadMs: unknown;
 let stop: AbortController;
 let running: Promise<void>;
 let services: Services;
@@ -54,17 +57,18 @@ const logFiles: LogFiles = {
 function use(version: number, userAgent: string, { accessLog }: Partial<ServiceConfig> = {}): void {
   if (accessLog === undefined) {
     const uses = [{ version, source: '10.0.4.7', userAgent, count: 1 }];
-    requests.reportUsage(utf8(JSON.stringify({ uses })));
+    requests.reportUsage(utf8(JSON.stringify({ uses, rereadMs })));
   } else logged += `${JSON.stringify({ version, address: '10.0.4.7', userAgent })}\n`;
 }
 
-function start(service: Partial<ServiceConfig> = {}): void {
+function start(service: Partial<ServiceConfig> = {}, tokenFiles?: () => TokenFileState[]): void {
   let sent = 0;
   const ports = {
     clock,
     random,
     log: silent,
     logFiles,
+    tokenFiles,
     ask: async (_: ServiceConfig, userAgent: string, token: string) => {
       if (program.isDown) throw Object.assign(new Error('down'), { code: 'ECONNREFUSED' });
       const version = program.accepts.find((accepted) => tokenText(accepted) === token);
@@ -126,6 +130,7 @@ const countsOf = ({ usage }: Report) => usage?.uses.map(({ version, count }) => 
 
 beforeEach(() => {
   clock = new FakeClock();
+  rereadMs = undefined;
   [logged, stored, isFull] = ['', undefined, false];
   program = { accepts: [1, 2], reports: 'all', isDown: false };
 });
@@ -143,6 +148,41 @@ it('a revision that arrives between two passes is probed as soon as the service 
   await clock.advance(1);
   await new Promise(setImmediate);
   expect(services.reports.take().services).toMatchObject([{ probe: { revision: 3 } }]);
+});
+
+/** Returns the time from the write of a token file with a new version until a probe of it is reported. */
+async function timeUntilProbed(meanwhile: () => void): Promise<number> {
+  let revision = 2;
+  start({}, () => [{ name: 'api', path: '/a', secret: 'api', version: 1, revision, state: 'reloaded', live: null }]);
+  await heartbeat();
+  program.accepts = [2, 3];
+  meanwhile();
+  services.hold(holding([tokenRevision(3, [2, 3], 2)]));
+  await clock.advance(300);
+  revision = 3;
+  let ms = 0;
+  for (; services.reports.take().services?.[0]?.probe === null && ms < 5_000; ms += 50) {
+    await clock.advance(50);
+    await new Promise(setImmediate);
+  }
+  return ms;
+}
+
+it('a service that states how soon it rereads its tokens is probed that long after the write', async () => {
+  rereadMs = 200;
+  expect(await timeUntilProbed(() => {})).toBe(250);
+});
+
+it.each<[string, unknown, typeof program.reports, () => unknown]>([
+  ['it states no time', undefined, 'all', () => {}],
+  ['it states an invalid time', -1, 'all', () => {}],
+  ['some workers report nothing', 200, 'some', () => {}],
+  ['one worker states no time', 200, 'all', () => requests.reportUsage(utf8('{"uses":[]}'))],
+  ['a proxy checks tokens too', 200, 'all', () => requests.check([], 'unix')],
+  ['it fails the early probe', 200, 'all', () => Object.assign(program, { accepts: [2] })],
+])('a service gets its whole time to reload if %s', async (_, stated, reports, meanwhile) => {
+  [rereadMs, program.reports] = [stated, reports];
+  expect(await timeUntilProbed(meanwhile)).toBe(SERVICE_RELOAD_MS - 300);
 });
 
 it('a service is probed after each revision, and reports the callers of both versions', async () => {
