@@ -31,12 +31,14 @@ const hosts: readonly Host[] = USES.flatMap((use) =>
 export function benchIdleSecrets(): Promise<BenchResult[]> {
   return inWorkspace(async (workspace) => {
     const fleet = await startFleet(workspace, { program: [buildExecutable(workspace.dir)] });
+    const started = await Promise.all(hosts.map((host) => startHost(workspace, fleet, host)));
     // The fleet has the first secret already.
     for (let index = 1; index < MANY; index += 1) {
       const usedBy = hosts.filter(({ secrets }) => index < secrets).map(({ id }) => id);
       await fleet.ask('/v1/secrets', { name: `token-${index}`, usedBy });
     }
-    const agents = await Promise.all(hosts.map((host) => startHost(workspace, fleet, host)));
+    for (const { untilReady } of started) await untilReady();
+    const agents = started.map(({ agent }) => agent);
     // The first check after a write reads every file. A reload brings it forward, so that the minute is a typical one.
     await sleep(limits.heartbeatMs / 2);
     for (const agent of agents) agent.kill('SIGHUP');
@@ -55,7 +57,13 @@ export function benchIdleSecrets(): Promise<BenchResult[]> {
   });
 }
 
-async function startHost(workspace: Workspace, fleet: RealFleet, host: Host): Promise<ChildProcess> {
+interface Started {
+  readonly agent: ChildProcess;
+  /** Waits for the token files, and starts the services. */
+  readonly untilReady: () => Promise<void>;
+}
+
+async function startHost(workspace: Workspace, fleet: RealFleet, host: Host): Promise<Started> {
   const files: { readonly name: string; readonly [setting: string]: unknown }[] = [];
   const services: LibraryService[] = [];
   for (let index = 1; index < host.secrets; index += 1) {
@@ -67,9 +75,11 @@ async function startHost(workspace: Workspace, fleet: RealFleet, host: Host): Pr
     files.push({ name, path, secret: `token-${index}`, ...service?.settings, ...job });
   }
   const agent = await fleet.startAgent(host.id, {}, ...files);
-  for (const { name } of files) await waitFor(`${name} is written`, () => fleet.read(name, 'send'), 100);
-  for (const service of services) service.start();
-  return agent;
+  const untilReady = async (): Promise<void> => {
+    for (const { name } of files) await waitFor(`${name} is written`, () => fleet.read(name, 'send'), 100);
+    for (const service of services) service.start();
+  };
+  return { agent, untilReady };
 }
 
 /** Of all threads. /proc/PID/stat counts in steps of 10 ms, which is too coarse. */
