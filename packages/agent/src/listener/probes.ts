@@ -87,8 +87,8 @@ export function createProbes(
   let problem: { readonly code: ErrorCode; readonly detail: string } | undefined;
 
   const due = () => [...held.values()].filter(({ dueAtMs }) => clock.monotonic() >= dueAtMs);
-  const probe = async (plan: ProbePlan, send: Probe) => {
-    const { report, ...found } = await performProbe(plan, send, at, repeat?.times);
+  const probe = async (plan: ProbePlan, send: Probe, times = repeat?.times) => {
+    const { report, ...found } = await performProbe(plan, send, at, times);
     return { judged: { ...report, passed: hasPassed(plan, report) }, ...found };
   };
 
@@ -122,7 +122,11 @@ export function createProbes(
   };
 
   /** The regular probe still follows. Only that one reports a failure, because the program may be reloading. */
-  const probeEarly = async (one: Held, settleMs: number): Promise<void> => {
+  const probeEarly = async (one: Held, isSwitch: boolean): Promise<void> => {
+    const settleMs = early?.settleMs();
+    // A switch does not change what the verifier must accept, so it needs no time to settle.
+    const waitMs = isSwitch ? 0 : settleMs;
+    if (waitMs === undefined) return;
     const isWanted = () => held.get(one.assignment.secret) === one && one.report === undefined;
     const untilMs = one.dueAtMs;
     let send: Probe | undefined;
@@ -131,9 +135,11 @@ export function createProbes(
       if (!isWanted() || clock.monotonic() >= untilMs) return;
       send = early?.ask();
     }
-    if (settleMs > 0) await clock.sleep(settleMs);
+    if (waitMs > 0) await clock.sleep(waitMs);
     if (!isWanted()) return;
-    const { judged } = await probe(one.plan, send);
+    // Instances that reread the file by themselves have no reload that a switch could break in only some of them.
+    const times = isSwitch && settleMs !== undefined ? 1 : repeat?.times;
+    const { judged } = await probe(one.plan, send, times);
     if (!judged.passed || !isWanted()) return;
     one.report = judged;
     onReport();
@@ -174,10 +180,7 @@ export function createProbes(
         const one: Held = { assignment, plan: planProbe(before, assignment), dueAtMs, passesMissing: 0 };
         held.set(secret, one);
         if (early === undefined || report?.passed !== true) continue;
-        // A switch does not change what the verifier must accept, so it needs no time to settle.
-        const isSwitch = before?.send !== assignment.send && hasPassed(one.plan, report);
-        const settleMs = isSwitch ? 0 : early.settleMs();
-        if (settleMs !== undefined) probeEarly(one, settleMs).catch(() => undefined);
+        probeEarly(one, before?.send !== assignment.send && hasPassed(one.plan, report)).catch(() => undefined);
       }
     },
     start,

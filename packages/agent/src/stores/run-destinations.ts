@@ -79,10 +79,12 @@ export function createDestinations(
       each((loop) => loop.holdIdentities(find));
     },
     mayRestart: reloads.grant,
-    states: (name) => loops.size === 1 ? directories.states(name) :
-      each((loop) => loop.states(name))
-        .flat()
-        .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0)),
+    states: (name) =>
+      loops.size === 1
+        ? directories.states(name)
+        : each((loop) => loop.states(name))
+            .flat()
+            .sort((a, b) => (order.get(a.name) ?? 0) - (order.get(b.name) ?? 0)),
     reports: directories.reports,
     retryReloads: () => void each((loop) => loop.retryReloads()),
     finishReloads: reloads.finish,

@@ -92,7 +92,14 @@ export function createDirectoryDestination(
     if (held === undefined || held.revision !== record?.written?.revision || config.template !== undefined)
       return update(config, holding);
     const { permissions, error } = await permissionsFor(ports, config, record);
-    const known = await verified.recall(config, [held, record, holding.isConfirmed, permissions.uid, permissions.gid, error]);
+    const known = await verified.recall(config, [
+      held,
+      record,
+      holding.isConfirmed,
+      permissions.uid,
+      permissions.gid,
+      error,
+    ]);
     if ('unchanged' in known) return { status: known.unchanged, hasWritten: false, isUntouched: true };
     const stored = await update(config, holding);
     if (stored !== 'later' && !stored.hasWritten) known.remember(stored.status);

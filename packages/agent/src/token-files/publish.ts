@@ -85,9 +85,11 @@ async function makeDirectory(files: TokenFileStorage, directory: string, plan: F
   await Promise.allSettled(writes);
   await Promise.all(writes);
   await setPermissions(files, directory, { mode: directoryMode(mode), ...owners });
-  await files.syncDirectory(directory);
-  await files.syncDirectory(parentOf(directory));
-  const made = await inspectDirectory(files, directory);
+  const [made] = await Promise.all([
+    inspectDirectory(files, directory),
+    files.syncDirectory(directory),
+    files.syncDirectory(parentOf(directory)),
+  ]);
   if (made?.digest !== digest) throw new Error('read-back verification failed');
   return made;
 }

@@ -225,7 +225,13 @@ export function createTokenFiles(
     states: (name) =>
       (name === undefined ? memories : (groupByName(memories).get(name) ?? [])).map((memory) => {
         const { config, status } = memory;
-        return stateOf(config, status, held.get(config.secret), destination.checksTokens(config), reloads.report(memory));
+        return stateOf(
+          config,
+          status,
+          held.get(config.secret),
+          destination.checksTokens(config),
+          reloads.report(memory),
+        );
       }),
     reports: wakingReport(changed),
     retryReloads: () => {
@@ -263,7 +269,9 @@ export function createTokenFiles(
 
 const groupByName = memoize((memories: readonly Memory[]) => Map.groupBy(memories, ({ config }) => config.name));
 
-const listIdentities = memoize((memories: readonly Memory[]) => memories.filter(({ config }) => isIdentity(config.secret)));
+const listIdentities = memoize((memories: readonly Memory[]) =>
+  memories.filter(({ config }) => isIdentity(config.secret)),
+);
 
 const stateOf = memoize(
   (

@@ -44,7 +44,13 @@ export async function readTcpListeners(port: number, isIPv6: boolean): Promise<r
       part = buffer.toString('latin1', 0, (await table.read(buffer)).bytesRead);
       text += part;
     } while (part !== '' && !OTHER_STATE.test(part));
-    return parseTable(text.slice(0, text.lastIndexOf('\n')), port).filter(({ isListening }) => isListening);
+    // This runs for each request of a probe, so the rows of other ports are not parsed.
+    const mark = `:${port.toString(16).toUpperCase().padStart(4, '0')} `;
+    const rows = text
+      .split('\n')
+      .slice(0, -1)
+      .filter((row) => row.includes(mark));
+    return parseTable(rows.join('\n'), port).filter(({ isListening }) => isListening);
   } finally {
     await table.close();
   }
