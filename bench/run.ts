@@ -3,34 +3,33 @@
  * backend and the load share another core, so rates are per second of the proxy's processor time. gRPC follows in
  * the same way, with processes of its own.
  */
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RotationStatus } from '@rollcall/protocol';
-import { type RealFleet, startFleet } from './fleet/real-fleet.ts';
+import type { RealFleet } from './fleet/real-fleet.ts';
 import { freePort } from './free-port.ts';
 import type { GrpcLoadAnswers } from './grpc/load.ts';
 import { startProcess, usableCores } from './heartbeat/process.ts';
-import type { HttpLoadAnswers } from './http-load.ts';
-import { cpuSeconds } from './libraries.ts';
 import { atLeast, atMost, type BenchResult, figure, median } from './measure.ts';
-import { command } from './scale/seed.ts';
+import {
+  backendAt,
+  configureNginx,
+  isServed,
+  type Listener,
+  onCore,
+  startHost,
+  startWrapper,
+} from './run/processes.ts';
+import { measureHttpRates, measureRates } from './run/rates.ts';
 import { waitFor } from './wait-for.ts';
 import { inWorkspace, type Workspace } from './workspace.ts';
 
-const [ROUNDS, ROUND_MS] = [40, 150];
-/** A count instead of a time, because V8 optimizes by the number of calls. */
-const WARM_UP_REQUESTS = 60_000;
 const ROTATIONS = 10;
 const CALLERS = 16;
 /** V8 returns the memory of a busy period only after a while. */
 const REST_MS = 60_000;
 const names = ['run', 'caddy', 'nginx'] as const;
 
-interface Listener {
-  readonly port: number;
-  readonly pid: number;
-}
 type Proxies = Readonly<Record<(typeof names)[number], Listener>>;
 
 export async function benchRun(): Promise<BenchResult[]> {
@@ -53,7 +52,7 @@ async function benchGrpc(workspace: Workspace): Promise<BenchResult[]> {
   const token = (await startHost(workspace)).read('web', 'send');
   const backend = await freePort();
   const proxies = {
-    run: await startWrapper(workspace, backend, [
+    run: await startWrapper(workspace, '--listen', backend, [
       process.execPath,
       `${import.meta.dirname}/grpc/server.js`,
       `${backend}`,
@@ -73,29 +72,6 @@ async function benchGrpc(workspace: Workspace): Promise<BenchResult[]> {
   ];
 }
 
-async function startHost(workspace: Workspace): Promise<RealFleet> {
-  const settings = { heartbeatMs: 200, quietWindowMs: 2_000 };
-  const fleet = await startFleet(workspace, settings);
-  workspace.write('searched/notes', 'none');
-  await fleet.startAgent('web');
-  return fleet;
-}
-
-function onCore(index: number, words: readonly string[]): readonly string[] {
-  const core = usableCores()[index];
-  return core === undefined ? words : ['taskset', '-c', String(core), ...words];
-}
-
-async function startWrapper({ dir, start, atEnd }: Workspace, backend: number, daemon: string[]): Promise<Listener> {
-  const port = await freePort();
-  const flags = ['--config', `${dir}/web.yaml`, '--secret', 'api'];
-  const ports = ['--listen', `127.0.0.1:${port}`, '--to', `:${backend}`];
-  const wrapper = start(onCore(0, [process.execPath, command, 'run', ...flags, ...ports, '--', ...onCore(1, daemon)]));
-  // SIGKILL would leave the backend running.
-  atEnd(() => wrapper.kill() && once(wrapper, 'exit'));
-  return { port, pid: wrapper.pid ?? 0 };
-}
-
 async function startCaddy({ write, start }: Workspace, backend: string, options = ''): Promise<Listener> {
   const port = await freePort();
   const file = write(
@@ -106,71 +82,29 @@ async function startCaddy({ write, start }: Workspace, backend: string, options 
 }
 
 async function startProxies(workspace: Workspace): Promise<Proxies> {
-  const { dir, write, start } = workspace;
+  const { dir, start } = workspace;
   const [backend, nginx] = [await freePort(), await freePort()];
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-    .map((kind) => `${kind}_temp_path temp;`)
-    .join(' ');
-  const configOf = (name: string, http: string): string =>
-    write(
-      `${name}.conf`,
-      `daemon off; master_process off; pid ${name}.pid; events {} http { access_log off; keepalive_requests 1000000000; ${temporary} ${http} }`,
-    );
-  // Like a daemon, the backend takes one token from its environment when it starts.
-  const template = configOf(
-    'backend',
-    `server { listen 127.0.0.1:${backend}; if ($http_x_node_token != "TOKEN") { return 401; } return 200 ok; }`,
-  );
-  const script = `sed "s/TOKEN/$NODE_TOKEN/" ${template} > ${dir}/live.conf; exec nginx -p ${dir} -e errors -c live.conf`;
   const pass = 'proxy_pass http://backend; proxy_http_version 1.1; proxy_set_header Connection "";';
   const site = `upstream backend { server 127.0.0.1:${backend}; keepalive 32; } server { listen 127.0.0.1:${nginx}; location / { ${pass} } }`;
   return {
-    run: await startWrapper(workspace, backend, ['sh', '-c', script]),
+    run: await startWrapper(workspace, '--listen', backend, backendAt(workspace, backend)),
     caddy: await startCaddy(workspace, `127.0.0.1:${backend}`),
     nginx: {
       port: nginx,
-      pid: start(onCore(0, ['nginx', '-p', dir, '-e', 'errors', '-c', configOf('proxy', site)])).pid ?? 0,
+      pid:
+        start(onCore(0, ['nginx', '-p', dir, '-e', 'errors', '-c', configureNginx(workspace, 'proxy', site)])).pid ?? 0,
     },
   };
 }
 
-async function compare({ atEnd }: Workspace, proxies: Proxies, token: string): Promise<BenchResult[]> {
-  const load = startProcess<HttpLoadAnswers>('../http-load.js', [], usableCores()[1]);
-  atEnd(() => load.end());
-  const headers = [`X-Node-Token: ${token}`, 'User-Agent: bench/1'];
-  for (const name of names)
-    await load.ask('open', { name, port: proxies[name].port, path: '/', headers, end: '\r\n\r\nok' });
-  const rounds = await measureRates(proxies, (name, ms) => load.ask('run', { name, ms }));
+async function compare(workspace: Workspace, proxies: Proxies, token: string): Promise<BenchResult[]> {
+  const rounds = await measureHttpRates(workspace, proxies, token);
   return [
     ...names.map((name) =>
       figure(`run.rate_of_${name}`, median(rounds.map((rates) => rates[name])), 'requests/s on one core'),
     ),
     atLeast('run.of_caddy', median(rounds.map(({ run, caddy }) => run / caddy)), 'of the rate of Caddy', 1),
   ];
-}
-
-/** The requests per processor second of each proxy, for each round. */
-async function measureRates<Name extends string>(
-  proxies: Readonly<Record<Name, Listener>>,
-  load: (name: string, ms: number) => Promise<{ count: number }>,
-): Promise<Record<Name, number>[]> {
-  const all = Object.keys(proxies) as Name[];
-  // In turns, so that no proxy is measured right after a long rest.
-  for (let sent = 0; sent < WARM_UP_REQUESTS; ) {
-    for (const name of all) if (name !== 'run') await load(name, ROUND_MS / 5);
-    sent += (await load('run', ROUND_MS)).count;
-  }
-  const rounds: Record<Name, number>[] = [];
-  for (let round = 0; round < ROUNDS; round += 1) {
-    const rates = {} as Record<Name, number>;
-    for (const name of round % 2 === 0 ? all : all.toReversed()) {
-      const before = cpuSeconds(proxies[name].pid);
-      const { count } = await load(name, ROUND_MS);
-      rates[name] = count / (cpuSeconds(proxies[name].pid) - before);
-    }
-    rounds.push(rates);
-  }
-  return rounds;
 }
 
 async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
@@ -205,12 +139,6 @@ async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
     atMost('run.failed_requests', failed, `of ${sent} in ${ROTATIONS} rotations`, 0),
     figure('run.longest_request', longestMs, 'ms'),
   ];
-}
-
-/** A POST, which neither `fetch` nor the proxy repeats. `fetch` keeps its connections alive. */
-async function isServed(port: number, token: string): Promise<boolean> {
-  const headers = { 'X-Node-Token': token, 'User-Agent': 'bench/1' };
-  return (await (await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: '{}', headers })).text()) === 'ok';
 }
 
 function privateMb(pid: number): number {

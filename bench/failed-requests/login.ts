@@ -12,7 +12,8 @@ import { startFleet } from '../fleet/real-fleet.ts';
 import type { BenchResult } from '../measure.ts';
 import { startPostgres } from '../scale/postgres.ts';
 import { command } from '../scale/seed.ts';
-import { EACH_SECOND, letAgentsRead, startVaultAgent } from '../vault/agent.ts';
+import { EACH_SECOND, startVaultAgent } from '../vault/agent.ts';
+import { dynamicRole, issueLogins, type Role, staticRole } from '../vault/database.ts';
 import { startVault } from '../vault/server.ts';
 import { inWorkspace, type Workspace } from '../workspace.ts';
 import { rotateToEnd } from './rotate.ts';
@@ -30,15 +31,6 @@ interface Database {
 
 type Start = (workspace: Workspace, database: Database) => Promise<Omit<Contender, 'call'>>;
 
-/** Vault Agent gets a new user before the lease of the old one ends. */
-const DYNAMIC_ROLE = {
-  creation_statements: `create role "{{name}}" login password '{{password}}' valid until '{{expiration}}' in role app`,
-  default_ttl: '20s',
-  max_ttl: '20s',
-};
-/** Vault Agent knows when a scheduled rotation is due. It would not notice a manual one until then. */
-const STATIC_ROLE = { username: 'app', rotation_period: '15s' };
-
 export async function benchLogin(): Promise<BenchResult[]> {
   const call = (url: string) => query(url, 'select * from orders');
   const measure = (start: Start) =>
@@ -47,8 +39,8 @@ export async function benchLogin(): Promise<BenchResult[]> {
     );
   return [
     ...toResults('login.rollcall', await measure(startIssuer), 0),
-    ...toResults('login.vault_dynamic', await measure(withVault('roles', 'creds', DYNAMIC_ROLE))),
-    ...toResults('login.vault_static', await measure(withVault('static-roles', 'static-creds', STATIC_ROLE))),
+    ...toResults('login.vault_dynamic', await measure(withVault(dynamicRole('20s')))),
+    ...toResults('login.vault_static', await measure(withVault(staticRole('15s')))),
   ];
 }
 
@@ -101,23 +93,11 @@ const startIssuer: Start = async (workspace, { superuserUrl, log, urlOf }) => {
   return { read, rotate };
 };
 
-function withVault(roles: string, credentials: string, role: object): Start {
+function withVault(role: Role): Start {
   return async (workspace, { superuserUrl, urlOf }) => {
     const vault = await startVault(workspace);
-    await query(superuserUrl, `create role vault superuser login password '${PASSWORD}'`);
-    await vault.call('POST', 'sys/mounts/database', { type: 'database' });
-    await vault.call('POST', 'database/config/shop', {
-      plugin_name: 'postgresql-database-plugin',
-      connection_url: urlOf('{{username}}:{{password}}'),
-      username: 'vault',
-      password: PASSWORD,
-      password_authentication: 'scram-sha-256',
-      allowed_roles: 'app',
-    });
-    await vault.call('POST', `database/${roles}/app`, { db_name: 'shop', ...role });
-    const [path, destination] = [`database/${credentials}/app`, join(workspace.dir, 'url')];
-    await letAgentsRead(vault, path);
-    const contents = `{{ with secret "${path}" }}${urlOf('{{ .Data.username }}:{{ .Data.password }}')}{{ end }}`;
+    const contents = await issueLogins(vault, { runAsSuperuser: (text) => query(superuserUrl, text), urlOf }, role);
+    const destination = join(workspace.dir, 'url');
     await startVaultAgent(workspace, vault, 'web', { ...EACH_SECOND, template: [{ contents, destination }] });
     return { read: () => readFileSync(destination, 'utf8') };
   };

@@ -28,16 +28,23 @@ export async function letAgentsRead({ call }: Vault, path: string): Promise<void
 
 export async function startVaultAgent(
   { write, start }: Workspace,
-  { url, caFile, call }: Vault,
+  vault: Vault,
   host: string,
   settings: object,
 ): Promise<ChildProcess> {
+  const config = await configureAgent(write, vault, host, settings);
+  return start(['vault', 'agent', `-config=${config}`], { VAULT_ADDR: vault.url, AWS_EC2_METADATA_DISABLED: 'true' });
+}
+
+/** Writes an agent's token and configuration. Returns the path of the configuration. */
+export async function configureAgent(
+  write: (name: string, text: string) => string,
+  { url, caFile, call }: Vault,
+  name: string,
+  settings: object,
+): Promise<string> {
   const { auth } = await call<{ auth: { client_token: string } }>('POST', 'auth/token/create', { policies: ['agent'] });
-  const method = { type: 'token_file', config: { token_file_path: write(`${host}.token`, auth.client_token) } };
-  const config = write(`${host}.json`, {
-    vault: { address: url, ca_cert: caFile },
-    auto_auth: { method: [method] },
-    ...settings,
-  });
-  return start(['vault', 'agent', `-config=${config}`], { VAULT_ADDR: url, AWS_EC2_METADATA_DISABLED: 'true' });
+  const method = { type: 'token_file', config: { token_file_path: write(`${name}.token`, auth.client_token) } };
+  const config = { vault: { address: url, ca_cert: caFile }, auto_auth: { method: [method] }, ...settings };
+  return write(`${name}.json`, JSON.stringify(config));
 }

@@ -1,4 +1,4 @@
-/** A Vault from the PATH, with integrated storage and TLS on loopback. */
+/** A Vault from the PATH, with integrated storage and TLS, by default on loopback. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -18,14 +18,14 @@ export interface Vault {
   readonly call: <Answer>(method: string, path: string, body?: object) => Promise<Answer>;
 }
 
-export async function startVault({ dir, write, start }: Workspace): Promise<Vault> {
+export async function startVault({ dir, write, start }: Workspace, ip = '127.0.0.1'): Promise<Vault> {
   const [caFile, keyFile, data] = [join(dir, 'vault.pem'), join(dir, 'vault.key'), join(dir, 'vault')];
   const create = 'req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=vault'.split(' ');
-  execFileSync('openssl', [...create, '-addext', 'subjectAltName=IP:127.0.0.1', '-out', caFile, '-keyout', keyFile], {
+  execFileSync('openssl', [...create, '-addext', `subjectAltName=IP:${ip}`, '-out', caFile, '-keyout', keyFile], {
     stdio: 'pipe',
   });
   mkdirSync(data);
-  const [address, cluster] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const [address, cluster] = [`${ip}:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const url = `https://${address}`;
   const config = write('vault.json', {
     storage: { raft: { path: data, node_id: 'bench' } },

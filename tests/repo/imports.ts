@@ -62,6 +62,7 @@ function judgeRelative(path: string, specifier: string): string | undefined {
     (path.startsWith('tests/') && target.startsWith('scripts/surface/')) ||
     (path === 'tests/repo/bench.test.ts' && target.startsWith('bench/')) ||
     (path.startsWith('bench/kubernetes/') && target.startsWith('tests/e2e/harness/')) ||
+    (path.startsWith('bench/field/') && /^tests\/(?:field|e2e\/harness)\//.test(target)) ||
     (path.startsWith('bench/releases/') && target === 'tests/e2e/harness/previous-release.ts') ||
     // A provider runs the suite of its interface against a server from the harness.
     (/^packages\/platforms\/.*\/(?:contract|[\w-]+\.long)\.test\.ts$/.test(path) &&

@@ -39,6 +39,12 @@ export async function adopt(site: Site, isShort: boolean): Promise<void> {
   });
 }
 
+/** Without the return to the first user, a rotation of the database login takes half the time. */
+export async function alternateLogins({ control }: Site): Promise<void> {
+  await control.run(`sed -i 's/alternate: false/alternate: true/' /etc/rollcall/agent.d/${DATABASE}.issuer.yaml
+    rollcall agent reload`);
+}
+
 function listPreparations({ control, hosts }: Site): Action[] {
   const [first] = hosts as [Host];
   const command = (line: string): Action => [line, () => control.run(line)];

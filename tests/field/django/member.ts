@@ -6,7 +6,7 @@ import { countRestarts } from '../harness/restarts.ts';
 import { rehearse, rollBack, rotateOnSchedules } from '../harness/rotations.ts';
 import type { Row, Site } from '../harness/site.ts';
 import { underUsers } from '../harness/users.ts';
-import { adopt, CACHE, DATABASE, SESSION_KEY } from './adopt.ts';
+import { adopt, alternateLogins, CACHE, DATABASE, SESSION_KEY } from './adopt.ts';
 import { breakRelease } from './broken-release.ts';
 import { deploy, readEvents, services } from './deploy.ts';
 import { judgeRequests, underShoppers } from './shoppers.ts';
@@ -34,10 +34,7 @@ export const django: Member = {
       site.report({ ...row, measure: `${row.measure}, while connecting` });
     site.say('connected the shop');
     const sinceMs = Date.now();
-    // Without the return to the first user, a rotation takes half the time.
-    if (isShort)
-      await site.control.run(`sed -i 's/alternate: false/alternate: true/' /etc/rollcall/agent.d/${DATABASE}.issuer.yaml
-        rollcall agent reload`);
+    if (isShort) await alternateLogins(site);
     const rotations = isShort ? 1 : 10;
     const answers = await underShoppers(async () => {
       await rotateOnSchedules(site, [DATABASE, CACHE], rotations);

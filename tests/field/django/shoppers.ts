@@ -14,15 +14,25 @@ export function underShoppers(work: () => Promise<unknown>, nginx: keyof typeof 
   return underTraffic(PER_SECOND, urlOf, work);
 }
 
+export function summarize(answers: readonly Answer[]): { sent: number; failures: string[]; longestMs: number } {
+  return {
+    sent: answers.length,
+    failures: answers.flatMap(({ failure }) => failure ?? []),
+    longestMs: answers.reduce((most, { tookMs }) => Math.max(most, tookMs), 0),
+  };
+}
+
+export function answersOf(service: string, answers: readonly Answer[]): Answer[] {
+  return answers.filter(({ url }) => url.includes(`/${service}/`));
+}
+
 export function judgeRequests(service: string, answers: readonly Answer[]): Row {
-  const own = answers.filter(({ url }) => url.includes(`/${service}/`));
-  const failures = own.flatMap(({ failure }) => failure ?? []);
+  const { sent, failures, longestMs } = summarize(answersOf(service, answers));
   const causes = failures.length === 0 ? '' : ` (${[...new Set(failures)].join(', ')})`;
-  const slowestMs = own.reduce((most, { tookMs }) => Math.max(most, tookMs), 0);
   return {
     measure: `${service}: failed requests`,
-    result: `${failures.length} of ${own.length}${causes}, slowest ${(slowestMs / 1_000).toFixed(1)} s`,
+    result: `${failures.length} of ${sent}${causes}, slowest ${(longestMs / 1_000).toFixed(1)} s`,
     bound: '0',
-    isMet: own.length > 0 && failures.length === 0,
+    isMet: sent > 0 && failures.length === 0,
   };
 }

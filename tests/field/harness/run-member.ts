@@ -3,14 +3,13 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { root } from '../../e2e/harness/child.ts';
 import { members } from '../members.ts';
+import { catchInterrupts } from './launch.ts';
 import { type Row, startSite } from './site.ts';
 
 const [name = '', size, image = '', deb = '', dir = ''] = process.argv.slice(2);
 const member = members.get(name);
 if (member === undefined || Object.keys(networkInterfaces()).length > 0) throw new Error('Run `npm run field`.');
 
-const stopping = new AbortController();
-process.on('SIGTERM', () => stopping.abort(new Error('interrupted')));
 const logs = join(root, 'reports/field', name);
 const rows: Row[] = [];
 const say = (text: string): void => console.log(`${name}: ${Math.round(performance.now() / 1_000)} s: ${text}`);
@@ -18,7 +17,7 @@ const report = (...more: readonly Row[]): void => void rows.push(...more);
 
 try {
   await using cleanup = new AsyncDisposableStack();
-  const plan = { ...member, image, deb, dir, logs, say, report, signal: stopping.signal };
+  const plan = { ...member, image, deb, dir, logs, say, report, signal: catchInterrupts() };
   await member.run(await startSite(plan, cleanup), size === 'short');
 } catch (error) {
   say(String(error));

@@ -79,7 +79,7 @@ export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): 
   return { control, hosts, say, report, notifications, calls, until, eventually };
 }
 
-async function joinHub(control: Host, hosts: readonly Host[]): Promise<void> {
+export async function joinHub(control: Host, hosts: readonly Host[]): Promise<void> {
   const joinToken = await control.run(`
     rollcall hub init --listen ${control.address}:7443 --start >&2
     rm /var/lib/rollcall.offline-root-key*
