@@ -1,18 +1,22 @@
 /** What `npm run field` runs. `docs/contributing/field.md` describes it. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Disk, prepareImage } from './harness/image.ts';
 import { buildDeb, canLaunch, catchInterrupts, launch, NEEDS } from './harness/launch.ts';
+import { RECIPES, readHeading } from './harness/recipe.ts';
+import { readResults } from './harness/results.ts';
+import { updateTable } from './harness/table.ts';
 import { members } from './members.ts';
 
-const USAGE = `Usage: npm run field -- [--short] [--deb FILE] [${[...members.keys()].join('|')}]...`;
+const USAGE = `Usage: npm run field -- [--short] [--deb FILE] [--table | --table-only] [${[...members.keys()].join('|')}]...`;
 
 const { values, positionals } = readArguments();
 if (!positionals.every((name) => members.has(name))) refuse(USAGE);
 const isChosen = (name: string): boolean => positionals.length === 0 || positionals.includes(name);
-await runMembers();
+if (!values['table-only']) await runMembers();
+if (values.table || values['table-only']) writeTable();
 
 async function runMembers(): Promise<void> {
   if (!canLaunch) refuse(`The field suite ${NEEDS}. On Debian 12, run .ci/install-tools.`);
@@ -33,9 +37,22 @@ async function runMembers(): Promise<void> {
   }
 }
 
+function writeTable(): void {
+  const programs = [...members].map(([name, { recipe = name }]) => ({
+    heading: readHeading(recipe),
+    results: isChosen(name) ? readResults(name) : undefined,
+  }));
+  writeFileSync(RECIPES, updateTable(readFileSync(RECIPES, 'utf8'), programs));
+  console.log(`updated ${programs.filter(({ results }) => results).length} of ${programs.length} rows in ${RECIPES}`);
+}
+
 function readArguments() {
+  const flag = { type: 'boolean' } as const;
   try {
-    return parseArgs({ allowPositionals: true, options: { short: { type: 'boolean' }, deb: { type: 'string' } } });
+    return parseArgs({
+      allowPositionals: true,
+      options: { short: flag, table: flag, 'table-only': flag, deb: { type: 'string' } },
+    });
   } catch {
     return refuse(USAGE);
   }

@@ -6,12 +6,13 @@ import { rollBack } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 import { underTraffic } from '../harness/traffic.ts';
 import { deploy, envFileOf, readToken } from './deploy.ts';
-import { adoptAndRotate, SECRET } from './operator.ts';
+import { adoptAndRotate, RECIPE, SECRET } from './operator.ts';
 import { connectBroken, connectOthers, holds, listSetup, readArguments, removeOthers } from './other-units.ts';
 
 const URL = 'http://127.0.0.1:8000/';
 
 export const adopt: Member = {
+  recipe: RECIPE,
   packages: ['python3', 'nginx-light', 'cron'],
   hosts: ['web-1', 'web-2'],
   startsHub: true,
@@ -35,6 +36,7 @@ export const adopt: Member = {
         result: [`${failures.length} of ${answers.length}`, ...new Set(failures)].join(', '),
         bound: '0',
         isMet: failures.length === 0,
+        requests: { failed: failures.length, sent: answers.length },
       },
       holds(
         `Each of ${reports.length} cron jobs has passed`,

@@ -1,8 +1,10 @@
-/** The path of the README, from `hub init` to a finished rotation. */
+/** The path of the README and the recipe, from `hub init` to a finished rotation. */
 import type { Host } from '../harness/hosts.ts';
+import { readCommands } from '../harness/recipe.ts';
 import { untilDone } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 
+export const RECIPE = 'A plain daemon';
 export const SECRET = 'fleet-token';
 
 /** Returns the actions. Looking at the status is none. `whenConnected` runs before the rotation. */
@@ -13,6 +15,8 @@ export async function adoptAndRotate(
 ): Promise<string[]> {
   const { control, hosts } = site;
   const all = [control, ...hosts];
+  const [importToken, search] = readCommands(RECIPE, 0) as [string, string];
+  const [connectUnit, connectJob] = readCommands(RECIPE, 1) as [string, string];
   const actions: string[] = [];
   const act = async (where: readonly Host[], command: string): Promise<string> => {
     site.say(`action ${actions.push(command)}: ${command}`);
@@ -24,19 +28,19 @@ export async function adoptAndRotate(
     site.eventually(control, `rollcall rotation status ${SECRET} | tee status | grep -q '${text}' || ! cat status`);
 
   await act([control], `rollcall hub init --listen ${control.address}:7443 --start`);
-  await act([control], `rollcall secret import ${SECRET} --env-file /etc/node.env --variable NODE_TOKEN`);
+  await act([control], importToken);
   await act([control], "rollcall host join-token --hosts 'control,web-[1-2]' --token-out join-token");
   for (const host of hosts) host.write('/root/join-token', await control.run('cat join-token'));
   await act(all, 'rollcall agent join < join-token');
-  const scan = await act([control], `rollcall secret scan ${SECRET}`);
-  await act(all, `${printed(scan, 'service connect node-daemon')} --yes`);
+  const scan = await act([control], search);
+  await act(all, `${printed(scan, connectUnit)} --yes`);
   await whenConnected();
   const started = await act([control], `rollcall rotation start ${SECRET} --auto`);
   // A daemon that takes only a port cannot move to loopback.
-  await act([control], printed(started, 'rotation accept').replace('TEXT', 'firewall'));
+  await act([control], printed(started, 'rollcall rotation accept').replace('TEXT', 'firewall'));
   await untilStatus('observe is blocked');
   await untilStatus('/etc/cron.d/report');
-  await act([withCron], printed(scan, 'service connect /etc/cron.d'));
+  await act([withCron], printed(scan, connectJob));
   await untilStatus('observe can end');
   await act([control], `rollcall rotation advance ${SECRET}`);
   await untilDone(site, SECRET, 1);
@@ -44,7 +48,7 @@ export async function adoptAndRotate(
 }
 
 function printed(output: string, start: string): string {
-  const command = output.split('\n').find((line) => line.trim().startsWith(`rollcall ${start}`));
-  if (command === undefined) throw new Error(`No \`rollcall ${start}\` in:\n${output}`);
+  const command = output.split('\n').find((line) => line.trim().startsWith(start));
+  if (command === undefined) throw new Error(`No \`${start}\` in:\n${output}`);
   return command.trim();
 }

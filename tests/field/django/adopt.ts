@@ -1,9 +1,10 @@
 /** Everything that the operator does between joining and having the shop's three secrets on a schedule. */
 import { parse, parseDocument } from 'yaml';
 import type { Host } from '../harness/hosts.ts';
+import { readCommands, readRecipe, withLifetime } from '../harness/recipe.ts';
 import type { Site } from '../harness/site.ts';
 import { LIFETIME_S } from '../harness/users.ts';
-import { type Service, services, untilReady } from './deploy.ts';
+import { untilReady } from './deploy.ts';
 
 /** The names that the import proposes. */
 export const DATABASE = 'shop-database';
@@ -25,7 +26,7 @@ export async function adopt(site: Site, isShort: boolean): Promise<void> {
     return act();
   };
   for (const action of listPreparations(site)) await perform(action);
-  const connections = services.map((service) => connect(site, service));
+  const connections = readCommands('django', 2).map((line) => connect(site, line));
   if (isShort) await Promise.all(connections.map(perform));
   else for (const action of connections) await perform(action);
   await untilReady(site, sinceMs);
@@ -47,46 +48,40 @@ export async function alternateLogins({ control }: Site): Promise<void> {
 
 function listPreparations({ control, hosts }: Site): Action[] {
   const [first] = hosts as [Host];
-  const command = (line: string): Action => [line, () => control.run(line)];
+  const command = (line: string): Action => [line, () => control.run(withAnswers(line))];
   return [
     [
       `copy shop.env from ${first.name}`,
       async () => control.write('/root/shop.env', await first.run('cat /etc/shop.env')),
     ],
-    command(
-      `rollcall secret import --env-file shop.env --issuer control --used-by ${hosts.map(({ name }) => name).join()} > fleet.yaml`,
-    ),
+    ...readCommands('django', 0).map(command),
     ['edit fleet.yaml', async () => control.write('/root/fleet.yaml', decide(await control.run('cat fleet.yaml')))],
-    command(`rollcall agent issuer-setup ${DATABASE} --env-file shop.env --variable DATABASE_URL --yes`),
-    command(
-      `rollcall agent issuer-setup ${CACHE} --env-file shop.env --variable REDIS_URL --admin-password-file /run/redis-admin --yes`,
-    ),
-    command('rollcall apply --file fleet.yaml --env-file shop.env'),
-    command('rm shop.env'),
+    ...readCommands('django', 1).map(command),
   ];
 }
 
+/** Flags replace what the operator would type at a prompt. */
+function withAnswers(line: string): string {
+  if (line.includes(`issuer-setup ${CACHE}`)) return `${line} --yes --admin-password-file /run/redis-admin`;
+  return /issuer-setup|service connect/.test(line) ? `${line} --yes` : line;
+}
+
 /** Servers take turns. Jobs wait in their queue, so all workers can restart at once. */
-function connect({ hosts }: Site, { name, flags }: Service): Action {
-  const line = `rollcall service connect ${name} --yes ${flags}`;
+function connect({ hosts }: Site, command: string): Action {
+  const line = withAnswers(command);
   const inTurn = async (): Promise<void> => {
     for (const host of hosts) await host.run(line);
   };
-  return [line, name === 'worker' ? () => Promise.all(hosts.map((host) => host.run(line))) : inTurn];
+  return [line, line.includes('connect worker') ? () => Promise.all(hosts.map((host) => host.run(line))) : inTurn];
 }
 
 /** What the proposal leaves to a person. */
 function decide(proposal: string): string {
   const file = parseDocument(proposal);
-  const set = (path: readonly string[], value: unknown): void => file.setIn(['secrets', ...path], value);
-  set([SESSION_KEY, 'use'], 'signs');
-  set([SESSION_KEY, 'lifetime'], `${LIFETIME_S}s`);
-  set([SESSION_KEY, 'list'], 'SECRET_KEY_FALLBACKS=json');
-  set([SESSION_KEY, 'policy', 'every'], '90d');
-  set(
-    [CACHE, 'accepted_risks'],
-    [{ code: 'logins_unseen', for: 'issuer:control', reason: 'Short jobs get the login from Rollcall' }],
-  );
-  for (const name of [DATABASE, CACHE, SESSION_KEY]) set([name, 'policy', 'unattended'], true);
+  const merge = (path: readonly string[], value: unknown): void => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) file.setIn(path, value);
+    else for (const [key, inner] of Object.entries(value)) merge([...path, key], inner);
+  };
+  merge([], parse(withLifetime(readRecipe('django', 'yaml'), LIFETIME_S)));
   return file.toString();
 }

@@ -40,7 +40,8 @@ export async function breakRelease(site: Site, service: Service): Promise<void> 
     isMet: mostDown <= mayBeDown,
   });
   // nginx keeps sending requests to an instance that is down.
-  if (mayBeDown === 0) report({ ...judgeRequests(name, answers), measure: `Broken ${name}: failed requests` });
+  if (mayBeDown === 0)
+    report({ ...judgeRequests(name, answers), measure: `Broken ${name}: failed requests`, requests: undefined });
 
   for (const host of hosts) installRelease(host, service);
   await hosts

@@ -7,8 +7,6 @@ import type { Site } from '../harness/site.ts';
 
 export interface Service {
   readonly name: string;
-  /** For `service connect`. */
-  readonly flags: string;
   /** How many instances a restart may take down. */
   readonly mayBeDown: number;
   /** How the program ends if it cannot import the application. */
@@ -16,9 +14,9 @@ export interface Service {
 }
 
 export const services: readonly Service[] = [
-  { name: 'api', flags: '--hold :8100 --to {port}', mayBeDown: 0, brokenStatus: 3 },
-  { name: 'web', flags: '--hold :8000 --to 127.0.0.1:8001', mayBeDown: 1, brokenStatus: 3 },
-  { name: 'worker', flags: '', mayBeDown: 1, brokenStatus: 2 },
+  { name: 'api', mayBeDown: 0, brokenStatus: 3 },
+  { name: 'web', mayBeDown: 1, brokenStatus: 3 },
+  { name: 'worker', mayBeDown: 1, brokenStatus: 2 },
 ];
 
 const file = (name: string): string => join(import.meta.dirname, 'files', name);

@@ -31,7 +31,7 @@ export const django: Member = {
     const acceptedBefore = await tryFirstLogins(site);
     const meanwhile = await underShoppers(() => adopt(site, isShort), 'usual');
     for (const row of [judgeRequests('web', meanwhile), judgeRequests('api', meanwhile), await judgeJobs(site, 0)])
-      site.report({ ...row, measure: `${row.measure}, while connecting` });
+      site.report({ ...row, measure: `${row.measure}, while connecting`, requests: undefined });
     site.say('connected the shop');
     const sinceMs = Date.now();
     if (isShort) await alternateLogins(site);

@@ -34,5 +34,6 @@ export function judgeRequests(service: string, answers: readonly Answer[]): Row 
     result: `${failures.length} of ${sent}${causes}, slowest ${(longestMs / 1_000).toFixed(1)} s`,
     bound: '0',
     isMet: sent > 0 && failures.length === 0,
+    requests: { failed: failures.length, sent },
   };
 }

@@ -1,16 +1,19 @@
 /** Two hosts share data under Fernet keys. It must stay readable through rotations, a leak, and a restore of the hub. */
 import { join } from 'node:path';
+import { connectKey } from '../harness/connect-key.ts';
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
 import { rotateOnSchedules, untilPhase } from '../harness/rotations.ts';
 import type { Site } from '../harness/site.ts';
 import { underTraffic } from '../harness/traffic.ts';
 
+const RECIPE = 'Flask with Fernet';
 const KEY = 'data-key';
 const read = (secret: string, list: string): string =>
   `rollcall run --secret ${secret} -- python3 /srv/notes.py read ${list}`;
 
 export const fernet: Member = {
+  recipe: RECIPE,
   packages: ['gunicorn', 'python3-cryptography', 'python3-flask', 'python3-redis', 'redis-server'],
   hosts: ['app-1', 'app-2'],
   async run(site, isShort) {
@@ -35,7 +38,13 @@ export const fernet: Member = {
       Number(await host.run(read(KEY, 'notes'))),
     ];
     report(
-      { measure: 'Failed requests', result: `${failed} of ${answers.length}`, bound: '0', isMet: failed === 0 },
+      {
+        measure: 'Failed requests',
+        result: `${failed} of ${answers.length}`,
+        bound: '0',
+        isMet: failed === 0,
+        requests: { failed, sent: answers.length },
+      },
       {
         measure: 'Notes that the last key reads',
         result: `${readable} of ${stored}`,
@@ -47,19 +56,14 @@ export const fernet: Member = {
   },
 };
 
-async function deploy({ control, hosts, eventually }: Site): Promise<void> {
-  await control.run(`printf 'bind 127.0.0.1 ${control.address}\\nprotected-mode no\\n' >> /etc/redis/redis.conf
+async function deploy(site: Site): Promise<void> {
+  const { control } = site;
+  const key =
+    await control.run(`printf 'bind 127.0.0.1 ${control.address}\\nprotected-mode no\\n' >> /etc/redis/redis.conf
     systemctl start redis-server
-    python3 -c 'from cryptography.fernet import Fernet; print("FERNET_KEY=" + Fernet.generate_key().decode())' > app.env
-    rollcall secret import ${KEY} --env-file app.env --variable FERNET_KEY --use encrypts --list comma
-    rm app.env`);
-  for (const host of hosts) {
-    host.copy(join(import.meta.dirname, 'files/notes.py'), '/srv/notes.py');
-    host.copy(join(import.meta.dirname, 'files/notes.service'), '/etc/systemd/system/notes.service');
-    await eventually(host, `rollcall run --secret ${KEY} --grant www-data`);
-    await host.run('chmod a+r /srv/notes.py; systemctl start notes');
-    await eventually(host, 'curl -fsS http://127.0.0.1:8000/');
-  }
+    python3 -c 'from cryptography.fernet import Fernet; print(Fernet.generate_key().decode())'`);
+  const files = join(import.meta.dirname, 'files');
+  await connectKey(site, { recipe: RECIPE, unit: 'notes', files, variables: `FERNET_KEY=${key}\n`, path: '/' });
 }
 
 /** The backup lacks the new key, and the hub is lost while the data is under both. */

@@ -120,7 +120,14 @@ function createFront({ port }: Program, site: Site): Front & { readonly stop: ()
       const results = (await calling).flat();
       const failed = results.filter((isGood) => !isGood).length;
       const isMet = failed === 0 && results.length > 0;
-      site.report({ measure: `Failed calls of ${name}`, result: `${failed} of ${results.length}`, bound: '0', isMet });
+      const requests = { failed, sent: results.length };
+      site.report({
+        measure: `Failed calls of ${name}`,
+        result: `${failed} of ${results.length}`,
+        bound: '0',
+        isMet,
+        requests,
+      });
     }
   };
   return { site, targets, secret, keepCalling, stop };

@@ -79,7 +79,7 @@ async function untilRotation(site: Site, secret: string, what: string, probe: ()
 }
 
 /** The newest comes first. */
-async function listRotations(site: Site, secret: string): Promise<RotationRow[]> {
+export async function listRotations(site: Site, secret: string): Promise<RotationRow[]> {
   const { rotations } = (await askHub(site, 'rotations')) as { rotations: RotationRow[] };
   return rotations.filter((one) => one.secret === secret);
 }

@@ -1,28 +1,31 @@
 /** Runs one member, and prints its table. `main.ts` starts this in an empty network namespace. */
 import { networkInterfaces } from 'node:os';
-import { join } from 'node:path';
-import { root } from '../../e2e/harness/child.ts';
 import { members } from '../members.ts';
 import { catchInterrupts } from './launch.ts';
+import { listRotatedSecrets, type RotatedSecret, reportsOf, saveResults } from './results.ts';
 import { type Row, startSite } from './site.ts';
 
 const [name = '', size, image = '', deb = '', dir = ''] = process.argv.slice(2);
 const member = members.get(name);
 if (member === undefined || Object.keys(networkInterfaces()).length > 0) throw new Error('Run `npm run field`.');
 
-const logs = join(root, 'reports/field', name);
+const logs = reportsOf(name);
 const rows: Row[] = [];
+let secrets: RotatedSecret[] = [];
 const say = (text: string): void => console.log(`${name}: ${Math.round(performance.now() / 1_000)} s: ${text}`);
 const report = (...more: readonly Row[]): void => void rows.push(...more);
 
 try {
   await using cleanup = new AsyncDisposableStack();
   const plan = { ...member, image, deb, dir, logs, say, report, signal: catchInterrupts() };
-  await member.run(await startSite(plan, cleanup), size === 'short');
+  const site = await startSite(plan, cleanup);
+  await member.run(site, size === 'short');
+  secrets = await listRotatedSecrets(site);
 } catch (error) {
   say(String(error));
   report({ measure: 'The run', result: 'ended early', bound: 'complete', isMet: false });
 }
+saveResults(name, { rows, secrets });
 
 const width = (column: 'measure' | 'result'): number => Math.max(...rows.map((row) => row[column].length));
 say(`finished, with the journals in ${logs}\n`);

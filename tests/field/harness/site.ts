@@ -4,12 +4,19 @@ import { type Nothing, NotYet, waitUntil } from '../../e2e/harness/wait-until.ts
 import { bootHosts, type Host, type HostsPlan } from './hosts.ts';
 import type { Member } from './member.ts';
 
+export interface Requests {
+  readonly failed: number;
+  readonly sent: number;
+}
+
 /** A line of the table. One without a bound only informs. */
 export interface Row {
   readonly measure: string;
   readonly result: string;
   readonly bound?: string;
   readonly isMet?: boolean;
+  /** Counts in the table of programs. */
+  readonly requests?: Requests | undefined;
 }
 
 export interface Notification {

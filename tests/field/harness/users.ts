@@ -28,6 +28,7 @@ export async function underUsers(site: Site, rotate: () => Promise<void>): Promi
       result: `${failed} of ${statuses.length}`,
       bound: '0',
       isMet: failed === 0,
+      requests: { failed, sent: statuses.length },
     },
     {
       measure: 'A cookie of the first key, at the end',

@@ -79,7 +79,12 @@ async function searchWithDerivedKey({ site, targets, secret, keepCalling }: Fron
     const restarts = countDone(site, 'meilisearch') * targets.length;
     site.report(
       { measure: 'Search keys that ended', result: `${renewals}`, bound: `${restarts}`, isMet: renewals === restarts },
-      { measure: 'Searches that Meilisearch refused for that', result: `${refusals}` },
+      // The storefront's own row counts them as sent.
+      {
+        measure: 'Searches that Meilisearch refused for that',
+        result: `${refusals}`,
+        requests: { failed: refusals, sent: 0 },
+      },
     );
     await naming;
   };

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Host } from '../harness/hosts.ts';
 import { type Line, readJournal } from '../harness/journal.ts';
 import type { Member } from '../harness/member.ts';
+import { readRecipe, withLifetime } from '../harness/recipe.ts';
 import { rotateOnSchedules } from '../harness/rotations.ts';
 import type { Row, Site } from '../harness/site.ts';
 
@@ -30,13 +31,12 @@ export const serf: Member = {
 
 /** Returns the first key. */
 async function deploy(site: Site): Promise<string> {
-  const first = await site.control.run(`echo "GOSSIP_KEY=$(serf keygen)" > /run/first.env
-    rollcall secret import gossip --env-file /run/first.env --variable GOSSIP_KEY --use signs --lifetime 5s >&2
-    . /run/first.env; echo "$GOSSIP_KEY"`);
+  const first = await site.control.run('serf keygen');
+  site.control.write('/root/gossip.env', `GOSSIP_KEY=${first}\n`);
+  await site.control.run(withLifetime(readRecipe('serf', 'bash'), 5));
   for (const host of site.hosts) {
     host.copy(join(import.meta.dirname, 'files'), '/etc/serf');
-    await host.run(`chmod -R go-w /etc/serf
-      rollcall service add serf --secret gossip --template /etc/serf/keyring.tmpl --restart-unit serf`);
+    await host.run(`chmod -R go-w /etc/serf; umask 022; ${readRecipe('serf', 'bash', 1)}`);
     await site.eventually(host, 'rollcall service check serf');
   }
   await untilAllAlive(site);

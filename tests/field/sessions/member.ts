@@ -1,15 +1,25 @@
 /** Express with signed cookies on two hosts. Users must stay logged in while the key of those cookies rotates. */
+import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { connectKey } from '../harness/connect-key.ts';
 import type { Member } from '../harness/member.ts';
 import { rollBack, rotateOnSchedules } from '../harness/rotations.ts';
-import type { Site } from '../harness/site.ts';
-import { LIFETIME_S, underUsers } from '../harness/users.ts';
+import { underUsers } from '../harness/users.ts';
+
+const RECIPE = 'Express sessions';
 
 export const sessions: Member = {
+  recipe: RECIPE,
   packages: ['nodejs', 'node-express', 'node-cookie-parser'],
   hosts: ['web-1', 'web-2'],
   async run(site, isShort) {
-    await deploy(site);
+    await connectKey(site, {
+      recipe: RECIPE,
+      unit: 'web',
+      files: join(import.meta.dirname, 'files'),
+      variables: `SESSION_SECRET=${randomBytes(32).toString('hex')}\n`,
+      path: '/login?name=operator',
+    });
     await underUsers(site, async () => {
       await rotateOnSchedules(site, ['session'], isShort ? 1 : 2);
       if (!isShort) await rollBack(site, 'session');
@@ -22,17 +32,3 @@ export const sessions: Member = {
     });
   },
 };
-
-async function deploy({ control, hosts, eventually }: Site): Promise<void> {
-  await control.run(`echo "SESSION_SECRET=$(head -c 32 /dev/urandom | basenc --base16)" > app.env
-    rollcall secret import session --env-file app.env --variable SESSION_SECRET \\
-      --use signs --lifetime ${LIFETIME_S}s --list PREVIOUS_SECRETS=json
-    rm app.env`);
-  for (const host of hosts) {
-    host.copy(join(import.meta.dirname, 'files/app.cjs'), '/srv/app.cjs');
-    host.copy(join(import.meta.dirname, 'files/web.service'), '/etc/systemd/system/web.service');
-    await eventually(host, 'rollcall run --secret session --grant www-data');
-    await host.run('chmod a+r /srv/app.cjs; systemctl start web');
-    await eventually(host, 'curl -fsS http://127.0.0.1:8000/login?name=operator');
-  }
-}

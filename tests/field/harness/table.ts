@@ -1,0 +1,51 @@
+/** The table of programs in the recipes. */
+import type { Results, RotatedSecret } from './results.ts';
+
+export interface Program {
+  readonly heading: string;
+  /** Without them, the program keeps its row. */
+  readonly results: Results | undefined;
+}
+
+const PART = /(?<=<!-- generated: programs -->).*?(?=<!-- end -->)/s;
+const HEAD = ['| Program | Rotations | Failed requests | Proof |', '|---|---|---|---|'];
+
+export function updateTable(page: string, programs: readonly Program[]): string {
+  const before = PART.exec(page)?.[0].split('\n');
+  if (before === undefined) throw new Error('Add <!-- generated: programs --> and <!-- end --> to the page.');
+  const rows = programs.map(({ heading, results }) => {
+    const start = `| [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')}) |`;
+    if (results !== undefined) return `${start} ${cellsOf(results).join(' | ')} |`;
+    return before.find((line) => line.startsWith(start)) ?? `${start} not measured | | |`;
+  });
+  return page.replace(PART, () => `\n\n${[...HEAD, ...rows].join('\n')}\n\n`);
+}
+
+function cellsOf({ rows, secrets }: Results): string[] {
+  if (secrets.length === 0) return ['**did not finish**', '', ''];
+  const requests = rows.flatMap((row) => row.requests ?? []);
+  const failures = `${total(requests.map(({ failed }) => failed))} of ${total(requests.map(({ sent }) => sent))}`;
+  const misses = rows.filter(({ isMet }) => isMet === false).map(({ measure }) => `**missed:** ${measure}`);
+  return [
+    total(secrets.map(({ rotations }) => rotations)),
+    [requests.length === 0 ? 'none sent' : failures, ...misses].join('; '),
+    secrets.map((secret) => (secrets.length > 1 ? `\`${secret.name}\`: ` : '') + proofOf(secret)).join('; '),
+  ];
+}
+
+function proofOf({ use, evidence: { usage, refusals, risks, events, notProven } }: RotatedSecret): string {
+  const lacks = (...codes: readonly string[]): boolean => notProven.some(({ code }) => codes.includes(code));
+  const isAwaited = !lacks('phase_forced', 'not_recorded');
+  const kinds = Object.entries({
+    quiet: isAwaited && use === 'sent' && usage !== null,
+    expired: isAwaited && use === 'signs',
+    're-encrypted': isAwaited && events.some(({ action }) => action === 'rotation.reencryption_ordered'),
+    refused: refusals !== null && !lacks('refusal_unseen', 'no_service'),
+  }).flatMap(([kind, isProven]) => (isProven ? kind : []));
+  const codes = new Set(risks.map(({ code }) => `with the risk \`${code}\``));
+  return [kinds.join(' and ') || 'none', ...codes].join(', ');
+}
+
+function total(numbers: readonly number[]): string {
+  return numbers.reduce((sum, number) => sum + number, 0).toLocaleString('en');
+}
