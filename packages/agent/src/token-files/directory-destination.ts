@@ -89,8 +89,10 @@ export function createDirectoryDestination(
   ): Promise<(Stored & { readonly isUntouched?: true }) | 'later'> {
     const [held, record] = [holding.assignments.get(config.secret), records.get(config.path)];
     // A template and a certificate can change without the assignment.
-    if (held === undefined || held.revision !== record?.written?.revision || config.template !== undefined)
+    if (held === undefined || held.revision !== record?.written?.revision || config.template !== undefined) {
+      verified.forget(config);
       return update(config, holding);
+    }
     const { permissions, error } = await permissionsFor(ports, config, record);
     const known = await verified.recall(config, [
       held,

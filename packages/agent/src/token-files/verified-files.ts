@@ -32,7 +32,7 @@ export class VerifiedFiles {
     const isKnown = last !== undefined && areIdentical(last.inputs, inputs);
     if (isKnown && last.before.value === (await this.#files.fingerprint?.(last.before.paths)))
       return { unchanged: last.status };
-    this.#known.delete(config);
+    this.forget(config);
     const before = await this.#takeFingerprint(config.path);
     return {
       remember: (status) => {
@@ -40,6 +40,11 @@ export class VerifiedFiles {
           this.#known.set(config, { inputs, status, before });
       },
     };
+  }
+
+  /** A status and its inputs contain tokens, which must not stay in memory after the host has lost them. */
+  forget(config: object): void {
+    this.#known.delete(config);
   }
 
   /** Of the link, its directory and each file. */
