@@ -12,6 +12,7 @@ import { benchFleet } from './fleet/main.ts';
 import { benchFlood } from './flood.ts';
 import { benchHeartbeat } from './heartbeat.ts';
 import { benchIdle } from './idle.ts';
+import { benchIdleSecrets } from './idle-secrets.ts';
 import { benchInventory } from './inventory.ts';
 import { benchVaultCertificates } from './issuing/beside-vault.ts';
 import { benchKms } from './issuing/kms.ts';
@@ -25,6 +26,7 @@ import { benchProxies } from './proxies.ts';
 import { benchReads } from './reads.ts';
 import { benchReconnect } from './reconnect.ts';
 import { benchReissue } from './reissue.ts';
+import { benchHeldPort } from './run/held-port.ts';
 import { benchRun } from './run.ts';
 import type { Benchmark } from './runner/judge.ts';
 import { fromSource } from './sandbox-cloud.ts';
@@ -73,16 +75,19 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   rotation: { run: benchRotation },
   'switch-release': { run: fromSource('switch', 'releases'), needs: ['Linux'] },
   'switch-growth': { run: fromSource('switch-growth', 'releases'), needs: ['Linux'] },
+  'list-release': { run: fromSource('list', 'releases'), needs: ['Linux'] },
   observe: { run: benchObserve },
   'many-secrets': { run: benchManySecrets },
   fleet: { run: benchFleet },
   idle: { run: benchIdle },
+  'idle-secrets': { run: benchIdleSecrets, needs: ['Linux'] },
   kms: { run: benchKms, needs: ['Vault'] },
   'vault-certificates': { run: benchVaultCertificates, needs: ['Vault'] },
   'vault-agents': { run: benchVaultAgents, needs: ['Linux', 'Vault'] },
   'vault-agents-default': { run: benchDefaultVaultAgents, needs: ['Vault'] },
   'vault-daemon': { run: benchDaemon, needs: ['Vault', 'nginx'] },
   'vault-login': { run: benchLogin, needs: ['Vault', 'PostgreSQL'] },
+  django: { run: fromSource('django', 'field'), needs: ['Linux', 'Vault'] },
   turnover: { run: benchTurnover },
   reads: { run: benchReads },
   audit: { run: benchAudit },
@@ -91,6 +96,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   'slow-senders': { run: benchSlowSenders },
   proxies: { run: benchProxies, needs: ['nginx', 'HAProxy'] },
   run: { run: benchRun, needs: ['Linux', 'nginx', 'Caddy'] },
+  'held-port': { run: benchHeldPort, needs: ['Linux', 'nginx', 'HAProxy'] },
   'issuer-log': { run: fromSource('log', 'issuers'), needs: ['PostgreSQL'] },
   placement: { run: fromSource('placement') },
   exec: { run: fromSource('exec') },

@@ -9,12 +9,51 @@ export const growth: Growth = {
 
 const ratio = (measure: string, id: string, baseline: string): Row => [measure, `{${id}} times`, baseline];
 
+const commands = { version: '--version', help: '--help', run: 'run -- true', secret_list: 'secret list' };
+
+const list = (measure: string, id: string): Row => [
+  measure,
+  `{list-release.${id}.cpu} ms ({list-release.${id}.of_before} times)`,
+  `0.3.0: {list-release.${id}.cpu_before} ms`,
+];
+
+const everyday: Table = {
+  start: Object.entries(commands).map(([id, command]) => [
+    `Duration of \`rollcall ${command}\``,
+    `executable: {start.executable_${id}} times, npm: {start.npm_${id}} times`,
+    '`node -e 0`',
+  ]),
+  'list-release': [
+    list('Hub processor time for `secret list --json` with 1,000 secrets', 'changed'),
+    list('The same, if the hub can reuse its plans', 'repeated'),
+  ],
+};
+
+const agent: Table = {
+  'idle-secrets': [
+    ratio('Processor time of an idle agent with 200 token files', 'idle_secrets.files_of_few', '20 token files'),
+    ratio(
+      'The same, if a tenth are probed services and a tenth are for jobs',
+      'idle_secrets.programs_of_few',
+      '20 token files',
+    ),
+  ],
+  'agent-memory': [
+    [
+      'Resident memory of an idle agent',
+      '{agent.idle_memory} MB, of which {agent.idle_memory_anonymous} MB are private',
+      '',
+    ],
+    ['The same with a service', '{agent.idle_memory_with_service} MB', ''],
+  ],
+};
+
 const rotations: Table = {
   'switch-release': [
     [
       'Processor time to switch 10,000 hosts',
       '{switch-release.cpu} ms per host ({switch-release.of_before} times)',
-      '0.3.0: {switch-release.cpu_before} ms',
+      '0.4.0: {switch-release.cpu_before} ms',
     ],
   ],
   'switch-growth': [
@@ -164,6 +203,13 @@ const daemon: Table = {
     ['Unary calls of gRPC', '{run.grpc_rate_of_run} per processor second', 'Caddy: {run.grpc_rate_of_caddy}'],
     ratio('That rate, as the median of 40 paired rounds', 'run.grpc_of_caddy', 'Caddy'),
   ],
+  'held-port': [
+    [
+      'Requests through a held port',
+      '{held_port.rate_of_run} per processor second ({held_port.of_haproxy} times)',
+      'HAProxy in TCP mode: {held_port.rate_of_haproxy}',
+    ],
+  ],
 };
 
 const agents = (measure: string, id: string, unit: string, vaultId = id): Row => [
@@ -222,4 +268,28 @@ const failures: Table = {
   ],
 };
 
-export const tables: Readonly<Record<string, Table>> = { rotations, hub, systems, daemon, vault, failures };
+const shop = (measure: string, id: string): Row => [
+  measure,
+  `{django.rollcall_${id}_failed unit}, slowest {django.rollcall_${id}_longest} ms`,
+  `Vault: {django.vault_${id}_failed unit}, slowest {django.vault_${id}_longest} ms`,
+];
+
+const django: Table = {
+  django: [
+    shop('Failures with a held port', 'web'),
+    shop('Failures with start before stop', 'api'),
+    shop('Failures of both, if nginx tries the next host', 'retried'),
+  ],
+};
+
+export const tables: Readonly<Record<string, Table>> = {
+  everyday,
+  agent,
+  rotations,
+  hub,
+  systems,
+  daemon,
+  vault,
+  failures,
+  django,
+};
