@@ -5,10 +5,10 @@ import { deferImports } from '../../scripts/package/defer-imports.ts';
 /** Runs the code after an import of `lib`, with a loader that defers whenever it may. */
 function run(code: string) {
   const real = Object.assign(() => 'called', { value: 1 });
-  let loads = 0;
+  const loads: string[] = [];
   const load = (id: string, replace?: (loaded: object) => object): object => {
     if (replace) return new Proxy({}, { get: (_, name) => Reflect.get(replace(load(id)), name) });
-    loads += 1;
+    loads.push(id);
     return real;
   };
   const result = compileFunction(deferImports(`const lib = require("./lib.js");\n${code}`), ['require'])(load);
@@ -16,8 +16,8 @@ function run(code: string) {
 }
 
 it('loads nothing until a member is read, and then only once', () => {
-  expect(run('const later = () => lib.value;')).toMatchObject({ loads: 0 });
-  expect(run('return lib.value + lib.value;')).toMatchObject({ result: 2, loads: 1 });
+  expect(run('const later = () => lib.value;')).toMatchObject({ loads: [] });
+  expect(run('return lib.value + lib.value;')).toMatchObject({ result: 2, loads: ['./lib.js'] });
 });
 
 it.each([
