@@ -66,6 +66,7 @@ export function createDestinations(
   configure(initial);
   return {
     configure,
+    finishRemoved: directories.finishRemoved,
     hold(next) {
       held = next;
       each((loop) => loop.hold(next));

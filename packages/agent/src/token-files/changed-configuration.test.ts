@@ -45,6 +45,28 @@ async function settle(): Promise<void> {
   while (agent.clock.pending === 0);
 }
 
+it('writes no removed directory after `finishRemoved`, although a pass was under way', async () => {
+  const [begun, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const { setPermissions } = files;
+  files.setPermissions = async (...args) => {
+    begun.resolve();
+    await allowed.promise;
+    await setPermissions(...args);
+  };
+  const configs = ['slow', 'next', 'kept'].map((name) => tokenFileConfig(`/etc/${name}`, { name, secret: 'api' }));
+  agent = runTokenFiles(place, configs, [assign('api', 1, [1])], { files });
+  await begun.promise;
+  // A write to a configured directory delays nothing.
+  await agent.tokenFiles.finishRemoved();
+
+  agent.tokenFiles.configure(configs.slice(2));
+  setImmediate(allowed.resolve);
+  await agent.tokenFiles.finishRemoved();
+  expect(tokensAt('/etc/slow')).toEqual(['api-1']);
+  await settle();
+  expect([tokensAt('/etc/next'), tokensAt('/etc/kept')]).toEqual([[], ['api-1']]);
+});
+
 it.each([1, 2, 3, 4, 5, 6, 7, 8])('random changes leave only valid tokens (seed %i)', async (seed) => {
   const random = seededRandom(`changed configuration ${seed}`);
   const pick = <T>(from: readonly T[]) => from[(random(1)[0] ?? 0) % from.length] as T;

@@ -42,6 +42,8 @@ export interface TokenFiles {
   readonly holdIdentities: (find: FindIdentity) => void;
   readonly mayRestart: Reloads['grant'];
   readonly configure: (tokenFiles: readonly TokenFileConfig[]) => void;
+  /** Waits for a write to a directory that is no longer configured. Nothing recreates it afterwards, so it can be deleted. */
+  readonly finishRemoved: () => Promise<void>;
   /** The state of every token file in configuration order, or of the named one. The hub waits only for the files listed here. */
   readonly states: (name?: string) => readonly TokenFileState[];
   /** Hurries a heartbeat when the state of a token file has changed, because a rotation may wait for that. */
@@ -75,6 +77,8 @@ export function createTokenFiles(
   let held = initial;
   let findIdentity: FindIdentity = () => undefined;
   let memories: readonly Memory[] = [];
+  let paths: ReadonlySet<string> = new Set(configured.map(({ path }) => path));
+  let lastAttempt: { readonly path: string; readonly ended: Promise<void> } | undefined;
   let wake: () => void = () => undefined;
   let isDue = true;
   let isConfirmed = false;
@@ -116,7 +120,7 @@ export function createTokenFiles(
       memory.isUpdating = true;
       try {
         await reloads.settle(memory);
-        await (inTurn?.(async () => (signal.aborted ? undefined : attempt(memory))) ?? attempt(memory));
+        await (inTurn?.(async () => (signal.aborted ? undefined : begin(memory))) ?? begin(memory));
       } finally {
         memory.isUpdating = false;
       }
@@ -127,6 +131,13 @@ export function createTokenFiles(
     }
     if (memories.length === 0) destination.rest?.();
     await destination.revokeFormer?.(assignments);
+  }
+
+  /** The configuration can change during a pass. */
+  function begin(memory: Memory): Promise<void> | undefined {
+    if (!paths.has(memory.config.path)) return undefined;
+    lastAttempt = { path: memory.config.path, ended: attempt(memory) };
+    return lastAttempt.ended;
   }
 
   async function attempt(memory: Memory): Promise<void> {
@@ -202,7 +213,7 @@ export function createTokenFiles(
     },
     mayRestart: reloads.grant,
     configure: (next) => {
-      const paths = new Set(next.map(({ path }) => path));
+      paths = new Set(next.map(({ path }) => path));
       for (const { config } of memories) {
         if (!paths.has(config.path)) {
           const left = config.store
@@ -221,6 +232,10 @@ export function createTokenFiles(
       memories = next.map((config) => unchanged.get(JSON.stringify(config)) ?? changedMemory(config, loop, memories));
       reloads.track(loop, memories);
       due();
+    },
+    finishRemoved: async () => {
+      // `run` reports a failure.
+      if (lastAttempt && !paths.has(lastAttempt.path)) await lastAttempt.ended.catch(() => undefined);
     },
     states: (name) =>
       (name === undefined ? memories : (groupByName(memories).get(name) ?? [])).map((memory) => {

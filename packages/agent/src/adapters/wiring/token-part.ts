@@ -95,9 +95,10 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     services.configure(configured);
   };
   const issuers = createLazyIssuers(() => live.issuers);
-  const applyReloaded = (next: LiveOptions): Promise<void> => {
+  const applyReloaded = async (next: LiveOptions): Promise<void> => {
     applyLive(next);
-    return issuers.configure();
+    await issuers.configure();
+    await tokenFiles.finishRemoved();
   };
   const reload = createReload(options, applyReloaded, log);
   return {
