@@ -29,7 +29,8 @@ interface Program extends Reader {
 
 const CONNECT = 'rollcall service connect';
 const RUNNING_JOB: Fix = { text: 'A running cron job keeps its token. Wait until it has ended.', commands: [] };
-const IF_SENDER = '--listen refuses requests without the token, so use --hold if the program only sends it.';
+const IF_SENDER =
+  '--listen refuses requests without the token, so use --hold if the program only sends it. If it also has a login page or other keys, add --share-port, and a --ready-path that needs the token.';
 
 export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
   const plain = copies.filter(({ hash }) => hash === undefined);
@@ -48,7 +49,7 @@ export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
       ofJobs.length === 0 ? [] : [[...new Set(ofJobs)].sort().join(' ')],
     ),
     ...fixFiles(
-      'Connect each file, and leave the token in it: Rollcall cannot tell which program reads it. That is enough for a job, or for PHP, which reads it at each request. For a daemon, add its unit to the command. If it has no unit, also start it with `rollcall run` and --file.',
+      'Connect each file, and leave the token in it: Rollcall cannot tell which program reads it. That is enough for a job, or for PHP, which reads it at each request. For a daemon, add its unit to the command. If it has no unit, also start it with `rollcall run` and --file. If it reads the file again by itself, only add `--reload-command /bin/true`.',
       unknown,
     ),
     ...fixFiles(

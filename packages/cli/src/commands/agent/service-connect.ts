@@ -147,6 +147,7 @@ async function withUnit(
       `Connected ${id}. ${outcome}`,
       ...waits,
       'The drop-in has a copy of ExecStart. After a change there, repeat this command.',
+      'Do so too after you edit a variable like $ARGS that has the port or a secret.',
       formatUndo(id, options),
     ],
   };
