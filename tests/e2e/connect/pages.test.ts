@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import type { RotationStatus } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Rollcall } from '../../../integrations/typescript/rollcall.ts';
+import { withoutRecipes } from '../../field/harness/recipe.ts';
+import { members } from '../../field/members.ts';
 import { root } from '../harness/child.ts';
 import { readBlocks } from '../harness/documents.ts';
 import { freePort } from '../harness/fleet.ts';
@@ -27,6 +29,8 @@ const PAGES = [
   'docs/reference/services.md',
   'docs/guides/leave-rollcall.md',
 ];
+/** These recipes need systemd, so their members run them. */
+const ofFieldSuite = [...members].map(([name, { recipe = name }]) => recipe);
 
 // Skipped where one of the programs is not installed.
 describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(name) === undefined))(
@@ -78,7 +82,7 @@ describe.skipIf(['nginx', 'prometheus', 'redis-server'].some((name) => findTool(
         ports.set(port, await freePort());
       for (const { port, server } of upstreams) await once(server.listen(ports.get(port), '127.0.0.1'), 'listening');
       // As "Without root or systemd" describes.
-      text = PAGES.map((page) => readFileSync(join(root, page), 'utf8'))
+      text = PAGES.map((page) => withoutRecipes(readFileSync(join(root, page), 'utf8'), ofFieldSuite))
         .join('\n')
         .replace('listen 8080', 'listen 127.0.0.1:8080')
         .replaceAll(/\b808\d\b/g, (port) => String(ports.get(port)))

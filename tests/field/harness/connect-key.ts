@@ -26,7 +26,7 @@ export async function connectKey(site: Site, { recipe, unit, files, variables, p
     await eventually(host, request);
   }
   control.write('/root/app.env', variables);
-  await control.run(withLifetime(readRecipe(recipe, 'bash'), LIFETIME_S));
+  await control.run(withLifetime(readRecipe(recipe, 'sh'), LIFETIME_S));
   for (const command of readCommands(recipe, 1))
     await Promise.all(hosts.map((host) => host.run(`${command} --yes; ${request}`)));
   site.say(`connected ${unit}`);

@@ -18,9 +18,9 @@ export function readRecipe(program: string, language: string, index = 0): string
   return block.slice(language.length + 1);
 }
 
-/** Returns each command on one line. These blocks are marked `bash`, because a test without systemd runs all `sh` blocks. */
+/** Returns each command on one line. */
 export function readCommands(program: string, index: number): string[] {
-  return readRecipe(program, 'bash', index)
+  return readRecipe(program, 'sh', index)
     .replaceAll(/\\\n */g, '')
     .trim()
     .split('\n');
@@ -36,4 +36,9 @@ function readSection(program: string): string {
   const section = sections.find((text) => text.toLowerCase().startsWith(`${program.toLowerCase()}\n`));
   if (section === undefined) throw new Error(`${RECIPES} has no heading ${program}.`);
   return section;
+}
+
+/** Leaves out the sections of these programs, for the test that runs all other recipes. */
+export function withoutRecipes(page: string, programs: readonly string[]): string {
+  return programs.reduce((text, program) => text.replace(readSection(program), '\n'), page);
 }

@@ -48,7 +48,7 @@ async function deploy(site: Site): Promise<void> {
     host.write(`/etc/systemd/system/${UNIT}.service.d/override.conf`, readRecipe(RECIPE, 'ini'));
     // The other collectors would read the hardware of the machine that runs the test.
     host.write(`/etc/default/${UNIT}`, 'ARGS="--collector.disable-defaults --collector.time"\n');
-    await host.run(`${readRecipe(RECIPE, 'bash')}
+    await host.run(`${readRecipe(RECIPE, 'sh')}
       chmod -R a+rX /etc/prometheus; systemctl daemon-reload; systemctl start ${UNIT}`);
     await site.eventually(host, 'rollcall service check');
   }

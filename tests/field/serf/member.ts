@@ -33,10 +33,10 @@ export const serf: Member = {
 async function deploy(site: Site): Promise<string> {
   const first = await site.control.run('serf keygen');
   site.control.write('/root/gossip.env', `GOSSIP_KEY=${first}\n`);
-  await site.control.run(withLifetime(readRecipe('serf', 'bash'), 5));
+  await site.control.run(withLifetime(readRecipe('serf', 'sh'), 5));
   for (const host of site.hosts) {
     host.copy(join(import.meta.dirname, 'files'), '/etc/serf');
-    await host.run(`chmod -R go-w /etc/serf; umask 022; ${readRecipe('serf', 'bash', 1)}`);
+    await host.run(`chmod -R go-w /etc/serf; umask 022; ${readRecipe('serf', 'sh', 1)}`);
     await site.eventually(host, 'rollcall service check serf');
   }
   await untilAllAlive(site);
