@@ -56,8 +56,15 @@ const rotations: Table = {
       '0.4.0: {switch-release.cpu_before} ms',
     ],
   ],
+  fleet: [
+    ratio('Time until 20 real agents send a new token, with probes', 'fleet.rotation', 'one heartbeat interval'),
+    ratio('Time until their services refuse an evicted host', 'fleet.eviction', 'one heartbeat interval'),
+  ],
+};
+
+const hub: Table = {
   'switch-growth': [
-    ratio('That time per host, with 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
+    ratio('Processor time per host to switch 100,000 hosts', 'switch-growth.largest_over_smallest', '1,000 hosts'),
   ],
   observe: [
     ratio(
@@ -75,13 +82,6 @@ const rotations: Table = {
       'one secret',
     ],
   ],
-  fleet: [
-    ratio('Time until 20 real agents send a new token, with probes', 'fleet.rotation', 'one heartbeat interval'),
-    ratio('Time until their services refuse an evicted host', 'fleet.eviction', 'one heartbeat interval'),
-  ],
-};
-
-const hub: Table = {
   mtls: [
     [
       'Heartbeats over mTLS',
@@ -154,9 +154,6 @@ const systems: Table = {
     `{idle.${of}_cpu} and {idle.${of}_memory} times`,
     'no wake-ups',
   ]),
-  libraries: ['TypeScript', 'Go', 'Python'].map((name) =>
-    ratio(`Rate of a minimal service with the ${name} library`, `libraries.${name.toLowerCase()}_of_open`, 'no check'),
-  ),
   proxies: ['nginx', 'HAProxy'].map((name) =>
     ratio(`Rate of ${name} when it checks the token`, `proxies.${name.toLowerCase()}`, 'a plain access log'),
   ),
@@ -190,6 +187,12 @@ const systems: Table = {
   ],
 };
 
+const libraries: Table = {
+  libraries: ['TypeScript', 'Go', 'Python'].map((name) =>
+    ratio(`Rate of a minimal service with the ${name} library`, `libraries.${name.toLowerCase()}_of_open`, 'no check'),
+  ),
+};
+
 const daemon: Table = {
   run: [
     ['Requests', '{run.rate_of_run} per processor second', 'Caddy: {run.rate_of_caddy}, nginx: {run.rate_of_nginx}'],
@@ -203,6 +206,9 @@ const daemon: Table = {
     ['Unary calls of gRPC', '{run.grpc_rate_of_run} per processor second', 'Caddy: {run.grpc_rate_of_caddy}'],
     ratio('That rate, as the median of 40 paired rounds', 'run.grpc_of_caddy', 'Caddy'),
   ],
+};
+
+const held: Table = {
   'held-port': [
     [
       'Requests through a held port',
@@ -288,7 +294,9 @@ export const tables: Readonly<Record<string, Table>> = {
   rotations,
   hub,
   systems,
+  libraries,
   daemon,
+  held,
   vault,
   failures,
   django,
