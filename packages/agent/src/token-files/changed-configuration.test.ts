@@ -60,7 +60,7 @@ it('writes no removed directory after `finishRemoved`, although a pass was under
   await agent.tokenFiles.finishRemoved();
 
   agent.tokenFiles.configure(configs.slice(2));
-  setImmediate(allowed.resolve);
+  setImmediate(() => allowed.resolve());
   await agent.tokenFiles.finishRemoved();
   expect(tokensAt('/etc/slow')).toEqual(['api-1']);
   await settle();
