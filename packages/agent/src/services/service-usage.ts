@@ -86,7 +86,7 @@ const reportedUse = decode.object({
 
 export interface UsageReport {
   readonly uses: readonly ReturnType<typeof reportedUse>[];
-  /** No check of the sender uses an older copy of the token file. `Infinity` unless the report states that. */
+  /** The sender refuses no token that has been in the file for this long. `Infinity` unless the report states that. */
   readonly rereadMs: number;
 }
 
