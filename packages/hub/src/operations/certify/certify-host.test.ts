@@ -421,15 +421,3 @@ it('answers each of many concurrent requests on its own merits', async () => {
   );
   expect(await hub.db.selectFrom('certificates').select('serial').execute()).toHaveLength(keys.length);
 });
-
-it.each<[string, Uint8Array, () => Promise<unknown>, number]>([
-  ['nothing', asked.csr, async () => undefined, 1],
-  ['the expiry of its challenge', asked.csr, () => hub.wall.advance(limits.challengeMs), 0],
-  ['a suspension', asked.csr, () => suspendHost(hub, host.id, operator), 0],
-  ['a suspension, if it is malformed', Uint8Array.of(1), () => suspendHost(hub, host.id, operator), 0],
-])('judges a request that has waited for its group after %s', async (_, csr, meanwhile, count) => {
-  const call = { body: proofBody(hub, host, csr), from: '192.0.2.1', checkRateLimit: () => undefined };
-  const code = await codeOf(certifyHost(hub, { ...call, inGroup: (task) => meanwhile().then(task) }));
-  expect(code === 'unauthenticated').toBe(count === 0);
-  expect(await issued()).toHaveLength(count);
-});

@@ -9,7 +9,7 @@ import { limits } from '@rollcall/core/limits';
 import { fingerprint, suiteOf } from '@rollcall/core/seal';
 import { gather } from '@rollcall/platforms/internal/gather';
 import type { CertificateAnswer, CertificateBody, ChallengeAnswer, ChallengeBody } from '@rollcall/protocol';
-import { type VerifiedRequest, verifyCertificateRequest } from '@rollcall/x509';
+import { verifyCertificateRequest } from '@rollcall/x509';
 import { mayUseMtls } from '../../access/authentication/client-certificate.ts';
 import type { Tx } from '../../database/schema.ts';
 import { asOutcome, type Outcome, shareTransactions, unwrap } from '../../database/shared-transaction.ts';
@@ -72,8 +72,6 @@ export interface CertificateCall {
    * Throws `too_many_requests`. Called after the proof, so that an attacker cannot use up the rate limit of the host.
    */
   readonly checkRateLimit: (host: string) => void;
-  /** Delays the signature and the transaction, so that several requests share them. */
-  readonly inGroup?: (task: () => Promise<Chain>) => Promise<Chain>;
 }
 
 /**
@@ -82,7 +80,7 @@ export interface CertificateCall {
  */
 export async function certifyHost(
   hub: Using<'keys'>,
-  { body, authorization, from, checkRateLimit, inGroup = (task) => task() }: CertificateCall,
+  { body, authorization, from, checkRateLimit }: CertificateCall,
 ): Promise<CertificateAnswer> {
   const use = parseCsrUse(body.use);
   const { host } = body;
@@ -95,21 +93,12 @@ export async function certifyHost(
   if (hub.settings.recovery === 'operator') await hub.secrets.catchUp();
   const issue = queues.get(hub) ?? createQueue(hub);
   queues.set(hub, issue);
-  // Another thread can verify this while the previous group commits. `signAll` handles a failure.
-  const request = verifyCsr(hub, csr);
-  request.catch(() => undefined);
-  const chain = await inGroup(() =>
-    issue({ id: host, proven, use, request, authorization, from, sentAt: body.sentAt }),
-  );
+  const chain = await issue({ id: host, proven, use, csr, authorization, from, sentAt: body.sentAt });
   return { certificate: chain.map(encodeBase64url) };
 }
 
-async function verifyCsr(hub: Caches, csr: Uint8Array): Promise<VerifiedRequest> {
-  return (hub.verifyCsr ?? verifyCertificateRequest)(csr);
-}
-
 interface ProvenCall extends AnsweredChallenge, Pick<HostCertificateRequest, 'use' | 'from'> {
-  readonly request: Promise<VerifiedRequest>;
+  readonly csr: Uint8Array;
   readonly authorization: string | undefined;
   readonly sentAt: string;
 }
@@ -136,11 +125,11 @@ async function signAll(hub: Caches, calls: readonly ProvenCall[]): Promise<Signe
   const refused = new Map<ProvenCall, RollcallError>();
   const requests = new Map<ProvenCall, HostCertificateRequest>();
   const read = async (call: ProvenCall): Promise<void> => {
-    const { id, use, from, sentAt } = call;
+    const { id, use, csr, from, sentAt } = call;
     const host = hosts.get(id);
     if (host === 'unreadable' || host?.status !== 'active') return;
     try {
-      const request = await call.request;
+      const request = await (hub.verifyCsr ?? verifyCertificateRequest)(csr);
       const behindMs = use === 'client' ? 0 : lagOf(hub, sentAt);
       requests.set(call, { host, use, request, proof: 'pinned-key', from, behindMs });
     } catch (error) {

@@ -54,18 +54,14 @@ export function registerChallenges(app: FastifyInstance, hub: Using<'keys' | 're
     if (isRollcallError(error, 'unauthenticated')) limitWrongAnswers(from, host, hub.clock.monotonic());
     throw error;
   };
-  // Certificate requests that arrived together share a message to the thread that verifies them.
-  const afterProofs = createAfterReads(CERTIFICATES_PER_GROUP);
   const inGroup = createGroupRunner(CERTIFICATES_PER_GROUP, GROUP_WAIT_MS);
   const limitCertificates = limitProven(hub, limits.certificateEveryMs, limits.certificatesBurst);
   register(
     app,
     routes.issueCertificate,
     ({ body, request: { ip, headers } }) => {
-      const call = { body, authorization: headers.authorization, from: ip, checkRateLimit: limitCertificates, inGroup };
-      return afterProofs()
-        .then(() => certifyHost(hub, call))
-        .catch(countWrong(ip, body.host));
+      const call = { body, authorization: headers.authorization, from: ip, checkRateLimit: limitCertificates };
+      return inGroup(() => certifyHost(hub, call)).catch(countWrong(ip, body.host));
     },
     { bodyLimit: limits.joinBodyBytes },
   );
