@@ -66,6 +66,8 @@ export function withRuns(
   let watched: readonly Watched[] = [];
   let byName: ReadonlyMap<string, Watched> = new Map();
   let managed: readonly TokenFileConfig[] = [];
+  /** The files for which the current heartbeat reports that a program has ended. */
+  let reportingEnds: readonly Watched[] = [];
 
   function answer({ path, secret }: TokenFileConfig, programs: WrappedPrograms): void {
     const ids = managed.filter((file) => file.secret === secret).map((file) => fileIdOf(file.path));
@@ -206,6 +208,11 @@ export function withRuns(
     };
   }
 
+  /** Between a write and the next look, heartbeats name no programs. */
+  const reportsEnd = ({ config, programs }: Watched): boolean =>
+    programs.hasUnreportedEnd() &&
+    files.states(config.name).some((file) => file.name === config.name && withProcesses(file).programs !== undefined);
+
   const askForVariables = (): { wantsVariables?: string[] } => {
     const secrets = watched.map(({ config }) => config.secret).filter((secret) => !variables.has(secret));
     return secrets.length === 0 ? {} : { wantsVariables: secrets };
@@ -244,9 +251,12 @@ export function withRuns(
     },
     states: (name) => files.states(name).map(withProcesses),
     reports: joinReports(files.reports, wakingReport(changed), {
-      ...plainReport(askForVariables),
+      ...plainReport(() => {
+        reportingEnds = watched.filter(reportsEnd);
+        return askForVariables();
+      }),
       taken: () => {
-        for (const { programs } of watched) programs.reported();
+        for (const { programs } of reportingEnds) programs.reported();
       },
     }),
     async run(signal) {

@@ -79,7 +79,11 @@ export class WrappedPrograms {
     return { programs, isWaiting, ...(this.#skipsTurns && { skipsTurns: true }) };
   }
 
-  /** The hub has accepted a heartbeat. */
+  hasUnreportedEnd(): boolean {
+    return this.#ended.size > 0;
+  }
+
+  /** The hub has accepted a heartbeat that named these programs. */
   reported(): void {
     for (const [id, left] of this.#ended) {
       if (left > 1) this.#ended.set(id, left - 1);

@@ -94,18 +94,20 @@ export interface AgentAnswer {
   readonly agent: 'none' | 'earlier' | 'current';
   /** The program may restart now. */
   readonly hasTurn: boolean;
-  /** The agent has seen how the program ended, so the wrapper may exit. */
+  /** The agent has seen on each run file how the program ended, so the wrapper may exit. */
   readonly isNoted: boolean;
 }
 
 /** The agent answers on each run file of a program. Pass the claims of all of them. */
 export function readAgentAnswer(claims: readonly Claim[], id: number): AgentAnswer {
-  const tracks = claims.find(({ kind }) => kind === 'tracks');
-  const has = (wanted: Claim['kind']): boolean => claims.some((claim) => claim.kind === wanted && claim.id === id);
+  const tracked = claims.filter(({ kind }) => kind === 'tracks');
+  const [tracks] = tracked;
+  const count = (kind: Claim['kind']): number =>
+    claims.filter((claim) => claim.kind === kind && claim.id === id).length;
   return {
     agent: tracks === undefined ? 'none' : tracks.version === GRANTS_TURNS ? 'current' : 'earlier',
-    hasTurn: has('turn'),
-    isNoted: has('noted'),
+    hasTurn: count('turn') > 0,
+    isNoted: count('noted') >= Math.max(1, tracked.length),
   };
 }
 

@@ -1,0 +1,77 @@
+import { setImmediate as settle } from 'node:timers/promises';
+import { type Claim, readAgentAnswer, toProgramClaims, type WrappedProgram } from '@rollcall/core/internal/run';
+import { FakeClock } from '@rollcall/core/testing';
+import type { TokenFileConfig } from '@rollcall/protocol';
+import { expect, it, onTestFinished } from 'vitest';
+import { plainReport } from '../reports/reports.ts';
+import type { TokenFiles } from '../token-files/run-token-files.ts';
+import { withRuns } from './watch-runs.ts';
+
+const web = { id: 7, service: 'web', budget: '1', handover: 'holds', state: 'up', version: 1 } as WrappedProgram;
+const stopped = toProgramClaims({ ...web, state: 'stopped' });
+
+/** A daemon with two secrets. */
+async function watchDaemon() {
+  const clock = new FakeClock(0);
+  const configs = ['api', 'db'].map((name) => ({ name, secret: name, path: name, run: 'environment' }));
+  const written = { state: 'reloaded', version: 1, revision: 1 };
+  const ofWrapper = new Map(configs.map(({ path }) => [path, toProgramClaims(web)]));
+  const ofAgent = new Map<string, readonly Claim[]>();
+  const nothing = async () => undefined;
+  const files = { states: () => configs.map((one) => ({ ...one, ...written })), reports: plainReport(), run: nothing };
+  const ports = {
+    clock,
+    prepare: nothing,
+    revoke: nothing,
+    readClaims: (path: string) => ofWrapper.get(path) ?? [],
+    setClaims: (path: string, claims: readonly Claim[]) => void ofAgent.set(path, claims),
+    findMarked: async () => [],
+  };
+  const runs = withRuns(ports, files as unknown as TokenFiles, configs as TokenFileConfig[], new Map());
+  const stopping = new AbortController();
+  const running = runs.run(stopping.signal);
+  onTestFinished(() => {
+    stopping.abort();
+    return running;
+  });
+  await settle();
+  return {
+    written,
+    ofWrapper,
+    mayExit: () => readAgentAnswer([...ofAgent.values()].flat(), web.id).isNoted,
+    look: async () => {
+      await clock.advance(250);
+      await settle();
+    },
+    heartbeat: () => {
+      const reports = runs.reports.take();
+      const sent = runs.states().map(({ programs }) => programs?.map(({ state }) => state));
+      runs.reports.taken(reports);
+      return sent;
+    },
+  };
+}
+
+it('lets a wrapper exit only after it has seen the stop on the run file of each secret', async () => {
+  const { ofWrapper, look, mayExit } = await watchDaemon();
+  ofWrapper.set('db', stopped);
+  await look();
+  expect(mayExit()).toBe(false);
+  ofWrapper.set('api', stopped);
+  await look();
+  expect(mayExit()).toBe(true);
+});
+
+it('keeps the news of a stop through the heartbeats of a delivery, which name no programs', async () => {
+  const { ofWrapper, written, look, heartbeat } = await watchDaemon();
+  ofWrapper.set('api', stopped).set('db', stopped);
+  await look();
+  ofWrapper.clear();
+  await look();
+  written.revision = 2;
+  for (let sent = 0; sent < 3; sent += 1) expect(heartbeat()).toEqual([undefined, undefined]);
+  await look();
+  expect(heartbeat()).toEqual([['stopped'], ['stopped']]);
+  heartbeat();
+  expect(heartbeat()).toEqual([[], []]);
+});
