@@ -75,7 +75,7 @@ type Subject = (hub: Hub, heartbeat: RecordedHeartbeat, settled?: SettledSecrets
 /** For a subject that visits each secret of the host. `short` gives the same part while those are settled. */
 function perSecret(
   full: Subject,
-  short: (settled: SettledSecrets, hub: Hub, heartbeat: RecordedHeartbeat) => string,
+  short: (settled: SettledSecrets, hub: Hub, heartbeat: RecordedHeartbeat) => Part,
 ): Subject {
   return (hub, heartbeat, settled) => (settled === undefined ? full(hub, heartbeat) : short(settled, hub, heartbeat));
 }
@@ -97,7 +97,9 @@ const subjects: readonly Subject[] = [
   perSecret(grantRestarts, () => NO_TURNS),
   perSecret(sendDeliveries, () => NO_DELIVERIES),
   perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
-  orderReencryption,
+  perSecret(orderReencryption, ({ rotating }, hub, heartbeat) =>
+    rotating.length === 0 ? '' : orderReencryption(hub, heartbeat),
+  ),
   requestLoginTests,
   answerStores,
   offerCertificate,
