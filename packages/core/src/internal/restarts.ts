@@ -5,6 +5,7 @@ export {
   hasFailed,
   type Instance,
   isLastMoment,
+  mayStillReturn,
   type ProgramSecret,
   USUAL_RESTART_MS,
 } from '../rotation/pacing/restarts.ts';

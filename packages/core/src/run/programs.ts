@@ -51,6 +51,8 @@ export interface Program {
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;
+  /** It has ended in its turn without reporting a failure, as when its host reboots. */
+  readonly hasVanished?: true;
   /** It is starting, and no program of its service was missed when it appeared. So it replaces none. */
   readonly isAdded?: true;
 }
@@ -75,7 +77,7 @@ export function followPrograms<P extends Program>(before: readonly P[], reported
   const expected = before.filter(({ id, state }) => state !== 'starting' && reports.get(id)?.state !== 'stopped');
   const ended = new Map<string, P>();
   for (const last of [...expected, ...reported]) {
-    const now = reports.get(last.id) ?? { ...last, state: last.state === 'up' ? 'crashed' : 'lost' };
+    const now = reports.get(last.id) ?? toUnreported(last);
     if (ended.has(last.id) || (now.state !== 'crashed' && now.state !== 'lost')) continue;
     ended.set(last.id, last.endedAtMs === undefined ? { ...now, isBehind: false, endedAtMs: nowMs } : last);
   }
@@ -87,6 +89,11 @@ export function followPrograms<P extends Program>(before: readonly P[], reported
     return all.slice(0, Math.max(0, Math.max(1, count(expected) + count(added)) - present));
   });
   return [...running, ...missed];
+}
+
+function toUnreported<P extends Program>(last: P): P {
+  if (last.state === 'up') return { ...last, state: 'crashed' };
+  return { ...last, state: 'lost', ...(last.state === 'restarting' && { hasVanished: true }) };
 }
 
 /** For programs that have failed or ended. */

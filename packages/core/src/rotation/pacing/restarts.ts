@@ -66,6 +66,14 @@ export function hasFailed({ state }: Pick<Program, 'state'>): boolean {
   return state === 'failed' || state === 'lost';
 }
 
+/** Enough for a program to start after a boot, and to stay up. */
+const RETURN_WITHIN_MS = 120_000;
+
+/** Nothing shows that the restart has ended it, and it may be starting again. It stops other restarts, but needs no person yet. */
+export function mayStillReturn({ hasVanished, endedAtMs = 0 }: Program, nowMs: number): boolean {
+  return hasVanished === true && Math.abs(nowMs - endedAtMs) < RETURN_WITHIN_MS;
+}
+
 /** One secret of a program, on its host. */
 export interface ProgramSecret {
   /** The newest rotation, running or ended. */

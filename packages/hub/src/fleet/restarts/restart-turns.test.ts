@@ -169,7 +169,7 @@ it.each([
   expect(holders()).toEqual(expected);
 });
 
-it('stops at a program that does not come back, tells a person once, and goes on when it runs again', async () => {
+function receiveNotices() {
   const sent: { text: string }[] = [];
   const post = async ({ body }: { body: string }) => ({ status: 200, detail: `${sent.push(JSON.parse(body))}` });
   const read = () => parseReceivers('standard https://people.invalid/', true);
@@ -180,6 +180,27 @@ it('stops at a program that does not come back, tells a person once, and goes on
     await webhook.round();
     await webhook.settled();
   };
+  return { sent, notify };
+}
+
+it.each([
+  ['nobody if it runs again soon', true, []],
+  ['a person if it stays away', false, [{ text: expect.stringContaining('`a/web` did not come back') }]],
+])('a program whose host reboots in its turn calls %s', async (_what, returns, expected) => {
+  const { sent, notify } = receiveNotices();
+  for (const secret of SECRETS) await rotate(secret);
+  await notify();
+  expect(holders()).toEqual(['a']);
+  machines[0].program = undefined;
+  for (const ms of [0, MINUTE_MS, 20_000]) await notify(ms);
+  expect([sent, holders()]).toEqual([[], []]);
+  if (returns) Object.assign(machines[0], { program: { id: 'run-2' }, versions: [2, 2] });
+  await notify(MINUTE_MS);
+  expect([sent, holders()]).toMatchObject([expected, returns ? ['b'] : []]);
+});
+
+it('stops at a program that does not come back, tells a person once, and goes on when it runs again', async () => {
+  const { sent, notify } = receiveNotices();
   for (const secret of SECRETS) await rotate(secret, { deadlineMs: hub.clock.now() + 9 * HOUR_MS });
   await notify();
   machines[0].program = { state: 'lost', cause: 'exited with status 3' };

@@ -2,6 +2,7 @@
 import { type Cause, causesOf } from '@rollcall/core/internal/causes';
 import { dependentId } from '@rollcall/core/internal/dependents';
 import { type Fault, healingTimeMs } from '@rollcall/core/internal/faults';
+import { mayStillReturn } from '@rollcall/core/internal/restarts';
 import { isRehearsal, isRunning, serviceId } from '@rollcall/core/rotation';
 import type { HostInstance } from '../../fleet/restarts/instances.ts';
 import type { Using } from '../../hub.ts';
@@ -62,9 +63,10 @@ function keyOf({ secret, fault, name }: TimedFault): string {
   return `${FAULT_KEY}${secret} ${fault}${fault === 'token_file' ? '' : ` ${name}`}`;
 }
 
-/** Notices about programs that did not come back from a restart. They go out at once, in every phase and rehearsal. */
-export function describeFailedRestarts({ restartTurns }: Using<'evidence'>): Notice[] {
-  return restartTurns.listFailed().slice(0, NOTICES_PER_ROUND).map(toRestartNotice);
+/** Notices about programs that did not come back from a restart, in every phase and rehearsal. */
+export function describeFailedRestarts({ restartTurns, clock }: Using<'evidence'>): Notice[] {
+  const due = restartTurns.listFailed().filter((instance) => !mayStillReturn(instance, clock.now()));
+  return due.slice(0, NOTICES_PER_ROUND).map(toRestartNotice);
 }
 
 function toRestartNotice(instance: HostInstance): Notice {
