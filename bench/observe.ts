@@ -48,6 +48,8 @@ export function benchObserve(hosts = 10_000, windowMs = 60_000, monitoring = [fa
         const first = await connect(workspace, idleDir, idleSecrets, run);
         const second = await connect(workspace, rotatingDir, rotatingSecrets, run);
         const costs = await Promise.all([first.measure(), second.measure()]);
+        // Two fleets can keep two cores so busy that an operator's request times out.
+        await first.end();
         for (const { secret } of rotatingSecrets.filter(isRotating)) await assertWaiting(second.hub, secret);
         return costs;
       });
@@ -77,7 +79,7 @@ async function connect(
   seeded: string,
   secrets: readonly SeededSecret[],
   run: Run,
-): Promise<{ readonly hub: Replica; readonly measure: () => Promise<Cost> }> {
+): Promise<{ readonly hub: Replica; readonly measure: () => Promise<Cost>; readonly end: () => Promise<void> }> {
   const copy = join(workspace.dir, basename(seeded));
   await cp(seeded, copy, { recursive: true });
   const webhook = run.isMonitored && { webhookUrlFile: await openWebhook(workspace) };
@@ -96,7 +98,7 @@ async function connect(
     const [after, sent] = [await hub.ask('usage'), (await load.ask('count')) - sentBefore];
     return { cpuMs: (after.cpuMs - before.cpuMs) / sent, heartbeatsPerSecond: (1_000 * sent) / run.windowMs };
   };
-  return { hub, measure };
+  return { hub, measure, end: () => load.end().then(hub.end) };
 }
 
 /** Returns the file with the URL. */

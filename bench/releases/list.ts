@@ -50,7 +50,8 @@ async function prepare(workspace: Workspace, main: string): Promise<() => Promis
     version: 1,
     accept: [1],
   }));
-  const hub = await startSeededHub(workspace, main, HOSTS, [], secrets);
+  // Silent hosts go offline after three intervals, which would outdate all plans in the middle of a round.
+  const hub = await startSeededHub(workspace, main, HOSTS, ['--heartbeat', '60s'], secrets);
   const list = (): number => {
     const startMs = hub.cpuMs();
     const command = [main, 'secret', 'list', '--json', '--hub', `unix:${hub.operatorSocket}`];

@@ -72,11 +72,19 @@ function measure(main: string, size: number): Promise<number> {
       }
       await Promise.all(hosts.map(({ turn }) => turn));
     };
+    // Like an agent, a host does not make up for the heartbeats that it has missed while it waited for a response.
+    const waiting = new Set<TokenHost>();
+    const visitRegularly = async (host: TokenHost): Promise<void> => {
+      if (waiting.has(host)) return;
+      waiting.add(host);
+      await visit(host);
+      waiting.delete(host);
+    };
     let second = 0;
     const regular = setInterval(() => {
       second += 1;
       for (const [index, host] of hosts.entries())
-        if ((index + second) % INTERVAL_SECONDS === 0) visit(host).catch(() => undefined);
+        if ((index + second) % INTERVAL_SECONDS === 0) visitRegularly(host).catch(() => undefined);
     }, 1_000);
     workspace.atEnd(() => clearInterval(regular));
 
