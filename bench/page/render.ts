@@ -9,12 +9,13 @@ export type Row = readonly [measure: string, result: string, baseline: string];
 export type Table = Readonly<Record<string, readonly Row[]>>;
 
 export const PLOT_FILE = 'images/growth.svg';
+const PLACEHOLDER = /\{([\w.-]+)( unit)?\}/g;
 
 export function renderPage(page: string, tables: Readonly<Record<string, Table>>, run: Run): string {
   const needed = new Set(Object.values(tables).flatMap((table) => Object.keys(table)));
   const absent = [...needed].filter((name) => !run.results.some(({ benchmark }) => benchmark === name));
   if (absent.length > 0) throw new Error(`The run lacks ${absent.join(' ')}. ${HOW_TO_RUN}`);
-  let text = replacePart(page, 'run', describeRun(run));
+  let text = replacePart(page, 'run', describeRun(run, JSON.stringify(tables)));
   for (const [name, table] of Object.entries(tables)) text = replacePart(text, name, renderTable(table, run));
   return text;
 }
@@ -36,10 +37,12 @@ function replacePart(page: string, name: string, content: string): string {
   return page.replace(part, () => `${start}\n\n${content}\n\n${end}`);
 }
 
-/** Names every miss, also those without a row. */
-function describeRun(run: Run): string {
-  const problems = run.results
-    .filter(({ holds }) => !holds)
+/** Lists the misses that none of the `cells` shows. */
+function describeRun(run: Run, cells: string): string {
+  const shown = new Set(cells.matchAll(PLACEHOLDER).map(([, id]) => id));
+  const misses = run.results.filter(({ holds }) => !holds);
+  const others = misses
+    .filter(({ id }) => !shown.has(id))
     .map((result) => {
       const problem =
         whyUnmeasured(result) ?? `**missed** with ${format(result.value)} ${result.unit} (${boundOf(result)})`;
@@ -47,7 +50,8 @@ function describeRun(run: Run): string {
     });
   return [
     `The figures are ${kindOf(run)} from one run: ${setupOf(run)}.`,
-    problems.length === 0 ? 'Every bound holds.' : problems.join('\n'),
+    misses.length === 0 ? 'Every bound holds.' : `The run **misses ${misses.length}** of its bounds.`,
+    ...(others.length === 0 ? [] : ['The tables mark the misses, except:', others.join('\n')]),
     `![The hub's processor time for a rotation, by the size of the fleet](${PLOT_FILE})`,
   ].join('\n\n');
 }
@@ -68,7 +72,7 @@ function renderRow(benchmark: string, [measure, ...cells]: Row, { results }: Run
     used.push(result);
     return withUnit ? `${format(result.value)} ${result.unit}` : format(result.value);
   };
-  const filled = cells.map((cell) => cell.replaceAll(/\{([\w.-]+)( unit)?\}/g, fill));
+  const filled = cells.map((cell) => cell.replaceAll(PLACEHOLDER, fill));
   const unmeasured = used.map(whyUnmeasured).find((why) => why !== undefined);
   const bounds = used
     .filter((result) => boundOf(result) !== undefined)

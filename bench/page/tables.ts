@@ -95,6 +95,7 @@ const hub: Table = {
     ],
   ],
   heartbeat: [
+    ['Rate of full heartbeats', '{heartbeat.of_bare} times', 'a bare `node:https` server that parses the same body'],
     ["Heap per connected host, without OpenSSL's buffers", '{heartbeat.heap_per_host} bytes more', 'an empty hub'],
   ],
   scale: [

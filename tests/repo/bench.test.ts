@@ -64,6 +64,7 @@ describe('the performance page', () => {
     const text = render(results);
     expect(text).toContain(line);
     expect(text).toContain('two cores, Vault 2.0.1');
+    expect(text).not.toContain('- `a.time`');
     expect(text.includes('Every bound holds')).toBe(results.every(({ holds }) => holds));
     expect(render(results, text)).toBe(text);
   });
