@@ -39,7 +39,7 @@ function replacePart(page: string, name: string, content: string): string {
 
 /** Lists the misses that none of the `cells` shows. */
 function describeRun(run: Run, cells: string): string {
-  const shown = new Set(cells.matchAll(PLACEHOLDER).map(([, id]) => id));
+  const shown = new Set([...cells.matchAll(PLACEHOLDER)].map(([, id]) => id));
   const misses = run.results.filter(({ holds }) => !holds);
   const others = misses
     .filter(({ id }) => !shown.has(id))
