@@ -44,7 +44,8 @@ const everyCore = { maxWorkers: availableParallelism() + 2, sequence: { groupOrd
 const mostlyWaiting = { maxWorkers: availableParallelism() + 2, sequence: { groupOrder: 1 } };
 const oneAtATime = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 const onlyEachOther = { maxWorkers: 4, sequence: { groupOrder: 3 } };
-const twoAtATime = { maxWorkers: 2, sequence: { groupOrder: 4 } };
+/** A member of the field suite needs about a fifth of a core, so three of them run together. */
+const twoAtATime = { maxWorkers: 2, maxConcurrency: 3, sequence: { groupOrder: 4 } };
 
 const inSharedWorkers = {
   isolate: false,

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { it } from 'vitest';
 import { testedMembers } from '../../field/members.ts';
 import { root } from '../harness/child.ts';
 import { runTool } from '../harness/tool.ts';
@@ -14,8 +14,8 @@ const LIMIT_MS = 1_200_000;
 // Skipped without root, mmdebstrap and systemd-nspawn.
 it.skipIf(!canBootMachines).for(testedMembers.map(([name]) => name))(
   'rotates the secrets of %s under traffic',
-  { timeout: LIMIT_MS },
-  async (name, { onTestFinished }) => {
+  { timeout: LIMIT_MS, concurrent: true },
+  async (name, { expect, onTestFinished }) => {
     const dir = mkdtempSync(join(tmpdir(), 'rollcall-'));
     onTestFinished(() => rmSync(dir, { recursive: true }));
     await linkReleaseFiles(dir);
