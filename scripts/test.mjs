@@ -4,13 +4,12 @@
  * counts last. `npm run test:long` passes `--long`, which runs the type-aware lint and the long tests instead. A path or a
  * project runs only those tests.
  */
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** npm runs scripts in the folder of the package. */
 const root = process.cwd();
-const report = join(root, '.bootstrap', 'vitest.json');
 /** `.ci/run` locks this file while it installs the programs that the tests need. */
 const preparing = join(root, '.bootstrap', 'preparing');
 
@@ -20,17 +19,17 @@ const args = process.argv.slice(isLong ? 3 : 2);
 const selects = args.some(
   (arg, index) => arg.startsWith('--project') || !(arg.startsWith('-') || /^-[^=]*$/.test(args[index - 1] ?? '')),
 );
-const projects = selects ? [] : [isLong ? '--project=long*' : '--project=!long*'];
+const runs = (await selectProjects()).map((projects, index) => ({
+  projects: projects.map((name) => `--project=${name}`),
+  report: join(root, '.bootstrap', `vitest${index || ''}.json`),
+}));
 const reporters = [
   // The short tests print only their failures. The long ones take too long for that.
-  ...[
-    isLong ? 'default' : 'minimal',
-    'json',
-    './scripts/testing/file-times.ts',
-    './scripts/testing/report-skips.ts',
-  ].map((name) => `--reporter=${name}`),
-  `--outputFile.json=${report}`,
-];
+  isLong ? 'default' : 'minimal',
+  'json',
+  './scripts/testing/file-times.ts',
+  './scripts/testing/report-skips.ts',
+].map((name) => `--reporter=${name}`);
 /** It takes as long as all other checks together. */
 const longCheck = { title: 'type-aware lint', command: ['oxlint', '--type-aware', '--deny-warnings'] };
 const checks = [
@@ -42,37 +41,62 @@ const checks = [
 ];
 /** The type checkers are Go programs that keep most of what they allocate, so frequent collections only cost time. */
 const fewerCollections = { GOGC: '400', GOMEMLIMIT: '4GiB', ...process.env };
-const steps = [
-  ...(selects ? [] : isLong ? [longCheck] : checks).map((check) => ({ ...check, env: fewerCollections })),
-  { title: 'tests', command: ['vitest', 'run', ...reporters, ...projects, ...args] },
-];
 
 // `.ci/install-tools` puts programs there.
 process.env.PATH += `:/usr/sbin:/sbin:${join(root, '.bootstrap/tools/bin')}`;
 mkdirSync(join(root, '.bootstrap'), { recursive: true });
-rmSync(report, { force: true });
+for (const { report } of runs) rmSync(report, { force: true });
 
-for (const { title, command, env } of steps) {
-  const [program, ...options] = command;
-  if (program === 'vitest' && existsSync(preparing)) spawnSync('flock', [preparing, 'true']);
-  console.log(`=== ${title} (${program})`);
-  const bin = join(root, 'node_modules', '.bin', program);
-  const { status, signal, error } = spawnSync(bin, options, { cwd: root, env, stdio: 'inherit' });
-  if (status === 0) continue;
-  console.error(`\n=== FAILED: ${title} (${error?.message ?? signal ?? `exit ${status}`})`);
-  process.exitCode = 1;
-  break;
+for (const { title, command } of selects ? [] : isLong ? [longCheck] : checks) {
+  if (!(await passes(title, command, fewerCollections))) process.exit(1);
 }
+if (existsSync(preparing)) spawnSync('flock', [preparing, 'true']);
+const results = await Promise.all(
+  runs.map(({ projects, report }) =>
+    passes('tests', ['vitest', 'run', ...reporters, `--outputFile.json=${report}`, ...projects, ...args]),
+  ),
+);
 
 const counts = readCounts();
 if (counts !== undefined) console.log(`\n${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
-// Fail if no test ran, for example because of a mistyped filter.
-if (counts === undefined || counts.passed === 0) process.exitCode = 1;
+// Also fail if no test ran, for example because of a mistyped filter.
+if (results.includes(false) || counts === undefined || counts.passed === 0) process.exitCode = 1;
+
+/** Returns the projects of each Vitest run. The runs start together. */
+async function selectProjects() {
+  if (selects) return [[]];
+  if (!isLong) return [['!long*']];
+  if (process.env.ROLLCALL_SWEEP !== 'all') return [['long*']];
+  // Vitest runs one group of projects after another. In a run of its own, the simulator can use the idle time of all groups.
+  const { default: config } = await import('../vitest.config.ts');
+  const names = config.test.projects.map(({ test }) => test.name);
+  return [names.filter((name) => name.startsWith('long') && name !== 'long-sim'), ['long-sim']];
+}
+
+async function passes(title, [program, ...options], env = process.env) {
+  console.log(`=== ${title} (${program})`);
+  // Two runs that share a terminal would each redraw it, so they get pipes.
+  const stdio = runs.length > 1 ? 'pipe' : 'inherit';
+  const child = spawn(join(root, 'node_modules', '.bin', program), options, { cwd: root, env, stdio });
+  child.stdout?.pipe(process.stdout);
+  child.stderr?.pipe(process.stderr);
+  const failure = await new Promise((resolve) => {
+    child.once('error', ({ message }) => resolve(message));
+    child.once('close', (status, signal) => resolve(status === 0 ? undefined : (signal ?? `exit ${status}`)));
+  });
+  if (failure !== undefined) console.error(`\n=== FAILED: ${title} (${failure})`);
+  return failure === undefined;
+}
 
 function readCounts() {
   try {
-    const { numPassedTests, numFailedTests, numPendingTests, numTodoTests } = JSON.parse(readFileSync(report, 'utf8'));
-    return { passed: numPassedTests, failed: numFailedTests, skipped: numPendingTests + numTodoTests };
+    const reports = runs.map(({ report }) => JSON.parse(readFileSync(report, 'utf8')));
+    const sum = (key) => reports.reduce((total, report) => total + report[key], 0);
+    return {
+      passed: sum('numPassedTests'),
+      failed: sum('numFailedTests'),
+      skipped: sum('numPendingTests') + sum('numTodoTests'),
+    };
   } catch {
     return undefined;
   }

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { findSlowFiles } from '../../scripts/testing/slow-files.ts';
 import config from '../../vitest.config.ts';
 import { root } from './source-tree.ts';
@@ -13,12 +13,16 @@ const PROGRAMS = ['biome', 'oxlint', 'tsc', 'vitest'];
 let folder = '';
 
 beforeEach(() => {
+  vi.stubEnv('ROLLCALL_SWEEP', '');
   folder = mkdtempSync(join(tmpdir(), 'rollcall-test-command-'));
   mkdirSync(join(folder, 'node_modules/.bin'), { recursive: true });
   for (const program of PROGRAMS) fake(program, 'exit 0');
 });
 
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => {
+  vi.unstubAllEnvs();
+  rmSync(folder, { recursive: true, force: true });
+});
 
 describe('npm test', () => {
   it('runs every step in order and ends with one plain line of counts', () => {
@@ -88,6 +92,29 @@ describe('npm test', () => {
         ?.match(/--project\S*/g)
         ?.join(),
     ).toBe(project);
+  });
+
+  it.each([
+    ['nothing', 0],
+    ['long-sim', 1],
+    ['long-e2e', 1],
+  ])('runs a whole sweep of the simulator beside the other long tests, where %s fails', (failing, status) => {
+    vi.stubEnv('ROLLCALL_SWEEP', 'all');
+    const report = JSON.stringify({ numPassedTests: 7, numFailedTests: 0, numPendingTests: 1, numTodoTests: 0 });
+    fake(
+      'vitest',
+      `for _ in $(seq 100); do [ $(grep -c ^vitest calls) = 2 ] && together=yes && break; sleep 0.1; done
+       for arg; do case $arg in --outputFile*) echo '${report}' > "\${arg#*=}" ;; *=${failing}) exit 1 ;; esac; done
+       test "$together"`,
+    );
+    expect(run('--long')).toMatchObject({ status, lastLine: '14 passed, 0 failed, 2 skipped' });
+    const long = readFileSync(join(root, 'vitest.config.ts'), 'utf8').match(/(?<=name: ')long[\w-]*/g) ?? [];
+    expect(
+      calls()
+        .join(' ')
+        .match(/(?<=--project=)\S+/g)
+        ?.toSorted(),
+    ).toEqual(long.toSorted());
   });
 
   // Skipped on other systems, which have no flock.

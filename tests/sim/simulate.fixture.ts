@@ -4,12 +4,16 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { sweepsAll } from '../e2e/harness/sweep.ts';
 
-export const TIMEOUT: { readonly timeout: number } = { timeout: sweepsAll ? 3_600_000 : 1_800_000 };
+/** A whole sweep yields to the other tests for as long as they run, so its limit is an hour of processor time. */
+export const TIMEOUT: { readonly timeout: number } = { timeout: sweepsAll ? 0 : 1_800_000 };
+const LAUNCH = sweepsAll ? 'ulimit -t 3600; exec nice -n 19 "$@"' : 'exec "$@"';
 
 function run(program: string, args: readonly string[]): { status: number | null; output: string } {
   // Each worker loads and compiles the product, which only pays in a long run.
   const command = [join(import.meta.dirname, 'dist', program), ...args, '--workers', sweepsAll ? '2' : '1'];
-  const { status, stdout, stderr } = spawnSync(process.execPath, command, { encoding: 'utf8' });
+  const { status, stdout, stderr } = spawnSync('sh', ['-ec', LAUNCH, 'sh', process.execPath, ...command], {
+    encoding: 'utf8',
+  });
   return { status, output: stdout + stderr };
 }
 

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { sample } from '../../e2e/harness/sweep.ts';
-import { expectBugToBeCaught } from '../simulate.fixture.ts';
+import { sample, sweepsAll } from '../../e2e/harness/sweep.ts';
+import { expectBugToBeCaught, TIMEOUT } from '../simulate.fixture.ts';
 import type { Bug } from './bug.ts';
 import { bugs } from './table.ts';
 
@@ -42,6 +42,6 @@ const quickBugs = [
   'lost-promise',
 ];
 
-it.each(sample(quickBugs, 2))('catches %s within ten seeds', (name) => {
+it.each(sample(quickBugs, 2))('catches %s within ten seeds', sweepsAll ? TIMEOUT : {}, (name) => {
   expectBugToBeCaught(name, 10);
 });
