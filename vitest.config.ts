@@ -1,4 +1,4 @@
-/** `npm run test:long` runs the projects whose names begin with `long`, and `npm test` runs the others. `.ci/run` lists the long ones. */
+/** `npm run test:long` runs the projects whose names begin with `long`, and `npm test` runs the others. `.ci/run` and `scripts/test.mjs` list the long ones. */
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';

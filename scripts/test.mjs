@@ -19,7 +19,7 @@ const args = process.argv.slice(isLong ? 3 : 2);
 const selects = args.some(
   (arg, index) => arg.startsWith('--project') || !(arg.startsWith('-') || /^-[^=]*$/.test(args[index - 1] ?? '')),
 );
-const runs = (await selectProjects()).map((projects, index) => ({
+const runs = selectProjects().map((projects, index) => ({
   projects: projects.map((name) => `--project=${name}`),
   report: join(root, '.bootstrap', `vitest${index || ''}.json`),
 }));
@@ -63,14 +63,12 @@ if (counts !== undefined) console.log(`\n${counts.passed} passed, ${counts.faile
 if (results.includes(false) || counts === undefined || counts.passed === 0) process.exitCode = 1;
 
 /** Returns the projects of each Vitest run. The runs start together. */
-async function selectProjects() {
+function selectProjects() {
   if (selects) return [[]];
   if (!isLong) return [['!long*']];
   if (process.env.ROLLCALL_SWEEP !== 'all') return [['long*']];
   // Vitest runs one group of projects after another. In a run of its own, the simulator can use the idle time of all groups.
-  const { default: config } = await import('../vitest.config.ts');
-  const names = config.test.projects.map(({ test }) => test.name);
-  return [names.filter((name) => name.startsWith('long') && name !== 'long-sim'), ['long-sim']];
+  return [['long-slow', 'long-unit', 'long-e2e', 'long-alone', 'long-timed', 'long-packaged'], ['long-sim']];
 }
 
 async function passes(title, [program, ...options], env = process.env) {
