@@ -17,7 +17,6 @@ import { createFleet, type Fleet, type Ran } from '../harness/fleet.ts';
 import { hasMysql, startMysqlServer } from '../harness/mysql-server.ts';
 import { findPostgres, startPostgresServer } from '../harness/postgres-server.ts';
 import { findRedis, REDIS_PASSWORD, startRedisServer } from '../harness/redis-server.ts';
-import { firstOf } from '../harness/sweep.ts';
 import { HOST, hubFlags, IssuedSecret } from './issued-secret.ts';
 
 const [PASSWORD, ADMIN_PASSWORD] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')];
@@ -148,7 +147,7 @@ describe('agent issuer-setup', { timeout: 400_000 }, () => {
     await expectNewVersion('managed', url);
   });
 
-  it.for(firstOf((['mariadb', 'mysql'] as const).filter(hasMysql)))(
+  it.for((['mariadb', 'mysql'] as const).filter(hasMysql))(
     'gives the rights of the printed script at %s',
     async (flavor) => {
       const server = await startMysqlServer(flavor, flavor === 'mysql' ? { logins: ['app'] } : {});

@@ -152,7 +152,9 @@ async function withConnection<T>(
   const work = async (): Promise<T> => {
     // With LOCAL_FILES, a server could ask for files of this host.
     const safe = { disableEval: true, flags: ['-LOCAL_FILES'], jsonStrings: true, connectTimeout: 0 };
-    const connection = await shakeHands({ ...options, ...safe, host, port, stream });
+    // The driver must know that the stream is a Unix socket. There, MySQL takes a request for its public key as a wrong password.
+    const address = { host, port, ...(socket !== undefined && { socketPath: socket }) };
+    const connection = await shakeHands({ ...options, ...safe, ...address, stream });
     try {
       return await act(connection);
     } finally {
