@@ -118,3 +118,13 @@ it.each([
     text.split('').reduce((state, instance, seq) => noteInstance(state, instance, seq, true).state, noInstances);
   expect(isAhead(saw(own), saw(stored))).toBe(expected);
 });
+
+it('keeps the return of an agent when another replica still has the copy that replaced it', () => {
+  const stored = { current: { instance: 'copy', seq: 7 }, superseded: [{ instance: 'agent', seq: 11, returns: 6 }] };
+  const { kind, state: own } = noteInstance(stored, 'agent', 12, false);
+  expect(kind).toBe('returned');
+  expect([isAhead(own, stored), isAhead(stored, own)]).toEqual([true, false]);
+  // The other replica has received a heartbeat that this one has not.
+  expect(isAhead(own, noteInstance(stored, 'copy', 8, true).state)).toBe(false);
+  expect(isAhead(own, noteInstance(stored, 'agent', 13, true).state)).toBe(false);
+});

@@ -92,9 +92,12 @@ export function isAhead(own: InstanceState, stored: InstanceState): boolean {
   if (own.current === null) return false;
   if (stored.current === null) return true;
   if (own.current.instance === stored.current.instance) return own.current.seq > stored.current.seq;
-  return hasReplaced(own, stored.current) && !hasReplaced(stored, own.current);
+  const [knownHere, knownThere] = [findReplaced(own, stored.current), findReplaced(stored, own.current)];
+  if (knownHere === undefined) return false;
+  // After a return, each instance has replaced the other. The later state knows the last heartbeat of both.
+  return knownThere === undefined || (knownHere.seq >= stored.current.seq && own.current.seq > knownThere.seq);
 }
 
-function hasReplaced({ superseded }: InstanceState, { instance }: AgentInstance): boolean {
-  return superseded.some((former) => former.instance === instance);
+function findReplaced({ superseded }: InstanceState, { instance }: AgentInstance): AgentInstance | undefined {
+  return superseded.find((former) => former.instance === instance);
 }
