@@ -41,6 +41,8 @@ export class TokenLedger {
   readonly #ended = new Set<string>();
   /** The ids of rotations that have reached the phase `disable`, even if a restore has undone that. */
   readonly reachedDisable = new Set<string>();
+  /** By `secret version`: when a handover gave an expiry to the new version of a running rotation. */
+  readonly handedOverAtMs: Map<string, number> = new Map();
   /** By `secret version`: the expiry of the last `secret enable`, and when it left the database. */
   readonly #enables = new Map<string, { readonly untilMs: number; readonly removedMs: number }>();
   /** How far the hub's wall clock was set forward, and when. */

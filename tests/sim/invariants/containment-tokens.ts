@@ -3,7 +3,7 @@ import type { Call } from '../acts/callers.ts';
 import { ADOPT } from '../acts/restores.ts';
 import { applies } from '../exemptions.ts';
 import type { StoreSnapshot } from '../machines/store-snapshot.ts';
-import { enabledOf, referenceSets, runningOf } from '../reference-phases.ts';
+import { enabledOf, type ReferenceSets, referenceSets, runningOf } from '../reference-phases.ts';
 import { HUB, holds, type TokenLedger, tokenToSend } from '../token-ledger.ts';
 import type { World } from '../world.ts';
 import { assertThat, type Check } from './invariant.ts';
@@ -128,6 +128,7 @@ const assignmentsMatchPhase: Check = {
       // A host that no longer uses the token gets an empty assignment.
       if (!holds(after, secret, host) && accept === '[]') continue;
       const own = [false, true].map((hasEnded) => referenceSets(after, secret, hasEnded && mayEnd(after, secret)));
+      own.push(...setsAfterHandover(world, after, secret));
       // The trust record keeps versions out that a restored phase would assign.
       const trusted =
         own[0]?.accepts.filter(
@@ -143,6 +144,13 @@ const assignmentsMatchPhase: Check = {
     }
   },
 };
+
+/** A handover ends at its time, even if the hub has not left `planned` yet. */
+function setsAfterHandover({ hub }: World, snapshot: StoreSnapshot, secret: string): readonly ReferenceSets[] {
+  const [rotation, untilMs] = [runningOf(snapshot, secret), enabledOf(snapshot, secret)?.enabled_until ?? Infinity];
+  if (rotation?.phase !== 'planned' || hub.hub === undefined || hub.hub.clock.now() < untilMs) return [];
+  return [{ accepts: [rotation.from_version], sends: [rotation.from_version] }];
+}
 
 function inOrder(versions: readonly number[]): readonly number[] {
   return [...versions].sort((a, b) => a - b);

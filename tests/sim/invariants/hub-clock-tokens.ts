@@ -54,7 +54,12 @@ const deadlinesAreNeverExtended: Check = {
 
 /** A temporarily enabled version expires on time, even if the hub's job has not run yet. */
 const enabledTokensEnd: Check = {
-  onAnswered: (world, { request, hubNowMs }, { status }) => {
+  onCommit: ({ tokens, scheduler }, before, after) => {
+    for (const [key, { enabled_until: untilMs }] of after.tokenVersions)
+      if (untilMs !== null && before.tokenVersions.get(key)?.state === 'next')
+        tokens?.ledger.handedOverAtMs.set(key, scheduler.nowMs);
+  },
+  onAnswered: (world, { request, hubNowMs, nowMs }, { status }) => {
     const ledger = world.tokens?.ledger;
     if (ledger === undefined || status !== 200) return;
     for (const text of request.tokens) {
@@ -63,7 +68,9 @@ const enabledTokensEnd: Check = {
         known === undefined ? undefined : world.snapshot.tokenVersions.get(`${known.secret} ${known.version}`);
       if (row?.state !== 'disabled' || row.enabled_until === null) continue;
       world.coverage.note('an enabled version was accepted');
-      const isOver = hubNowMs >= row.enabled_until;
+      // As with a deadline, the cache may be from before the handover, when the version had no expiry.
+      const knownForMs = nowMs - (ledger.handedOverAtMs.get(`${row.secret} ${row.version}`) ?? -Infinity);
+      const isOver = hubNowMs >= row.enabled_until && knownForMs > world.cacheAgeMs;
       assertThat(
         !isOver,
         'hub clock',
