@@ -4,7 +4,7 @@ import { heal } from '../acts/faults.ts';
 import { Violation } from '../engine/scheduler.ts';
 import { listCallers } from './checks.ts';
 import { isIdle, pass } from './episodes.ts';
-import { command, hasHostAhead, start } from './operator.ts';
+import { command, hasHostAhead, overwriteMinority, start } from './operator.ts';
 import { offeredBy } from './secret-manager.ts';
 import { newestRotation, SECRET, type Site, textOf } from './site.ts';
 
@@ -31,8 +31,10 @@ async function settle(site: Site): Promise<void> {
   const { world } = site;
   // Long enough for a schedule to start its run a second time.
   await pass(world, 60_000);
-  if (!(await pass(world, LONGEST_MS, () => isIdle(site) && !hasHostAhead(world))))
-    await fail(site, 'a run does not end');
+  const ends = (): Promise<boolean> => pass(world, LONGEST_MS, () => isIdle(site) && !hasHostAhead(world));
+  let isOver = await ends();
+  if (!isOver && overwriteMinority(world)) isOver = await ends();
+  if (!isOver) await fail(site, 'a run does not end');
   await pass(world, CLEANUP_MS, () => findLeftover(site) === undefined);
 }
 

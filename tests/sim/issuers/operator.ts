@@ -1,4 +1,5 @@
-/** The operator of the issued credential, who follows the hub's hints and never overrides a refusal. */
+/** The operator of the issued credential, who follows the hub's hints. */
+import { RollcallError } from '@rollcall/core/errors';
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import { adoptFromHosts } from '@rollcall/hub/internal/simulator';
 import { endEnabledVersion, type Hub, showSecret } from '@rollcall/hub/parts';
@@ -50,11 +51,29 @@ function disableSecondVersion(site: Site): void {
   command(site.world, 'token disable', (hub) => endEnabledVersion(hub, SECRET, enabled.version, operator));
 }
 
-export function hasHostAhead({ agents, snapshot }: World): boolean {
-  return [...agents.values()].some(
+/** The hint of `tokens_unconfirmed`, if a lost version has reached at most half of the hosts. Returns whether it applies. */
+export function overwriteMinority(world: World): boolean {
+  const ahead = countHostsAhead(world);
+  if (!world.hasLostRecords || ahead === 0 || 2 * ahead > world.agents.size) return false;
+  const input = { secret: SECRET, reason: 'planned', exclude: [], deadlineMs: null, overwrite: true } as const;
+  command(world, 'rotation start --overwrite', (hub) =>
+    adoptFromHosts(hub, SECRET, {}, operator).catch((error: unknown) => {
+      if (!(error instanceof RollcallError) || error.code !== 'tokens_unconfirmed') throw error;
+      return rotations.start(hub, input, operator);
+    }),
+  );
+  return true;
+}
+
+export function hasHostAhead(world: World): boolean {
+  return countHostsAhead(world) > 0;
+}
+
+function countHostsAhead({ agents, snapshot }: World): number {
+  return [...agents.values()].filter(
     ({ host, applied }) =>
       (applied.get(SECRET)?.revision ?? 0) > (snapshot.tokenAssignments.get(`${SECRET} ${host}`)?.revision ?? 0),
-  );
+  ).length;
 }
 
 /** A key that a restore has lost can have the vendor's second place. The issuer cannot know that nobody uses it. */
