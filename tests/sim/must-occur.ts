@@ -240,7 +240,7 @@ const withWakeups: MustOccur = {
 };
 
 const withTurnover: MustOccur = {
-  minSeeds: 4,
+  minSeeds: 10,
   events: [
     'a sample was compared with all hosts',
     'a host left',
@@ -263,7 +263,7 @@ const withRestores: MustOccur = {
 };
 
 const withIssuers: MustOccur = {
-  minSeeds: 32,
+  minSeeds: 64,
   events: [
     ...['planned: done', 'planned: rolled_back', 'leak: done', 'rehearsal: rolled_back'].map((end) => `issued, ${end}`),
     ...['create', 'disable'].map((action) => `the vendor lost its answer to ${action}`),

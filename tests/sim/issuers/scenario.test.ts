@@ -9,7 +9,7 @@ it(
   "rotates a vendor's key, by command and on schedule, without cutting off a host or a store's reader",
   TIMEOUT,
   () => {
-    expectScenarioToPass('issuers', { sweep: 32 });
+    expectScenarioToPass('issuers', { sweep: 64 });
   },
 );
 
