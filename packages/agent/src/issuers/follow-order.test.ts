@@ -95,6 +95,17 @@ it.each([0, 1, 2, 3, 4, 5, 6])(
   },
 );
 
+it('offers a working key after a canceled request, wherever the agent is killed', async () => {
+  for (let [crashAt, last] = [0, 0]; crashAt <= last; crashAt += 1) {
+    const { keys, once, follow, effects } = createWorld(crashAt);
+    await once(orderOf({ 'old-key': 'working' }, 'canceled'));
+    await once(orderOf({ 'old-key': 'working' }));
+    const { created = '' } = await follow(orderOf({ 'old-key': 'working' }, 'next'));
+    expect(Object.fromEntries(keys)).toEqual({ 'old-key': true, [created]: true });
+    last ||= effects();
+  }
+});
+
 it.each([false, true])('disables the only working key only after a leak: %s', async (isUrgent) => {
   const { keys, follow } = createWorld();
   await follow(orderOf({ 'old-key': 'disabled', 'broken-key': 'working' }, null, isUrgent));

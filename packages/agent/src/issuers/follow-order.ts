@@ -80,6 +80,7 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
     await step(`test the lost ${nameOfLost(lost)}`, () => testLost(issuer, journal, lost));
   for (const one of order.versions.filter(({ goal, id }) => goal === 'destroyed' && !journal.destroyed.includes(id)))
     await step(`destroy version ${one.version}`, () => destroy(pass, one));
+  if (journal.pending?.isUnwanted && isClear()) await step('destroy the unused credential', () => destroyPending(pass));
   if (order.request !== null && isClear()) await step('make room', () => destroyReplaced(pass));
   const created = isClear() ? await step('create', () => create(pass)) : undefined;
   await testLive(pass);
@@ -305,12 +306,20 @@ async function create(pass: Pass): Promise<string | undefined> {
   const attempt = { ...journal.pending, ...(order.isLeak === true && { isLeak: true }) };
   const value = attempt.value ?? (await changes.create(current, attempt));
   if (keep.map(secretOf).includes(secretOf(value))) throw new Error('the result is the current credential');
-  journal.pending = { ...journal.pending, value };
+  journal.pending = { ...journal.pending, value, ...(request === null && { isUnwanted: true }) };
   await save();
   if (request !== null) return value;
-  await changes.destroy(value, { keep, isUrgent: false });
-  journal.pending = undefined;
+  await destroyPending(pass);
   return undefined;
+}
+
+async function destroyPending(pass: Pass): Promise<void> {
+  const { issuer, journal, save } = pass;
+  const value = journal.pending?.value;
+  // An earlier pass may have failed to store `isUnwanted`.
+  await save();
+  if (value !== undefined) await issuer.changes?.destroy(value, { keep: valuesInUse(pass), isUrgent: false });
+  journal.pending = undefined;
 }
 
 async function assertWorks(pass: Pass, { id, goal, value = '' }: OrderedVersion): Promise<void> {

@@ -5,11 +5,19 @@ import type { IssuerCaller } from '@rollcall/core/issuers';
 import type { Random } from '@rollcall/core/ports';
 import type { Attempt, OwnRefusal, ServerFiles, UsageCursor } from './issuer.ts';
 
+/** A credential that may exist, and that the hub has not confirmed. */
+interface Pending extends Attempt {
+  /** The value that it follows. */
+  readonly after: string;
+  readonly value?: string;
+  /** It may already be destroyed, so no later request gets it. */
+  readonly isUnwanted?: true;
+}
+
 export interface Journal {
   /** Tells the issuer's own logins from those of callers. */
   readonly mark: string;
-  /** A credential that may exist, and that the hub has not confirmed. `after` is the value that it follows. */
-  pending?: (Attempt & { readonly after: string; readonly value?: string }) | undefined;
+  pending?: Pending | undefined;
   /** By the id of the version. The hub forgets a value before the issuer destroys it. */
   readonly values: Record<string, string>;
   /** A newer version may have the same login, so even a restored hub cannot make the issuer touch these again. */
