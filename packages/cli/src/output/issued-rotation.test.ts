@@ -34,6 +34,17 @@ it.each([
   expect(stdout.includes('Jobs stop.')).toBe(hasWarning);
 });
 
+it('shows the fix of a blocker before the warnings of the issuer', async () => {
+  const since = done.rotation.startedAt;
+  const showRotation = {
+    ...token({ phase: 'observe' }),
+    issuer: { ...issuer, warnings: ['Jobs stop.'] },
+    blockers: [{ who: 'web-1/api', code: 'old_version_used', version: 1, address: '10.0.0.7', since }],
+  };
+  const { stdout } = await transcript(['rotation', 'status', 'db'], { answers: { showRotation } });
+  expect(stdout).toMatch(/service connect.*Jobs stop\./s);
+});
+
 it('says that a leaked token sends heartbeats, and a leaked login does not', () => {
   const verdictFor = (status: RotationStatus) =>
     attackerFacts({ ...status, verifyUntil: '2030-01-01T00:00:00Z' }, 0).find(

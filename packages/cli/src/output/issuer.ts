@@ -10,19 +10,26 @@ export function formatIssuer(issuer: IssuerRow | undefined, view: View, prefix =
   return issuer.problem === undefined ? [summary] : [summary, ['', { text: issuer.problem, paint: view.style.warn }]];
 }
 
-/** What needs no fix: the leg of a rotation, what the issuer waits for, and its warnings. */
-export function formatIssuerNotes(
-  { issuer, rotation, leg }: Partial<Pick<RotationStatus, 'issuer' | 'rotation' | 'leg'>>,
-  view: View,
-): [string, Cell][] {
+type Issued = Partial<Pick<RotationStatus, 'issuer' | 'rotation' | 'leg'>>;
+
+/** What needs no fix. */
+export function formatIssuerNotes(issued: Issued, view: View): [string, Cell][] {
+  return [...formatIssuerProgress(issued), ...formatIssuerWarnings(issued, view)];
+}
+
+/** The leg of a rotation, and what the issuer waits for. */
+export function formatIssuerProgress({ issuer, rotation, leg }: Issued): [string, Cell][] {
   const notes: [string, Cell][] = [];
   const course = rotation && leg && describeLeg({ rotation, leg });
   if (course !== undefined) notes.push(['leg', course]);
   if (issuer?.waitsFor !== undefined) notes.push(['waiting', issuer.waitsFor]);
-  // They are about the next rotation, and would read like a fault of this one.
-  if (rotation?.phase === 'done' && leg !== undefined) return notes;
-  for (const text of issuer?.warnings ?? []) notes.push(['warning', { text, paint: view.style.warn }]);
   return notes;
+}
+
+export function formatIssuerWarnings({ issuer, rotation, leg }: Issued, view: View): [string, Cell][] {
+  // They are about the next rotation, and would read like a fault of this one.
+  if (rotation?.phase === 'done' && leg !== undefined) return [];
+  return (issuer?.warnings ?? []).map((text) => ['warning', { text, paint: view.style.warn }]);
 }
 
 /** A rotation is done only after the issuer has seen the old version refused, unless an operator excluded the issuer. */

@@ -19,7 +19,7 @@ import { unverifiedOf } from '../legacy/old-hubs.ts';
 import { formatLikelyKey } from './declaration.ts';
 import { formatHostsAhead } from './hosts-ahead.ts';
 import { formatInnerTokens } from './inner-tokens.ts';
-import { formatIssuer, formatIssuerNotes, isRefusedAtIssuer } from './issuer.ts';
+import { formatIssuer, formatIssuerProgress, formatIssuerWarnings, isRefusedAtIssuer } from './issuer.ts';
 import { formatOldUses } from './old-uses.ts';
 import { formatReverted, formatUnconfirmed } from './old-versions.ts';
 import { formatFields, formatNames, type View, wrap } from './page.ts';
@@ -79,7 +79,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
   const { rotation } = status;
   return [
     ...wrap(headlineOf(status), view.width).map(view.style.bold),
-    ...formatFields([...fields, ...formatIssuerNotes(status, view), ...reportField(rotation)], view),
+    ...formatFields([...fields, ...formatIssuerProgress(status), ...reportField(rotation)], view),
     ...formatHostsAhead(rotation.secret, status, view),
     ...(isAdvancing(rotation.phase) ? formatLikelyKey(rotation.secret, status, view) : []),
     ...formatVerdict(status, view, detail),
@@ -94,6 +94,7 @@ function formatPage(answer: RotationStatus, fields: readonly Field[], view: View
     ),
     ...formatReverted(status.reverted, view),
     ...formatRefusedCallers(rotation.secret, status.refusedCallers, view),
+    ...formatFields(formatIssuerWarnings(status, view), view, 0),
   ];
 }
 
