@@ -149,7 +149,7 @@ function fixFiles(text: string, targets: readonly string[]): Fix[] {
 
 function fixHash({ secret }: Secret, hash: string): Fix {
   return {
-    text: `A program that checks this hash will refuse the next version, and no rotation waits for it. Managed files do not rewrite hashes. Copy the file to TEMPLATE, with {{send | ${hash}}} in place of the hash. Start the program like this, with {template} in place of the file's path, and then dismiss the file.`,
+    text: `A program that checks this hash will refuse the next version, and no rotation waits for it. Managed files do not rewrite hashes. Copy the file to TEMPLATE, with {{send | ${hash}}} in place of the hash. Start the program like this, with {template} in place of the file's path, and then dismiss the file. For Basic authentication, add --basic-user USER. For a unit, follow docs/guides/connect-a-service.md#if-it-stores-a-hash.`,
     commands: [`rollcall run --secret ${secret} --template TEMPLATE --listen ADDRESS --to NEW_PORT -- PROGRAM`],
   };
 }
