@@ -43,4 +43,17 @@ it('gives the new version to healthy hosts only', { timeout: 400_000 }, async ()
   await fleet().waitUntil('the list is done', isDone, PATIENTLY);
   expect(read('web-healthy', 'accept')).not.toContain(leaked);
   expect(read('web-intruder', 'accept')).toBe(leaked);
+
+  await rollcall(0, 'host unban web-stolen');
+  await rollcall(0, `host rejoin web-stolen --token-out ${pathOf('rejoin.token')}`);
+  fleet().startAgent('reinstalled', '--join', pathOf('rejoin.token'), '--host', 'web-stolen');
+  const isActive = async () =>
+    (await fleet().ask<{ host: { status: string } }>('GET', '/v1/hosts/web-stolen')).host.status === 'active';
+  await fleet().waitUntil('the reinstalled machine has joined', isActive, PATIENTLY);
+  const repeated = await rollcall(3, 'host compromised web-stolen --yes');
+  expect(repeated).toMatch(/NOT\s+lock\s+out.*rollcall host compromised web-stolen --again/s);
+  expect(await isActive()).toBe(true);
+  const second = await rollcall(0, 'host compromised web-stolen --again --others trust --yes');
+  expect(second).toContain('Locked out web-stolen.');
+  expect(await isActive()).toBe(false);
 });

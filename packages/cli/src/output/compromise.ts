@@ -29,6 +29,7 @@ export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view
     lines.length === 0 ? [] : [view.style.bold(title), ...lines];
   const rejoined = `${host} has joined again since the last report, and this reports the new machine. To finish the earlier list instead, use --done, --trust or --evict.`;
   const unknown = `The hub does not know ${host}. Check the spelling: this assumes that it joined a pool after the restored backup.`;
+  const subject = answer.isSpared === true ? `the earlier ${host}` : host;
   const blocks = [
     answer.isUnknown === true ? wrap(unknown, view.width).map(view.style.warn) : [],
     answer.hasRejoined === true ? wrap(rejoined, view.width).map(view.style.warn) : [],
@@ -62,9 +63,19 @@ export function formatCompromise(answer: CompromiseAnswer, isPlan: boolean, view
       'Done:',
       firstOf(done, ({ id, text }) => indented(`${id}: ${text}`, view, 2)),
     ),
-    done.length === items.length ? [`Rollcall knows of nothing else to replace for ${host}.`] : [],
+    done.length === items.length ? [`Rollcall knows of nothing else to replace for ${subject}.`] : [],
+    answer.isSpared === true ? formatSpared(answer, view) : [],
   ];
   return blocks.filter((lines) => lines.length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));
+}
+
+function formatSpared({ host, reportedAt }: CompromiseRow, view: View): string[] {
+  const text = `This continues the report of ${formatInstant(reportedAt, view.nowMs)}. It does NOT lock out the machine that has joined as ${host} since, or replace what that machine knows.`;
+  return [
+    ...wrap(text, view.width).map(view.style.warn),
+    'If that machine is compromised too, run:',
+    `  rollcall host compromised ${host} --again`,
+  ];
 }
 
 /** Shows every host, because `--others` decides for all of them. */

@@ -6,6 +6,7 @@ import {
   type Item,
   idOf,
   isOpen,
+  isReported,
   itemKinds,
   type Join,
   type Knowledge,
@@ -26,11 +27,21 @@ export function hasDecisions({ trust = [], evict = [], done = [] }: Decisions): 
   return trust.length + evict.length + done.length > 0;
 }
 
-/** Working through an open list must not evict the reinstalled machine. Anything else reports that machine too. */
-export function isNewReport(stored: Compromise | undefined, incarnation: number, decisions: Decisions): boolean {
+/**
+ * `again` says whether the request is about a machine that has joined under the id since the last report. Clients from
+ * before 0.6 do not say, and expect that machine to be locked out, unless they work through an open list.
+ */
+export function isNewReport(
+  stored: Compromise | undefined,
+  incarnation: number,
+  decisions: Decisions,
+  again?: boolean,
+): boolean {
   if (stored === undefined) return true;
+  if (again === true) return incarnation !== stored.incarnation;
   const request = stored.items.find((item) => item.kind === 'report' && isOpen(item));
   if (request !== undefined) return decisions.done?.includes(idOf(request)) !== true;
+  if (again === false && isReported(stored)) return false;
   const isFollowUp = stored.items.some(isOpen) && hasDecisions(decisions);
   return incarnation > stored.incarnation && !isFollowUp;
 }

@@ -28,6 +28,11 @@ export type CompromiseRow = Static<typeof compromiseRow>;
 
 const compromiseBody = Type.Object({
   dryRun: Type.Optional(Type.Boolean()),
+  /**
+   * If a machine has joined under this id since the last report, `true` reports it, and `false` continues that report.
+   * By default, only a request that decides about an open list continues.
+   */
+  again: Type.Optional(Type.Boolean()),
   /** From when the intruder may have had the host. By default, from its first join. */
   since: Type.Optional(time()),
   /** How long each secret keeps its old version once it can be rotated. */
@@ -45,6 +50,10 @@ const compromiseAnswer = revocation(
     windowMs: Type.Integer(),
     /** In a dry run: the host has joined again since an earlier report. */
     hasRejoined: Type.Optional(Type.Boolean()),
+    /** A machine has joined under this id since `reportedAt`, and the request leaves it and its secrets alone. */
+    isSpared: Type.Optional(Type.Boolean()),
+    /** Only `again: false` has spared that machine: the request decides nothing about an open list. */
+    mayMeanNewMachine: Type.Optional(Type.Boolean()),
     /** In a dry run: the hub has no record of the host, but a restore may have lost it. */
     isUnknown: Type.Optional(Type.Boolean()),
     /** What the request did, or would do. */

@@ -1,5 +1,5 @@
 /** `rollcall host compromised`. */
-import { isRollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseHostId } from '@rollcall/core/keys';
 import { routes } from '@rollcall/protocol';
 import type { CompromiseAnswer, CompromiseBody } from '@rollcall/protocol/internal/compromises';
@@ -10,6 +10,7 @@ import { durationOption, pastOption } from '../../time-option.ts';
 import { type Context, defineVerb, type Verb, yesOption } from '../../verb.ts';
 
 interface Options {
+  readonly again?: boolean;
   readonly since?: string;
   readonly deadline?: string;
   readonly trust?: readonly string[];
@@ -24,7 +25,7 @@ export const compromised: Verb = defineVerb<Options>({
   usage: 'compromised <host>',
   summary: 'Lock out a stolen host, and replace what it knew',
   details:
-    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. Safe to repeat until the host is reinstalled: then it reports the new machine. Exits 3 while a rotation waits for you.',
+    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. A repeat continues the same report, and only --again locks out a machine that has rejoined since. Exits 3 while a rotation waits for you, or if the host has rejoined and you decide nothing about an open list.',
   examples: [
     'rollcall host compromised web-2 --dry-run',
     'rollcall host compromised web-2 --since 3d --deadline 1h',
@@ -38,6 +39,7 @@ export const compromised: Verb = defineVerb<Options>({
     { flags: '--evict <host...>', description: 'listed hosts to lock out too' },
     { flags: '--others <decision>', description: 'decide for all other listed hosts', choices: ['trust', 'evict'] },
     { flags: '--done <item...>', description: 'mark these items as done' },
+    { flags: '--again', description: 'report the machine that has rejoined since the last report' },
     { flags: '--dry-run', description: 'show the list, and change nothing' },
     yesOption,
   ],
@@ -45,6 +47,7 @@ export const compromised: Verb = defineVerb<Options>({
     const host = parseHostId(id);
     const { since, deadline, trust = [], evict = [], others, done = [] } = options;
     const body = {
+      again: options.again === true,
       ...(since !== undefined && { since: await pastOption('--since', since, context.hubTimeMs) }),
       ...(deadline !== undefined && { windowMs: durationOption('--deadline', deadline) }),
       trust: trust.map(parseHostId),
@@ -59,6 +62,7 @@ export const compromised: Verb = defineVerb<Options>({
       body[others] = [...body[others], ...listUndecided(plan).map(({ name }) => name)];
       plan = await send(true);
     }
+    if (body.again) assertReportsAgain(plan);
     const verifiers = await formatVerifiers(context, plan);
     const shown = [...formatCompromise(plan, true, context.view), ...verifiers];
     if (options.dryRun === true) return { json: plan, text: shown };
@@ -72,9 +76,20 @@ export const compromised: Verb = defineVerb<Options>({
     const isHeldUp = answer.items.some(
       ({ kind, state }) => state === 'waiting' || (state === 'open' && (kind === 'secret' || kind === 'host')),
     );
-    return { json: answer, text: formatCompromise(answer, false, context.view), exit: isHeldUp ? 3 : 0 };
+    // A script that reports a second intrusion must not take this for a lockout.
+    const exit = isHeldUp || answer.mayMeanNewMachine === true ? 3 : 0;
+    return { json: answer, text: formatCompromise(answer, false, context.view), exit };
   },
 });
+
+/** A hub from before 0.6 ignores `again`, and takes a request with decisions as part of the earlier report. */
+function assertReportsAgain({ host, isSpared, hasRejoined, changes }: CompromiseAnswer): void {
+  if (isSpared !== undefined || hasRejoined === true || changes.evicted.includes(host)) return;
+  throw new RollcallError('usage', {
+    reason: 'the hub is too old for --again, so nothing was changed',
+    hint: `Run \`rollcall host compromised ${host}\` without other options.`,
+  });
+}
 
 /** Probes send each new token to the verifiers, and one of them may run on the compromised host. */
 async function formatVerifiers(context: Context, { items }: CompromiseAnswer): Promise<string[]> {

@@ -319,6 +319,29 @@ it('leaves a reinstalled host alone while the list is finished, and can report i
   expect(await report({ dryRun: true })).toMatchObject({ hasRejoined: true, changes: { evicted: ['web-2'] } });
 });
 
+it.each([
+  ['open', []],
+  ['finished', ['pool-token:web', 'secret:api']],
+])('continues a list that is %s, and locks out the reinstalled host only on request', async (_state, done) => {
+  const { reportedAt } = await report({ again: false, done });
+  await hub.wall.advance(MINUTE_MS);
+  await unbanHost(hub, 'web-2', operator);
+  const reinstalled = createTestHost('web-2');
+  await reinstalled.rejoin(hub);
+  const continued = { reportedAt, changes: NOTHING, isSpared: true, mayMeanNewMachine: true };
+  for (const dryRun of [true, false]) expect(await report({ again: false, dryRun })).toMatchObject(continued);
+  const decided = await report({ again: false, trust: ['web-1'] });
+  expect(decided).toMatchObject({ ...continued, mayMeanNewMachine: done.length > 0 });
+  const since = toTime(hub.clock.now());
+  expect(await codeOf(report({ again: false, since }))).toBe('usage');
+  expect(await codeOf(reinstalled.heartbeat(hub))).toBe('done');
+
+  const second = await report({ again: true, since, trust: ['web-1'] });
+  expect(second).toMatchObject({ reportedAt: since, isSpared: false, changes: { evicted: ['web-2'] } });
+  expect(await codeOf(reinstalled.heartbeat(hub))).toBe('unauthenticated');
+  expect((await report({ again: true })).changes).toEqual(NOTHING);
+});
+
 it('shows a damaged list, and replaces it', async () => {
   await joinNew(hub, 'plain');
   await report({}, 'plain');

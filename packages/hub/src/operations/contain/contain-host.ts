@@ -43,6 +43,7 @@ interface Plan {
   readonly planned: Compromise;
   readonly isNew: boolean;
   readonly isUnknown: boolean;
+  readonly spared: Pick<CompromiseAnswer, 'isSpared' | 'mayMeanNewMachine'>;
   readonly facts: Facts;
   readonly changes: CompromiseAnswer['changes'];
 }
@@ -58,7 +59,13 @@ export async function containHost(
   // Throws until all hosts are loaded. The list would otherwise lack their stores.
   hub.registry.entries();
   if (body.dryRun === true) {
-    const { stored, isNew, isUnknown, planned, facts, changes } = await readPlan(hub, hub.db, host, body, actor);
+    const { stored, isNew, isUnknown, spared, planned, facts, changes } = await readPlan(
+      hub,
+      hub.db,
+      host,
+      body,
+      actor,
+    );
     const isBack = stored !== undefined && (stored.incarnation >= 0 || hub.registry.get(host)?.status === 'active');
     const again = isNew && isBack && { hasRejoined: true };
     return {
@@ -66,16 +73,17 @@ export async function containHost(
       windowMs: planned.windowMs,
       changes,
       ...again,
+      ...spared,
       ...(isUnknown && { isUnknown }),
     };
   }
-  const { planned, changes } = await commitChange(hub, async (tx) =>
+  const { planned, spared, changes } = await commitChange(hub, async (tx) =>
     applyPlan(hub, tx, await readPlan(hub, tx, host, body, actor), actor),
   );
   hub.nudgeRotation();
   const rotated = await continueCompromise(hub, planned, actor);
   const row = await showCompromise(hub, (await compromises.find(hub.db, hub.vault, host)) ?? planned);
-  return { ...row, windowMs: planned.windowMs, changes: { ...changes, rotated } };
+  return { ...row, ...spared, windowMs: planned.windowMs, changes: { ...changes, rotated } };
 }
 
 function assertTimes({ settings, clock }: Deps, { windowMs, since }: CompromiseBody): void {
@@ -93,7 +101,9 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
   const row = await awaitOrUnreadable(findHost(db, hub.vault, host));
   const isUnknown = row === undefined && found === undefined && !(await wasKnown(hub, db, host));
   const { incarnation = 0, banned = 0 } = typeof row === 'object' ? row : {};
-  const isNew = isNewReport(stored, incarnation, body);
+  const isNew = isNewReport(stored, incarnation, body, body.again);
+  const isSpared = !isNew && stored !== undefined && stored.incarnation >= 0 && incarnation > stored.incarnation;
+  const mayMeanNewMachine = isSpared && isNewReport(stored, incarnation, body);
   const poolTokens = await readPoolTokens(hub, db);
   // After a restore, the hub's time may be before the report that it has lost.
   const reportedAtMs = Math.max(hub.clock.now(), stored?.reportedAtMs ?? 0);
@@ -104,6 +114,12 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
       : openCompromise({ ...report, ...(await findWaysIn(hub, db, host)) }, stored?.items ?? [], poolTokens);
   if (isUnknown && !(await mayBeLost(hub, db, base))) throw new RollcallError('host_unknown', { host });
   const sinceMs = body.since === undefined ? base.sinceMs : parseInstant(body.since);
+  // The time of a second intrusion would take every undecided host off the first list.
+  if (mayMeanNewMachine && body.since !== undefined && sinceMs > base.reportedAtMs)
+    throw new RollcallError('usage', {
+      reason: `--since is after the last report of ${host}, so nothing was changed`,
+      hint: 'To lock out the machine that has joined since, add --again. To continue that report, leave out --since.',
+    });
   const dated = { ...base, sinceMs, windowMs: body.windowMs ?? base.windowMs };
   const listed = addSuspects(dated, await listJoins(hub, db, dated));
   const named = new Set(body.evict);
@@ -117,14 +133,14 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
   const planned = planCompromise(listed, facts, { ...body, trust }, actor.id);
   const ways = isNew ? planned.ways : [];
   const changes = {
-    evicted: [...(banned === 0 && (isNew || !hasDecisions(body)) ? [host] : []), ...suspects],
+    evicted: [...(banned === 0 && !isSpared && (isNew || !hasDecisions(body)) ? [host] : []), ...suspects],
     revokedPoolTokens: ways.flatMap((way) =>
       way.method === 'pool-token' && way.closedAtMs === undefined && poolTokens.get(way.pool)?.length ? [way.pool] : [],
     ),
     revokedJoinTokens: (await listInvited(hub, db, ways)).filter((id) => id !== host),
     rotated: listDueSecrets(planned, facts).map(({ name }) => name),
   };
-  return { stored, planned, isNew, isUnknown, facts, changes };
+  return { stored, planned, isNew, isUnknown, spared: { isSpared, mayMeanNewMachine }, facts, changes };
 }
 
 /** The rows of a pool's host are deleted a week after it has left. */
