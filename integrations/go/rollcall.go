@@ -59,7 +59,7 @@ type Rollcall struct {
 	readAt  time.Time
 	canRead bool
 	// Not yet reported: how often each caller used each version.
-	uses        map[use]int
+	uses        map[use]tally
 	isReporting bool
 	// Open streams. Every request is one, and a slice changes faster than a map.
 	streams    []*stream
@@ -97,6 +97,18 @@ type acceptedToken struct {
 	padded  []byte
 }
 
+// tally has the number of requests, and the times of the first and the last one since clockStart.
+type tally struct {
+	count       int
+	first, last time.Duration
+}
+
+// Uses have times on a monotonic clock, so that a late report does not change their order.
+var (
+	clockStart = time.Now()
+	clockID    = fmt.Sprintf("%x-%x", os.Getpid(), clockStart.UnixNano())
+)
+
 type use struct {
 	version   int
 	source    netip.Addr
@@ -124,7 +136,7 @@ var errEnded = errors.New("rollcall: the token of this request is no longer acce
 // Open reads the tokens, and fails if the file is missing or invalid. The directory is the path of the token file in
 // the agent's configuration.
 func Open(directory string) (*Rollcall, error) {
-	r := &Rollcall{path: filepath.Join(directory, "tokens.json"), canRead: true, uses: map[use]int{}}
+	r := &Rollcall{path: filepath.Join(directory, "tokens.json"), canRead: true, uses: map[use]tally{}}
 	if err := r.read(); err != nil {
 		return nil, fmt.Errorf("rollcall: %w", err)
 	}
@@ -403,18 +415,27 @@ func isWithin(address netip.Addr, networks []netip.Prefix) bool {
 func (r *Rollcall) count(one use) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	r.add(one, 1)
+	at := time.Since(clockStart)
+	r.add(one, tally{count: 1, first: at, last: at})
 	if !r.isReporting {
 		r.isReporting = true
 		go r.report()
 	}
 }
 
-func (r *Rollcall) add(one use, count int) {
-	if len(r.uses) >= maxWaitingUses && r.uses[one] == 0 {
+func (r *Rollcall) add(one use, more tally) {
+	if len(r.uses) >= maxWaitingUses && r.uses[one].count == 0 {
 		one = use{version: one.version}
 	}
-	r.uses[one] += count
+	sum := r.uses[one]
+	if sum.count == 0 || more.first < sum.first {
+		sum.first = more.first
+	}
+	if more.last > sum.last {
+		sum.last = more.last
+	}
+	sum.count += more.count
+	r.uses[one] = sum
 }
 
 // report runs until everything is reported. The first use is sent at once, those that follow once a second.
@@ -427,8 +448,8 @@ func (r *Rollcall) report() {
 		isDone := socket == "" || post(socket, uses)
 		if !isDone {
 			r.mutex.Lock()
-			for one, count := range uses {
-				r.add(one, count)
+			for one, sum := range uses {
+				r.add(one, sum)
 			}
 			r.mutex.Unlock()
 		}
@@ -438,15 +459,15 @@ func (r *Rollcall) report() {
 	}
 }
 
-func (r *Rollcall) takeUses() (uses map[use]int, socket string) {
+func (r *Rollcall) takeUses() (uses map[use]tally, socket string) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	uses = map[use]int{}
-	for one, count := range r.uses {
+	uses = map[use]tally{}
+	for one, sum := range r.uses {
 		if len(uses) == usesPerReport {
 			break
 		}
-		uses[one] = count
+		uses[one] = sum
 		delete(r.uses, one)
 	}
 	r.isReporting = len(uses) > 0
@@ -454,18 +475,21 @@ func (r *Rollcall) takeUses() (uses map[use]int, socket string) {
 }
 
 // post returns whether the agent has answered. If not, the uses must be sent again.
-func post(socket string, uses map[use]int) bool {
+func post(socket string, uses map[use]tally) bool {
 	list := []map[string]any{}
-	for one, count := range uses {
+	for one, sum := range uses {
 		address := "unknown"
 		if one.source.IsValid() {
 			address = one.source.String()
 		}
 		list = append(list, map[string]any{
-			"version": one.version, "source": address, "userAgent": one.userAgent, "count": count,
+			"version": one.version, "source": address, "userAgent": one.userAgent, "count": sum.count,
+			"firstUs": sum.first.Microseconds(), "lastUs": sum.last.Microseconds(),
 		})
 	}
-	body, _ := json.Marshal(map[string]any{"uses": list, "rereadMs": readEvery.Milliseconds()})
+	now := time.Now()
+	clock := map[string]any{"id": clockID, "unixMs": now.UnixMilli(), "nowUs": now.Sub(clockStart).Microseconds()}
+	body, _ := json.Marshal(map[string]any{"uses": list, "clock": clock, "rereadMs": readEvery.Milliseconds()})
 	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	response, err := client.Post("http://agent/v1/usage", "application/json", bytes.NewReader(body))

@@ -45,6 +45,8 @@ MAX_WAITING_USES = 10_000
 USER_AGENT_CHARACTERS = 128
 # The longest token that the hub accepts.
 TOKEN_BYTES = 4096
+# Uses have times on the monotonic clock, so that a late report does not change their order. A fork shares that clock.
+_CLOCK_ID = os.urandom(8).hex()
 REPORTER, SWEEPER = "rollcall", "rollcall-streams"
 ENDED = "rollcall: the token of this request is no longer accepted"
 # Some proxies add the port to a forwarded address: 192.0.2.7:40112 or [2001:db8::7]:40112.
@@ -65,8 +67,8 @@ class Rollcall:
         self._can_read = True
         self._reading = threading.RLock()  # for changes of the fields above
         self._lock = threading.Lock()  # for the fields below
-        # Not yet reported: how often each caller used each version, by (version, source, user agent).
-        self._uses: dict[tuple[int, str, str], int] = {}
+        # Not yet reported: the count, and the first and the last time, by (version, source, user agent).
+        self._uses: dict[tuple[int, str, str], tuple[int, int, int]] = {}
         # The names of the running threads. Asking the threads themselves would slow down every request.
         self._threads: set[str] = set()
         # Changing this set needs no lock, so a finalizer can remove a stream.
@@ -251,14 +253,16 @@ class Rollcall:
         source = _source(address, forwarded_for, self._tokens.trusted_proxies)
         use = version, source, (user_agent or "")[:USER_AGENT_CHARACTERS]
         with self._lock:
-            self._add(use, 1)
+            at_ns = time.monotonic_ns()
+            self._add(use, 1, at_ns, at_ns)
         if REPORTER not in self._threads:
             self._start(REPORTER, self._report)
 
-    def _add(self, use: tuple[int, str, str], count: int) -> None:
+    def _add(self, use: tuple[int, str, str], count: int, first_ns: int, last_ns: int) -> None:
         if len(self._uses) >= MAX_WAITING_USES and use not in self._uses:
             use = use[0], "unknown", ""
-        self._uses[use] = self._uses.get(use, 0) + count
+        before, since_ns, until_ns = self._uses.get(use) or (0, first_ns, last_ns)
+        self._uses[use] = before + count, min(since_ns, first_ns), max(until_ns, last_ns)
 
     def _report(self) -> None:
         """Runs until everything is reported. The first use is sent at once, those that follow once a second."""
@@ -272,8 +276,8 @@ class Rollcall:
             is_done = path is None or _post(path, uses)
             if not is_done:
                 with self._lock:
-                    for use, count in uses.items():
-                        self._add(use, count)
+                    for use, tally in uses.items():
+                        self._add(use, *tally)
             if not is_done or len(uses) < USES_PER_REPORT:
                 time.sleep(REPORT_EVERY_SECONDS)
 
@@ -482,13 +486,21 @@ def _source(address, forwarded_for, trusted_proxies) -> str:
     return source
 
 
-def _post(path: str, uses: dict[tuple[int, str, str], int]) -> bool:
+def _post(path: str, uses: dict[tuple[int, str, str], tuple[int, int, int]]) -> bool:
     """Returns whether the agent has answered. If not, the uses must be sent again."""
     items = [
-        {"version": version, "source": source, "userAgent": user_agent, "count": count}
-        for (version, source, user_agent), count in uses.items()
+        {
+            "version": version,
+            "source": source,
+            "userAgent": user_agent,
+            "count": count,
+            "firstUs": first_ns // 1000,
+            "lastUs": last_ns // 1000,
+        }
+        for (version, source, user_agent), (count, first_ns, last_ns) in uses.items()
     ]
-    report = {"uses": items, "rereadMs": round(READ_EVERY_SECONDS * 1000)}
+    clock = {"id": _CLOCK_ID, "unixMs": int(time.time() * 1000), "nowUs": time.monotonic_ns() // 1000}
+    report = {"uses": items, "clock": clock, "rereadMs": round(READ_EVERY_SECONDS * 1000)}
     body = json.dumps(report, ensure_ascii=False).encode("utf-8", "replace")
     connection = http.client.HTTPConnection("agent")
     try:

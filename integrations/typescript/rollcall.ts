@@ -9,7 +9,7 @@
  * The agent replaces the tokens during a rotation. `Rollcall` reads them again by itself, within a second. A response
  * or WebSocket that stays open counts as a use every second, and is closed when its version is no longer accepted.
  */
-import { hash } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { BlockList, connect, isIP } from 'node:net';
@@ -60,6 +60,8 @@ interface Use {
   readonly source: string;
   readonly userAgent: string;
   count: number;
+  firstUs: number;
+  lastUs: number;
 }
 
 interface Stream {
@@ -84,6 +86,10 @@ const MAX_WAITING_USES = 10_000;
 const USER_AGENT_CHARACTERS = 128;
 /** The longest token that the hub accepts. */
 const TOKEN_CHARACTERS = 4_096;
+
+/** Uses have times on this clock, so that a late report does not change their order. */
+const CLOCK_ID = randomUUID();
+const nowUs = (): number => Math.floor(performance.now() * 1_000);
 
 export class Rollcall {
   readonly #path: string;
@@ -236,16 +242,19 @@ export class Rollcall {
 
   #countCaller(version: number, caller: Caller): void {
     const userAgent = caller.userAgent?.slice(0, USER_AGENT_CHARACTERS) ?? '';
-    this.#count(version, sourceOf(caller, this.#tokens.trustedProxies), userAgent, 1);
+    const [source, atUs] = [sourceOf(caller, this.#tokens.trustedProxies), nowUs()];
+    this.#count({ version, source, userAgent, count: 1, firstUs: atUs, lastUs: atUs });
   }
 
-  #count(version: number, source: string, userAgent: string, count: number): void {
+  #count({ version, source, userAgent, count, firstUs, lastUs }: Use): void {
     let use = this.#lastUse;
     if (use?.version !== version || use.source !== source || use.userAgent !== userAgent) {
       use = this.#useOf(version, source, userAgent);
       this.#lastUse = use;
     }
     use.count += count;
+    use.firstUs = Math.min(use.firstUs, firstUs);
+    use.lastUs = Math.max(use.lastUs, lastUs);
     if (!this.#isReporting) void this.#report();
   }
 
@@ -255,7 +264,7 @@ export class Rollcall {
     if (known !== undefined) return known;
     if (this.#uses.size >= MAX_WAITING_USES && key !== `${version} unknown `)
       return this.#useOf(version, 'unknown', '');
-    const use = { version, source, userAgent, count: 0 };
+    const use = { version, source, userAgent, count: 0, firstUs: Infinity, lastUs: 0 };
     this.#uses.set(key, use);
     return use;
   }
@@ -270,9 +279,7 @@ export class Rollcall {
       const uses = batch.map(([, use]) => use);
       const { socket } = this.#tokens;
       const isDone = socket === undefined || (await post(socket, uses));
-      if (!isDone) {
-        for (const { version, source, userAgent, count } of uses) this.#count(version, source, userAgent, count);
-      }
+      if (!isDone) for (const use of uses) this.#count(use);
       if (!isDone || uses.length < USES_PER_REPORT) await sleep(REPORT_EVERY_MS, undefined, { ref: false });
     }
     this.#isReporting = false;
@@ -395,7 +402,8 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
 
 /** Returns whether the agent has answered. If not, the uses must be sent again. */
 async function post(socketPath: string, uses: readonly Use[]): Promise<boolean> {
-  const status = (await sendReport(socketPath, JSON.stringify({ uses, rereadMs: READ_EVERY_MS }))) ?? 500;
+  const clock = { id: CLOCK_ID, unixMs: Date.now(), nowUs: nowUs() };
+  const status = (await sendReport(socketPath, JSON.stringify({ uses, clock, rereadMs: READ_EVERY_MS }))) ?? 500;
   // The agent would refuse the same report again, and all later uses would wait behind it.
   const isRefused = status >= 400 && status < 500 && status !== 429;
   if (isRefused) console.error(`rollcall: the agent refused a report of usage with status ${status}`);

@@ -3,10 +3,12 @@
  * listens. The service answers `version N` to an accepted request, and the token that it would send itself at `/send`.
  * `/events` and `/socket` stay open, and `/crowd` checks the token for 11,000 different callers.
  */
+
 import { rmSync } from 'node:fs';
 import { expect } from 'vitest';
 import { openStream, type StreamPath } from '../harness/open-stream.ts';
 import { sleep, waitUntil } from '../harness/wait-until.ts';
+import type { Use } from './fake-agent.ts';
 import { type FakeAgent, tokenOf, withdrawnText } from './fake-agent.ts';
 
 const REFUSED = '401 application/json {"error":"node token invalid"}';
@@ -247,6 +249,12 @@ export const libraryCases: Cases = {
     await waitUntil('the uses are reported', () => agent.uses.length >= 2);
     await sleep(1_500);
     expect(agent.counts()).toEqual({ '1 127.0.0.1 app/1': 10, '2 127.0.0.1 app/2': 1 });
+    const [first, last] = agent.uses.toSorted((a, b) => a.version - b.version) as [Use, Use];
+    expect(first.lastUs).toBeGreaterThan(first.firstUs);
+    expect(last.firstUs - first.lastUs).toBeGreaterThan(1_400_000);
+    expect(agent.clock.nowUs).toBeGreaterThanOrEqual(last.lastUs);
+    expect(agent.clock.id).toMatch(/^[\w-]{8,40}$/);
+    expect(Math.abs(agent.clock.unixMs - Date.now())).toBeLessThan(60_000);
   },
 
   'reports many callers in several parts': async ({ agent, start, send }) => {

@@ -9,6 +9,8 @@ export interface Use {
   readonly source: string;
   readonly userAgent: string;
   readonly count: number;
+  readonly firstUs: number;
+  readonly lastUs: number;
 }
 
 export interface TokensJson {
@@ -26,6 +28,8 @@ export class FakeAgent {
   readonly directory: string;
   readonly #socket: string;
   readonly uses: Use[] = [];
+  /** Of the last report. */
+  clock = { id: '', nowUs: 0, unixMs: 0 };
   /** The status returned for reports. 0 means no response. */
   status = 204;
   #server: Server | undefined;
@@ -68,7 +72,8 @@ export class FakeAgent {
       });
       request.once('end', () => {
         if (this.status === 0) return;
-        const { uses } = JSON.parse(body) as { uses: Use[] };
+        const { uses, clock } = JSON.parse(body);
+        this.clock = clock;
         if (uses.length > 500) this.status = 413;
         if (this.status === 204) this.uses.push(...uses);
         response.writeHead(request.method === 'POST' && request.url === '/v1/usage' ? this.status : 404).end();

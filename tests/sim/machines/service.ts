@@ -19,6 +19,7 @@ interface Use {
   readonly source: string;
   readonly userAgent: string;
   readonly count: number;
+  readonly lastUs?: number;
 }
 
 export const SECRET = 'api';
@@ -131,7 +132,7 @@ export class Service {
       this.#log.text += `${JSON.stringify({ time, version: use.version, address: use.source, userAgent: use.userAgent })}\n`;
       this.#log.changedMs = time;
     } else if (this.integration === 'library') {
-      this.#buffered.push(use);
+      this.#buffered.push({ ...use, lastUs: this.#nowUs() });
       if (!this.#isReporting) this.#report();
     } else {
       // Like the Perl example in the guide, this drops the use if the agent is down.
@@ -147,9 +148,14 @@ export class Service {
     this.#scheduler.after(REPORT_EVERY_MS, 'a library reports', () => this.#report());
   }
 
+  #nowUs(): number {
+    return Math.floor(this.#scheduler.nowMs * 1_000);
+  }
+
   #post(uses: readonly Use[]): boolean {
+    const clock = { id: 'service', nowUs: this.#nowUs(), unixMs: Math.floor(this.#clock.now()) };
     try {
-      this.#agent?.reportUsage(utf8(JSON.stringify({ uses })));
+      this.#agent?.reportUsage(utf8(JSON.stringify({ uses, clock })));
     } catch (error) {
       // A report can arrive after its version was destroyed. The agent counts the other uses, and a library does not repeat it.
       if (!isRollcallError(error, 'usage_version_unknown')) throw error;

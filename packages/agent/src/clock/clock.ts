@@ -1,6 +1,8 @@
 /** When the agent asks the hub for the time, and what it concludes about its own clock. */
+
 import { errorTable } from '@rollcall/core/errors';
 import { judgeHostClock, wasInterrupted } from '@rollcall/core/liveness';
+import type { HeartbeatBody } from '@rollcall/protocol';
 import type { AgentEvent, AgentState, LogAction, Moment } from '../state/agent-state.ts';
 
 export interface StatedTime {
@@ -42,6 +44,24 @@ export function measureClock(
     clock,
     logs: isCorrected ? [{ type: 'log', level: 'info', message: 'the clock is synchronized again' }] : [],
   };
+}
+
+/** A response without a time leaves the earlier one. */
+export function keepStatedTime(
+  before: AgentState,
+  now: Moment,
+  stated: StatedTime | undefined,
+): AgentState['statedTime'] {
+  return stated === undefined ? before.statedTime : { hubMs: stated.hubMs, receivedMs: Math.ceil(now.monotonicMs) };
+}
+
+/** Only a heartbeat with calls has the clock, so that the others can stay unchanged. */
+export function reportClock(
+  { statedTime }: AgentState,
+  { monotonicMs, reports }: Moment,
+): Pick<HeartbeatBody, 'clock'> {
+  if (!reports?.services?.some(({ usage }) => usage?.samples.length)) return {};
+  return { clock: { nowMs: Math.floor(monotonicMs), ...(statedTime && { answer: statedTime }) } };
 }
 
 /** The current time by the hub's clock, or by the host's if the difference is unknown. */

@@ -19,6 +19,7 @@ import {
   type TimeBody,
   version,
 } from '@rollcall/protocol';
+import { reportClock } from '../clock/clock.ts';
 import { assignmentsInUse } from '../deliveries/assignments-in-use.ts';
 import { currentHostKey, findHostKey, keyToPublish } from '../host-keys/host-keys.ts';
 import { isAnyOverdue, isReissuing } from '../identities/certificates.ts';
@@ -77,6 +78,7 @@ export function heartbeatRequest(state: AgentState, key: SecretBytes<'host-key'>
     ...(nextSpki === undefined ? {} : { nextSpki: encodeBase64url(nextSpki) }),
     ...(isAnyOverdue(state, now) || hasBlockedRenewal(now.tokenFiles ?? []) ? { renewalOverdue: true } : {}),
     ...now.reports,
+    ...(state.omitsDetails !== true && reportClock(state, now)),
     ...returnLostTokens(state.lastAnswer?.lostTokens, durable, now.random),
     ticketStamp: durable.membership?.stamp ?? '',
     ...reportRevocations(state, now),

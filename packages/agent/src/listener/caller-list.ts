@@ -1,5 +1,6 @@
 /** The callers of one token that a verifier remembers for the hub. The list is bounded; the counts of uses are not. */
 
+import { type CallSpan, callSpan, convertSpan, joinSpans, relativeTo } from '@rollcall/core/internal/call-time';
 import { CallerList } from '@rollcall/core/internal/callers';
 import * as decode from '@rollcall/core/internal/decode';
 import type { JsonObject } from '@rollcall/core/json';
@@ -18,13 +19,16 @@ export interface SeenCaller {
   /** A path from the route table, never the raw path, which the caller controls. */
   readonly route: string;
   readonly declaredHost: string | null;
+  /** On the monotonic clock. Only services need it, because only they report callers of both versions. */
+  readonly time?: CallSpan | undefined;
 }
 
 type Sample = TokenReport['samples'][number];
 
-export interface RememberedCaller extends Omit<SeenCaller, 'atMs'> {
+export interface RememberedCaller extends Omit<SeenCaller, 'atMs' | 'time'> {
   readonly version: number;
   atMs: number;
+  time: CallSpan | undefined;
   /** Requests not yet reported to the hub. */
   count: number;
   /** Whether the caller has sent a request since it was last reported. */
@@ -43,9 +47,10 @@ export function newCallers(): CallerList<RememberedCaller> {
   return new CallerList({
     keyOf: (one) => `${one.version} ${one.address} ${one.declaredHost} ${one.route} ${one.userAgent}`,
     // The lines of a rotated log can be newer than those that follow from the live one.
-    merge: (known, { atMs, count }) =>
+    merge: (known, { atMs, count, time }) =>
       Object.assign(known, {
         atMs: known.isUnreported ? Math.max(known.atMs, atMs) : atMs,
+        time: known.isUnreported && known.time && time ? joinSpans(known.time, time) : time,
         count: known.count + count,
         isUnreported: true,
       }),
@@ -61,8 +66,19 @@ export function newCallers(): CallerList<RememberedCaller> {
 export function remember({ callers }: WithCallers, version: number, seen: SeenCaller, count: number): void {
   const address = seen.address.slice(0, ADDRESS_CHARACTERS);
   const userAgent = seen.userAgent.slice(0, limits.userAgentCharacters);
-  const { atMs, route, declaredHost } = seen;
-  callers.note({ address, userAgent, route, declaredHost, version, atMs, count, isUnreported: true, reportedAtMs: 0 });
+  const { atMs, route, declaredHost, time } = seen;
+  callers.note({
+    address,
+    userAgent,
+    route,
+    declaredHost,
+    version,
+    atMs,
+    time,
+    count,
+    isUnreported: true,
+    reportedAtMs: 0,
+  });
 }
 
 /**
@@ -92,6 +108,7 @@ export function sampleOf(caller: RememberedCaller): Sample {
   if (sample !== undefined && Date.parse(sample.at) === atMs && (sample.count ?? 1) === count) return sample;
   caller.sample = {
     at: new Date(atMs).toISOString(),
+    ...(caller.time && { time: caller.time }),
     address: printable(caller.address),
     userAgent: printable(caller.userAgent),
     route: printable(caller.route.slice(0, limits.routeCharacters)),
@@ -123,12 +140,14 @@ function keepOfEachVersion(callers: readonly RememberedCaller[], room: number): 
 /** Small enough for the callers of all services to fit into one state file. */
 const STORED_CALLERS = 200;
 
-export function encodeUnreported({ callers }: WithCallers): JsonObject[] {
+/** `nowMs` is monotonic. The next run has another clock, so the stored times count from now. */
+export function encodeUnreported({ callers }: WithCallers, nowMs?: number): JsonObject[] {
   const news = callers.values().filter(({ isUnreported }) => isUnreported);
   return keepOfEachVersion(news, STORED_CALLERS).map(
-    ({ version, atMs, count, address, userAgent, route, declaredHost }) => ({
+    ({ version, atMs, time, count, address, userAgent, route, declaredHost }) => ({
       version,
       atMs: Math.floor(atMs),
+      ...(time && nowMs !== undefined && { time: { ...relativeTo(nowMs, time) } }),
       count: Math.min(count, Number.MAX_SAFE_INTEGER),
       address: printable(address),
       userAgent: printable(userAgent),
@@ -138,9 +157,16 @@ export function encodeUnreported({ callers }: WithCallers): JsonObject[] {
   );
 }
 
+/** Only a wall clock could tell how long the agent was down, so the call may be of any greater age. */
+export function restoreTime(stored: CallSpan | undefined, nowMs: number): CallSpan {
+  const atMost = { senderMs: 0, receiverMs: nowMs };
+  return convertSpan(stored ?? { latestMs: 0, firstMs: 0 }, { atLeast: undefined, atMost });
+}
+
 const storedCaller = decode.object({
   version: decode.integer(),
   atMs: decode.integer(0),
+  time: decode.ifValid(callSpan),
   count: decode.integer(),
   address: decode.text(ADDRESS_CHARACTERS),
   userAgent: decode.text(limits.userAgentCharacters),

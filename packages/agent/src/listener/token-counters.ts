@@ -7,7 +7,7 @@ import * as decode from '@rollcall/core/internal/decode';
 import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import type { Log, LogFields, Random } from '@rollcall/core/ports';
+import type { Clock, Log, LogFields, Random } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import type { TokenReport } from '@rollcall/protocol';
 import { causeOf } from '../state/files-on-disk.ts';
@@ -17,6 +17,7 @@ import {
   encodeUnreported,
   newCallers,
   remember,
+  restoreTime,
   type SeenCaller,
   sampleOf,
   unreportedCallers,
@@ -45,14 +46,15 @@ export interface TokenCounters {
 /**
  * `kept` holds the counts from the previous run; throws if it is malformed. `isNamed` selects the versions whose
  * callers are reported. The default is every version that this host does not send, because only the hub knows which one
- * is being retired.
+ * is being retired. With `clock`, stored callers keep their `time`.
  */
 export function createTokenCounters(
   random: Random,
   kept?: JsonValue,
   isNamed: IsNamed = ({ role }) => role !== 'current',
+  clock?: Pick<Clock, 'monotonic'>,
 ): TokenCounters {
-  const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept));
+  const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept, clock?.monotonic()));
   let known: ReadonlyMap<string, Assignment> = new Map();
   let redact: Redact | undefined;
   /** The last reports, until a count or a caller changes. */
@@ -121,6 +123,7 @@ export function createTokenCounters(
           // Keep requests that arrived after the report was built for the next report.
           caller.count -= sample.count ?? 1;
           caller.isUnreported = caller.count > 0;
+          if (caller.time) caller.time = { ...caller.time, firstMs: caller.time.latestMs };
           caller.reportedAtMs = Date.parse(sample.at);
           // A sample can be part of several reports, but must be subtracted only once.
           delete caller.sample;
@@ -139,7 +142,7 @@ export function createTokenCounters(
         secret,
         id,
         uses: [...uses].map(([version, count]) => ({ version, count })),
-        ...(withCallers ? { callers: encodeUnreported({ callers }) } : {}),
+        ...(withCallers ? { callers: encodeUnreported({ callers }, clock?.monotonic()) } : {}),
       })),
     }),
   };
@@ -147,18 +150,18 @@ export function createTokenCounters(
 
 /** Continues the counts from the previous run, or starts at zero if they are unreadable. */
 export function continueTokenCounters(
-  { random, log }: { readonly random: Random; readonly log: Log },
+  { random, log, clock }: { readonly random: Random; readonly log: Log; readonly clock?: Pick<Clock, 'monotonic'> },
   kept: JsonValue | undefined,
   { isNamed, about }: { readonly isNamed?: IsNamed; readonly about?: LogFields } = {},
 ): TokenCounters {
   try {
-    return createTokenCounters(random, kept, isNamed);
+    return createTokenCounters(random, kept, isNamed, clock);
   } catch (error) {
     log.warn('the agent cannot read the stored request counts and counts from zero; check the disk', {
       ...about,
       code: causeOf(error),
     });
-    return createTokenCounters(random, undefined, isNamed);
+    return createTokenCounters(random, undefined, isNamed, clock);
   }
 }
 
@@ -205,11 +208,14 @@ const storedCounter = decode.object({
 });
 const storedCounters = decode.field('counters', decode.list(storedCounter, limits.secretsPerHost));
 
-function parseCounters(value: JsonValue): [string, Counter][] {
+function parseCounters(value: JsonValue, nowMs: number | undefined): [string, Counter][] {
   return storedCounters(value, 'counters').map(({ secret, id, uses, callers }) => {
     const counter = newCounter(id);
     for (const { version, count } of uses) counter.uses.set(version, count);
-    for (const caller of callers) remember(counter, caller.version, caller, caller.count);
+    for (const caller of callers) {
+      const time = nowMs === undefined ? undefined : restoreTime(caller.time, nowMs);
+      remember(counter, caller.version, { ...caller, time }, caller.count);
+    }
     return [secret, counter];
   });
 }

@@ -5,7 +5,7 @@ import type { CsrUse } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { backoffFailures } from '@rollcall/core/liveness';
 import type { TransportAnswer } from '@rollcall/core/ports';
-import { measureClock } from '../clock/clock.ts';
+import { keepStatedTime, measureClock } from '../clock/clock.ts';
 import { applyDeliveries, withIssued } from '../deliveries/apply-deliveries.ts';
 import { withCurrentKey, withoutFormerKeys } from '../host-keys/host-keys.ts';
 import { applyStatements } from '../hub/apply-statements.ts';
@@ -137,6 +137,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
   const state = settleKeyProof({
     ...accepted,
     clock: measured.clock,
+    statedTime: keepStatedTime(before, now, parsed.time),
     lease: renewLease(before, parsed.lease),
     certify: parsed.certify,
     renewals: rememberAccepted(withClock(before, measured.clock), parsed.certify),

@@ -1,10 +1,11 @@
 /** Handles the response of `POST /v1/time`. Anyone may have sent it, so only its signed parts count. */
+
 import { type ErrorCode, RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
 import type { JsonValue } from '@rollcall/core/json';
 import { verifyStatement } from '@rollcall/core/seal';
 import type { StatedTime } from '../clock/clock.ts';
-import { measureClock } from '../clock/clock.ts';
+import { keepStatedTime, measureClock } from '../clock/clock.ts';
 import { applyStatements } from '../hub/apply-statements.ts';
 import { parseTimeAnswer } from '../hub/hub-answers.ts';
 import { withClock } from '../identities/certificates.ts';
@@ -20,7 +21,11 @@ export function onTime(before: AgentState, now: Moment, body: Uint8Array): TickR
   const measured = measureClock(before, now, signed);
   // Ignore `inForce`: the listener must not open before a heartbeat has fetched the missed deliveries.
   const { next, seen, logs: rejected } = applyUnlessReplayed(before, statements, signed?.bundle);
-  const state: AgentState = { ...withClock(before, measured.clock), statements: seen };
+  const state: AgentState = {
+    ...withClock(before, measured.clock),
+    statedTime: keepStatedTime(before, now, signed),
+    statements: seen,
+  };
   const logs = [...measured.logs, ...rejected];
   if (next === before.durable) return ask(state, now, logs);
   return write(state, { ...nothingDelivered, next, continueImmediately: true, wakeAtMs: now.monotonicMs }, logs);

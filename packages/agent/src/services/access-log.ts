@@ -1,5 +1,7 @@
 /** The access log of a service as a source of evidence: its requests, and what it does not cover. */
+
 import type { ErrorCode } from '@rollcall/core/errors';
+import type { CallSpan } from '@rollcall/core/internal/call-time';
 import * as decode from '@rollcall/core/internal/decode';
 import type { JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
@@ -8,6 +10,7 @@ import type { CoverageGap } from '@rollcall/protocol';
 import { plainAddress } from '@rollcall/protocol/internal/network';
 import { problemLine } from '../reports/problem-line.ts';
 import { causeText } from '../state/files-on-disk.ts';
+import { reportedBetween } from './date-uses.ts';
 import { createLogFollower, type LogFiles } from './follow-log.ts';
 import { parseConnection, type RequestConnection } from './open-connections.ts';
 import type { KeptService, ServiceUsage } from './service-usage.ts';
@@ -22,17 +25,19 @@ export interface AccessLog {
 
 interface AccessLogOptions {
   readonly service: string;
+  /** Differs in each run of the agent. */
+  readonly run: string;
   readonly path: string;
   /** The file is HAProxy's standard output, where the site may write its own log too. */
   readonly isShared?: boolean;
   readonly before: KeptService | undefined;
   readonly usage: Pick<ServiceUsage, 'lose' | 'interrupt'>;
-  readonly onRequest: (request: LoggedRequest, atMs: number) => void;
+  readonly onRequest: (request: LoggedRequest, time: CallSpan) => void;
 }
 
 export function createAccessLog(
   { clock, log, logFiles }: { readonly clock: Clock; readonly log: Log; readonly logFiles: LogFiles },
-  { service, path, isShared = false, before, usage, onRequest }: AccessLogOptions,
+  { service, run, path, isShared = false, before, usage, onRequest }: AccessLogOptions,
 ): AccessLog {
   const place = path.slice(-limits.placeCharacters);
   let isUnreadable = false;
@@ -41,16 +46,31 @@ export function createAccessLog(
   let isMalformed: boolean | undefined;
   let wasTruncated = before?.wasTruncated === true;
   let wasLost = before?.wasLost === true;
+  /** When the last read began that reached the end of the log. */
+  let readUntilMs = -Infinity;
+  let counted: { readonly file?: string | undefined; readonly files: number; lines: number } = { files: 0, lines: 0 };
+
+  /** Lines have no time, only an order. After a rotation, a proxy writes to two files at once, so each has its own. */
+  const timeOfLine = (seenAtMs = clock.monotonic()): CallSpan => {
+    const file = follower.position()?.file;
+    if (file !== counted.file) counted = { file, files: counted.files + 1, lines: 0 };
+    counted.lines += 1;
+    return {
+      ...reportedBetween(readUntilMs, seenAtMs),
+      order: { source: `${run}.${counted.files}`, position: counted.lines },
+    };
+  };
 
   const follower = createLogFollower(logFiles, {
     path,
     from: before?.log,
     now: () => clock.now(),
+    monotonic: () => clock.monotonic(),
     onLine(line, seenAtMs) {
       const logged = parseLogLine(line);
       if (logged !== undefined) {
         isMalformed &&= false;
-        if ((logged.service ?? service) === service) onRequest(logged, seenAtMs ?? clock.now());
+        if ((logged.service ?? service) === service) onRequest(logged, timeOfLine(seenAtMs));
       } else if (!isProxyNotice(line) && !(isShared && isOfSite(line))) {
         if (isMalformed === undefined) log.warn(...problemLine('service_log_malformed', { service }));
         isMalformed = true;
@@ -73,7 +93,9 @@ export function createAccessLog(
   return {
     async read(isRotating) {
       try {
+        const beganAtMs = clock.monotonic();
         isBehind = !(await follower.read());
+        if (!isBehind) readUntilMs = beganAtMs;
         isUnreadable = false;
       } catch (error) {
         if (!isUnreadable) log.warn(...problemLine('service_log_unreadable', { service, cause: causeText(error) }));

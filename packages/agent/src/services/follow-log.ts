@@ -36,7 +36,12 @@ export interface LogFile {
 
 export type { LogFollower, LogPosition };
 
-export function createLogFollower(files: LogFiles, options: LogOptions): LogFollower {
+interface FollowOptions extends LogOptions {
+  /** The clock for the time that `onLine` gets, in place of `now`. */
+  readonly monotonic?: () => number;
+}
+
+export function createLogFollower(files: LogFiles, options: FollowOptions): LogFollower {
   const { path, from, now, onLine, onGap, onTruncated } = options;
   let position = from;
   let file: LogFile | undefined;
@@ -95,7 +100,7 @@ export function createLogFollower(files: LogFiles, options: LogOptions): LogFoll
 
   const putOff = async (live: LogFile | undefined): Promise<Progress> => {
     if (live === undefined || (await firstWithContent([live])) === undefined) return 'end';
-    waiting.note(live.id, { size: (await live.inspect()).size, atMs: now() });
+    waiting.note(live.id, { size: (await live.inspect()).size, atMs: (options.monotonic ?? now)() });
     return 'behind';
   };
 

@@ -2,6 +2,7 @@
  * A service behind `rollcall run --listen`. Each wrapper reports the versions that it accepts along with its callers, so
  * the agent needs no probe URL. The claims show whether every wrapper has reported.
  */
+
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
@@ -14,10 +15,11 @@ import { hasPassed, type ProbePlan, planProbe } from '../listener/probe-plan.ts'
 import { problemLine } from '../reports/problem-line.ts';
 import { causeText } from '../state/files-on-disk.ts';
 import { createServiceTokens } from './check-caller.ts';
+import { UseDates } from './date-uses.ts';
 import { createProbeMarks, NONCE_BYTES, withoutMark } from './probe-marks.ts';
 import type { Service } from './service.ts';
 import type { ServicePorts, ServiceSockets, ServiceTokenFile } from './service-ports.ts';
-import { createServiceUsage, parseUsage, readKeptService } from './service-usage.ts';
+import { createServiceUsage, parseUsageReport, readKeptService } from './service-usage.ts';
 
 interface Wrapper {
   readonly atMs: number;
@@ -51,6 +53,7 @@ export function createProxyService(
     hasLog: false,
   });
   const { counters } = usage;
+  const dates = new UseDates(clock);
   const nonce = encodeBase64url(ports.random(NONCE_BYTES));
   const { isStopped: wasStopped, wrappers: keptIds } = decode.anyObject(kept ?? {}, 'service');
   const wrappers = new Map<number, Wrapper>(
@@ -137,16 +140,13 @@ export function createProxyService(
 
   function reportUsage(body: Uint8Array): void {
     try {
-      const [uses, wrapper] = [parseUsage(body), parseWrapper(body)];
-      for (const { version, source: address, userAgent, count } of uses) {
+      const [report, wrapper] = [parseUsageReport(body), parseWrapper(body)];
+      for (const { version, source: address, userAgent, count, ...times } of report.uses) {
         const token = tokens.byVersion.get(version);
         // Behind a load balancer, the probes of other agents arrive too.
         if (token === undefined || marks.proberOf(version, userAgent) !== undefined) continue;
-        counters.note(
-          [token],
-          { address, userAgent: withoutMark(userAgent), route: '', declaredHost: null, atMs: clock.now() },
-          count,
-        );
+        const caller = { address, userAgent: withoutMark(userAgent), route: '', declaredHost: null };
+        usage.note(token, caller, dates.date(times, report.clock), count);
       }
       if (wrapper === undefined) return;
       if (!wrappers.has(wrapper.id)) look();
@@ -187,6 +187,7 @@ export function createProxyService(
     },
     async step() {
       await open();
+      if (sockets !== undefined) dates.noteListening();
       look();
       announce();
     },

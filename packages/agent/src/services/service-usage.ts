@@ -1,12 +1,16 @@
 /** The counts of one service, and the two ways to tell the hub that uses are missing: a new session, or a new counter. */
+
 import { encodeBase64url } from '@rollcall/core/bytes';
+import type { CallSpan } from '@rollcall/core/internal/call-time';
 import * as decode from '@rollcall/core/internal/decode';
 import { type JsonObject, type JsonValue, parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Clock, Log, Random } from '@rollcall/core/ports';
 import type { CoverageGap, TokenReport } from '@rollcall/protocol';
-import { continueTokenCounters, type TokenCounters } from '../listener/token-counters.ts';
+import type { AcceptedToken } from '../listener/acceptance.ts';
+import { continueTokenCounters, type SeenCaller, type TokenCounters } from '../listener/token-counters.ts';
 import { causeOf } from '../state/files-on-disk.ts';
+import { type ReportClock, reportClock } from './date-uses.ts';
 import { NONCE_BYTES } from './probe-marks.ts';
 
 const SESSION_BYTES = 16;
@@ -14,6 +18,8 @@ const MOST_PODS = 100_000;
 
 export interface ServiceUsage {
   readonly counters: TokenCounters;
+  /** Counts requests whose `time` is on the monotonic clock. */
+  note(token: AcceptedToken, caller: Omit<SeenCaller, 'atMs'>, time: CallSpan, count: number): void;
   /** Notes a period in which requests may have gone unrecorded. */
   interrupt(): void;
   /** Notes a request that cannot be counted. The quiet window restarts, and the gap says why for a while. */
@@ -53,6 +59,10 @@ export function createServiceUsage(
 
   return {
     counters,
+    note(token, caller, time, count) {
+      const ageMs = Math.max(0, Math.floor(clock.monotonic() - time.latestMs));
+      counters.note([token], { ...caller, time, atMs: Math.max(0, clock.now() - ageMs) }, count);
+    },
     interrupt() {
       session = newSession();
     },
@@ -82,27 +92,28 @@ const reportedUse = decode.object({
   source: longText,
   userAgent: longText,
   count: decode.where(decode.integer(), (count) => count <= MAX_USES),
+  /** The first and the last of these requests, on the clock of the report. */
+  firstUs: decode.ifValid(decode.integer(0)),
+  lastUs: decode.ifValid(decode.integer(0)),
 });
 
 export interface UsageReport {
   readonly uses: readonly ReturnType<typeof reportedUse>[];
   /** The sender refuses no token that has been in the file for this long. `Infinity` unless the report states that. */
   readonly rereadMs: number;
+  readonly clock: ReportClock | undefined;
 }
 
 /** Reads the body of `POST /v1/usage`. Throws `malformed_json`. */
 export function parseUsageReport(body: Uint8Array): UsageReport {
   const json = parseJson(body);
   const uses = decode.field('uses', decode.anyList(limits.usesPerReport))(json, 'usage');
-  const { rereadMs } = decode.anyObject(json, 'usage');
+  const { rereadMs, clock } = decode.anyObject(json, 'usage');
   return {
     uses: uses.map((use) => reportedUse(use, 'use')),
+    clock: decode.ifValid(reportClock)(clock, 'clock'),
     rereadMs: typeof rereadMs === 'number' && rereadMs >= 0 ? rereadMs : Number.POSITIVE_INFINITY,
   };
-}
-
-export function parseUsage(body: Uint8Array): UsageReport['uses'] {
-  return parseUsageReport(body).uses;
 }
 
 export type KeptService = ReturnType<typeof keptService>;

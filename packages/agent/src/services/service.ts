@@ -2,8 +2,10 @@
  * One service: a program on this host that checks a shared token. The agent probes which tokens it accepts, and counts who uses them,
  * from the service's own reports, from checks that the agent does for it, or from the access log of the proxy in front of it.
  */
+
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { type CallSpan, seenAt } from '@rollcall/core/internal/call-time';
 import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import type { Assignment } from '@rollcall/core/seal';
@@ -16,6 +18,7 @@ import { problemLine } from '../reports/problem-line.ts';
 import { causeText } from '../state/files-on-disk.ts';
 import { createAccessLog, type LoggedRequest } from './access-log.ts';
 import { type CheckView, checkCaller, createJwtCheck, createServiceTokens, type ServiceToken } from './check-caller.ts';
+import { UseDates } from './date-uses.ts';
 import { createProbeMarks, NONCE_BYTES, withoutMark } from './probe-marks.ts';
 import { createReportingProof } from './reporting-proof.ts';
 import type { ServicePorts, ServiceRequests, ServiceSockets, ServiceTokenFile } from './service-ports.ts';
@@ -94,12 +97,17 @@ export function createService(
   /** The longest that any report has stated. Unlike a list of loaded versions, it also holds while a worker is idle. */
   let rereadMs = 0;
 
-  const note = (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>, count = 1, atMs = clock.now()): void => {
+  const dates = new UseDates(clock);
+  /** Positions in the order of checks and log lines begin again with each run. */
+  const run = [clock.now(), clock.monotonic()].map((ms) => Math.floor(ms).toString(36)).join('-');
+  let checks = 0;
+
+  const note = (token: ServiceToken, caller: Omit<SeenCaller, 'atMs'>, time: CallSpan, count = 1): void => {
     const prober = marks.proberOf(token.version, caller.userAgent);
     if (prober === 'this agent' && token.isAccepted) proof.seen(count);
     if (prober === 'this agent') proxy?.probedFrom(caller.address);
     if (prober !== undefined) return;
-    counters.note([token], { ...caller, userAgent: withoutMark(caller.userAgent), atMs }, count);
+    usage.note(token, { ...caller, userAgent: withoutMark(caller.userAgent) }, time, count);
   };
 
   const listed = ports.openPods?.(service, config);
@@ -110,10 +118,9 @@ export function createService(
       listed,
       {
         interrupt: usage.interrupt,
-        note({ version, source: address, userAgent, count, ageMs }) {
+        note({ version, source: address, userAgent, count }, time) {
           const token = tokens.byVersion.get(version);
-          if (token !== undefined)
-            note(token, { address, userAgent, route: '', declaredHost: null }, count, Math.max(0, clock.now() - ageMs));
+          if (token !== undefined) note(token, { address, userAgent, route: '', declaredHost: null }, time, count);
         },
       },
       before?.pods,
@@ -136,10 +143,16 @@ export function createService(
       }
       rereadMs = Math.max(rereadMs, report.rereadMs);
       let unknown: number | undefined;
-      for (const { version, source, userAgent, count } of report.uses) {
+      for (const { version, source, userAgent, count, ...times } of report.uses) {
         const token = tokens.byVersion.get(version);
         if (token === undefined) unknown = version;
-        else note(token, { address: source, userAgent, route: '', declaredHost: null }, count);
+        else
+          note(
+            token,
+            { address: source, userAgent, route: '', declaredHost: null },
+            dates.date(times, report.clock),
+            count,
+          );
       }
       if (unknown !== undefined) throw new RollcallError('usage_version_unknown', { version: unknown });
     },
@@ -153,13 +166,13 @@ export function createService(
     },
     callerAddress,
     allowedHosts: new Set(service.allowedHosts),
-    note,
+    note: (token, caller) => note(token, caller, seenAt(clock.monotonic(), { source: run, position: ++checks })),
     noteConnection: (connection, token) => proxy?.note(connection, token?.version, false),
     verifyHost: ports.verifyHost,
     verifyJwt: createJwtCheck(config, ports.verifyJwt),
   };
 
-  const onRequest = (logged: LoggedRequest, atMs: number): void => {
+  const onRequest = (logged: LoggedRequest, time: CallSpan): void => {
     // The connection of a probe closes at once, and another local program may get its port.
     const isClosedProbe = marks.proberOf(0, logged.userAgent) !== undefined;
     if (logged.connection !== undefined && !isClosedProbe)
@@ -167,14 +180,14 @@ export function createService(
     const token = logged.version === undefined ? undefined : tokens.byVersion.get(logged.version);
     if (token === undefined) return;
     const address = callerAddress.of(logged.address, logged.forwardedFor);
-    note(token, { address, userAgent: logged.userAgent, route: '', declaredHost: null }, 1, atMs);
+    note(token, { address, userAgent: logged.userAgent, route: '', declaredHost: null }, time);
   };
   const { accessLog: path } = service;
   const isShared = config.reload?.by === 'haproxy' || path?.endsWith('/haproxy.log') === true;
   const accessLog =
     path === undefined
       ? undefined
-      : createAccessLog(ports, { service: name, path, isShared, before, usage, onRequest });
+      : createAccessLog(ports, { service: name, run, path, isShared, before, usage, onRequest });
   const readLog = () => accessLog?.read((held.get(secret)?.accept.length ?? 0) > 1);
 
   const early: ProbedVerifier['early'] = {
@@ -284,6 +297,7 @@ export function createService(
       // A pod that hangs must not delay the other services.
       void pods?.collect();
       await open();
+      if (sockets !== undefined) dates.noteListening();
       await readLog();
       // Nothing is probed after a withdrawal, so there the reload has to suffice.
       const isProven = tokens.byVersion.size === 0 ? reload.isOver(held.get(secret)) : lastProbe()?.passed === true;

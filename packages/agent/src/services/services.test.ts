@@ -2,6 +2,7 @@
 
 import { utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
+import { follows } from '@rollcall/core/internal/call-time';
 import type { JsonObject } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
 import { FakeClock } from '@rollcall/core/testing';
@@ -137,6 +138,20 @@ beforeEach(() => {
 afterEach(async () => {
   isFull = false;
   await end();
+});
+
+it('keeps the order of log lines that were written while the agent was down, and leaves their age open', async () => {
+  const config = { accessLog: ACCESS_LOG };
+  start(config);
+  await heartbeat();
+  await end();
+  for (const version of [1, 2, 1]) use(version, 'job/1', config);
+  start(config);
+  const samples = (await heartbeat()).usage?.samples ?? [];
+  const [old, next] = [1, 2].map((version) => samples.find((one) => one.version === version)?.time);
+  expect(old && next && [follows(old, next), follows(next, old), next.earliestMs]).toEqual([true, false, undefined]);
+  use(2, 'job/1', config);
+  expect((await heartbeat()).usage?.samples).toMatchObject([{ time: { earliestMs: expect.any(Number) } }]);
 });
 
 it('a revision that arrives between two passes is probed as soon as the service has had its time to reload', async () => {

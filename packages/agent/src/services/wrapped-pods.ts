@@ -1,5 +1,7 @@
 /** Collects the callers from the pods of a Service in which `rollcall run` reads a mounted Secret. */
+
 import { hash } from 'node:crypto';
+import { type CallSpan, convertSpan } from '@rollcall/core/internal/call-time';
 import { portGaps, toWrapperNotes, type WrapperNotes } from '@rollcall/core/internal/run';
 import type { Clock } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
@@ -19,7 +21,8 @@ export interface ServicePods {
 }
 
 export interface UseSink {
-  note(use: PodUse): void;
+  /** `time` is on the agent's monotonic clock. */
+  note(use: PodUse, time: CallSpan): void;
   /** Uses may have been missed. */
   interrupt(): void;
 }
@@ -222,7 +225,14 @@ export class WrappedPods {
     if (answer === 'unwrapped') return;
     pod.answer = answer;
     if (answer.flags.includes('lost')) this.#sink.interrupt();
-    for (const use of answer.uses) this.#sink.note(use);
+    const answeredAt = {
+      atLeast: { senderMs: 0, receiverMs: nowMs },
+      atMost: { senderMs: 0, receiverMs: this.#clock.monotonic() },
+    };
+    for (const use of answer.uses) {
+      const { ageMs, time = { earliestMs: -ageMs, latestMs: -ageMs, firstMs: -ageMs } } = use;
+      this.#sink.note(use, convertSpan(time, answeredAt));
+    }
   }
 
   #forget(pod: Pod): void {

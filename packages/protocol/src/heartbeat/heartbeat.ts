@@ -25,6 +25,7 @@ import {
 import { adoptionAnswers, adoptionQuestions } from './adoptions.ts';
 import { servedCertificates, svidAnswerFields } from './certificates.ts';
 import {
+  agentClock,
   count,
   position,
   probeReport,
@@ -115,6 +116,8 @@ export const heartbeatBody = Type.Object({
   agent: Type.Object({ version: word() }),
   startup: Type.Union([Type.Literal('fresh'), Type.Literal('restored')]),
   sentAt: time(),
+  /** Only with samples that have a `time`. */
+  clock: Type.Optional(agentClock),
   /** The hub's next TLS key, while the host knows one. */
   nextSpki: Type.Optional(digest()),
   /** One of the host's certificates is past three quarters of its lifetime. */

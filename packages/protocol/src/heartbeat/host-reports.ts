@@ -19,6 +19,25 @@ export const count = (minimum = 0) => Type.Integer({ minimum, maximum: Number.MA
 
 export const position = Type.Object({ epoch: count(), revision: count() });
 
+/** A time on the agent's monotonic clock. It is negative for a call before that clock began. */
+const reading = () => Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER });
+
+/** Lets the hub convert the `time` of samples to its own clock. */
+export const agentClock = Type.Object({
+  nowMs: reading(),
+  /** The time that the hub last stated, and when the agent received it. */
+  answer: Type.Optional(Type.Object({ hubMs: reading(), receivedMs: reading() })),
+});
+
+/** The bounds of a caller's last request. The first one since the previous report had happened by `firstMs`. */
+const callTime = Type.Object({
+  earliestMs: Type.Optional(reading()),
+  latestMs: reading(),
+  firstMs: reading(),
+  /** Of two requests with the same `source`, the one with the higher `position` was later. */
+  order: Type.Optional(Type.Object({ source: word(), position: count() })),
+});
+
 /** Usage of a shared token at one verifier: counts since `counter` was created, and callers of the old version. */
 export const tokenReport = Type.Object({
   secret: name(),
@@ -30,6 +49,8 @@ export const tokenReport = Type.Object({
   samples: Type.Array(
     Type.Object({
       at: time(),
+      /** Only from services. Absent before 0.6. */
+      time: Type.Optional(callTime),
       address: networkAddress(),
       userAgent: sentence(limits.userAgentCharacters),
       route: sentence(limits.routeCharacters),

@@ -1,6 +1,8 @@
 /** How the agent of a cluster asks `rollcall run` in a pod for its callers. See docs/reference/services.md. */
+
 import { createHmac } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
+import { callSpan } from '@rollcall/core/internal/call-time';
 import * as decode from '@rollcall/core/internal/decode';
 import { parseJson } from '@rollcall/core/json';
 import { limits } from '@rollcall/core/limits';
@@ -49,6 +51,8 @@ const podUse = decode.object({
   count: decode.integer(),
   /** The time since the last of these requests. */
   ageMs: number,
+  /** Counts from the moment of the answer. Absent before 0.6. */
+  time: decode.ifValid(callSpan),
 });
 
 /** Version 0 stands for a token that the question did not name. */

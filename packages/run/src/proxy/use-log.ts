@@ -1,5 +1,7 @@
 /** Keeps the callers of a wrapper in a pod for the agent. Reading removes nothing, so a lost answer loses no use. */
+
 import { hash } from 'node:crypto';
+import { type CallSpan, joinSpans, relativeTo, seenAt } from '@rollcall/core/internal/call-time';
 import type { Claim } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import type { Clock } from '@rollcall/core/ports';
@@ -14,7 +16,7 @@ import {
   USES_PER_ANSWER,
 } from './pod-messages.ts';
 
-type Use = Omit<PodUse, 'ageMs'> & { readonly atMs: number };
+type Use = Omit<PodUse, 'ageMs'> & { readonly time: CallSpan };
 
 /** Further callers between two questions are counted without a name. */
 const MAX_WAITING = 10_000;
@@ -43,6 +45,7 @@ export class UseLog {
   readonly #waiting = new Map<string, Use>();
   #logged: readonly Use[] = [];
   #dropped = 0;
+  #calls = 0;
   /** Where an agent continues that has restarted. */
   #confirmed = 0;
   #lastUseMs = Number.NEGATIVE_INFINITY;
@@ -53,16 +56,20 @@ export class UseLog {
     this.#run = run;
   }
 
-  count(version: number, address: string, agent: string, times = 1): void {
+  /** `reported`: when another process saw these requests. */
+  count(version: number, address: string, agent: string, times = 1, reported?: CallSpan): void {
     const [source, userAgent] = [address.slice(0, SOURCE_CHARACTERS), agent.slice(0, limits.userAgentCharacters)];
     const key = `${version} ${source} ${userAgent}`;
-    const count = times + (this.#waiting.get(key)?.count ?? 0);
+    const known = this.#waiting.get(key);
+    const count = times + (known?.count ?? 0);
     const atMs = this.#clock.monotonic();
+    const time = reported ?? seenAt(atMs, { source: this.#run, position: ++this.#calls });
     // Probes go on until the pod is gone.
     if (!userAgent.startsWith('rollcall-probe/')) this.#lastUseMs = atMs;
     if (count === times && this.#waiting.size >= MAX_WAITING && key !== `${version} unknown `)
-      this.count(version, 'unknown', '', times);
-    else this.#waiting.set(key, { version, source, userAgent, count, atMs });
+      this.count(version, 'unknown', '', times, time);
+    else
+      this.#waiting.set(key, { version, source, userAgent, count, time: known ? joinSpans(known.time, time) : time });
   }
 
   /** A caller with a credential of the program's own keeps the pod serving too. */
@@ -88,13 +95,15 @@ export class UseLog {
     const more = start + uses.length < this.#logged.length;
     const flags = { more, lost: after < this.#dropped, last: this.#stage !== 'serving' && !more };
     if (flags.last) this.#stage = 'collected';
+    const nowMs = this.#clock.monotonic();
     return {
       run: this.#run,
       until: this.#dropped + start + uses.length,
-      uses: uses.map(({ atMs, ...use }) => ({
+      uses: uses.map(({ time, ...use }) => ({
         ...use,
         version: versionOf(use),
-        ageMs: Math.round(this.#clock.monotonic() - atMs),
+        ageMs: Math.max(0, Math.round(nowMs - time.latestMs)),
+        time: relativeTo(nowMs, time),
       })),
       accepts: accept.map(versionOf),
       holds: versionOf(accept.find(({ token }) => token === programToken)),

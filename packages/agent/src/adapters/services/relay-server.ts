@@ -1,4 +1,5 @@
 /** Serves a relay: the library reports at the socket that `tokens.json` names, and the cluster's agent asks at a port. */
+
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { lstatSync, readFileSync, unlinkSync } from 'node:fs';
@@ -11,6 +12,7 @@ import type { Clock } from '@rollcall/core/ports';
 import type { Tokens } from '@rollcall/run/internal/credentials';
 import { PodGuard, UseLog } from '@rollcall/run/internal/pods';
 import { attempt } from '@rollcall/run/internal/run-files';
+import { UseDates } from '../../services/date-uses.ts';
 import { Relay } from '../../services/relay.ts';
 import { causeOf } from '../../state/files-on-disk.ts';
 import { readBody } from '../sockets/read-body.ts';
@@ -32,7 +34,7 @@ export async function openRelay(
 ): Promise<OpenRelay> {
   const file = join(directory, 'tokens.json');
   const log = new UseLog(clock, randomUUID());
-  const relay = new Relay(log);
+  const relay = new Relay(log, new UseDates({ now: Date.now, monotonic: () => clock.monotonic() }));
   const guard = new PodGuard(directory);
   // Like a library, the relay keeps its last tokens if the file is unreadable.
   const refresh = (): Tokens | undefined =>

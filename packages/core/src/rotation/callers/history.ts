@@ -1,11 +1,13 @@
 /** All that the hub remembers of one caller, in bounded memory. Merging is repeatable, so replicas can add to one stored list. */
+
 import { limits } from '../../limits.ts';
 import type { CallerRule } from '../evidence/caller-list.ts';
 import { type Caller, callerKey, latestCallers, reporterOf } from '../evidence/callers.ts';
 import { keepFairly } from '../evidence/keep-fairly.ts';
 import { retiringVersion } from '../model/participant.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
-import { breakMs, joinRuns, longPauses, type Run, type Timing } from './rhythm.ts';
+import { type CallTime, follows, lastOfEachSource } from './call-time.ts';
+import { breakMs, joinRuns, lastCallsOf, longPauses, type Run, type Timing } from './rhythm.ts';
 
 /** `verifier` has seen the last call. */
 export interface History extends Pick<Caller, 'address' | 'userAgent' | 'host' | 'pod' | 'verifier'> {
@@ -19,22 +21,31 @@ export interface History extends Pick<Caller, 'address' | 'userAgent' | 'host' |
   readonly goneAtMs?: number | undefined;
 }
 
+/** Without `time`, the call happened exactly at `atMs`. */
+export interface Call extends Caller {
+  readonly time?: CallTime;
+}
+
 /** If more callers than this were behind in one rotation, the hub reports `callers_forgotten`. */
 export const MAX_CALLERS_BEHIND: number = 2 * limits.callersPerSecret;
 const RUNS_KEPT = 12;
 
 /** The history of one call. `rotation`: the newest rotation of the secret. */
-export function historyOf(call: Caller, timing: Timing, rotation?: Rotation): History {
-  const { address, userAgent, host, pod, verifier, version, atMs, sinceMs = atMs } = call;
+export function historyOf(call: Call, timing: Timing, rotation?: Rotation): History {
+  const { address, userAgent, host, pod, verifier, version, atMs, sinceMs = atMs, time } = call;
   const during = rotation !== undefined &&
     isRunning(rotation) && { during: tagOf(rotation), wasRetiring: version === retiringVersion(rotation) };
+  const runAt = (ms: number, last: CallTime | undefined): Run => {
+    return { version, fromMs: ms, untilMs: ms, pauseMs: 0, ...during, ...(last && { last: [last] }) };
+  };
+  const first = sinceMs === atMs ? [] : [runAt(sinceMs, time)];
   return {
     address,
     userAgent,
     host,
     ...(pod !== undefined && { pod }),
     verifier,
-    runs: [...new Set([sinceMs, atMs])].map((ms) => ({ version, fromMs: ms, untilMs: ms, pauseMs: 0, ...during })),
+    runs: [...first, runAt(atMs, time)],
     breakMs: breakMs(verifier, timing),
     reports: verifier.startsWith('replica:') ? [] : [{ verifier, version, atMs }],
   };
@@ -54,6 +65,19 @@ export function wasBehindIn(rotation: Rotation | undefined, { runs }: History): 
 export function lastCallOf({ address, userAgent, host, pod, verifier, runs }: History): Caller {
   const { version, untilMs: atMs } = runs.at(-1) as Run;
   return { address, userAgent, host, ...(pod !== undefined && { pod }), verifier, version, atMs };
+}
+
+/** Its last call with this version, unless a call with another one is known to be later. */
+export function lastCallWith(version: number, history: History): Caller | undefined {
+  const own = history.runs.filter((run) => run.version === version);
+  const others = history.runs.filter((run) => run.version !== version);
+  return endsAfter(others, own) ? undefined : lastCallOf({ ...history, runs: own });
+}
+
+/** Whether each call of `earlier` is known to precede some call of `later`. */
+export function endsAfter(later: readonly Run[], earlier: readonly Run[]): boolean {
+  const calls = later.flatMap(lastCallsOf);
+  return lastOfEachSource(earlier.flatMap(lastCallsOf)).every((one) => calls.some((call) => follows(call, one)));
 }
 
 /** The last calls at services and issuers, newest first. */
@@ -84,7 +108,7 @@ export function historyKey(caller: History | Caller): string {
   return `${callerKey(caller)}\n${caller.pod ?? ''}`;
 }
 
-/** Of two calls with the same time, the one in `later` counts as the last. */
+/** Of two runs with the same end, the one in `later` is listed last. */
 function mergeHistories(earlier: History, later: History): History {
   const kindOf = ({ version, during, wasRetiring }: Run): string => `${version} ${during} ${wasRetiring}`;
   const all = [...earlier.runs, ...later.runs].sort((a, b) => a.untilMs - b.untilMs);

@@ -1,6 +1,8 @@
 /** What the times of calls show: how long a caller pauses, and which caller has taken over from which. */
+
 import { limits } from '../../limits.ts';
 import { reportLagMs } from '../evidence/callers.ts';
+import { type CallTime, lastOfEachSource } from './call-time.ts';
 
 /** Calls with one version, so close together that no quiet window fits between two of them. */
 export interface Run {
@@ -13,6 +15,8 @@ export interface Run {
   readonly during?: string;
   /** That rotation was retiring this version at the time. A rollback changes which version it retires. */
   readonly wasRetiring?: boolean;
+  /** The calls of which one was the last. Read them with `lastCallsOf`. */
+  readonly last?: readonly CallTime[];
 }
 
 export interface Timing {
@@ -28,6 +32,7 @@ export const OVER_A_MONTH_MS: number = 35 * DAY_MS;
 const ISSUER_INTERVALS = 8;
 /** Six minutes of the default quiet window. */
 const HANDOVERS_PER_WINDOW = 500;
+const SOURCES_PER_RUN = 3;
 
 /** The pause that ends a run. The hub cannot see pauses that are shorter than the time between two reports. */
 export function breakMs(verifier: string, { quietWindowMs, heartbeatMs }: Timing): number {
@@ -42,9 +47,23 @@ export function joinRuns(runs: readonly Run[], longestMs: number): Run[] {
     const last = joined.at(-1);
     const pauseMs = last === undefined ? 0 : Math.max(last.pauseMs, run.pauseMs, run.fromMs - last.untilMs);
     if (last === undefined || (pauseMs > longestMs && run.fromMs > last.untilMs)) joined.push(run);
-    else joined[joined.length - 1] = { ...last, untilMs: Math.max(last.untilMs, run.untilMs), pauseMs };
+    else joined[joined.length - 1] = { ...last, ...endOf(last, run), pauseMs };
   }
   return joined;
+}
+
+/** Up to 0.5.0, a hub stored only `untilMs`. A replica of such a release also extends runs that have `last`. */
+export function lastCallsOf({ last = [], untilMs }: Run): readonly CallTime[] {
+  return last.some(({ latestMs }) => latestMs >= untilMs)
+    ? last
+    : [{ earliestMs: untilMs, latestMs: untilMs }, ...last];
+}
+
+function endOf(first: Run, second: Run): Pick<Run, 'fromMs' | 'untilMs' | 'last'> {
+  const last = lastOfEachSource([first, second].flatMap(lastCallsOf), SOURCES_PER_RUN);
+  // The run that ends later may only repeat a call.
+  const untilMs = Math.min(Math.max(first.untilMs, second.untilMs), (last[0] as CallTime).latestMs);
+  return { fromMs: Math.min(first.fromMs, untilMs), untilMs, last };
 }
 
 /** The pauses of joined runs that a quiet window would not outlast. */

@@ -5,7 +5,7 @@
 import { type Caller, callerKey, isGenericName, reportLagMs, UNVERIFIED_PROBE } from '../evidence/callers.ts';
 import { retiringVersion, stayingVersion } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
-import { type History, lastCallOf, tagOf, wasBehindIn, workloadOf } from './history.ts';
+import { endsAfter, type History, lastCallOf, lastCallWith, tagOf, wasBehindIn, workloadOf } from './history.ts';
 import { datingLagMs, isLastingName, type PodNames } from './pod-names.ts';
 import {
   breakMs,
@@ -50,7 +50,9 @@ interface OldCaller {
   /** Its last call with the old version, and the joined run of that call. */
   readonly call: Caller;
   readonly run: Run;
-  /** Its runs with the old version after all hosts had switched. Only these show a fault. */
+  /** Its runs with the old version. */
+  readonly old: readonly Run[];
+  /** Those after all hosts had switched. Only these show a fault. */
   readonly late: readonly Run[];
 }
 
@@ -117,12 +119,15 @@ function hasEnded(caller: OldCaller, terms: CallerTerms): boolean {
   const endMs = terms.pods?.endOf(call);
   // A pod that sent both versions may have had two programs. Only a whole later run of a CronJob shows them all.
   if (endMs === undefined || (hasSwitched(caller) && call.pod !== undefined)) return false;
-  const sinceMs = hasSwitched(caller) ? endMs + datingLagMs(call.verifier) : call.atMs;
-  return workload.switched.some((one) => one.address === call.address && lastCallOf(one).atMs >= sinceMs);
+  const sinceMs = hasSwitched(caller) ? endMs + datingLagMs(call.verifier) : -Infinity;
+  return workload.switched.some(
+    (one) => one.address === call.address && lastCallOf(one).atMs >= sinceMs && endsAfter(one.runs, caller.old),
+  );
 }
 
+/** Where the order of its calls is unknown, the old version counts as later. */
 function hasSwitched({ history, call }: OldCaller): boolean {
-  return lastCallOf(history).version !== call.version;
+  return lastCallWith(call.version, history) === undefined;
 }
 
 /** Two programs can share an address and a name. So after a late call, the new version may have come from the other one. */
@@ -167,7 +172,7 @@ function isReplaced(caller: OldCaller, terms: CallerTerms): boolean {
   const earliestMs = (isLate || isGeneric) && !workload.handovers.has(run) ? run.untilMs - overlapMs(terms) : -Infinity;
   return workload.switched.some((other) => {
     const last = workload.runs.get(other)?.at(-1);
-    return last !== undefined && last.fromMs >= earliestMs && last.untilMs > run.untilMs;
+    return last !== undefined && last.fromMs >= earliestMs && endsAfter(other.runs, caller.old);
   });
 }
 
@@ -231,7 +236,7 @@ function findOldCallers(histories: readonly History[], terms: CallerTerms): OldC
     const call = { ...lastCallOf(history), version, atMs };
     const run = workload.runs.get(history)?.findLast(({ fromMs }) => fromMs <= atMs) as Run;
     const late = isEarlierJob(call, terms) ? [] : old.filter(({ untilMs }) => untilMs > switchedAtMs(terms));
-    return [{ history, workload, call, run, late }];
+    return [{ history, workload, call, run, old, late }];
   };
   const callers = histories.filter(({ userAgent }) => userAgent !== UNVERIFIED_PROBE);
   return [...Map.groupBy(callers, workloadOf).values()].flatMap((sameName) => {
@@ -248,9 +253,11 @@ function describeWorkload(members: readonly History[], terms: CallerTerms): Work
   const runs = new Map(members.map((one) => [one, joinRuns(one.runs, breakMs(one.verifier, terms))]));
   const all = [...runs.values()].flat();
   const longestMs = Math.max(...members.map(({ verifier }) => breakMs(verifier, terms)));
+  const mayEndWith = (versionOf: (rotation: Rotation) => number, one: History): boolean =>
+    lastCallWith(versionOf(terms.rotation), one) !== undefined;
   return {
     runs,
-    switched: members.filter((one) => lastCallOf(one).version === stayingVersion(terms.rotation)),
+    switched: members.filter((one) => !mayEndWith(retiringVersion, one) && mayEndWith(stayingVersion, one)),
     handovers: findHandovers(all, terms),
     pauses: longPauses(joinRuns(all, longestMs), longestMs),
   };

@@ -47,7 +47,7 @@ const GENERIC_USER_AGENT =
   /^(?:$|(?:curl|wget|httpie|python|go-http-client|java|okhttp|apache-httpclient|node|undici|axios|ruby|libwww-perl|http-tiny|guzzlehttp|mozilla|psql|pg_dump|pg_restore|postgresql jdbc driver|postgres\.js)(?:$|\/)|(?:python|java)-[\w-]+\/|node-fetch)/i;
 
 /** A service needs this long to notice a new token file and to report a use. */
-const SERVICE_LAG_MS = 3_000;
+export const SERVICE_LAG_MS = 3_000;
 
 /** How long after a switch the hub can still learn of a correct use of the previous version. */
 export function reportLagMs(heartbeatMs: number): number {

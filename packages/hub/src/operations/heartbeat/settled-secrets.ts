@@ -12,7 +12,7 @@ import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts'
 import type { Using } from '../../hub.ts';
 import { type AssignmentEntry, assignmentOf } from '../../secrets/assignments/assignment-entries.ts';
 import { noteTokenUse } from '../../secrets/evidence/note-uses.ts';
-import { listUsage, type VerifierUsage } from '../../secrets/evidence/record-report.ts';
+import { listUsage, type VerifierUsage } from '../../secrets/evidence/record-usage.ts';
 import type { PresentedToken } from '../../secrets/versions/live-secrets.ts';
 import { hasMissedDisable } from './correct-assignments.ts';
 import { answerProofs } from './verify-proofs.ts';

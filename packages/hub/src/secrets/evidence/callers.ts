@@ -2,7 +2,9 @@
  * The record of a secret's callers: who has sent which version, and when. It reveals callers that went idle without
  * switching, which the quiet window alone would miss.
  */
+import { seenAt } from '@rollcall/core/internal/call-time';
 import {
+  type Call,
   type History,
   historyKey,
   historyOf,
@@ -36,8 +38,8 @@ export interface CallerRecord {
 }
 
 export interface Callers {
-  /** Records that a verifier has accepted this call. Changes only memory. */
-  note(secret: string, call: Caller): void;
+  /** Records that a verifier has accepted this call. Changes only memory. Note calls without a `time` in their order. */
+  note(secret: string, call: Call): void;
   /** Lacks the calls that other replicas have not written yet. */
   of(from: Db, secret: string): Promise<CallerRecord>;
   /** The last calls at services and issuers, newest first. */
@@ -69,6 +71,9 @@ export async function createCallers(deps: Deps): Promise<Callers> {
     (secret) => historyRule(() => secrets.rotation(secret), networkOf),
     (secret, histories) => reports.podNames(secret).histories(histories),
   );
+  /** Tells this process from other replicas, and from its own earlier runs. */
+  const source = `hub ${clock.now()} ${clock.monotonic()}`;
+  let position = 0;
   const dueAt = new Map<string, number>();
   const earlier = await followEarlierLists(deps, (secret, histories) => unwritten.note(secret, ...histories));
 
@@ -131,7 +136,8 @@ export async function createCallers(deps: Deps): Promise<Callers> {
       const [timing, retiring] = [timingOf(secret), secrets.retiring(secret)];
       // An issuer says itself which callers are behind, because the connections of one program can have both versions.
       const rotation = call.verifier.startsWith('issuer:') ? undefined : secrets.rotation(secret);
-      unwritten.note(secret, historyOf(call, timing, rotation));
+      const time = call.time ?? seenAt(call.atMs, { source, position: ++position });
+      unwritten.note(secret, historyOf({ ...call, time }, timing, rotation));
       const usualMs = Math.min(
         retiring === null ? CALLERS_FLUSH_MS : timing.heartbeatMs,
         timing.quietWindowMs / FLUSHES_PER_WINDOW,
@@ -155,7 +161,12 @@ function notAfter(nowMs: number, history: History): History {
   const past = (ms: number): number => Math.min(ms, nowMs - limits.freshMinMs);
   return {
     ...history,
-    runs: history.runs.map((run) => ({ ...run, fromMs: past(run.fromMs), untilMs: past(run.untilMs) })),
+    runs: history.runs.map(({ last, ...run }) => ({
+      ...run,
+      fromMs: past(run.fromMs),
+      untilMs: past(run.untilMs),
+      ...(last && { last: last.map(({ latestMs, order }) => ({ latestMs: past(latestMs), ...(order && { order }) })) }),
+    })),
     reports: history.reports.map((report) => ({ ...report, atMs: past(report.atMs) })),
   };
 }

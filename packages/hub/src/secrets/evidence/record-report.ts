@@ -3,14 +3,13 @@
 import { dateRefusal } from '@rollcall/core/internal/phase-evidence';
 import type { WrapperNotes } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
-import { classifyAssignment, copyGap, mayHaveReverted, possiblyAccepted, serviceId } from '@rollcall/core/rotation';
+import { classifyAssignment, copyGap, mayHaveReverted, possiblyAccepted } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
-import { copyStoreReport, type HeartbeatBody, type ProbeReport, type TokenReport } from '@rollcall/protocol';
+import { copyStoreReport, type HeartbeatBody, type ProbeReport } from '@rollcall/protocol';
 import type { AuthenticatedHost } from '../../access/authentication/authenticate.ts';
 import { filterBySecret, findBySecret } from '../../database/by-secret.ts';
 import { isBehind } from '../../fleet/hosts/follow-instance.ts';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
-import { noteClaimedVersion } from '../../fleet/liveness/used-versions.ts';
 import { type HostTrust, nullIfNever } from '../../fleet/registry/host-entry.ts';
 import type { Caches, Using } from '../../hub.ts';
 import { assignmentOf, hasToken } from '../assignments/assignment-entries.ts';
@@ -27,7 +26,7 @@ import {
 } from './host-reports.ts';
 import { recordPods } from './record-pods.ts';
 import { recordPrograms, recordReencrypters, withPrograms } from './record-programs.ts';
-import { timingOf } from './timing.ts';
+import { listUsage, recordUsage } from './record-usage.ts';
 
 /** Each report is a full snapshot that replaces the previous one. */
 export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHeartbeat): Promise<void> {
@@ -74,30 +73,6 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   };
   const mayAccept = followAccepted(hub, entry, body, report);
   await hub.reports.write(id, incarnation, mayAccept.length === 0 ? report : { ...report, mayAccept });
-}
-
-export interface VerifierUsage {
-  readonly verifier: string;
-  readonly usage: TokenReport;
-}
-
-/** What the listener of a host and its known services have counted. */
-export function listUsage(host: string, body: HeartbeatBody, services: readonly ReportedService[]): VerifierUsage[] {
-  // While the listener is closed, it cannot count uses.
-  const ofListener = body.listener?.open === false ? [] : (body.tokens ?? []);
-  const known = new Set(services.map(({ secret, name }) => `${secret} ${name}`));
-  const ofServices = (body.services ?? []).flatMap(({ name, secret, usage }) =>
-    known.has(`${secret} ${name}`) && usage?.secret === secret ? [{ verifier: serviceId(host, name), usage }] : [],
-  );
-  return [...ofListener.map((usage) => ({ verifier: host, usage })), ...ofServices];
-}
-
-/** Usage without samples has an effect only while its secret rotates. */
-export function recordUsage(hub: Using<'evidence'>, heartbeat: ReceivedHeartbeat, all: readonly VerifierUsage[]): void {
-  for (const { verifier, usage } of all) {
-    recordUses(hub, verifier, usage, heartbeat);
-    if (verifier !== heartbeat.sender.entry.id) recordCallers(hub, verifier, usage, heartbeat);
-  }
 }
 
 /**
@@ -177,11 +152,6 @@ function keptPods({ pods }: HostReport, body: HeartbeatBody): Pick<HostReport, '
   return pods === undefined || body.pods === undefined ? {} : { pods };
 }
 
-/** A job's pod lives for less than a heartbeat, so only the time of the call itself finds it. */
-function calledAtMs(at: string, { body, time }: ReceivedHeartbeat): number {
-  return time.nowMs - Math.max(0, Date.parse(body.sentAt) - Date.parse(at) || 0);
-}
-
 function isEmpty({ listener, tokens, probes, tokenFiles, services, refused }: HeartbeatBody): boolean {
   return (listener ?? tokens ?? probes ?? tokenFiles ?? services) === undefined && refused.length === 0;
 }
@@ -246,85 +216,6 @@ function toProbe({ revision, accepts, refuses, randomRefused }: ProbeReport): Ho
 function withoutListener(before: HostReport, lastSeenAt: number | null): HostReport {
   const hadListenerUntilMs = before.listener === null ? before.hadListenerUntilMs : lastSeenAt;
   return hadListenerUntilMs === null ? emptyReport : { ...emptyReport, hadListenerUntilMs };
-}
-
-/**
- * Records the callers that sent the retiring or a disabled version to this verifier. Timestamps come from the hub's
- * clock.
- */
-function recordUses(hub: Using<'evidence'>, verifier: string, usage: TokenReport, heartbeat: ReceivedHeartbeat): void {
-  const { nowMs } = heartbeat.time;
-  const nameOf: NameOf = (address, at) =>
-    hub.reports.podNames(usage.secret).of(address, calledAtMs(at, heartbeat), verifier);
-  noteRefusedCallers(hub, verifier, usage, nowMs, nameOf);
-  const { secret, counter, session, uses, samples } = usage;
-  const version = hub.secrets.retiring(secret);
-  if (version === null) return;
-  // An unknown count is not zero. But listeners count only what they accept, and hosts never get a version that the trust record rejects.
-  const count =
-    uses.find((use) => use.version === version)?.count ?? (hub.secrets.refused(secret).includes(version) ? 0 : null);
-  if (count === null) return;
-  const sources = samples
-    .filter((sample) => sample.version === version)
-    .map(({ address, at, userAgent, route, host }) => ({
-      address: nameOf(address, at),
-      userAgent,
-      route,
-      host,
-      atMs: nowMs,
-    }));
-  const entry = hub.registry.get(verifier.split('/', 1)[0] ?? '');
-  const bornAtMs = entry?.isBornInPool && hub.pools.get(entry.pool)?.expireAfterMs ? entry.inPoolSince : undefined;
-  hub.evidence.report(
-    verifier,
-    { secret, version, recorder: counter, session, count, sources, bornAtMs },
-    timingOf(hub, secret),
-  );
-}
-
-type NameOf = (address: string, at: string) => string;
-
-/** Records the callers that sent a disabled version. The verifier may have accepted it before it learned that. */
-function noteRefusedCallers(
-  hub: Using<'evidence'>,
-  verifier: string,
-  { secret, samples }: TokenReport,
-  atMs: number,
-  nameOf: NameOf,
-): void {
-  if (samples.length === 0) return;
-  const disabled = hub.secrets.disabled(secret);
-  for (const { version, address, at, userAgent, host, count = 1 } of samples) {
-    if (!disabled.includes(version)) continue;
-    hub.refused.note(secret, version, { verifier, address: nameOf(address, at), userAgent, host, count, atMs });
-    noteClaimedVersion(hub, host, { secret, version }, { address, isTokenOnly: true });
-  }
-}
-
-/** Only services report callers of both versions. A listener reports only callers of the retiring version. */
-function recordCallers(
-  hub: Using<'evidence'>,
-  verifier: string,
-  { secret, samples }: TokenReport,
-  heartbeat: ReceivedHeartbeat,
-): void {
-  if (samples.length === 0) return;
-  const { callers, secrets } = hub;
-  const timing = timingOf(hub, secret);
-  const [{ nowMs }, pods] = [heartbeat.time, hub.reports.podNames(secret)];
-  // After an outage, one report has uses from before and after a switch. The host's clock tells only how far apart they are.
-  const newestMs = Math.max(...samples.map(({ at }) => Date.parse(at)));
-  const maxAgeMs = Math.max(timing.quietWindowMs, timing.reportedWithinMs);
-  // Sort by time, because the latest use wins.
-  for (const sample of samples.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at))) {
-    const { address, userAgent, host, version } = sample;
-    if (!secrets.accepts(secret).includes(version)) continue;
-    const atMs = pods.stamp === '' ? nowMs - (newestMs - Date.parse(sample.at) || 0) : calledAtMs(sample.at, heartbeat);
-    callers.note(secret, {
-      ...pods.caller({ address, userAgent, host, version, verifier, atMs }),
-      atMs: Math.max(atMs, nowMs - maxAgeMs),
-    });
-  }
 }
 
 type ReportedFile = NonNullable<HeartbeatBody['tokenFiles']>[number];

@@ -15,16 +15,19 @@ import { changePolicy } from '../../operations/schedule/policies.ts';
 const WINDOW = 6;
 const heartbeatMs = 10_000;
 
-type Call = readonly [userAgent: string, address: string, version: number, atMs?: number];
+type Call = readonly [userAgent: string, address: string, version: number, ageMs?: number];
 
 let hub: TestHub;
 let api: TestHost;
 let counts: number[];
+/** An agent of 0.5.0 states only wall times. */
+let isDated: boolean;
 
 beforeEach(async () => {
   hub = await createTestHub({ settings: { heartbeatMs }, ask: { replica: (token) => probeHub(hub, token) } });
   api = await joinNew(hub, 'api-1');
   counts = [0, 0, 0];
+  isDated = true;
   await importToken(hub);
   await changePolicy(hub, 'fleet', { set: { unattended: true, quietWindow: '1m' } }, operator);
   await rounds(2);
@@ -34,15 +37,27 @@ async function rounds(times: number, callsOf: (sent: number) => readonly Call[] 
   for (let round = 0; round < times; round += 1) {
     await hub.wall.advance(heartbeatMs);
     const { revision = 0, accept = [], refuse = [], send } = api.tokens.get('fleet') ?? {};
-    const samples = callsOf(send ?? 1).map(([userAgent, address, version, atMs = 0]) => {
+    const nowMs = hub.wall.monotonic();
+    const clock = isDated && { clock: { nowMs, answer: { hubMs: hub.clock.now() - 50, receivedMs: nowMs } } };
+    const samples = callsOf(send ?? 1).map(([userAgent, address, version, ageMs = 0]) => {
       counts[version - 1] = (counts[version - 1] ?? 0) + 1;
-      return { at: new Date(atMs).toISOString(), address, userAgent, route: '', host: null, version };
+      const atMs = nowMs - ageMs;
+      const time = isDated && { time: { earliestMs: atMs, latestMs: atMs, firstMs: atMs } };
+      return {
+        at: new Date(hub.wall.now() - ageMs).toISOString(),
+        ...time,
+        address,
+        userAgent,
+        route: '',
+        host: null,
+        version,
+      };
     });
     const [accepts, refuses] = [accept.map(({ version }) => version), refuse.map(({ version }) => version)];
     const probe = { secret: 'fleet', revision, accepts, refuses, randomRefused: true, at: new Date(0).toISOString() };
     const uses = counts.map((count, at) => ({ version: at + 1, count }));
     const usage = { secret: 'fleet', counter: api.instance, uses, samples };
-    await api.heartbeat(hub, { body: { services: [{ name: 'api', secret: 'fleet', probe, usage }] } });
+    await api.heartbeat(hub, { body: { ...clock, services: [{ name: 'api', secret: 'fleet', probe, usage }] } });
     await hub.callers.flushIfDue();
     do await observeRotations(hub, new AbortController().signal);
     while (await stepRotations(hub));
@@ -59,6 +74,13 @@ const start = (): Promise<unknown> => rotateSecret(hub, { secret: 'fleet', auto:
 const pod = (version: number): Call[] => [['shop/1', `10.0.0.${version}`, version]];
 const runJob = (version: number, address = '10.0.9.9'): Promise<void> =>
   rounds(1, () => [['report/1', address, version]]);
+
+async function forgetJob(): Promise<void> {
+  await runJob(1);
+  await start();
+  await rounds(2 * WINDOW);
+  await runJob(1);
+}
 
 it('settles a restarted pod by what it stored before a restart', async () => {
   await rounds(WINDOW + 2, pod);
@@ -92,15 +114,39 @@ it('does not blame a job that ran before the switch, and names its host', async 
 });
 
 it.each([
-  [60_000, 'observe quiet_window'],
-  [1_000, 'observe quiet_window awaited'],
-])('dates two uses of a delayed report that are %i ms apart', async (apartMs, expected) => {
+  ['before', 30_000, 'observe old_version_used caller_not_switched'],
+  ['at about the same time as', 9_980, 'observe old_version_used caller_not_switched'],
+  ['after', 9_000, 'observe quiet_window'],
+])('orders a call with the new version that came %s the old one, and is reported later', async (_, ageMs, expected) => {
+  await forgetJob();
+  await rounds(1, () => [['report/1', '10.0.9.9', 2, ageMs]]);
+  await hub.callers.flush();
+  expect(await status()).toBe(expected);
+});
+
+it('does not let the wall clock of an earlier agent put an old call before a new one', async () => {
+  await forgetJob();
+  await runJob(2);
+  isDated = false;
+  await rounds(1, () => [['report/1', '10.0.9.9', 1, 86_400_000]]);
+  expect(await status()).toBe('observe old_version_used caller_not_switched');
+  await runJob(2);
+  expect(await status()).toBe('observe quiet_window');
+});
+
+it.each([
+  [60_000, true, 'observe quiet_window'],
+  [1_000, true, 'observe quiet_window awaited'],
+  [60_000, false, 'observe quiet_window'],
+  [1_000, false, 'observe quiet_window awaited'],
+])('dates two uses of a delayed report that are %i ms apart, monotonic: %s', async (apartMs, hasTimes, expected) => {
+  isDated = hasTimes;
   await start();
   await rounds(WINDOW - 1);
   await hub.wall.advance(4 * heartbeatMs);
   await rounds(1, () => [
-    ['curl/8', '10.0.0.1', 1],
-    ['curl/8', '10.0.0.1', 2, apartMs],
+    ['curl/8', '10.0.0.1', 1, apartMs],
+    ['curl/8', '10.0.0.1', 2],
   ]);
   expect(await status()).toBe(expected);
 });

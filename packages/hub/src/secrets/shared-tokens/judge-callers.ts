@@ -3,10 +3,11 @@ import {
   CallerList,
   type CallerTerms,
   findUnsettled,
+  type History,
   historyOf,
   historyRule,
   isToBlame,
-  lastCallOf,
+  lastCallWith,
   MAX_CALLERS_BEHIND,
   PATIENT_WINDOWS,
   wasBehindIn,
@@ -77,7 +78,7 @@ export async function judgeCallers(
   const unsettled = callersBehind(findUnsettled(all.values(), terms), retiringVersion(rotation), shown);
   const blamed = new Set(unsettled.filter((call) => isToBlame(call, terms)).map(callerKey));
   const seen = all.values().filter((one) => wasBehindIn(rotation, one));
-  const behind = callersBehind(seen.map(lastCallOf), retiringVersion(rotation), shown);
+  const behind = listLastCalls(seen, retiringVersion(rotation));
   const isHistoryShort = isUnattended && terms.nowMs - lostAtMs < PATIENT_WINDOWS * quietWindowMs;
   return {
     unsettled: withHosts(hub, unsettled),
@@ -96,5 +97,10 @@ export async function callersOfVersion(
 ): Promise<readonly Caller[]> {
   const { histories } = await hub.callers.of(db, secret);
   const seen = histories.filter(({ runs }) => runs.some(({ wasRetiring }) => wasRetiring));
-  return callersBehind(seen.map(lastCallOf), version, shown);
+  return listLastCalls(seen, version);
+}
+
+function listLastCalls(histories: readonly History[], version: number): readonly Caller[] {
+  const calls = histories.flatMap((history) => lastCallWith(version, history) ?? []);
+  return callersBehind(calls, version, shown);
 }

@@ -63,7 +63,7 @@ function api(changes: Partial<ServiceReport> = {}): ServiceReport {
 function usage(counts: Readonly<Record<number, number>> = {}, from: readonly string[] = [], version = 1): TokenReport {
   const uses = [1, 2].map((version) => ({ version, count: counts[version] ?? 0 }));
   const samples = from.map((address) => ({
-    at: new Date(0).toISOString(),
+    at: new Date(hub.wall.now()).toISOString(),
     address,
     userAgent: 'nightly-report/1',
     route: '/nodes',
