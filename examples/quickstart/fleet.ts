@@ -18,8 +18,6 @@ export interface Fleet {
   startDaemons(): Promise<void>;
   /** Takes the token out of the quarterly job, and runs the nightly one with `rollcall run`. */
   repairJobs(): Promise<void>;
-  /** Runs the repaired nightly job once. */
-  runNightlyJob(): Promise<void>;
   /** Sends the token to every service and returns the HTTP statuses. */
   ask(token: string, userAgent: string): Promise<readonly number[]>;
   /** Counts the requests that the services sent with their current token. */
@@ -51,17 +49,11 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
     return { accepted, refused: answers.length - accepted };
   };
   const runOn = (machine: string): string[] => ['run', '--secret', 'fleet-token', '--config', `${machine}.yaml`];
-  const runNightlyJob = async (): Promise<void> => {
-    const job = [process.execPath, join(import.meta.dirname, 'nightly-report.mjs'), `${urls[0]}/nodes`];
-    const { exit, text } = await terminal.run(...runOn('web-3'), '--', ...job);
-    if (exit !== 0) throw new Error(`the nightly job failed: ${text}`);
-  };
 
   return {
     oldToken,
     hubAddress,
     countRequests,
-    runNightlyJob,
     ask: (token, userAgent) => Promise.all(urls.map((url) => ask(url, token, userAgent))),
 
     async startHub() {
@@ -126,7 +118,9 @@ export async function createFleet(dir: string, terminal: Terminal): Promise<Flee
       clearInterval(nightly);
       writeFileSync(quarterlyJob, 'curl -H "X-Node-Token: $NODE_TOKEN" https://control/nodes\n');
       terminal.say('$ rollcall run --secret fleet-token -- node nightly-report.mjs');
-      await runNightlyJob();
+      const job = [process.execPath, join(import.meta.dirname, 'nightly-report.mjs'), `${urls[0]}/nodes`];
+      const { exit, text } = await terminal.run(...runOn('web-3'), '--', ...job);
+      if (exit !== 0) throw new Error(`the nightly job failed: ${text}`);
     },
   };
 }

@@ -82,8 +82,6 @@ async function rotateToken(): Promise<void> {
   await until('nothing blocks the rotation', async () => {
     if (await terminal.isBlocked('fleet-token')) return false;
     const { exit } = await terminal.run('rotation', 'advance', 'fleet-token', '--from', 'observe');
-    // The hub can swap two calls that are a moment apart. It then waits for the job's next run.
-    if (exit !== 0) await fleet.runNightlyJob();
     return exit === 0;
   });
   say('$ rollcall rotation advance fleet-token --from observe');
