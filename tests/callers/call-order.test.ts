@@ -1,11 +1,11 @@
 /** A job's calls travel from services through their agents to the hub, with any delays and wrong clocks on the way. */
+
+import { createTokenCounters, UseDates } from '@rollcall/agent/internal/call-time';
 import { CallerList, findUnsettled, historyOf, historyRule } from '@rollcall/core/internal/callers';
 import type { Rotation } from '@rollcall/core/rotation';
+import { dateCall } from '@rollcall/hub/internal/call-time';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { createTokenCounters } from '../../packages/agent/src/listener/token-counters.ts';
-import { UseDates } from '../../packages/agent/src/services/date-uses.ts';
-import { dateCall } from '../../packages/hub/src/secrets/evidence/date-call.ts';
 
 const [OLD, NEW] = [1, 2];
 const SWITCH_MS = Date.UTC(2026, 0, 1);

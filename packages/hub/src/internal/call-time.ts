@@ -1,0 +1,1 @@
+export { dateCall } from '../secrets/evidence/date-call.ts';
