@@ -1,6 +1,7 @@
 /** `rollcall rotation rehearse`, `rehearsals` and `calendar`. The hub drives a rehearsal; these only watch. */
 
 import { parseSecretName } from '@rollcall/core/keys';
+import { limits } from '@rollcall/core/limits';
 import { type RehearsalReport, type RotationStatus, routes } from '@rollcall/protocol';
 import { warnOfLikelyKey } from '../../likely-key.ts';
 import { formatHistory, formatReport } from '../../output/rehearsal.ts';
@@ -57,13 +58,20 @@ export const rehearse: Verb = defineVerb<RehearseOptions>({
     const { id } = started.rotation;
     context.progress(`The hub continues if you press Ctrl-C. To see the report later:`);
     context.progress(`  rollcall rotation rehearsals ${id}`);
-    const read = () => readRotation(context, id);
+    const readReport = (): Promise<RehearsalReport> => hub.call(routes.showRehearsal, { params: { id } });
+    // The last phase outlasts its timeout while it waits for an issuer. The report then has that finding.
+    let isHeld = false;
+    const read = async (): Promise<RotationStatus> => {
+      const status = await readRotation(context, id);
+      isHeld = isWithdrawalLate(context, status, body.phaseTimeoutMs) && (await readReport()).found > 0;
+      return status;
+    };
     await watchRotation(context, {
       read,
-      isReached: (status) => isLongRollback(context, status),
+      isReached: (status) => isHeld || isLongRollback(context, status),
       timeoutMs: undefined,
     });
-    return toReport(context, await hub.call(routes.showRehearsal, { params: { id } }));
+    return toReport(context, await readReport());
   },
 });
 
@@ -72,6 +80,17 @@ function isLongRollback({ io }: Context, { rotation, blockers }: RotationStatus)
   const isLong = ({ since, until }: RotationStatus['blockers'][number]) =>
     (until === undefined ? io.clock.now() : Date.parse(until)) - Date.parse(since) > ROLLBACK_WATCH_MS;
   return rotation.phase === 'reverting' && blockers.length > 0 && blockers.every(isLong);
+}
+
+function isWithdrawalLate(
+  { io }: Context,
+  { rotation, blockers }: RotationStatus,
+  timeoutMs: number = limits.rehearsalPhaseTimeoutMs,
+): boolean {
+  return (
+    rotation.phase === 'withdrawing' &&
+    blockers.some(({ who, since }) => who.startsWith('issuer:') && io.clock.now() - Date.parse(since) >= timeoutMs)
+  );
 }
 
 export const rehearsals: Verb = defineVerb({

@@ -51,6 +51,12 @@ describe('a phase of a rehearsal', () => {
     ['reverting', 'old_version_used', 1e9, undefined, undefined],
     ['withdrawing', 'host_offline', 99, undefined, undefined],
     ['withdrawing', 'host_offline', 100, 'rolled_back', 1],
+    ['withdrawing', 'issuer_silent', 99, undefined, undefined],
+    ['withdrawing', 'issuer_silent', 100, 'withdrawing', 1],
+    ['withdrawing', 'issuer_gone', 1e9, 'withdrawing', 1],
+    ['withdrawing', 'issuer_problem', 1e9, 'withdrawing', 1],
+    ['withdrawing', 'issuer_report_pending', 1e9, 'withdrawing', 1],
+    ['withdrawing', 'old_login_connected', 100, 'rolled_back', 1],
     ['rolled_back', null, 0, undefined, undefined],
   ])('%s with the blocker %s at %d leads to %s', (phase, code, nowMs, next, found) => {
     const step = decideRehearsalStep(observed(phase, code), { ...clock, nowMs });

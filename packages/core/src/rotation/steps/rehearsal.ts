@@ -42,6 +42,7 @@ export interface RehearsalClock {
 }
 
 export interface RehearsalStep {
+  /** The same phase if it has timed out, but cannot end. */
   readonly next: Phase;
   /** What a real rotation would have waited for, or cut off. */
   readonly findings: readonly Blocker[];
@@ -60,7 +61,7 @@ export function assertReal(rotation: Rotation): void {
   if (isRehearsal(rotation)) throw new RollcallError('only_a_rehearsal');
 }
 
-/** Returns `null` while the phase continues. */
+/** Returns `null` while the phase continues without a finding. */
 export function decideRehearsalStep(observed: ObservedRehearsal, clock: RehearsalClock): RehearsalStep | null {
   const step = stepByBlockers(observed, clock);
   const { rollback } = phases[observed.rotation.phase];
@@ -108,6 +109,9 @@ function stepByBlockers(observed: ObservedRehearsal, clock: RehearsalClock): Reh
   if (!isTimedOut) return null;
   // No timeout withdraws a version that someone may still send, such as a host that fell asleep after it switched.
   if (rotation.phase === 'reverting' && !awaited.every(({ code }) => blindSpots.has(code))) return null;
+  // Only the issuer can end the credential that the rehearsal has created.
+  if (rotation.phase === 'withdrawing' && awaited.some(({ code }) => unprovenEndings.has(code)))
+    return { next: rotation.phase, findings: awaited };
   return { next: rollback ?? next, findings: awaited };
 }
 
@@ -141,6 +145,15 @@ const blindSpots: ReadonlySet<BlockerCode> = new Set([
   'many_copies',
   'host_not_joined',
   'token_unassigned',
+]);
+
+/** Blockers of the last phase with which an issued credential may still work. */
+const unprovenEndings: ReadonlySet<BlockerCode> = new Set([
+  'issuer_silent',
+  'issuer_gone',
+  'issuer_problem',
+  'issuer_report_pending',
+  'revoke_by_hand',
 ]);
 
 function timeLimitMs(

@@ -379,6 +379,44 @@ describe('a rehearsal', () => {
   });
 });
 
+describe('a rehearsal whose issuer is offline in the last phase', () => {
+  beforeEach(async () => {
+    await rehearse();
+    await reach('withdrawing');
+    for (let round = 0; round < 3; round += 1) {
+      await hub.wall.advance(10 * MINUTE_MS);
+      await hub.replicas.renew();
+      await host.heartbeat(hub);
+      await stepRotation(hub, 'api');
+    }
+  });
+
+  it('has a finding, and ends only when its key is refused', async () => {
+    const { rotation, findings } = await showRehearsal(hub, 'api');
+    expect([rotation.phase, valid()]).toEqual(['withdrawing', [keyOf(1), keyOf(2)]]);
+    expect(findings.filter(({ who }) => who === 'issuer:web-1')).toMatchObject([{ code: 'issuer_silent' }]);
+    await reach('rolled_back');
+    expect(valid()).toEqual([keyOf(1)]);
+  });
+
+  it('ends if an operator excludes the issuer', async () => {
+    await excludeRotation(hub, 'api', { exclude: ['issuer:web-1'], reason: 'revoked by hand' }, operator);
+    await stepRotation(hub, 'api');
+    expect((await status()).rotation.phase).toBe('rolled_back');
+  });
+
+  it('gives way to a leak at once', async () => {
+    host = await joinNew(hub, 'web-2');
+    await evictHost(hub, 'web-1', false, operator);
+    expect(await leak()).toMatchObject({ reason: 'leak', phase: 'planned' });
+    // The new issuer knows only the values in its orders.
+    issuer.values.clear();
+    await setIssuer(hub, 'api', { host: host.id }, operator);
+    await reach('done');
+    expect(valid()).toEqual([keyOf(3)]);
+  });
+});
+
 describe('a leak', () => {
   it.each([
     ...(['planned', 'accept', 'observe', 'reverting', 'withdrawing'] as const).map(

@@ -14,7 +14,7 @@ import { recordRotation, storeRotation } from '../rotation/write.ts';
 import type { TokenView } from '../shared-tokens/view-token.ts';
 import { type RehearsalRecord, readRehearsal, writeRehearsal } from './rehearsals.ts';
 
-/** The step that ends the phase, if that is complete or has timed out. */
+/** The step that ends the phase, if that is complete or has timed out. If it cannot end, the step records why. */
 export async function findRehearsalStep(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -30,6 +30,11 @@ export async function findRehearsalStep(
   const isRefused = hub.secrets.refused(rotation.secret).includes(rotation.to);
   const step = decideRehearsalStep({ ...record, ...view, isRefused }, { nowMs, uptimeMs, quietWindowMs, heartbeatMs });
   if (step === null) return undefined;
+  if (step.next === rotation.phase) {
+    const noted = withFindings(record, rotation, step.findings);
+    const isNews = noted.findings.length > record.findings.length;
+    return isNews ? () => writeRehearsal(tx, hub.vault, rotation, noted) : undefined;
+  }
   return async () => {
     const isRollback = step.next === rollbackPhase(rotation);
     const result = isRefused ? 'canceled' : rotation.phase === 'observe' ? 'completed' : 'blocked';
