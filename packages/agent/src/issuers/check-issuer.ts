@@ -7,6 +7,7 @@ import type { PlatformCheck } from '@rollcall/protocol/internal/platform-checks'
 import { tidy } from './collect-usage.ts';
 import { type OrderPorts, type Reached, soleValue, valuesInUse } from './follow-order.ts';
 import { courseOf } from './foresee.ts';
+import { listHeldValues } from './journal.ts';
 
 export type IssuerCheck = Omit<PlatformCheck, 'platform'>;
 
@@ -32,7 +33,7 @@ export async function checkIssuer(
 
 async function tryIssuer(situation: Situation, current: string): Promise<IssuerCheck[]> {
   const { issuer, journal } = situation;
-  const redact = createRedactor([...Object.values(journal.values), journal.pending?.value ?? ''].map(secretOf));
+  const redact = createRedactor(listHeldValues(journal).map(secretOf));
   const attempt = (action: string, act: () => Promise<void>): Promise<IssuerCheck> =>
     act().then(
       () => ({ action, result: 'passed' }),

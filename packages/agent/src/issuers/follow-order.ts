@@ -17,8 +17,9 @@ import { type Ending, NotYet } from '@rollcall/platforms/internal/issuers';
 import { collectUsage, tidy } from './collect-usage.ts';
 import { courseOf, foresee, reportOriginal } from './foresee.ts';
 import type { Issuer } from './issuer.ts';
-import type { Journal } from './journal.ts';
+import { type Journal, type Leftover, listHeldValues } from './journal.ts';
 import { withAdmission } from './judge-admission.ts';
+import { describeLeftover, noteReusedLogin, retryLeftover, setAside } from './leftovers.ts';
 import {
   listDueForTest,
   listLost,
@@ -49,10 +50,13 @@ export type Outcome = Omit<IssuerReport, 'ageMs'>;
 interface Pass extends OrderPorts {
   readonly order: IssuerOrder;
   readonly reached: Reached;
+  /** The rotation has a deadline, so no cleanup may hold it. */
+  readonly isUrgent: boolean;
   /** Notes a failure as a problem or a wait, and then returns `undefined`. */
   readonly step: <T>(what: string, act: () => Promise<T>) => Promise<T | undefined>;
 }
 
+const UNUSED = 'the unused credential';
 const RETEST_MS = 300_000;
 const REMEMBERED_VERSIONS = 1_000;
 
@@ -61,31 +65,22 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
   const { issuer, journal } = ports;
   if (order.versions.length === 0) return forgetValues(ports);
   noteVersions(journal, order);
-  const known = [...Object.values(journal.values), ...order.versions.flatMap(({ value }) => value ?? [])];
+  const known = [...listHeldValues(journal), ...order.versions.flatMap(({ value }) => value ?? [])];
   // The wrong secret of a test differs from the right one in only one character.
   const redactor = () =>
-    createRedactor([...known, ...known.map(withWrongSecret), journal.pending?.value ?? ''].map(secretOf));
+    createRedactor([...known, ...known.map(withWrongSecret), ...listHeldValues(journal)].map(secretOf));
   const clean = (text: string | undefined) => text && tidy(redactor()(text), limits.placeCharacters);
   const problems: string[] = [];
   const waits: string[] = [];
-  const isClear = (): boolean => problems.length + waits.length === 0;
   const step: Pass['step'] = (what, act) =>
     act().catch(
       (error: unknown) =>
         void (error instanceof NotYet ? waits.push(error.message) : problems.push(`${what}: ${describeError(error)}`)),
     );
-  const pass = { ...ports, order, reached, step };
+  const pass = { ...ports, order, reached, isUrgent: hasDeadline(order), step };
 
-  for (const lost of listDueForTest(journal, order, reached.size === 0))
-    await step(`test the lost ${nameOfLost(lost)}`, () => testLost(issuer, journal, lost));
-  for (const one of order.versions.filter(({ goal, id }) => goal === 'destroyed' && !journal.destroyed.includes(id)))
-    await step(`destroy version ${one.version}`, () => destroy(pass, one));
-  if (journal.pending?.isUnwanted && isClear()) await step('destroy the unused credential', () => destroyPending(pass));
-  if (order.request !== null && isClear()) await step('make room', () => destroyReplaced(pass));
-  const created = isClear() ? await step('create', () => create(pass)) : undefined;
-  await testLive(pass);
-  const refused = await step('test the old version', () => findRefusedSuccessor(pass));
-  await disableEnded(pass);
+  const { created, refused, postponed } = await makeChanges(pass, problems, waits);
+  const unfinished = postponed.length > 0 ? `the issuer has yet to ${postponed.join('; ')}` : undefined;
   const { obstacle, warnings } = await lookAhead(pass);
   // A list that fails must not keep hosts on the old version. The phases after the switch report the failure.
   const isSwitching = order.phase === 'accept' || order.phase === 'switch';
@@ -105,10 +100,11 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
       .filter(hasEnded)
       .map(({ version }) => version)
       .concat(refused ?? []),
-    problem: clean(problems[0]),
+    problem: clean(problems[0] && [problems[0], unfinished ?? []].flat().join('; ')),
     usage: isStored ? usage : undefined,
     created,
-    obstacle: clean(obstacle),
+    // An obstacle holds no running rotation. The hub shows it in place of a wait, which matters more.
+    obstacle: clean(obstacle ?? (waits.length === 0 ? unfinished : undefined)),
     warnings: warnings
       ?.slice(0, limits.issuerWarnings)
       .map((text) => tidy(redactor()(text), limits.issuerWarningCharacters)),
@@ -119,10 +115,64 @@ export async function followOrder(ports: OrderPorts, order: IssuerOrder, reached
   return issuer.admits === undefined ? outcome : withAdmission(pass, outcome, clean);
 }
 
+/** `postponed` has the failures of cleanups that must not hold the rotation. */
+async function makeChanges(
+  pass: Pass,
+  problems: string[],
+  waits: readonly string[],
+): Promise<{ created: string | undefined; refused: number | undefined; postponed: string[] }> {
+  const { order, issuer, journal, reached, isUrgent, step } = pass;
+  const isClear = (): boolean => problems.length + waits.length === 0;
+  const postponed: string[] = [];
+  const postpone: Pass['step'] = (what, act) =>
+    act().catch((error: unknown) => void postponed.push(`${what}: ${describeError(error)}`));
+  const isContaining = isUrgent && order.phase === 'disable';
+  const cleanup = { ...pass, step: isUrgent && !isContaining ? postpone : step };
+
+  for (const lost of listDueForTest(journal, order, reached.size === 0))
+    await cleanup.step(`test the lost ${nameOfLost(lost)}`, () => testLost(issuer, journal, lost));
+  // A cleanup can hang. Before a deadline it runs only to make room, and again once the old version is disabled.
+  if (!isUrgent || lacksValue(pass)) await cleanUp(cleanup, isClear);
+  if (!isUrgent) problems.unshift(...(journal.leftovers ?? []).map(describeLeftover));
+  const created = isClear() ? await step('create', () => create(pass)) : undefined;
+  await testLive(pass);
+  const refused = await step('test the old version', () => findRefusedSuccessor(pass));
+  await disableEnded(pass);
+  if (isContaining) await cleanUp(cleanup, isClear);
+  for (const one of isUrgent ? (journal.leftovers ?? []) : []) {
+    // A superseded version may have leaked too, so the rotation is not done while that works.
+    const isExposed = isContaining && one.isUrgent && !one.isRefused;
+    (isExposed ? problems : postponed).push(describeLeftover(one));
+  }
+  return { created, refused, postponed };
+}
+
+function hasDeadline({ isLeak, phase, versions }: IssuerOrder): boolean {
+  return isLeak === true || versions.some((one) => one.isUrgent && (!hasEnded(one) || phase === 'disable'));
+}
+
+function lacksValue({ order, journal: { pending } }: Pass): boolean {
+  if (order.request === null) return order.phase === 'planned';
+  return pending?.value === undefined || pending.isUnwanted === true;
+}
+
+async function cleanUp(pass: Pass, isClear: () => boolean): Promise<void> {
+  const { order, journal, step } = pass;
+  // A disabled leftover matters to a leak only if `create` has failed, perhaps for lack of room.
+  const isDue = ({ isRefused }: Leftover): boolean => !pass.isUrgent || !isRefused || journal.pending !== undefined;
+  for (const one of journal.leftovers?.filter(isDue) ?? [])
+    await retryLeftover(pass, one, endingOf(pass, one, valuesInUse(pass).concat(journal.pending?.value ?? [])));
+  for (const one of order.versions.filter(({ goal, id }) => goal === 'destroyed' && !journal.destroyed.includes(id)))
+    await step(`destroy version ${one.version}`, () => destroy(pass, one, `version ${one.version}`));
+  if (journal.pending?.isUnwanted && isClear()) await step(`destroy ${UNUSED}`, () => destroyPending(pass));
+  if (order.request !== null && isClear()) await step('make room', () => destroyReplaced(pass));
+}
+
 /** The secret was deleted. That changes nothing in the other system. */
 async function forgetValues({ issuer, journal, save }: OrderPorts): Promise<Outcome> {
   for (const id of Object.keys(journal.values)) delete journal.values[id];
   journal.pending = undefined;
+  journal.leftovers = undefined;
   const problem = await save().then(() => undefined, describeError);
   return { kind: issuer.kind, accepts: [], refuses: [], problem };
 }
@@ -145,6 +195,8 @@ function noteVersions(journal: Journal, order: IssuerOrder): void {
     else if (value !== undefined) values[id] = value;
     if (value !== undefined && value === journal.pending?.value) journal.pending = undefined;
   }
+  // `secret enable` can bring an old password back under a new id.
+  journal.leftovers &&= journal.leftovers.filter(({ value }) => !Object.values(values).includes(value));
   reconcileLost(journal, order);
 }
 
@@ -213,11 +265,11 @@ async function disableEnded(pass: Pass): Promise<void> {
 
 function endingOf(
   { order, journal }: Pass,
-  { id, isUrgent }: Pick<OrderedVersion, 'id' | 'isUrgent'>,
+  { id, isUrgent }: { readonly id?: string; readonly isUrgent: boolean },
   keep: readonly string[],
 ): Ending {
   const keepsUrgent = order.versions.some((one) => one.isUrgent && !hasEnded(one));
-  const isFirst = journal.unended?.includes(id) === true;
+  const isFirst = id !== undefined && journal.unended?.includes(id) === true;
   return { keep, isUrgent, isFirst, keepsUrgent, isRollback: order.phase === 'withdrawing' };
 }
 
@@ -229,29 +281,39 @@ async function mayHitAnother(pass: Pass, { id }: Pick<OrderedVersion, 'id'>): Pr
   return (await issuer.list(valuesInUse(pass)))?.some(({ isKnown }) => !isKnown) === true;
 }
 
-async function destroy(pass: Pass, one: Pick<OrderedVersion, 'id' | 'isUrgent'>): Promise<void> {
-  const { issuer, journal, save } = pass;
+async function destroy(pass: Pass, one: Pick<OrderedVersion, 'id' | 'isUrgent'>, name: string): Promise<void> {
+  const { journal, save } = pass;
   const value = journal.values[one.id];
   if (value !== undefined) {
     if (await mayHitAnother(pass, one)) return;
     const keep = valuesInUse(pass).filter((other) => other !== value);
-    await issuer.changes?.destroy(value, endingOf(pass, one, keep));
+    await destroyOrSetAside(pass, name, value, endingOf(pass, one, keep));
   }
   delete journal.values[one.id];
   journal.destroyed = [...journal.destroyed, one.id].slice(-REMEMBERED_VERSIONS);
   await save();
 }
 
+async function destroyOrSetAside(pass: Pass, name: string, value: string, ending: Ending): Promise<void> {
+  try {
+    await pass.issuer.changes?.destroy(value, ending);
+  } catch (error) {
+    if (!pass.isUrgent) throw error;
+    await setAside(pass, { name, value, isUrgent: ending.isUrgent, cause: describeError(error) }, ending);
+  }
+}
+
 /** The other system may have only two places. Frees those of the versions that lost rotations have disabled. */
 async function destroyReplaced(pass: Pass): Promise<void> {
   const { order, issuer, journal } = pass;
-  // The new credential may already have one of those places.
-  if (issuer.changes === undefined || journal.pending !== undefined) return;
+  // The new credential may already have one of those places. After a leak, an attempt may have begun without room.
+  if (issuer.changes === undefined || (journal.pending !== undefined && !pass.isUrgent)) return;
   const lost = listLost(journal, order);
   const current = lost.some(({ works }) => works) ? order.versions.filter(({ goal }) => goal === 'working') : [];
   for (const { id } of [...current, ...lost.filter(({ works }) => !works)]) {
     const value = journal.values[id];
-    if (value !== undefined && !(await issuer.test(value))) await destroy(pass, { id, isUrgent: false });
+    if (value !== undefined && !(await issuer.test(value)))
+      await destroy(pass, { id, isUrgent: false }, nameOfLost({ id, value, works: false }));
   }
 }
 
@@ -287,6 +349,7 @@ async function create(pass: Pass): Promise<string | undefined> {
   const keep = valuesInUse(pass);
   const current = keep[0] ?? order.versions.find(({ goal }) => goal === 'working')?.value ?? '';
   if (changes === undefined || (request === null && journal.pending === undefined)) return undefined;
+  if (journal.pending?.isUnwanted) return undefined;
   // Another host was the issuer in between, and a repetition could remove the credential that it has created.
   if (
     journal.pending !== undefined &&
@@ -306,6 +369,7 @@ async function create(pass: Pass): Promise<string | undefined> {
   const attempt = { ...journal.pending, ...(order.isLeak === true && { isLeak: true }) };
   const value = attempt.value ?? (await changes.create(current, attempt));
   if (keep.map(secretOf).includes(secretOf(value))) throw new Error('the result is the current credential');
+  noteReusedLogin(journal, current, value);
   journal.pending = { ...journal.pending, value, ...(request === null && { isUnwanted: true }) };
   await save();
   if (request !== null) return value;
@@ -314,11 +378,11 @@ async function create(pass: Pass): Promise<string | undefined> {
 }
 
 async function destroyPending(pass: Pass): Promise<void> {
-  const { issuer, journal, save } = pass;
+  const { journal, save } = pass;
   const value = journal.pending?.value;
   // An earlier pass may have failed to store `isUnwanted`.
   await save();
-  if (value !== undefined) await issuer.changes?.destroy(value, { keep: valuesInUse(pass), isUrgent: false });
+  if (value !== undefined) await destroyOrSetAside(pass, UNUSED, value, { keep: valuesInUse(pass), isUrgent: false });
   journal.pending = undefined;
 }
 

@@ -14,10 +14,23 @@ interface Pending extends Attempt {
   readonly isUnwanted?: true;
 }
 
+/** A credential that no order wants, and that the issuer has failed to destroy. See `leftovers.ts`. */
+export interface Leftover {
+  readonly name: string;
+  readonly value: string;
+  /** Hosts had it, so it may have leaked too. */
+  readonly isUrgent: boolean;
+  /** Not redacted. */
+  cause: string;
+  isRefused?: boolean;
+  hasLostLogin?: boolean;
+}
+
 export interface Journal {
   /** Tells the issuer's own logins from those of callers. */
   readonly mark: string;
   pending?: Pending | undefined;
+  leftovers?: readonly Leftover[] | undefined;
   /** By the id of the version. The hub forgets a value before the issuer destroys it. */
   readonly values: Record<string, string>;
   /** A newer version may have the same login, so even a restored hub cannot make the issuer touch these again. */
@@ -45,6 +58,11 @@ export interface Journal {
   serial: number;
   /** The versions that have lost a caller because the list was full. */
   forgotten: readonly number[];
+}
+
+/** For redaction. */
+export function listHeldValues({ values, pending, leftovers = [] }: Journal): string[] {
+  return [...Object.values(values), ...[pending, ...leftovers].flatMap((one) => one?.value ?? [])];
 }
 
 export function newJournal(random: Random): Journal {
