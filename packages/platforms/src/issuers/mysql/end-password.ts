@@ -76,7 +76,8 @@ export function createPasswordEnding(
       if (isContaining) await (isCurrent ? endEarlier(session, replica, user) : endSessions(session, user));
       await refillCache(session, replica, keep);
       if (isCurrent || replica.isIgnored || removal.status === 'rejected') return replica;
-      throw new NotYet(await explainLag(session, `${replica.name} still accepts the old password`));
+      const lag = `${replica.name} still accepts the old password`;
+      throw new NotYet(await explainLag(session, primary, lag, 'set the current password at the replica'));
     });
     if (removal.status === 'rejected') throw removal.reason;
     await primary.connect(async (session) => {

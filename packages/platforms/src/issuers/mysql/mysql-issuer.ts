@@ -7,7 +7,7 @@ import { accepts, canLogIn, readAccounts } from './accounts.ts';
 import type { AddressTest } from './address-test.ts';
 import { assertEqual, pairAccounts } from './copy-login.ts';
 import { warnOfCache } from './login-warnings.ts';
-import { findLag, warnOfBlockages } from './replica-checks.ts';
+import { assertChangesArrive, findLag, warnOfBlockages } from './replica-checks.ts';
 import { findGrantToKill } from './sessions.ts';
 import { logIn, type Servers } from './sql.ts';
 import { createTwoPasswords } from './two-passwords.ts';
@@ -73,7 +73,10 @@ export function createMysqlIssuer(
 
     async check(current, course = {}) {
       nextUser(read(current), course);
-      await primary.connect((session) => method.check(session, read(current), course));
+      await primary.connect(async (session) => {
+        await method.check(session, read(current), course);
+        await assertChangesArrive(session, replicas, read(current).user);
+      });
     },
 
     async warn(current, course) {
@@ -97,6 +100,8 @@ export function createMysqlIssuer(
           .slice(0, PASSWORD_CHARACTERS);
         const value = withLogin(current, { user: nextUser(before, attempt), password });
         await primary.connect(async (session) => {
+          // No replica may keep a leaked password alive at the primary.
+          if (!attempt.isLeak) await assertChangesArrive(session, replicas, before.user);
           isOriginalNew ||= (await readAccounts(session, original)).length === 0;
           await method.create(session, before, read(value), attempt);
         });
@@ -128,9 +133,9 @@ export function createMysqlIssuer(
       if (refusal !== undefined && (await logIn(primary, old)) === undefined) throw new Error(refusal);
       if (waiting?.value !== value) waiting = { value, sinceMs: clock.monotonic() };
       const established = login.user === original && !isOriginalNew ? [old.user, original] : [old.user];
-      const lag = (await Promise.all(replicas.map((replica) => findLag(replica, login, old, established)))).find(
-        Boolean,
-      );
+      const lag = (
+        await Promise.all(replicas.map((replica) => findLag(servers, replica, login, old, established)))
+      ).find(Boolean);
       if (lag !== undefined && !(isLeak && clock.monotonic() - waiting.sinceMs > LEAK_WAIT_MS)) throw new NotYet(lag);
     },
   };

@@ -4,10 +4,18 @@ import { describeError } from '../../error-text.ts';
 import { type Account, accepts, canLogIn, readAccounts } from './accounts.ts';
 import { type Grant, isOnTable, missingRights, namesIn, readGrants } from './grants.ts';
 import { refillCache } from './password-slots.ts';
-import { explainLag, findBlockage, passesFilters, readChannels, skipsAccounts } from './replica-status.ts';
+import {
+  explainLag,
+  findBlockage,
+  findFilter,
+  passesFilters,
+  readBinaryLog,
+  readChannels,
+  skipsAccounts,
+} from './replica-status.ts';
 import { findAbsent } from './safe-grants.ts';
 import { feedsReplica, listThreads, nameReplica } from './sessions.ts';
-import type { Server, Session } from './sql.ts';
+import type { Server, Servers, Session } from './sql.ts';
 
 /** A grant that could stop a replica. */
 export interface Danger {
@@ -77,6 +85,18 @@ export async function assertCanRetain(
   });
 }
 
+/** A rotation would wait forever for a replica that has the login, and gets no changes to it. */
+export async function assertChangesArrive(primary: Session, replicas: readonly Server[], user: string): Promise<void> {
+  const awaited = replicas.filter(({ isIgnored }) => !isIgnored);
+  if (awaited.length === 0) return;
+  const log = await readBinaryLog(primary);
+  await atReplicas(awaited, async (session, { name }) => {
+    const filter = await findFilter(session, log);
+    if (filter !== undefined && (await readAccounts(session, user)).length > 0)
+      throw new Error(`${name} would get no new password: ${filter}. If no program uses it, add it to ignore_replicas`);
+  });
+}
+
 export async function warnOfBlockages(replicas: readonly Server[], user: string): Promise<string[]> {
   const awaited = replicas.filter(({ isIgnored }) => !isIgnored);
   const found = await atReplicas(awaited, async (session, { name }) => {
@@ -90,6 +110,7 @@ export async function warnOfBlockages(replicas: readonly Server[], user: string)
 
 /** A replica that lacks one of the `established` users was set up without the login, so no program uses it. */
 export async function findLag(
+  { primary }: Servers,
   replica: Server,
   login: Login,
   old: Login,
@@ -100,7 +121,7 @@ export async function findLag(
     if (await accepts(session, login))
       return refillCache(session, replica, old.user === login.user ? [old, login] : [login]).then(() => undefined);
     for (const user of established) if ((await readAccounts(session, user)).length === 0) return undefined;
-    return explainLag(session, `${replica.name} lacks the new login`);
+    return explainLag(session, primary, `${replica.name} lacks the new login`, 'then roll back and rotate again');
   };
   return replica
     .connect(look)

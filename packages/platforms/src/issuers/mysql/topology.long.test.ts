@@ -245,7 +245,7 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         await replica.query('start replica');
       });
 
-      it('warns of a filter that skips changes to accounts', async () => {
+      it('refuses a filter that skips changes to accounts', async () => {
         const { issuer, current } = await adopt('filtered');
         const filter = async (...patterns: string[]): Promise<void> => {
           const change = isMysql
@@ -258,9 +258,80 @@ for (const flavor of ['mariadb', 'mysql'] as const) {
         expect(await issuer.warn?.(current, {})).toEqual([
           expect.stringMatching(`${replica.port}.*let mysql.% through`),
         ]);
+        await expect(issuer.check?.(current)).rejects.toThrow('let mysql.% through');
         await filter('app.%', 'mysql.%');
+        await issuer.check?.(current);
         await expect.poll(() => issuer.warn?.(current, {}), WAIT).toEqual([]);
         expect(await working(await create(issuer, current))).toEqual([true]);
+      });
+
+      it('names a delay, and a change that was skipped', async () => {
+        const { issuer, current } = await adopt('tardy');
+        const change = isMysql ? 'change replication source to source_delay' : 'change master to master_delay';
+        const delay = (seconds: number) => replica.query(`stop replica; ${change} = ${seconds}; start replica`);
+        await delay(3_600);
+        const next = await create(issuer, current);
+        const status = () => failureOf(issuer.assertUsable?.(next, current));
+        await expect.poll(status, WAIT).toMatch(/3600 s late; wait, or add it to ignore_replicas/);
+        await delay(0);
+        await expect.poll(status, WAIT).toBe('');
+        await replica.query(`set sql_log_bin = 0; alter user tardy identified by '${accountOf(current).password}'`);
+        await expect.poll(status, WAIT).toMatch(/was skipped.*roll back/);
+      });
+    });
+
+    describe('a filter of the binary log', () => {
+      const restartWith = async (...filters: string[]): Promise<void> => {
+        await replica.query('stop replica');
+        await server.shutDown();
+        // With statements, the filter would also drop the update of `catchUp`.
+        await server.restart([...filters, '--binlog-format=ROW']);
+        await replica.query('start replica');
+      };
+      afterAll(() => restartWith(), 300_000);
+
+      const harmless = isMysql ? '--binlog-do-db=app' : '--binlog-ignore-db=mysql';
+      it(`lets a rotation through with ${harmless}`, async () => {
+        const { issuer, current } = await adopt('logged');
+        await restartWith(harmless);
+        await issuer.check?.(current);
+        const next = await create(issuer, current);
+        await disable(issuer, current, [next]);
+        expect(await working(current, next)).toEqual([false, true]);
+      });
+
+      if (isMysql) return;
+
+      it('refuses binlog_do_db only for a replica that needs the login, and not after a leak', async () => {
+        const { issuer, current } = await adopt('omitted', 'omitted_b');
+        await restartWith('--binlog-do-db=app');
+        const cause = /replica 127.*binlog_do_db at the primary.*replace it with binlog_ignore_db/;
+        await expect(issuer.check?.(current)).rejects.toThrow(cause);
+        await expect(create(issuer, current)).rejects.toThrow(cause);
+
+        const local = await adopt('primary_only');
+        await local.issuer.assertUsable?.(await create(local.issuer, local.current), local.current);
+        const replicas = [`127.0.0.1:${replica.port}`];
+        const { mysql, password_file: passwordFile } = server.settings;
+        const ignoring = await openIssuer({
+          mysql,
+          passwordFile,
+          logins: ['omitted'],
+          replicas,
+          ignoreReplicas: replicas,
+        });
+        await ignoring.check?.(current);
+
+        const next = await create(issuer, current, true);
+        const status = () => failureOf(issuer.assertUsable?.(next, current));
+        await server.query('revoke replication client on *.* from rollcall');
+        await expect.poll(status, WAIT).toContain('to see why');
+        await server.query(/run (.*) at the primary/.exec(await status())?.[1] ?? '');
+        expect(await status()).toMatch(cause);
+        expect(await tryDisable(issuer, current, [next], true)).toMatch(/binlog_do_db.*lock that user at the replica/);
+        expect(await connect(current)).toBeUndefined();
+        await replica.query('set sql_log_bin = 0; alter user omitted account lock');
+        await disable(issuer, current, [next], true);
       });
     });
 

@@ -118,7 +118,10 @@ export function createTwoUsers(
         // A session can hold a lock that stops replication.
         if (isUrgent) await endSessions(session, user);
         if (isIgnored) return;
-        if (await canLogIn(session, user)) throw new NotYet(await explainLag(session, `${name} still accepts ${user}`));
+        if (await canLogIn(session, user))
+          throw new NotYet(
+            await explainLag(session, primary, `${name} still accepts ${user}`, 'lock that user at the replica'),
+          );
         if (isUrgent) await endSessions(session, user);
       }).catch((error: unknown) => failures.push(error));
       if (failures.length > 0) throw failures[0];
