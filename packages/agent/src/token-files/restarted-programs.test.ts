@@ -105,7 +105,7 @@ it('drains for each file of a unit, and restarts it once', async () => {
   // A hub from before 0.5 names one file at a time.
   running.tokenFiles.mayRestart(['b'], [], 'ungranted');
   await untilPrograms({ state: 'up', isBehind: false }, { state: 'up', isBehind: false });
-  expect([processes.ranFor.slice(0, 2), restarts()]).toEqual([['a', 'b'], 1]);
+  expect([processes.ranFor.slice(1, 3), restarts()]).toEqual([['a', 'b'], 1]);
 
   grant(running);
   running.tokenFiles.hold(holding(second));
@@ -162,6 +162,29 @@ it('reports a unit as failed from its exit until a retry has stayed up', async (
   await running.clock.advance(UNIT_STAYS_UP_MS);
   await untilPrograms({ state: 'up', isBehind: false, restartMs: 0 });
   expect(programs()[0]).not.toHaveProperty('cause');
+});
+
+const FINISHED = 'Type=simple\nActiveState=inactive\nExecMainCode=1\nExecMainStatus=0\n';
+
+it('runs a job without Type=oneshot once for each change', async () => {
+  processes.output = () => FINISHED;
+  const running = await startWaiting(file('a', unit()));
+  grant(running);
+  await running.until('a', { state: 'reloaded' });
+  running.tokenFiles.hold(new Map([[second.secret, second]]));
+  await running.until('a', { state: 'reloaded', version: 2 });
+  await running.nextMinute();
+  expect(restarts()).toBe(2);
+});
+
+it('never takes a daemon that it has stopped for a job, even after its own restart', async () => {
+  processes.output = () => (restarts() === 0 ? 'Type=simple\nActiveState=active\n' : FINISHED);
+  for (const attempt of [1, 2]) {
+    await agent?.stop();
+    grant(await startWaiting(file('a', unit())));
+    await untilPrograms({ state: 'failed', cause: 'restart_unit: web exited with status 0' });
+    expect(restarts()).toBe(attempt);
+  }
 });
 
 it('restarts nothing without a turn if the configuration changes during a check', async () => {

@@ -2,8 +2,9 @@
 import type { Clock, Log } from '@rollcall/core/ports';
 import { isIdentity } from '@rollcall/protocol';
 import { drainProgram, type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
+import type { DaemonRecord } from './stopped-daemons.ts';
 import type { Memory } from './token-file-memory.ts';
-import { explainFailedStart, watchUnit } from './watch-unit.ts';
+import { explainFailedStart, runsDaemon, watchUnit } from './watch-unit.ts';
 
 /** A reload signal returns before the program has read its files. Peers must not rely on the new files until then. */
 export const IDENTITY_RELOAD_SETTLE_MS = 2_000;
@@ -22,6 +23,7 @@ interface Circumstances {
   readonly signal: AbortSignal;
   /** A function, because a deadline can pass while the drain runs. */
   readonly isUrgent: () => boolean;
+  readonly daemonOf: (unit: string) => DaemonRecord;
 }
 
 export interface Reloaded {
@@ -38,14 +40,16 @@ export async function runReload(
 ): Promise<Reloaded> {
   const { clock } = ports;
   const { signal } = when;
-  const startedMs = clock.monotonic();
   const file = files.reduce((longest, one) => (timeoutOf(one) > timeoutOf(longest) ? one : longest));
   const { config, loop } = file;
   const { reload } = config;
   if (reload === undefined) return { failure: undefined };
+  const unit = reload.by === 'unit' && reload.restart !== undefined ? reload.unit : undefined;
+  // Before the drain, which may stop the program.
+  const prove = unit === undefined ? undefined : await prepareProof(ports, unit, when.daemonOf(unit));
+  const startedMs = clock.monotonic();
   const undrained = await drain(ports, files, when);
   if (undrained !== undefined) return { failure: undrained };
-  const unit = reload.by === 'unit' && reload.restart !== undefined ? reload.unit : undefined;
   try {
     // An unknown owner must not keep the program from losing a revoked token.
     const ownerId = await loop.destination.ownerOf(config).catch(() => undefined);
@@ -62,7 +66,24 @@ export async function runReload(
   }
   const tookMs = Math.ceil(clock.monotonic() - startedMs);
   if (isIdentity(config.secret)) await clock.sleep(IDENTITY_RELOAD_SETTLE_MS, signal);
-  return { failure: unit === undefined ? undefined : await watchUnit(ports, unit), tookMs };
+  return { failure: await prove?.(), tookMs };
+}
+
+/** Returns what to call after the restart. A unit may be a job only if the agent knows that it has stopped no daemon. */
+async function prepareProof(
+  ports: RunReloadPorts,
+  unit: string,
+  record: DaemonRecord,
+): Promise<() => Promise<Failure | undefined>> {
+  await record.refresh();
+  const isDaemon = record.get().mustStayUp || (await runsDaemon(ports, unit));
+  if (isDaemon === true) await record.update({ mustStayUp: true });
+  return async () => {
+    const mayBeJob = isDaemon === false;
+    const failure = await watchUnit(ports, unit, mayBeJob);
+    await record.update({ mustStayUp: failure !== undefined && !mayBeJob });
+    return failure;
+  };
 }
 
 function timeoutOf({ config: { reload } }: Memory): number {

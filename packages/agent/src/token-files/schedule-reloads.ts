@@ -4,7 +4,9 @@ import type { Random } from '@rollcall/core/ports';
 import type { ProgramReport } from '@rollcall/protocol';
 import { findPrograms, hasTurn, type Program, reportProgram, servedWith, type Turns } from './restarted-programs.ts';
 import { type RunReloadPorts, runReload } from './run-reload.ts';
+import { keepStoppedDaemons } from './stopped-daemons.ts';
 import { isChanging, isReloadDue, type Loop, type Memory } from './token-file-memory.ts';
+import type { RecordPorts } from './token-file-record.ts';
 
 export interface Reloads {
   /** Sets the token files of a loop. */
@@ -25,10 +27,11 @@ export interface Reloads {
   readonly finish: () => Promise<void>;
 }
 
-export function createReloads(ports: RunReloadPorts & { readonly random: Random }): Reloads {
+export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly random: Random }): Reloads {
   const { clock, log } = ports;
   const loops = new Map<Loop, readonly Memory[]>();
   const running = new Map<Promise<void>, { readonly tokenFile: string; readonly key: string | undefined }>();
+  const daemonOf = keepStoppedDaemons(ports);
   const finishing = new AbortController();
   let turns: Turns = { names: [], urgent: [], programs: undefined };
   let programs: ReadonlyMap<Memory, Program> | undefined;
@@ -69,7 +72,7 @@ export function createReloads(ports: RunReloadPorts & { readonly random: Random 
       return { reload, version: reload.runningFor };
     });
     const affected = () => [...due, ...filesOf(program?.key)];
-    const when = { signal: finishing.signal, isUrgent: () => affected().some(isUrgent) };
+    const when = { signal: finishing.signal, isUrgent: () => affected().some(isUrgent), daemonOf };
     const reloading = runReload(ports, due, when).then(({ failure, tookMs }) => {
       running.delete(reloading);
       for (const { reload, version } of versions) {

@@ -1,7 +1,7 @@
 import { FakeClock } from '@rollcall/core/testing';
 import { expect, it } from 'vitest';
 import { FakeProcesses } from './running-token-files.fixture.ts';
-import { explainFailedStart, UNIT_STAYS_UP_MS, watchUnit } from './watch-unit.ts';
+import { explainFailedStart, runsDaemon, UNIT_STAYS_UP_MS, watchUnit } from './watch-unit.ts';
 
 const up = { Type: 'simple', ActiveState: 'active', InvocationID: 'a1', ConditionResult: 'yes', Result: 'success' };
 const exited = { ...up, ActiveState: 'failed', Result: 'exit-code', ExecMainCode: 1, ExecMainStatus: 3 };
@@ -44,6 +44,42 @@ it.each([
   ['a service that has already exited', exited, 'restart_unit: web exited with status 3'],
 ])('does not wait for %s', async (_what, shown, cause) => {
   expect((await watchUnit(systemd(shown), 'web'))?.cause).toBe(cause);
+});
+
+const finished = { ...exited, ActiveState: 'inactive', Result: 'success', ExecMainStatus: 0 };
+const unloaded = { ...finished, InvocationID: '', ConditionResult: 'no', ConditionTimestamp: '', ExecMainCode: 0 };
+const cleaning = { ...finished, ActiveState: 'deactivating' };
+
+it.each([
+  ['finishes', up, finished, undefined],
+  ['finishes, and is unloaded', up, unloaded, undefined],
+  ['cleans up', cleaning, finished, undefined],
+  ['fails', up, exited, 'exited with status 3'],
+  ['is terminated', up, { ...finished, ExecMainCode: 2, ExecMainStatus: 15 }, 'was killed by signal 15'],
+  ['has Restart=always', up, { ...finished, ActiveState: 'activating' }, 'exited with status 0'],
+])('watches a job that %s', async (_what, first, later, cause) => {
+  const ports = systemd(first, later);
+  const watched = watchUnit(ports, 'web', true);
+  await expect.poll(() => ports.clock.pending, { interval: 1 }).toBe(1);
+  await ports.clock.advance(UNIT_STAYS_UP_MS);
+  expect((await watched)?.cause).toBe(cause && `restart_unit: web ${cause}`);
+});
+
+it('does not take a daemon that has exited at once for one whose condition is unmet', async () => {
+  expect((await watchUnit(systemd(unloaded), 'web'))?.cause).toContain('did not stay up');
+  expect(await watchUnit(systemd(unloaded), 'web', true)).toBeUndefined();
+});
+
+it.each([
+  [up, true],
+  [finished, false],
+])('tells a daemon that has just started from a job (%#)', async (later, isDaemon) => {
+  const ActiveEnterTimestamp = new Date(new FakeClock().now()).toISOString().replace(/(.*)T(.{8}).*/, 'Mon $1 $2 UTC');
+  const ports = systemd({ ...up, ActiveEnterTimestamp }, { ...later, ActiveEnterTimestamp });
+  const found = runsDaemon(ports, 'web');
+  await expect.poll(() => ports.clock.pending, { interval: 1 }).toBe(1);
+  await ports.clock.advance(2 * UNIT_STAYS_UP_MS);
+  expect([await found, await runsDaemon(ports, 'web')]).toEqual([isDaemon, isDaemon]);
 });
 
 it('takes no answer from systemd for no proof', async () => {

@@ -1,4 +1,4 @@
-/** Asks systemd whether a restarted unit has stayed up, and how it ended if not. */
+/** Asks systemd whether a restarted unit has stayed up or finished its job, and how it ended if not. */
 import type { Clock } from '@rollcall/core/ports';
 import { readCommand } from '@rollcall/platforms/internal/run-command';
 import type { Processes } from './ports.ts';
@@ -6,6 +6,9 @@ import { type Failure, SYSTEM_PATH, SYSTEMCTL } from './reload-program.ts';
 
 /** For `Type=simple`, `systemctl restart` succeeds as soon as the process exists, even if it exits a second later. */
 export const UNIT_STAYS_UP_MS = 5_000;
+
+/** By default, systemd allows a unit 90 seconds to stop. */
+const CLEANUP_LOOKS = 90_000 / UNIT_STAYS_UP_MS;
 
 interface UnitPorts {
   readonly clock: Clock;
@@ -15,22 +18,36 @@ interface UnitPorts {
 /** The lines `NAME=value` that systemd's tools print. */
 type Fields = Readonly<Record<string, string | undefined>>;
 
-const PROPERTIES = 'Type,ActiveState,InvocationID,ConditionResult,Result,ExecMainCode,ExecMainStatus';
+const PROPERTIES =
+  'Type,ActiveState,ActiveEnterTimestamp,InvocationID,ConditionResult,ConditionTimestamp,Result,ExecMainCode,ExecMainStatus';
 const RUNNING: ReadonlySet<string | undefined> = new Set(['active', 'reloading', 'refreshing']);
 /** The values of `ExecMainCode`, with the journal's words for them. */
 const EXIT_CODES: Fields = { 1: 'exited', 2: 'killed', 3: 'dumped' };
 
-/** Call this after `systemctl restart` has succeeded. A stopping agent waits too, or it would repeat the restart. */
-export async function watchUnit(ports: UnitPorts, unit: string): Promise<Failure | undefined> {
+/**
+ * Whether the unit has a program that has stayed up, or `undefined` if systemd does not say. Call this before a restart.
+ * A job may be running too, after a boot or for a timer, so a program that has just started gets the time to finish.
+ */
+export async function runsDaemon(ports: UnitPorts, unit: string): Promise<boolean | undefined> {
   const first = await show(ports, unit);
-  if (first !== undefined && !hasDaemon(first)) return undefined;
-  let last = first;
-  if (RUNNING.has(first?.['ActiveState'])) {
-    await ports.clock.sleep(UNIT_STAYS_UP_MS, new AbortController().signal);
-    last = await show(ports, unit);
-  }
+  if (first === undefined) return undefined;
+  if (!hasProgram(first) || !RUNNING.has(first['ActiveState'])) return false;
+  // The timestamp is rounded down to a second.
+  const leftMs = Date.parse(first['ActiveEnterTimestamp'] ?? '') + 1_000 + UNIT_STAYS_UP_MS - ports.clock.now();
+  const last = leftMs > 0 ? await showAfter(ports, unit, Math.min(leftMs, UNIT_STAYS_UP_MS)) : first;
+  return last && hasStayedUp(first, last);
+}
+
+/** Call this after `systemctl restart` has succeeded. A stopping agent waits too, or it would repeat the restart. */
+export async function watchUnit(ports: UnitPorts, unit: string, mayBeJob = false): Promise<Failure | undefined> {
+  const first = await show(ports, unit);
+  if (first !== undefined && (!hasProgram(first) || wasSkipped(first))) return undefined;
+  let last = RUNNING.has(first?.['ActiveState']) ? await showAfter(ports, unit, UNIT_STAYS_UP_MS) : first;
+  // A job has no result until its `ExecStopPost=` has run.
+  for (let left = mayBeJob ? CLEANUP_LOOKS : 0; left > 0 && last?.['ActiveState'] === 'deactivating'; left -= 1)
+    last = await showAfter(ports, unit, UNIT_STAYS_UP_MS);
   if (first === undefined || last === undefined) return failure(`systemctl cannot show the state of ${unit}`);
-  if (RUNNING.has(last['ActiveState']) && last['InvocationID'] === first['InvocationID']) return undefined;
+  if (hasStayedUp(first, last) || (mayBeJob && hasFinished(last))) return undefined;
   return failure(`${unit} ${(await findExit(ports, last, first)) ?? 'did not stay up'}`);
 }
 
@@ -43,9 +60,25 @@ export async function explainFailedStart(ports: UnitPorts, unit: string): Promis
   return failure(`${unit} did not start (${shown['Result']})${exit === undefined ? '' : `, and ${exit}`}`);
 }
 
-/** Targets and sockets have no `Type`, a oneshot service has finished, and an unmet condition skips the start. */
-function hasDaemon({ Type, ActiveState, ConditionResult }: Fields): boolean {
-  return Type !== undefined && Type !== 'oneshot' && !(ActiveState === 'inactive' && ConditionResult === 'no');
+/** Targets and sockets have no `Type`, and a oneshot service has finished when `systemctl restart` returns. */
+function hasProgram({ Type }: Fields): boolean {
+  return Type !== undefined && Type !== 'oneshot';
+}
+
+/** systemd may unload a unit that has exited with 0. That unit shows an unmet condition too, but no time of a check. */
+function wasSkipped({ ActiveState, ConditionResult, ConditionTimestamp }: Fields): boolean {
+  return (
+    ActiveState === 'inactive' && ConditionResult === 'no' && ConditionTimestamp !== '' && ConditionTimestamp !== 'n/a'
+  );
+}
+
+function hasStayedUp(first: Fields, last: Fields): boolean {
+  return RUNNING.has(last['ActiveState']) && last['InvocationID'] === first['InvocationID'];
+}
+
+/** A unit that has failed is never `inactive`, but one that SIGTERM has ended is. */
+function hasFinished({ ActiveState, ExecMainCode = '' }: Fields): boolean {
+  return ActiveState === 'inactive' && EXIT_CODES[ExecMainCode] !== 'killed';
 }
 
 /** With `Restart=`, systemd forgets the exit status at the next start. The journal still has that of the `started` run. */
@@ -67,12 +100,17 @@ function failure(cause: string): Failure {
   return { problem: 'token_file_reload_failed', cause: `restart_unit: ${cause}` };
 }
 
+async function showAfter(ports: UnitPorts, unit: string, ms: number): Promise<Fields | undefined> {
+  await ports.clock.sleep(ms, new AbortController().signal);
+  return show(ports, unit);
+}
+
 function show(ports: UnitPorts, unit: string): Promise<Fields | undefined> {
   return readFields(ports, [...SYSTEMCTL, 'show', `--property=${PROPERTIES}`, '--', unit]);
 }
 
 async function readFields({ processes }: UnitPorts, command: readonly string[]): Promise<Fields | undefined> {
-  const options = { environment: { PATH: SYSTEM_PATH }, timeoutMs: 30_000, maxBytes: 16_384 };
+  const options = { environment: { PATH: SYSTEM_PATH, TZ: 'UTC' }, timeoutMs: 30_000, maxBytes: 16_384 };
   const { output, failure: failed } = await readCommand((...given) => processes.run(...given), command, options);
   if (failed !== undefined) return undefined;
   return Object.fromEntries([...output.toString().matchAll(/^(\w+)=(.*)$/gm)].map(([, name, value]) => [name, value]));

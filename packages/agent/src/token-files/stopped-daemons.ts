@@ -1,0 +1,22 @@
+/**
+ * Remembers the units whose daemon the agent has stopped, until a restart succeeds. Such a unit is not running before a
+ * retry, so its exit with status 0 would otherwise pass for a finished job, also after a restart of the agent.
+ */
+import { hash } from 'node:crypto';
+import { type KeptRecord, keepRecord } from './keep-record.ts';
+import type { RecordPorts } from './token-file-record.ts';
+
+export type DaemonRecord = KeptRecord<{ readonly mustStayUp: boolean }>;
+
+/** Each unit has its own file, because units restart side by side. */
+export function keepStoppedDaemons(ports: RecordPorts): (unit: string) => DaemonRecord {
+  const records = new Map<string, DaemonRecord>();
+  return (unit) => {
+    const name = `unit-${hash('sha256', unit.replace(/\.service$/, '')).slice(0, 16)}.json`;
+    const record =
+      records.get(name) ??
+      keepRecord<{ readonly mustStayUp: boolean }>(ports, name, { mustStayUp: false }, (_stored, changed) => changed);
+    records.set(name, record);
+    return record;
+  };
+}
