@@ -12,7 +12,7 @@ import { readBlocks } from '../harness/documents.ts';
 import { readFirstSteps } from '../harness/first-steps.ts';
 import { sweepsAll } from '../harness/sweep.ts';
 import { type WaitOptions, waitUntil, whileUnproven } from '../harness/wait-until.ts';
-import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { bootMachine, bootRoot, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const OLD_TOKEN = 'the-token-that-the-fleet-has-had-for-years';
@@ -154,6 +154,13 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
       ${step('service connect node-daemon').replace(':8080', '127.0.0.1:8092')} --yes`);
   });
 
+  it('runs a job in restart_unit that lacks Type=oneshot', async () => {
+    const job = 'sleep 1; cat /etc/rollcall/tokens/sync/send | sha256sum >> /srv/runs';
+    web2.write('/etc/systemd/system/sync.service', `[Service]\nExecStart=sh -c "${job}"\n`);
+    await web2.run('rollcall service add sync --secret fleet-token --send-only --restart-unit sync');
+    await eventually(web2, 'test -s /srv/runs');
+  });
+
   it('gives the proxy of the joining shell to the unit, in a private file', async () => {
     expect(await web3.run('stat -c %a /etc/rollcall/agent.env')).toBe('600');
     await eventually(web3, "journalctl -u rollcall-agent | grep '127.0.0.1:3128.*the proxy failed'");
@@ -198,6 +205,7 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
     expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
     await web1.run('rollcall service remove node-daemon');
     expect(await control.run(request(CURRENT_TOKEN, UNIT))).toBe('200');
+    expect(await web2.run('uniq -c /srv/runs')).toMatch(/^1 .*\n +1 .*$/);
     expect(unused()).toEqual([]);
     // The remaining tests wait for few heartbeats.
     await control.run("sed -i 's/^heartbeat: 1s/heartbeat: 5s/' /etc/rollcall/hub.yaml; systemctl reload rollcall-hub");
@@ -205,6 +213,24 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
 
   it('leaves a daemon that the agent started running when the agent restarts', async () => {
     await web2.run('pid=$(cat /run/daemon.pid); systemctl restart rollcall-agent; kill -0 $pid');
+  });
+
+  it('takes a shutdown for no crash, whether systemd stops the agent or the program first', async () => {
+    const shown = `curl -s --unix-socket /run/rollcall/operator.sock http://hub/v1/hosts/web-3`;
+    const daemon = '--secret fleet-token --restart --start-timeout 1s';
+    for (const order of ['Before', 'After']) {
+      const name = order.toLowerCase();
+      await web3.run(
+        `systemd-run -u ${name} -p ${order}=rollcall-agent.service rollcall run ${daemon} --name ${name} -- sleep 900`,
+      );
+    }
+    await eventually(control, "rollcall rotation plan fleet-token | grep -cE '(before|after): 1 instance' | grep 2");
+    await web3.shutDown();
+    web3 = await bootRoot(join(dir, 'web-3'), control);
+    machines.splice(-1, 1, web3);
+    await eventually(web3, 'rollcall agent status');
+    const answer = await eventually(control, `${shown} | grep 'before stopped with its host'`);
+    expect(answer).toContain('after stopped with its host');
   });
 
   it('restarts only the running services in an upgrade, and keeps the configuration', async () => {

@@ -13,6 +13,8 @@ export interface Machine {
   /** Runs a shell script as root in /root. Resolves with its output, and rejects if a command fails. */
   run(script: string): Promise<string>;
   write(path: string, content: string | Buffer): void;
+  /** Lets systemd stop its units in order. */
+  shutDown(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -70,6 +72,11 @@ export async function bootRoot(directory: string, peer?: Pick<Machine, 'pid'>): 
     pid,
     run: (script) => check('nsenter', ['--all', `--target=${pid}`, 'sh', '-ec', `cd; ${script}`]),
     write: (path, content) => writeFileSync(join(directory, path), content),
+    shutDown: async () => {
+      // For systemd, this signal means `poweroff`.
+      await check('bash', ['-c', `kill -s RTMIN+4 ${pid}`]);
+      await ended;
+    },
     stop: async () => {
       if (child.exitCode === null) process.kill(pid, 'SIGKILL');
       await ended;

@@ -31,6 +31,8 @@ export interface LoopPorts {
   /** Without it, the agent requests no certificates. */
   readonly makeCertificateRequest?: MakeCertificateRequest;
   readonly reports?: ReportsPort;
+  /** Resolves when `reports` and `tokenFiles` are ready to be read. */
+  readonly prepareReports?: () => Promise<void>;
   /** Without it, the agent asks for no wake-ups. */
   readonly wakeups?: HubWakeups | undefined;
   /** The current state of the token files for other programs. */
@@ -57,6 +59,7 @@ export async function runLoop(
       ports.log.warn('a state file was deleted, so the agent writes it again; check your cleanup jobs');
       state = { ...state, checksDisk: true };
     }
+    if (ports.prepareReports !== undefined) await ports.prepareReports();
     const now = moment(ports);
     const ticked = tick(state, now, event);
     state = ticked.state;

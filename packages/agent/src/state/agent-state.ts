@@ -250,6 +250,7 @@ export type HeartbeatReports = Pick<
   | 'stores'
   | 'adoptions'
   | 'wantsVariables'
+  | 'shutDown'
 >;
 
 export type AgentEvent =

@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
 import { followPrograms, type Program } from './programs.ts';
 
-/** Each report is a list of `ID:STATE`. Returns what the hub knows after the last one. */
+/** Each report is a list of `ID:STATE`, and `-ID` for a shutdown. Returns what the hub knows after the last one. */
 function follow(...reports: string[]): string {
   let known: Program[] = [];
   for (const [nowMs, report] of reports.entries()) {
-    const programs = (report.match(/\S+/g) ?? []).map((text) => {
+    const programs = (report.match(/\w+:\w+/g) ?? []).map((text) => {
       const [id, state] = text.split(':');
       return { id, service: id === 'x' ? 'other' : 'web', state, isBehind: false } as Program;
     });
-    known = followPrograms(known, programs, nowMs);
+    known = followPrograms(known, programs, nowMs, new Set(report.match(/(?<=-)\w+/g)));
   }
   return known.map(({ id, state }) => `${id}:${state}`).join(' ');
 }
@@ -31,6 +31,14 @@ it.each([
   ['takes no sibling for a replacement', ['a:up b:up', 'b:up', 'b:up'], 'b:up a:crashed'],
   ['takes no sibling that was starting for a replacement', ['a:restarting b:starting', 'b:up'], 'b:up a:lost'],
   ['does not when that sibling stays up later', ['a:up b:starting', 'b:starting', 'b:starting', 'b:up'], 'b:up a:crashed'],
+  ['keeps one whose agent was shut down first', ['a:up', 'a:up -a', 'a:up -a', ''], 'a:stopped'],
+  ['keeps one that was shut down before its agent', ['a:up', 'a:stopped -a', '-a', ''], 'a:stopped'],
+  ['learns of a shutdown after the boot', ['a:restarting', '-a', ''], 'a:stopped'],
+  ['replaces one that was shut down', ['a:up', 'a:up -a', 'b:starting -a', 'b:starting', 'b:up'], 'b:up'],
+  ['finds a unit again after a shutdown', ['a:restarting', 'a:failed -a', 'a:up'], 'a:up'],
+  ['keeps a failure through a shutdown', ['a:failed', 'a:failed -a', '-a'], 'a:lost'],
+  ['keeps a crash through a shutdown', ['a:up', '', 'b:starting', 'b:starting -b', '-b'], 'a:crashed'],
+  ['misses one that crashes after the boot', ['a:up', 'a:up -a', 'b:crashed', ''], 'b:crashed'],
   ['finds a program again', ['a:up', '', 'a:up'], 'a:up'],
 ])('%s', (_what, reports, expected) => {
   expect(follow(...reports)).toBe(expected);

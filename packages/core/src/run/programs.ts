@@ -9,7 +9,7 @@ export const programStates = [
   'restarting',
   /** It did not come back with the new versions, and may run with the previous ones. This lasts through each retry. */
   'failed',
-  /** It has ended, and is not missed: it was asked to stop, or exited with status 0 outside a restart. */
+  /** It was asked to stop, or exited with status 0 outside a restart. The hub remembers it only after a shutdown. */
   'stopped',
   /** It has ended by itself, outside a restart. */
   'crashed',
@@ -51,7 +51,7 @@ export interface Program {
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;
-  /** It has ended in its turn without reporting a failure, as when its host reboots. */
+  /** It has ended in its turn without reporting a failure, as when its host loses power. */
   readonly hasVanished?: true;
   /** It is starting, and no program of its service was missed when it appeared. So it replaces none. */
   readonly isAdded?: true;
@@ -59,9 +59,21 @@ export interface Program {
 
 /**
  * Returns the running programs of a token file, and those that are missed because they have ended without being stopped.
- * A missed program stays until a new one of its service has stayed up on the host.
+ * A missed program stays until a new one of its service has stayed up on the host. So does one whose id is in `shutDown`,
+ * but as `stopped`: its machine has shut down in order, which excuses its end, but no earlier failure.
  */
-export function followPrograms<P extends Program>(before: readonly P[], reported: readonly P[], nowMs: number): P[] {
+export function followPrograms<P extends Program>(
+  known: readonly P[],
+  named: readonly P[],
+  nowMs: number,
+  shutDown: ReadonlySet<string> = new Set(),
+): P[] {
+  const isShutDown = (id: string): boolean =>
+    shutDown.has(id) && !known.some((one) => one.id === id && ['failed', 'crashed', 'lost'].includes(one.state));
+  const excuse = (one: P): P =>
+    isShutDown(one.id) ? { ...one, state: 'stopped', cause: 'stopped with its host' } : one;
+  const before = known.map((one) => (one.state === 'starting' ? one : excuse(one)));
+  const reported = named.map(excuse);
   const reports = new Map(reported.map((report) => [report.id, report]));
   const isAdded = ({ id, service }: P): boolean => {
     const last = before.find((one) => one.id === id && one.state === 'starting');
@@ -74,15 +86,18 @@ export function followPrograms<P extends Program>(before: readonly P[], reported
   const running = alive.map(
     (one): P => (one.state === 'starting' && added.includes(one) ? { ...one, isAdded: true } : one),
   );
-  const expected = before.filter(({ id, state }) => state !== 'starting' && reports.get(id)?.state !== 'stopped');
+  const isRetired = (id: string): boolean => reports.get(id)?.state === 'stopped' && !isShutDown(id);
+  const expected = before.filter(({ id, state }) => state !== 'starting' && !isRetired(id));
   const ended = new Map<string, P>();
   for (const last of [...expected, ...reported]) {
     const now = reports.get(last.id) ?? toUnreported(last);
-    if (ended.has(last.id) || (now.state !== 'crashed' && now.state !== 'lost')) continue;
+    if (ended.has(last.id) || !hasEnded(now.state) || isRetired(last.id)) continue;
     ended.set(last.id, last.endedAtMs === undefined ? { ...now, isBehind: false, endedAtMs: nowMs } : last);
   }
-  const oldestFirst = [...ended.values()].sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
-  const missed = [...Map.groupBy(oldestFirst, ({ service }) => service)].flatMap(([service, all]) => {
+  // A crash after the boot takes the place of the program that was shut down.
+  const rank = ({ state }: P): number => Number(state === 'stopped');
+  const worstFirst = [...ended.values()].sort((a, b) => rank(a) - rank(b) || (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
+  const missed = [...Map.groupBy(worstFirst, ({ service }) => service)].flatMap(([service, all]) => {
     const count = (programs: readonly P[]): number => programs.filter((one) => one.service === service).length;
     const present = count(alive.filter((one) => one.state !== 'starting' || added.includes(one)));
     // A program that fails each of its starts has a new id each time, and is missed once.
@@ -92,6 +107,7 @@ export function followPrograms<P extends Program>(before: readonly P[], reported
 }
 
 function toUnreported<P extends Program>(last: P): P {
+  if (last.state === 'stopped') return last;
   if (last.state === 'up') return { ...last, state: 'crashed' };
   return { ...last, state: 'lost', ...(last.state === 'restarting' && { hasVanished: true }) };
 }

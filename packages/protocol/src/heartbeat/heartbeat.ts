@@ -127,6 +127,8 @@ export const heartbeatBody = Type.Object({
   tokens: Type.Optional(Type.Array(tokenReport, { maxItems: limits.namedSecrets })),
   probes: Type.Optional(Type.Array(probeReport, { maxItems: limits.namedSecrets })),
   tokenFiles: Type.Optional(Type.Array(tokenFileReport, { maxItems: limits.tokenFilesPerHost })),
+  /** The ids of programs that end, or have ended, because their machine shuts down in order. */
+  shutDown: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
   /** Asks for the environment variables that these secrets were imported from. */
   wantsVariables: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
   services: Type.Optional(Type.Array(serviceReport, { maxItems: limits.tokenFilesPerHost })),

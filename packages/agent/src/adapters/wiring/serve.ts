@@ -12,6 +12,7 @@ import { withOldFields } from '../../legacy/answers.ts';
 import { createHubWakeups } from '../../loop/hub-wakeups.ts';
 import type { AgentControl } from '../../loop/loop.ts';
 import { joinReports, plainReport } from '../../reports/reports.ts';
+import { watchShutdown } from '../../run/shutdown.ts';
 import { probeAll, withServices } from '../../services/services.ts';
 import { Departure } from '../../startup/leave.ts';
 import { listRunning } from '../../startup/still-running.ts';
@@ -27,6 +28,7 @@ import { type StatusAgent, serveDaemon, serveStatus } from '../status/status-soc
 import { readBootId } from '../system/read-proc.ts';
 import { onHangUp, stopOnSignals } from '../system/signals.ts';
 import { findWhatStops } from '../system/what-stops.ts';
+import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
 import type { Context } from './context.ts';
 import { type HostPart, startHostPart } from './host-part.ts';
 import { type IdentityPart, startIdentityPart } from './identity-part.ts';
@@ -64,14 +66,22 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
     await departure.leaveAtStop(options.pool !== undefined, running);
   };
 
+  const shutdown = await watchShutdown({
+    clock,
+    files: systemTokenFileStorage,
+    directory,
+    takeLock: lock.take,
+    states: () => (dependents.configured().some((file) => file.run ?? file.reload?.restart) ? tokenFiles.states() : []),
+    isMachineStopping: async () => (await findWhatStops()) === 'machine',
+  });
+
   const host = await startHostPart(context, listen);
   const identities = startIdentityPart(context, dependents);
   // Heartbeats and check calls go on while a drain or restart ends, which can take minutes.
   addAbortListener(
     stop.signal,
     () =>
-      void tokenFiles
-        .finishReloads()
+      void Promise.all([tokenFiles.finishReloads(), shutdown.announce()])
         .then(leaveIfSet)
         .then(() => ended.abort()),
   );
@@ -95,7 +105,14 @@ export async function serve({ initial, persist, listen, ...given }: Start, contr
       wakeups,
       log,
       persist,
-      reports: joinReports(host.reports, tokens.reports, identities.reports, plainReport(control.report)),
+      reports: joinReports(
+        host.reports,
+        tokens.reports,
+        identities.reports,
+        shutdown.reports,
+        plainReport(control.report),
+      ),
+      prepareReports: shutdown.explainEnds,
       tokenFiles: () => adoptions?.withGaps(tokenFiles.states()) ?? tokenFiles.states(),
       scan: tokens.scan,
       hasLostState: watchStateFiles(directory),

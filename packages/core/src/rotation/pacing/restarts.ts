@@ -44,6 +44,8 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
     budgets.add(other.budget);
     // Some fleets always have an offline host, so one whose state is unknown uses no budget. It proves no health either.
     if ((other.presence === 'offline' || other.isSilent === true) && !other.hasTurn) unproven = other;
+    // Its host has shut down, which is the same as being offline.
+    else if (other.state === 'stopped') unproven = other;
     else if (hasFailed(other) && own.state !== 'failed') return other;
     else if (other.hasTurn || other.state !== 'up' || other.presence === 'unknown') down.push(other);
     else healthy += 1;

@@ -106,7 +106,7 @@ function toInstance(
 }
 
 /** How long a restarted program may take to answer its probe. */
-const ANSWER_WITHIN_MS = 45_000;
+export const ANSWER_WITHIN_MS = 45_000;
 
 function hasPassed(
   { probe }: ReportedService,

@@ -45,29 +45,32 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
   return services.sort((a, b) => a.service.localeCompare(b.service));
 }
 
-/** The crashed instances of services whose budget has no room for the planned restarts. */
+/** The ended instances that leave no room in the budget for the planned restarts, or only one healthy instance. */
 export function predictDownInstances(
   { registry, reports, clock }: Using<'evidence'>,
   secret: string,
   planned: readonly PlannedRestart[],
 ): Blocker[] {
-  const down = [...registry.entries()].flatMap((entry) => {
-    if (entry.status !== 'active' || !hasToken(entry, secret)) return [];
-    const files = filterBySecret(reports.of(entry.id, entry.incarnation).tokenFiles, secret);
-    const crashed = files.flatMap(({ programs = [] }) => programs.filter(({ state }) => state === 'crashed'));
-    return crashed.map(
-      ({ service }): Blocker => ({
-        who: entry.id,
-        code: 'instance_down',
-        waitsFor: entry.id,
-        place: service,
-        sinceMs: clock.now(),
-      }),
-    );
-  });
-  return planned.flatMap(({ service, atOnce }) => {
+  const listDown = (wanted: Program['state']): Blocker[] =>
+    [...registry.entries()].flatMap((entry) => {
+      if (entry.status !== 'active' || !hasToken(entry, secret)) return [];
+      const files = filterBySecret(reports.of(entry.id, entry.incarnation).tokenFiles, secret);
+      const ended = files.flatMap(({ programs = [] }) => programs.filter(({ state }) => state === wanted));
+      return ended.map(
+        ({ service }): Blocker => ({
+          who: entry.id,
+          code: 'instance_down',
+          waitsFor: entry.id,
+          place: service,
+          sinceMs: clock.now(),
+        }),
+      );
+    });
+  const [down, shutDown] = [listDown('crashed'), listDown('stopped')];
+  return planned.flatMap(({ service, atOnce, instances, handover }) => {
     const own = down.filter(({ place }) => place === service);
-    return own.length >= atOnce ? own : [];
+    if (own.length >= atOnce) return own;
+    return instances === 1 && handover === 'closes' ? shutDown.filter(({ place }) => place === service) : [];
   });
 }
 

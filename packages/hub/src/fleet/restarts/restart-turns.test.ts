@@ -28,6 +28,7 @@ interface Machine {
   versions: (number | undefined)[];
   hasTurn: boolean;
   restarts: number;
+  shutDown?: string[];
 }
 
 let hub: TestHub;
@@ -38,7 +39,7 @@ const holders = () => machines.filter(({ hasTurn }) => hasTurn).map(({ host }) =
 const blockers = async (secret = 'db') => (await showRotation(hub, secret)).blockers;
 
 async function beat(machine: Machine): Promise<void> {
-  const { host, program, versions, hasTurn } = machine;
+  const { host, program, versions, hasTurn, shutDown = [] } = machine;
   const tokenFiles = [...host.tokens.values()].map(({ secret, send, revision }) => {
     const isBehind = program !== undefined && versions[SECRETS.indexOf(secret)] !== send;
     const state = hasTurn && isBehind ? 'restarting' : 'up';
@@ -67,7 +68,7 @@ async function beat(machine: Machine): Promise<void> {
       programs: program === undefined ? [] : [own],
     };
   });
-  machine.hasTurn = (await host.heartbeat(hub, { body: { tokenFiles } })).turns?.length === 1;
+  machine.hasTurn = (await host.heartbeat(hub, { body: { tokenFiles, shutDown } })).turns?.length === 1;
 }
 
 /** Lets the hub and the hosts do all that they can without a restart. */
@@ -290,6 +291,36 @@ it('does not miss an instance that was stopped', async () => {
   machines[2].program = undefined;
   await rotate('db');
   expect(await restartAll()).toEqual(['a', 'b']);
+});
+
+/** The program does not start after the boot. */
+async function reboot(machine: Machine): Promise<void> {
+  await beat(Object.assign(machine, { shutDown: ['run-1'] }));
+  await beat(Object.assign(machine, { shutDown: [], program: undefined }));
+}
+
+it('continues after a host has shut down in its turn', async () => {
+  await rotate('db');
+  await settle();
+  expect(holders()).toEqual(['a']);
+  await reboot(machines[0]);
+  expect(hub.restartTurns.hasTurn('a')).toBe(false);
+  expect(await restartAll()).toEqual(['b', 'c']);
+});
+
+it('keeps the last healthy instance running until one that was shut down is back', async () => {
+  const down = expect.objectContaining({ code: 'instance_down', waitsFor: 'c' });
+  await reboot(machines[2]);
+  expect((await planRotation(hub, 'db')).blockers).not.toContainEqual(down);
+  await reboot(machines[1]);
+  hub = await hub.restart();
+  await settle(0, 1);
+  expect((await planRotation(hub, 'db')).blockers).toContainEqual(down);
+  await rotate('db');
+  expect(await restartAll()).toEqual([]);
+  expect(await blockers()).toContainEqual(down);
+  machines[1].program = { id: 'run-2' };
+  expect((await restartAll()).sort()).toEqual(['a', 'b']);
 });
 
 it('counts a restart whose turn the database has lost', async () => {

@@ -86,7 +86,10 @@ export class RestartTurns {
     return listInstances(this.#sources, entry)
       .filter((own) => own.isBehind && own.tokenFiles.includes(name))
       .map((own) => this.#findObstacle(own))
-      .find((other) => other !== undefined && (other.host !== entry.id || other.state === 'crashed'));
+      .find(
+        (other) =>
+          other !== undefined && (other.host !== entry.id || other.state === 'crashed' || other.state === 'stopped'),
+      );
   }
 
   /** The programs that have not come back in their turn. */
@@ -149,7 +152,8 @@ export class RestartTurns {
     // A restart that has begun must count, even if the hub has lost its turn or a deadline has replaced it.
     const local = listInstances(this.#sources, entry).map((own) => ({
       ...own,
-      hasTurn: own.state === 'restarting' || own.state === 'lost' || (own.hasTurn && !own.isBack),
+      hasTurn:
+        own.state === 'restarting' || own.state === 'lost' || (own.hasTurn && !own.isBack && own.state !== 'stopped'),
     }));
     const granted: HostInstance[] = [];
     for (const [at, own] of local.entries()) {

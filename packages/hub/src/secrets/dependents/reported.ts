@@ -103,6 +103,9 @@ function listPrograms(
 function judgeFile({ problem, cause, store, programs = [] }: TokenFileReport): Condition {
   const condition = judgeTokenFile(problem, cause ?? store?.cause);
   const crashed = programs.filter(({ state }) => state === 'crashed');
+  const stopped = programs.filter(({ state }) => state === 'stopped');
+  if (crashed.length === 0 && stopped.length > 0 && condition.health !== 'failing')
+    return { health: 'unknown', problem: 'run_not_running', cause: describePrograms(stopped) };
   if (crashed.length === 0 || condition.health === 'failing') return condition;
   return { health: 'failing', problem: 'run_not_running', cause: describePrograms(crashed) };
 }

@@ -15,6 +15,7 @@ import { isExcluded, isRunning, serviceId } from '@rollcall/core/rotation';
 import type { ProgramReport, TokenFileReport as ReportedFile } from '@rollcall/protocol';
 import { filterBySecret } from '../../database/by-secret.ts';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
+import { ANSWER_WITHIN_MS } from '../../fleet/restarts/instances.ts';
 import type { Using } from '../../hub.ts';
 import { inferPrograms } from '../../legacy/restart-turns.ts';
 import type { ProgramRecord, TokenFileReport } from './token-file-report.ts';
@@ -34,6 +35,10 @@ export function recordPrograms(
     program.state === 'up' && program.isBehind && hub.restartTurns.hasTurn(entry.id, program.id)
       ? { ...program, state: 'restarting' }
       : program;
+  const shutDown = new Set(body.shutDown);
+  // Only the hub knows that a program has failed by not answering its probe in its turn.
+  for (const { id, silentSinceMs = Infinity } of [...known.values()].flatMap(({ programs = [] }) => programs))
+    if (time.nowMs - silentSinceMs >= ANSWER_WITHIN_MS && hub.restartTurns.hasTurn(entry.id, id)) shutDown.delete(id);
   const silent = new Set(body.services?.filter(({ problem }) => SILENT.has(problem)).map(({ name }) => name));
   const recorded = new Map<ReportedFile, readonly ProgramRecord[]>();
   for (const file of body.tokenFiles ?? []) {
@@ -45,7 +50,12 @@ export function recordPrograms(
         ? // An agent names no programs until it has looked at them after a write.
           (inferPrograms(file, last, hub.restartTurns.hasTurn(entry.id, file.name)) ??
           (file.state === 'reloaded' ? undefined : last))
-        : followPrograms(last?.filter(({ isInferred }) => !isInferred).map(withTurn) ?? [], reported, time.nowMs);
+        : followPrograms(
+            last?.filter(({ isInferred }) => !isInferred).map(withTurn) ?? [],
+            reported,
+            time.nowMs,
+            shutDown,
+          );
     const withSilence = (program: ProgramRecord): ProgramRecord => {
       const sinceMs = last?.find(({ id }) => id === program.id)?.silentSinceMs ?? time.nowMs;
       return { ...program, silentSinceMs: program.state === 'up' && silent.has(file.name) ? sinceMs : undefined };

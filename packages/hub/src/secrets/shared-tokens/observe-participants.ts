@@ -221,7 +221,9 @@ function toTokenFile(
   obstacle: Instance | undefined,
 ): TokenFileState {
   const { name, problem, holds, reloadedRevision, checksTokens, restartsAtSwitch, gaps, store, cause } = file;
-  const isDown = obstacle?.state === 'crashed' && (!obstacle.hasTurn || obstacle.endedAtMs !== undefined);
+  const isDown =
+    (obstacle?.state === 'crashed' || obstacle?.state === 'stopped') &&
+    (!obstacle.hasTurn || obstacle.endedAtMs !== undefined);
   return {
     name,
     problem,
