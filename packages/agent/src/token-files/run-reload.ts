@@ -23,7 +23,6 @@ interface Circumstances {
   readonly signal: AbortSignal;
   /** A function, because a deadline can pass while the drain runs. */
   readonly isUrgent: () => boolean;
-  readonly daemonOf: (unit: string) => DaemonRecord;
 }
 
 export interface Reloaded {
@@ -34,7 +33,7 @@ export interface Reloaded {
 
 /** Reloads or restarts the one program of `files`. Never throws. */
 export async function runReload(
-  ports: RunReloadPorts,
+  ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
   files: readonly Memory[],
   when: Circumstances,
 ): Promise<Reloaded> {
@@ -46,7 +45,7 @@ export async function runReload(
   if (reload === undefined) return { failure: undefined };
   const unit = reload.by === 'unit' && reload.restart !== undefined ? reload.unit : undefined;
   // Before the drain, which may stop the program.
-  const prove = unit === undefined ? undefined : await prepareProof(ports, unit, when.daemonOf(unit));
+  const prove = unit === undefined ? undefined : await prepareProof(ports, unit, ports.daemonOf(unit));
   const startedMs = clock.monotonic();
   const undrained = await drain(ports, files, when);
   if (undrained !== undefined) return { failure: undrained };

@@ -72,8 +72,8 @@ export function createReloads(ports: RunReloadPorts & RecordPorts & { readonly r
       return { reload, version: reload.runningFor };
     });
     const affected = () => [...due, ...filesOf(program?.key)];
-    const when = { signal: finishing.signal, isUrgent: () => affected().some(isUrgent), daemonOf };
-    const reloading = runReload(ports, due, when).then(({ failure, tookMs }) => {
+    const when = { signal: finishing.signal, isUrgent: () => affected().some(isUrgent) };
+    const reloading = runReload({ ...ports, daemonOf }, due, when).then(({ failure, tookMs }) => {
       running.delete(reloading);
       for (const { reload, version } of versions) {
         delete reload.runningFor;
