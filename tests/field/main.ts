@@ -9,12 +9,14 @@ import { RECIPES, readHeading } from './harness/recipe.ts';
 import { readResults } from './harness/results.ts';
 import { updateTable } from './harness/table.ts';
 import { members } from './members.ts';
+import { releasedMembers } from './released/members.ts';
 
-const USAGE = `Usage: npm run field -- [--short] [--deb FILE] [--table | --table-only] [${[...members.keys()].join('|')}]...`;
+const known = new Map([...members, ...releasedMembers]);
+const USAGE = `Usage: npm run field -- [--short] [--deb FILE] [--table | --table-only] [${[...known.keys()].join('|')}]...`;
 
 const { values, positionals } = readArguments();
-if (!positionals.every((name) => members.has(name))) refuse(USAGE);
-const isChosen = (name: string): boolean => positionals.length === 0 || positionals.includes(name);
+if (!positionals.every((name) => known.has(name))) refuse(USAGE);
+const isChosen = (name: string): boolean => (positionals.length === 0 ? members.has(name) : positionals.includes(name));
 if (!values['table-only']) await runMembers();
 if (values.table || values['table-only']) writeTable();
 
@@ -25,7 +27,7 @@ async function runMembers(): Promise<void> {
   try {
     if (values.deb === undefined) console.log('building the Debian package');
     const deb = resolve(values.deb ?? (await buildDeb(scratch)));
-    for (const [name, member] of members) {
+    for (const [name, member] of known) {
       if (!isChosen(name)) continue;
       const disk: Disk = values.short && member.isShortWithoutConda ? { packages: member.packages } : member;
       console.log(`${name}: preparing a disk with ${[...disk.packages, ...(disk.condaPackages ?? [])].join(', ')}`);

@@ -8,5 +8,7 @@ scratch=$(mktemp -d "$target-XXXXXX")
 trap 'rm -rf "$scratch"' EXIT
 cp -a "$base" "$scratch/root"
 "$micromamba" create -qy -p "$scratch/conda" --relocate-prefix /usr/local --override-channels -c conda-forge "$@"
+# In Debian, /usr/local/man is a link, which cp would not replace.
+rm -rf "$scratch/conda/man"
 cp -a "$scratch/conda/." "$scratch/root/usr/local"
 mv "$scratch/root" "$target"

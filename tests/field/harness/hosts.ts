@@ -9,12 +9,16 @@ export interface Host extends Machine {
   /** Copies a file or folder of the repository to the host. */
   copy(from: string, to: string): void;
   read(path: string): string;
+  /** Installs the package under test over `earlierDeb`. */
+  upgrade(): Promise<void>;
 }
 
 export interface HostsPlan {
   readonly hosts: readonly string[];
   readonly image: string;
   readonly deb: string;
+  /** Installed in place of `deb`. */
+  readonly earlierDeb?: string | undefined;
   /** Where to mount the disks, which end with the mount namespace of this process. */
   readonly dir: string;
   /** Gets the journal of each host. */
@@ -43,9 +47,13 @@ export async function bootHosts(plan: HostsPlan, cleanup: AsyncDisposableStack):
     const known = names.map((one, at) => `${addressOf(at)} ${one}\n`);
     machine.write('/etc/hosts', `127.0.0.1 localhost\n${known.join('')}`);
     const copy: Host['copy'] = (from, to) => cpSync(from, join(disk, to), { recursive: true });
-    copy(plan.deb, '/root/rollcall.deb');
-    await machine.run('dpkg -i rollcall.deb; rm rollcall.deb');
-    return { ...machine, name, address, copy, read: (path) => readFileSync(join(disk, path), 'utf8') };
+    const install = async (deb: string): Promise<void> => {
+      copy(deb, '/root/rollcall.deb');
+      await machine.run('dpkg -i rollcall.deb; rm rollcall.deb');
+    };
+    await install(plan.earlierDeb ?? plan.deb);
+    const read: Host['read'] = (path) => readFileSync(join(disk, path), 'utf8');
+    return { ...machine, name, address, copy, read, upgrade: () => install(plan.deb) };
   };
   const booting = [boot('control', 0), ...plan.hosts.map((name, at) => boot(name, at + 1))] as const;
   // If one fails, the others must still register their cleanup.

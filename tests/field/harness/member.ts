@@ -14,6 +14,8 @@ export interface Member {
   readonly hosts: readonly string[];
   /** The member runs `hub init` and joins the hosts itself. */
   readonly startsHub?: true;
+  /** The hosts begin with the package of this commit, until the member calls their `upgrade`. */
+  readonly upgradesFrom?: string;
   /** Deploys the system, rotates its secrets, and passes each result to `site.report`. `isShort` asks for one rotation. */
   readonly run: (site: Site, isShort: boolean) => Promise<void>;
 }

@@ -1,12 +1,14 @@
 /** Runs one member, and prints its table. `main.ts` starts this in an empty network namespace. */
 import { networkInterfaces } from 'node:os';
+import { buildReleasedDeb } from '../../e2e/package/released-deb.ts';
 import { members } from '../members.ts';
+import { releasedMembers } from '../released/members.ts';
 import { catchInterrupts } from './launch.ts';
 import { listRotatedSecrets, type RotatedSecret, reportsOf, saveResults } from './results.ts';
 import { type Row, startSite } from './site.ts';
 
 const [name = '', size, image = '', deb = '', dir = ''] = process.argv.slice(2);
-const member = members.get(name);
+const member = members.get(name) ?? releasedMembers.get(name);
 if (member === undefined || Object.keys(networkInterfaces()).length > 0) throw new Error('Run `npm run field`.');
 
 const logs = reportsOf(name);
@@ -17,7 +19,8 @@ const report = (...more: readonly Row[]): void => void rows.push(...more);
 
 try {
   await using cleanup = new AsyncDisposableStack();
-  const plan = { ...member, image, deb, dir, logs, say, report, signal: catchInterrupts() };
+  const earlierDeb = member.upgradesFrom && (await buildReleasedDeb(member.upgradesFrom));
+  const plan = { ...member, image, deb, earlierDeb, dir, logs, say, report, signal: catchInterrupts() };
   const site = await startSite(plan, cleanup);
   await member.run(site, size === 'short');
   secrets = await listRotatedSecrets(site);

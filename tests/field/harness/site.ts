@@ -54,7 +54,7 @@ webhook_secret_file: /etc/rollcall/webhook-secret
 export async function startSite(plan: SitePlan, cleanup: AsyncDisposableStack): Promise<Site> {
   const { say, report, signal } = plan;
   const [control, ...hosts] = await bootHosts(plan, cleanup);
-  say(`booted control, ${plan.hosts.join(', ')}`);
+  say(`booted ${['control', ...plan.hosts].join(', ')}`);
   const receiver = cleanup.adopt(await receiveWebhooks(), (one) => one.close());
   control.write('/etc/rollcall/webhook-url', receiver.url);
   control.write('/etc/rollcall/webhook-secret', receiver.secret);
@@ -90,7 +90,7 @@ export async function joinHub(control: Host, hosts: readonly Host[]): Promise<vo
   const joinToken = await control.run(`
     rollcall hub init --listen ${control.address}:7443 --start >&2
     rm /var/lib/rollcall.offline-root-key*
-    rollcall host join-token --hosts control,${hosts.map(({ name }) => name).join(',')} --token-out token >&2
+    rollcall host join-token --hosts ${[control, ...hosts].map(({ name }) => name).join(',')} --token-out token >&2
     cat token; rm token`);
   await Promise.all(
     [control, ...hosts].map((host) => {
