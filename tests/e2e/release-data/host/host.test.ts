@@ -2,8 +2,6 @@
 import { copyFileSync, cpSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { buildDeb } from '../../../../scripts/package/deb.ts';
-import type { Architecture } from '../../../../scripts/package/runtime.ts';
 import { mainFile, root } from '../../harness/child.ts';
 import { releasesSince } from '../../harness/previous-release.ts';
 import { sleep } from '../../harness/wait-until.ts';
@@ -143,12 +141,10 @@ async function installToday(host: Host): Promise<void> {
   cpSync(dirname(mainFile), code, { recursive: true });
   copyFileSync(process.execPath, join(code, 'node'));
   copyFileSync(join(root, 'tests/e2e/harness/shifted-clock.mjs'), join(code, 'shifted-clock.mjs'));
-  const contents = {
-    arch: process.arch as Architecture,
-    executable: Buffer.from(LAUNCHER),
-    licenses: '',
-    isFast: true,
-  };
-  const deb = buildDeb(contents, join(host.disk, 'root'), dirname(host.disk));
-  await host.run(`chmod -R a+rX ${CODE}; dpkg -i ${deb}; rm ${deb}`);
+  cpSync(join(root, 'deploy'), join(code, 'deploy'), { recursive: true });
+  host.write('/usr/bin/rollcall', LAUNCHER);
+  await host.run(`chmod -R a+rX ${CODE}; chmod 755 /usr/bin/rollcall; cd ${CODE}/deploy
+    cp systemd/*.service /usr/lib/systemd/system; cp systemd/tmpfiles.conf /usr/lib/tmpfiles.d/rollcall.conf
+    for name in hub agent; do install -D $name.example.yaml /usr/share/rollcall/$name.yaml; done
+    sh debian/postinst configure`);
 }
