@@ -1,11 +1,9 @@
-/** `npm run test:long` runs the projects whose names begin with `long`, and `npm test` runs the others. `.ci/run` and `scripts/test.mjs` list the long ones. */
+/** Each project is a part of the tests. A file's folder or name decides its part: see docs/contributing/testing.md. */
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
+import { join, matchesGlob } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { readTimes } from './scripts/testing/file-times.ts';
 import { LongestFirst } from './scripts/testing/longest-first.ts';
-import { findSlowFiles } from './scripts/testing/slow-files.ts';
 
 /** Tests read the packages' sources, so that a stale build can never pass (end-to-end tests bundle them first). */
 const resolve = { conditions: ['rollcall-source'] };
@@ -16,22 +14,33 @@ const productSources = /\/packages\/(?!dashboard)[^/]+\/src\/.*(?<!\.test|\.fixt
 // Workers inherit this. Without it, each of them strips the types of all sources again.
 process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, '.bootstrap/compile-cache');
 
+/** The decisions, and the main paths of the rotation engine, the agent and the front. Also the rules for imports and pages. */
+const quick = [
+  'packages/core/src',
+  'packages/hub/src/operations/rotate',
+  'packages/agent/src/loop',
+  'packages/run/src',
+  'tests/callers',
+  'tests/repo',
+].map((folder) => `${folder}/**/*.test.ts`);
+/** These need other programs, or try every case of something, so they are never quick. */
+const long = '**/*.long.test.ts';
+const units = globSync('{packages/*/src,examples,tests}/**/*.test.ts', {
+  cwd: import.meta.dirname,
+  exclude: ['tests/{e2e,sim,smoke}/**'],
+});
+const isQuick = (file: string): boolean => !matchesGlob(file, long) && quick.some((glob) => matchesGlob(file, glob));
+
+/** The end-to-end path of one capability. */
+const main = 'tests/e2e/**/*.main.test.ts';
+/** The data, scripts and agents of earlier releases. */
+const releases = ['tests/e2e/release-data/*.test.ts', 'tests/e2e/**/{previous-release,released-scripts}.test.ts'];
 /** These measure rates under their own load, or need a whole core, so no other test runs beside them. */
 const alone = 'tests/e2e/**/*.alone.test.ts';
 /** These wait for deadlines, which a busy machine would miss. Together they need about one core. */
 const timed = 'tests/e2e/**/*.timed.test.ts';
 /** These share one build of the release. The cluster needs a whole core, so only one file runs beside it. */
 const packaged = 'tests/e2e/{kubernetes,package}/**/*.test.ts';
-/** Tests that need no fleet, but are slow by design or need other programs. */
-const long = '{packages/*/src,tests/repo}/**/*.long.test.ts';
-const units = ['packages/*/src/**/*.test.ts', 'examples/**/*.test.ts'];
-const rules = 'tests/**/*.test.ts';
-const notRules = 'tests/{e2e,sim,smoke}/**';
-const slow = findSlowFiles(
-  globSync([...units, rules], { cwd: import.meta.dirname, exclude: [long, notRules] }),
-  readTimes(join(import.meta.dirname, 'tests/times.tsv')),
-);
-const shortSimulation = 'tests/sim/sim.test.ts';
 
 const processes = {
   testTimeout: 240_000,
@@ -48,47 +57,29 @@ const onlyEachOther = { maxWorkers: 4, sequence: { groupOrder: 3 } };
 const twoAtATime = { maxWorkers: 2, maxConcurrency: 3, sequence: { groupOrder: 4 } };
 
 const inSharedWorkers = {
+  testTimeout: 60_000,
   isolate: false,
   setupFiles: ['scripts/reset-between-files.ts', 'scripts/fix-seed.ts'],
   ...everyCore,
 };
 
 const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
-  {
-    name: 'unit',
-    include: units,
-    exclude: [long, ...slow, '**/node_modules/**'],
-    testTimeout: 20_000,
-    ...inSharedWorkers,
-  },
-  {
-    name: 'repo',
-    include: [rules],
-    exclude: [notRules, long, ...slow],
-    testTimeout: 60_000,
-    ...inSharedWorkers,
-  },
-  { name: 'sim', include: [shortSimulation], testTimeout: 900_000, ...everyCore },
+  { name: 'quick', include: units.filter(isQuick), ...inSharedWorkers },
   { name: 'smoke', include: ['tests/smoke/**/*.test.ts'], ...processes, ...everyCore },
-  { name: 'long-slow', include: slow, testTimeout: 60_000, ...inSharedWorkers },
-  { name: 'long-unit', include: [long], testTimeout: 60_000, ...inSharedWorkers },
+  { name: 'units', include: units.filter((file) => !isQuick(file)), ...inSharedWorkers },
+  { name: 'simulator', include: ['tests/sim/**/*.test.ts'], testTimeout: 900_000, ...mostlyWaiting },
+  { name: 'main', include: [main], exclude: [packaged], ...processes, ...mostlyWaiting },
+  { name: 'releases', include: releases, ...processes, ...mostlyWaiting },
   {
-    name: 'long-e2e',
+    name: 'e2e',
     include: ['tests/e2e/**/*.test.ts'],
-    exclude: [alone, timed, packaged],
+    exclude: [main, ...releases, alone, timed, packaged],
     ...processes,
     ...mostlyWaiting,
   },
-  {
-    name: 'long-sim',
-    include: ['tests/sim/**/*.test.ts'],
-    exclude: [shortSimulation],
-    testTimeout: 900_000,
-    ...mostlyWaiting,
-  },
-  { name: 'long-packaged', include: [packaged], ...processes, ...twoAtATime },
-  { name: 'long-alone', include: [alone], ...processes, ...oneAtATime },
-  { name: 'long-timed', include: [timed], ...processes, ...onlyEachOther },
+  { name: 'alone', include: [alone], ...processes, ...oneAtATime },
+  { name: 'timed', include: [timed], ...processes, ...onlyEachOther },
+  { name: 'packaged', include: [packaged], ...processes, ...twoAtATime },
 ];
 
 export default defineConfig({

@@ -1,19 +1,22 @@
 #!/usr/bin/env node
 /**
  * `npm test [-- VITEST ARGUMENTS]` runs lint, type checks and tests, and stops at the first failure. Prints the test
- * counts last. `npm run test:long` passes `--long`, which runs the type-aware lint and the long tests instead. A path or a
- * project runs only those tests.
+ * counts last. `npm run test:long` passes `--long`, which runs the type-aware lint and all other parts instead, and
+ * `npm run test:full` passes `--full`, which runs both. A path or a project runs only those tests.
  */
-import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** npm runs scripts in the folder of the package. */
 const root = process.cwd();
-/** `.ci/run` locks this file while it installs the programs that the tests need. */
-const preparing = join(root, '.bootstrap', 'preparing');
 
-const isLong = process.argv[2] === '--long';
+/** The projects of vitest.config.ts. */
+const QUICK_PARTS = ['quick', 'smoke'];
+const LONG_PARTS = ['units', 'simulator', 'main', 'releases', 'e2e', 'alone', 'timed', 'packaged'];
+
+const isQuick = process.argv[2] !== '--long';
+const isLong = ['--long', '--full'].includes(process.argv[2]);
 const args = process.argv.slice(isLong ? 3 : 2);
 /** A path or a project selects tests of either group. */
 const selects = args.some(
@@ -21,7 +24,8 @@ const selects = args.some(
 );
 const runs = selectProjects().map((projects, index) => ({
   projects: projects.map((name) => `--project=${name}`),
-  report: join(root, '.bootstrap', `vitest${index || ''}.json`),
+  // `.ci/run` starts two of these commands together.
+  report: join(root, '.bootstrap', `vitest-${process.pid}-${index}.json`),
 }));
 const reporters = [
   // The short tests print only their failures. The long ones take too long for that.
@@ -45,12 +49,10 @@ const fewerCollections = { GOGC: '400', GOMEMLIMIT: '4GiB', ...process.env };
 // `.ci/install-tools` puts programs there.
 process.env.PATH += `:/usr/sbin:/sbin:${join(root, '.bootstrap/tools/bin')}`;
 mkdirSync(join(root, '.bootstrap'), { recursive: true });
-for (const { report } of runs) rmSync(report, { force: true });
 
-for (const { title, command } of selects ? [] : isLong ? [longCheck] : checks) {
+for (const { title, command } of selects ? [] : [...(isQuick ? checks : []), ...(isLong ? [longCheck] : [])]) {
   if (!(await passes(title, command, fewerCollections))) process.exit(1);
 }
-if (existsSync(preparing)) spawnSync('flock', [preparing, 'true']);
 const results = await Promise.all(
   runs.map(({ projects, report }) =>
     passes('tests', ['vitest', 'run', ...reporters, `--outputFile.json=${report}`, ...projects, ...args]),
@@ -58,6 +60,7 @@ const results = await Promise.all(
 );
 
 const counts = readCounts();
+for (const { report } of runs) rmSync(report, { force: true });
 if (counts !== undefined) console.log(`\n${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
 // Also fail if no test ran, for example because of a mistyped filter.
 if (results.includes(false) || counts === undefined || counts.passed === 0) process.exitCode = 1;
@@ -65,10 +68,10 @@ if (results.includes(false) || counts === undefined || counts.passed === 0) proc
 /** Returns the projects of each Vitest run. The runs start together. */
 function selectProjects() {
   if (selects) return [[]];
-  if (!isLong) return [['!long*']];
-  if (process.env.ROLLCALL_SWEEP !== 'all') return [['long*']];
+  const parts = [...(isQuick ? QUICK_PARTS : []), ...(isLong ? LONG_PARTS : [])];
+  if (!isLong || process.env.ROLLCALL_SWEEP !== 'all') return [parts];
   // Vitest runs one group of projects after another. In a run of its own, the simulator can use the idle time of all groups.
-  return [['long-slow', 'long-unit', 'long-e2e', 'long-alone', 'long-timed', 'long-packaged'], ['long-sim']];
+  return [parts.filter((name) => name !== 'simulator'), ['simulator']];
 }
 
 async function passes(title, [program, ...options], env = process.env) {

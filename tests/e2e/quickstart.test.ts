@@ -27,7 +27,7 @@ let shell: Shell;
 // interoperation/monitored-quickstart.test.ts reads the output of the demo.
 it('installs this version, and starts the demo with the command that CI runs', () => {
   expect(step('npm pack')).toContain(`rollcall-${version}.tgz`);
-  expect(readFileSync(join(root, '.ci/prepare'), 'utf8').split('\n')).toContain(step('npm start'));
+  expect(readFileSync(join(root, '.ci/run'), 'utf8').split('\n')).toContain(step('npm start'));
 });
 
 it('rotates the token of daemons in Python and Perl, and finds the forgotten job', { timeout: 400_000 }, async () => {

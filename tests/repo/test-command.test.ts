@@ -1,14 +1,18 @@
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { findSlowFiles } from '../../scripts/testing/slow-files.ts';
 import config from '../../vitest.config.ts';
 import { root } from './source-tree.ts';
 
 const PROGRAMS = ['biome', 'oxlint', 'tsc', 'vitest'];
+
+const parts = (
+  (config.test?.projects ?? []) as { test: { name: string; include: string[]; exclude?: string[] } }[]
+).map(({ test }) => test);
+const names = parts.map(({ name }) => name);
+const asFlags = (some: readonly string[]): string => some.map((name) => `--project=${name}`).join();
 
 let folder = '';
 
@@ -79,11 +83,12 @@ describe('npm test', () => {
   });
 
   it.each([
-    [[], '--project=!long*'],
-    [['-t', 'name'], '--project=!long*'],
-    [['--long'], '--project=long*'],
+    [[], asFlags(['quick', 'smoke'])],
+    [['-t', 'name'], asFlags(['quick', 'smoke'])],
+    [['--long'], asFlags(names.slice(2))],
+    [['--full'], asFlags(names)],
     [['tests/e2e/backup.test.ts'], undefined],
-    [['--project=unit'], '--project=unit'],
+    [['--full', '--project=units'], '--project=units'],
   ])('with %j selects %s', (args, project) => {
     run(...args);
     expect(
@@ -96,8 +101,8 @@ describe('npm test', () => {
 
   it.each([
     ['nothing', 0],
-    ['long-sim', 1],
-    ['long-e2e', 1],
+    ['simulator', 1],
+    ['e2e', 1],
   ])('runs a whole sweep of the simulator beside the other long tests, where %s fails', (failing, status) => {
     vi.stubEnv('ROLLCALL_SWEEP', 'all');
     const report = JSON.stringify({ numPassedTests: 7, numFailedTests: 0, numPendingTests: 1, numTodoTests: 0 });
@@ -107,63 +112,52 @@ describe('npm test', () => {
        for arg; do case $arg in --outputFile*) echo '${report}' > "\${arg#*=}" ;; *=${failing}) exit 1 ;; esac; done
        test "$together"`,
     );
-    expect(run('--long')).toMatchObject({ status, lastLine: '14 passed, 0 failed, 2 skipped' });
-    const long = readFileSync(join(root, 'vitest.config.ts'), 'utf8').match(/(?<=name: ')long[\w-]*/g) ?? [];
+    expect(run('--full')).toMatchObject({ status, lastLine: '14 passed, 0 failed, 2 skipped' });
     expect(
       calls()
         .join(' ')
         .match(/(?<=--project=)\S+/g)
         ?.toSorted(),
-    ).toEqual(long.toSorted());
+    ).toEqual(names.toSorted());
   });
 
-  // Skipped on other systems, which have no flock.
-  it.skipIf(process.platform !== 'linux')('lints while CI prepares, and tests only afterwards', async () => {
-    mkdirSync(join(folder, '.bootstrap'));
-    const prepare =
-      'echo locked; until grep -qs dashboard calls; do sleep 0.1; done; sleep 0.5; echo prepared >> calls';
-    const { stdout } = spawn('flock', ['.bootstrap/preparing', 'timeout', '30', 'sh', '-c', prepare], { cwd: folder });
-    await once(stdout, 'data');
-    run();
-    expect(calls().map((call) => call.split(' ')[0])).toEqual(['biome', 'oxlint', 'tsc', 'tsc', 'prepared', 'vitest']);
+  it('runs every check before all parts', () => {
+    run('--full');
+    expect(calls().map((call) => call.split(' ')[0])).toEqual(['biome', 'oxlint', 'tsc', 'tsc', 'oxlint', 'vitest']);
   });
 
-  it('runs in CI, as do the long tests', () => {
+  it('runs in CI, as do all unit tests, the releases, the simulator and the main paths', () => {
     const script = readFileSync(join(root, '.ci/run'), 'utf8');
     expect(script).toMatch(/^set -euo pipefail$/m);
     expect(script).toMatch(/^npm test$/m);
     expect(script).toMatch(/^(GO\w+=\w+ )*npm exec -- oxlint --type-aware --deny-warnings$/m);
-    const long = readFileSync(join(root, 'vitest.config.ts'), 'utf8').match(/(?<=name: ')long[\w-]*/g);
-    expect(long).toContain('long-e2e');
-    expect(new Set(script.match(/(?<=--project=)[\w-]+/g))).toEqual(new Set(long));
-    expect(script).toMatch(/^wait "\$preparing"$/m);
-    expect(script).toMatch(/^npm run test:long -- --project=long-slow --project=long-unit$/m);
+    const chosen = script.match(/(?<=--project=)[\w-]+/g) ?? [];
+    expect(chosen.toSorted()).toEqual(['main', 'packaged', 'releases', 'simulator', 'units']);
+    expect(names).toEqual(expect.arrayContaining(chosen));
     expect(script).toMatch(/^wait "\$simulating"$/m);
   });
 });
 
-describe('the split by time', () => {
-  it('keeps the quickest files and new ones, on a fast machine as on a slow one', () => {
-    for (const speed of [1, 7]) {
-      const seconds = Object.entries({ a: 60, b: 4, c: 30, d: 6 });
-      const times = new Map(seconds.map(([file, used]) => [file, { seconds: 1, processorSeconds: used * speed }]));
-      expect(findSlowFiles(['a', 'b', 'c', 'd', 'new'], times)).toEqual(['c', 'a']);
-    }
-  });
+describe('the parts', () => {
+  const found = parts.flatMap(({ name, include, exclude = [] }) =>
+    globSync(include, { cwd: root, exclude }).map((file) => ({ name, file })),
+  );
 
-  it('puts each test file into one project, and leaves `npm test` tests of every package', () => {
-    const projects = (config.test?.projects ?? []) as {
-      test: { name: string; include: string[]; exclude?: string[] };
-    }[];
-    const found = projects.flatMap(({ test: { name, include, exclude = [] } }) =>
-      globSync(include, { cwd: root, exclude }).map((file) => ({ name, file })),
-    );
+  it('have each test file once', () => {
     const all = globSync('{packages/*/src,examples,tests}/**/*.test.ts', { cwd: root });
     expect(found.map(({ file }) => file).sort()).toEqual(all.sort());
-    const quick = found.filter(({ name }) => !name.startsWith('long')).map(({ file }) => file);
-    const packages = globSync('packages/*', { cwd: root });
-    expect(packages.filter((folder) => !quick.some((file) => file.startsWith(`${folder}/`)))).toEqual([]);
-    expect(packages).toContain('packages/hub');
+  });
+
+  it.each([
+    ['packages/core/src/rotation/callers/settle.test.ts', 'quick'],
+    ['packages/hub/src/operations/rotate/rotation.test.ts', 'quick'],
+    ['packages/agent/src/loop/agent.test.ts', 'quick'],
+    ['packages/run/src/adapters/front/proxy.test.ts', 'quick'],
+    ['tests/repo/imports.test.ts', 'quick'],
+    ['tests/repo/bootstrap.long.test.ts', 'units'],
+    ['tests/surface/gate.test.ts', 'units'],
+  ])('have %s in %s', (file, name) => {
+    expect(found).toContainEqual({ name, file });
   });
 });
 
@@ -186,5 +180,8 @@ function fake(program: string, body: string): void {
 }
 
 function fakeVitest(report: Readonly<Record<string, number>>, status: number): void {
-  fake('vitest', `echo '${JSON.stringify(report)}' > .bootstrap/vitest.json\nexit ${status}`);
+  fake(
+    'vitest',
+    `for arg; do case $arg in --outputFile*) echo '${JSON.stringify(report)}' > "\${arg#*=}" ;; esac; done\nexit ${status}`,
+  );
 }
