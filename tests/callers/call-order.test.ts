@@ -28,7 +28,8 @@ type Step =
   | { does: 'report'; host: number; worker: number; most: number; isRepeated: boolean; delayMs: number }
   | { does: 'heartbeat'; host: number; most: number; isRepeated: boolean; delayMs: number }
   | { does: 'set clock'; host: number; byMs: number }
-  | { does: 'restart agent'; host: number };
+  | { does: 'restart agent'; host: number; downMs?: number }
+  | { does: 'read backlog'; host: number; versions: number[] };
 
 class World {
   /** The true time, which is the hub's. */
@@ -76,7 +77,11 @@ class Host {
   readonly #world: World;
   readonly #verifier: string;
   readonly #workers = [0, 1].map(() => new Map<number, { firstUs: number; lastUs: number }>());
-  readonly #clock = { now: () => this.#world.nowMs + this.#skewMs, monotonic: () => this.#world.nowMs - this.#startMs };
+  readonly #clock = {
+    now: () => this.#world.nowMs + this.#skewMs,
+    uptime: () => this.#world.nowMs,
+    monotonic: () => this.#world.nowMs - this.#startMs,
+  };
   #skewMs = 0;
   #startMs = 0;
   #agent;
@@ -101,12 +106,33 @@ class Host {
 
   perform(step: Step): void {
     if (step.does === 'set clock') this.#skewMs += step.byMs;
-    if (step.does === 'restart agent') this.#agent = this.#start(this.#agent.counters.encode(true));
+    if (step.does === 'restart agent') this.#restart(step.downMs);
+    if (step.does === 'read backlog') this.#readBacklog(step.versions);
     if (step.does === 'report') this.#report(step);
     if (step.does === 'heartbeat') this.#heartbeat(step);
     if (step.does !== 'call') return;
     const [uses, atUs] = [this.#workers[step.worker], this.#workerUs(step.worker)];
     uses?.set(step.version, { firstUs: uses.get(step.version)?.firstUs ?? atUs, lastUs: atUs });
+  }
+
+  #restart(downMs = 0): void {
+    const kept = this.#agent.counters.encode(true);
+    this.#world.nowMs += downMs;
+    this.#agent = this.#start(kept);
+  }
+
+  #readBacklog(versions: readonly number[]): void {
+    const nowMs = this.#clock.monotonic();
+    for (const [position, version] of versions.entries()) {
+      const time = { latestMs: nowMs, firstMs: nowMs, order: { source: 'log', position } };
+      this.#agent.counters.note([tokenOf(version)], {
+        ...caller,
+        route: '',
+        declaredHost: null,
+        atMs: this.#clock.now(),
+        time,
+      });
+    }
   }
 
   #workerUs(worker: number): number {
@@ -220,6 +246,21 @@ it('settles a repaired job with its next run after any faults', () => {
     },
   );
   fc.assert(property, options);
+});
+
+it('settles a repaired job whose old call waited on the disk of a stopped agent', () => {
+  const report: Step = { does: 'report', host: 0, worker: 0, most: 1, isRepeated: false, delayMs: 0 };
+  const restart: Step = { does: 'restart agent', host: 0, downMs: 600_000 };
+  expect(holds(call(OLD), report, wait(5_000), call(NEW, 1), restart)).toBe(false);
+  expect(holds(call(NEW, 1), wait(5_000), call(OLD), report, restart)).toBe(true);
+});
+
+it.each([
+  [[NEW, OLD], true],
+  [[NEW, OLD, NEW], true],
+  [[OLD, OLD, NEW, NEW], false],
+])('judges the versions %j in log lines without times by their order', (versions, expected) => {
+  expect(holds({ does: 'read backlog', host: 0, versions })).toBe(expected);
 });
 
 it('suspects a second program if the versions alternated, although one report has all calls', () => {

@@ -9,6 +9,8 @@ export interface Clock {
   now(): number;
   /** Monotonic time from an arbitrary origin. It includes suspended time if the system supports that. */
   monotonic(): number;
+  /** Milliseconds since the machine started. Unlike `monotonic`, it continues in the next process. */
+  uptime?(): number;
   /** Resolves after `ms`, or as soon as `signal` aborts. Never rejects. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Runs `task` once after `ms`; the returned function cancels it. */

@@ -46,22 +46,28 @@ export function measureClock(
   };
 }
 
-/** A response without a time leaves the earlier one. */
+const STATED_TIMES_KEPT = 32;
+
 export function keepStatedTime(
-  before: AgentState,
+  { statedTimes = [] }: AgentState,
   now: Moment,
   stated: StatedTime | undefined,
-): AgentState['statedTime'] {
-  return stated === undefined ? before.statedTime : { hubMs: stated.hubMs, receivedMs: Math.ceil(now.monotonicMs) };
+): NonNullable<AgentState['statedTimes']> {
+  if (stated === undefined) return statedTimes;
+  return [...statedTimes, { hubMs: stated.hubMs, receivedMs: Math.ceil(now.monotonicMs) }].slice(-STATED_TIMES_KEPT);
 }
 
 /** Only a heartbeat with calls has the clock, so that the others can stay unchanged. */
 export function reportClock(
-  { statedTime }: AgentState,
+  { statedTimes = [] }: AgentState,
   { monotonicMs, reports }: Moment,
 ): Pick<HeartbeatBody, 'clock'> {
-  if (!reports?.services?.some(({ usage }) => usage?.samples.length)) return {};
-  return { clock: { nowMs: Math.floor(monotonicMs), ...(statedTime && { answer: statedTime }) } };
+  const calls = reports?.services?.flatMap(({ usage }) => usage?.samples ?? []) ?? [];
+  if (calls.length === 0) return {};
+  // A paused machine's clock stands still. A time from after that pause would make the calls before it newer.
+  const oldestMs = Math.min(...calls.map(({ time }) => time?.earliestMs ?? Infinity));
+  const answer = statedTimes.findLast(({ receivedMs }) => receivedMs <= oldestMs) ?? statedTimes[0];
+  return { clock: { nowMs: Math.floor(monotonicMs), ...(answer && { answer }) } };
 }
 
 /** The current time by the hub's clock, or by the host's if the difference is unknown. */

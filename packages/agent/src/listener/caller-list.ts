@@ -6,6 +6,7 @@ import * as decode from '@rollcall/core/internal/decode';
 import type { JsonObject } from '@rollcall/core/json';
 import { isHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import type { Clock } from '@rollcall/core/ports';
 import { keepFairly } from '@rollcall/core/rotation';
 import { networkOf, type TokenReport } from '@rollcall/protocol';
 
@@ -157,9 +158,22 @@ export function encodeUnreported({ callers }: WithCallers, nowMs?: number): Json
   );
 }
 
-/** Only a wall clock could tell how long the agent was down, so the call may be of any greater age. */
-export function restoreTime(stored: CallSpan | undefined, nowMs: number): CallSpan {
-  const atMost = { senderMs: 0, receiverMs: nowMs };
+export type CallerClock = Pick<Clock, 'now' | 'monotonic' | 'uptime'>;
+
+export function encodeMoment(clock: CallerClock): JsonObject {
+  return { wallMs: Math.ceil(clock.now()), uptimeMs: Math.ceil(clock.uptime?.() ?? 0) };
+}
+
+export const storedMoment = decode.ifValid(decode.object({ wallMs: decode.integer(0), uptimeMs: decode.integer(0) }));
+
+/** The time for which the agent was down counts only as far as the wall clock and the uptime both show it. */
+export function restoreTime(
+  stored: CallSpan | undefined,
+  at: ReturnType<typeof storedMoment>,
+  clock: CallerClock,
+): CallSpan {
+  const downMs = at === undefined ? 0 : Math.min(clock.now() - at.wallMs, (clock.uptime?.() ?? 0) - at.uptimeMs);
+  const atMost = { senderMs: Math.max(0, downMs), receiverMs: clock.monotonic() };
   return convertSpan(stored ?? { latestMs: 0, firstMs: 0 }, { atLeast: undefined, atMost });
 }
 

@@ -2,24 +2,29 @@
  * Counts the tokens that a verifier on this host receives, by secret and version, and records the callers. Counts only
  * increase under one counter id. A new id tells the hub that counts may have been lost.
  */
+
 import { encodeBase64url } from '@rollcall/core/bytes';
+import { lastOfSpan } from '@rollcall/core/internal/call-time';
 import * as decode from '@rollcall/core/internal/decode';
 import type { JsonObject, JsonValue } from '@rollcall/core/json';
 import { parseSecretName } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
-import type { Clock, Log, LogFields, Random } from '@rollcall/core/ports';
+import type { Log, LogFields, Random } from '@rollcall/core/ports';
 import type { Assignment } from '@rollcall/core/seal';
 import type { TokenReport } from '@rollcall/protocol';
 import { causeOf } from '../state/files-on-disk.ts';
 import { type AcceptedToken, type DisabledToken, redactorOf } from './acceptance.ts';
 import {
+  type CallerClock,
   chooseCallers,
+  encodeMoment,
   encodeUnreported,
   newCallers,
   remember,
   restoreTime,
   type SeenCaller,
   sampleOf,
+  storedMoment,
   unreportedCallers,
   type WithCallers,
 } from './caller-list.ts';
@@ -52,9 +57,9 @@ export function createTokenCounters(
   random: Random,
   kept?: JsonValue,
   isNamed: IsNamed = ({ role }) => role !== 'current',
-  clock?: Pick<Clock, 'monotonic'>,
+  clock?: CallerClock,
 ): TokenCounters {
-  const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept, clock?.monotonic()));
+  const counters = new Map<string, Counter>(kept === undefined ? [] : parseCounters(kept, clock));
   let known: ReadonlyMap<string, Assignment> = new Map();
   let redact: Redact | undefined;
   /** The last reports, until a count or a caller changes. */
@@ -123,7 +128,7 @@ export function createTokenCounters(
           // Keep requests that arrived after the report was built for the next report.
           caller.count -= sample.count ?? 1;
           caller.isUnreported = caller.count > 0;
-          if (caller.time) caller.time = { ...caller.time, firstMs: caller.time.latestMs };
+          caller.time &&= lastOfSpan(caller.time);
           caller.reportedAtMs = Date.parse(sample.at);
           // A sample can be part of several reports, but must be subtracted only once.
           delete caller.sample;
@@ -138,6 +143,7 @@ export function createTokenCounters(
       }
     },
     encode: (withCallers = false) => ({
+      ...(withCallers && clock && { storedAt: encodeMoment(clock) }),
       counters: [...counters].map(([secret, { id, uses, callers }]) => ({
         secret,
         id,
@@ -150,7 +156,7 @@ export function createTokenCounters(
 
 /** Continues the counts from the previous run, or starts at zero if they are unreadable. */
 export function continueTokenCounters(
-  { random, log, clock }: { readonly random: Random; readonly log: Log; readonly clock?: Pick<Clock, 'monotonic'> },
+  { random, log, clock }: { readonly random: Random; readonly log: Log; readonly clock?: CallerClock },
   kept: JsonValue | undefined,
   { isNamed, about }: { readonly isNamed?: IsNamed; readonly about?: LogFields } = {},
 ): TokenCounters {
@@ -208,12 +214,13 @@ const storedCounter = decode.object({
 });
 const storedCounters = decode.field('counters', decode.list(storedCounter, limits.secretsPerHost));
 
-function parseCounters(value: JsonValue, nowMs: number | undefined): [string, Counter][] {
+function parseCounters(value: JsonValue, clock: CallerClock | undefined): [string, Counter][] {
+  const storedAt = decode.field('storedAt', storedMoment)(value, 'counters');
   return storedCounters(value, 'counters').map(({ secret, id, uses, callers }) => {
     const counter = newCounter(id);
     for (const { version, count } of uses) counter.uses.set(version, count);
     for (const caller of callers) {
-      const time = nowMs === undefined ? undefined : restoreTime(caller.time, nowMs);
+      const time = clock && restoreTime(caller.time, storedAt, clock);
       remember(counter, caller.version, { ...caller, time }, caller.count);
     }
     return [secret, counter];

@@ -137,7 +137,7 @@ function heartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: As
   const state = settleKeyProof({
     ...accepted,
     clock: measured.clock,
-    statedTime: keepStatedTime(before, now, parsed.time),
+    statedTimes: keepStatedTime(before, now, parsed.time),
     lease: renewLease(before, parsed.lease),
     certify: parsed.certify,
     renewals: rememberAccepted(withClock(before, measured.clock), parsed.certify),

@@ -23,7 +23,7 @@ export function onTime(before: AgentState, now: Moment, body: Uint8Array): TickR
   const { next, seen, logs: rejected } = applyUnlessReplayed(before, statements, signed?.bundle);
   const state: AgentState = {
     ...withClock(before, measured.clock),
-    statedTime: keepStatedTime(before, now, signed),
+    statedTimes: keepStatedTime(before, now, signed),
     statements: seen,
   };
   const logs = [...measured.logs, ...rejected];

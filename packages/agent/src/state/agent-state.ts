@@ -58,8 +58,8 @@ export interface AgentState {
   readonly certify?: boolean;
   readonly renewals: ReadonlyMap<CsrUse, CertificateMemory>;
   readonly clock: HostClock;
-  /** The time that the hub last stated, and when that arrived on the monotonic clock. */
-  readonly statedTime?: { readonly hubMs: number; readonly receivedMs: number } | undefined;
+  /** The last times that the hub has stated, oldest first, and when each arrived on the monotonic clock. */
+  readonly statedTimes?: readonly { readonly hubMs: number; readonly receivedMs: number }[];
   /** When the last request was sent. Absent if the agent must check the time before its next request. */
   readonly askedAt?: Pick<Moment, 'wallMs' | 'monotonicMs'> | undefined;
   /** Deliveries in the last response that were not applied, by secret. */

@@ -5,6 +5,7 @@ import type { Clock } from '@rollcall/core/ports';
 export function createSystemClock(): Clock {
   return {
     now: () => Date.now(),
+    uptime: () => uptime() * 1_000,
     monotonic: createBootTime({
       running: () => performance.now(),
       wall: () => Date.now(),

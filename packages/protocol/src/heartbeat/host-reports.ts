@@ -25,7 +25,7 @@ const reading = () => Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: 
 /** Lets the hub convert the `time` of samples to its own clock. */
 export const agentClock = Type.Object({
   nowMs: reading(),
-  /** The time that the hub last stated, and when the agent received it. */
+  /** A time that the hub stated before the calls, and when the agent received it. */
   answer: Type.Optional(Type.Object({ hubMs: reading(), receivedMs: reading() })),
 });
 
@@ -34,8 +34,8 @@ const callTime = Type.Object({
   earliestMs: Type.Optional(reading()),
   latestMs: reading(),
   firstMs: reading(),
-  /** Of two requests with the same `source`, the one with the higher `position` was later. */
-  order: Type.Optional(Type.Object({ source: word(), position: count() })),
+  /** Of two requests with the same `source`, the one with the higher `position` was later. `first` is that of the first request. */
+  order: Type.Optional(Type.Object({ source: word(), position: count(), first: Type.Optional(count()) })),
 });
 
 /** Usage of a shared token at one verifier: counts since `counter` was created, and callers of the old version. */

@@ -9,7 +9,12 @@ export interface CallTime {
   readonly earliestMs?: number;
   readonly latestMs: number;
   /** The process or log that saw the call knows its order exactly, whatever the bounds say. */
-  readonly order?: { readonly source: string; readonly position: number };
+  readonly order?: {
+    readonly source: string;
+    readonly position: number;
+    /** The position of the first of the calls that were joined with this one. */
+    readonly first?: number;
+  };
 }
 
 /** The time of the last of several calls. The first one had happened by `firstMs`. */
@@ -40,10 +45,11 @@ export function follows(call: CallTime, other: CallTime): boolean {
 /** The time of whichever call was later. Two reports of one call narrow its bounds, so a repetition never makes it newer. */
 export function laterOf(a: CallTime, b: CallTime): CallTime {
   const earliestMs = Math.max(a.earliestMs ?? -Infinity, b.earliestMs ?? -Infinity);
+  const first = distanceInOrder(a, b) !== undefined && { first: Math.min(firstPosition(a), firstPosition(b)) };
   const timeOf = ({ latestMs, order }: CallTime): CallTime => ({
     ...(earliestMs > -Infinity && { earliestMs: Math.min(earliestMs, latestMs) }),
     latestMs,
-    ...(order && { order }),
+    ...(order && { order: { ...order, ...first } }),
   });
   if (distanceInOrder(a, b) === 0) return timeOf(a.latestMs < b.latestMs ? a : b);
   if (follows(a, b)) return timeOf(a);
@@ -52,6 +58,25 @@ export function laterOf(a: CallTime, b: CallTime): CallTime {
 
 export function joinSpans(a: CallSpan, b: CallSpan): CallSpan {
   return { ...laterOf(a, b), firstMs: Math.min(a.firstMs, b.firstMs) };
+}
+
+export function lastOfSpan({ order, ...bounds }: CallSpan): CallSpan {
+  return {
+    ...bounds,
+    firstMs: bounds.latestMs,
+    ...(order && { order: { source: order.source, position: order.position } }),
+  };
+}
+
+/** Whether one of the joined `calls` came before `other` in their source, and perhaps by more than `ms`. */
+export function mayLongPrecede(calls: CallTime, other: CallTime, ms: number): boolean {
+  const isVague = other.latestMs - (other.earliestMs ?? -Infinity) > ms;
+  return (
+    isVague &&
+    other.order !== undefined &&
+    calls.order?.source === other.order.source &&
+    firstPosition(calls) < other.order.position
+  );
 }
 
 /** The last call of each source, newest first. The sources that do not fit share the last place. */
@@ -102,8 +127,14 @@ export const callSpan: decode.Decoder<CallSpan> = decode.object({
   earliestMs: decode.optional(clockReading),
   latestMs: clockReading,
   firstMs: clockReading,
-  order: decode.optional(decode.object({ source: callSource, position: decode.integer(0) })),
+  order: decode.optional(
+    decode.object({ source: callSource, position: decode.integer(0), first: decode.optional(decode.integer(0)) }),
+  ),
 });
+
+function firstPosition({ order }: CallTime): number {
+  return order?.first ?? order?.position ?? Infinity;
+}
 
 function distanceInOrder({ order: a }: CallTime, { order: b }: CallTime): number | undefined {
   return a !== undefined && a.source === b?.source ? a.position - b.position : undefined;

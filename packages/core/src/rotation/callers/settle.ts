@@ -2,9 +2,11 @@
  * When a caller of the old version is settled, and so stops holding a rotation. `judge` is the rule of
  * docs/concepts/callers.md. Here, "old" is the version that the rotation retires, also in a rollback.
  */
+
 import { type Caller, callerKey, isGenericName, reportLagMs, UNVERIFIED_PROBE } from '../evidence/callers.ts';
 import { retiringVersion, stayingVersion } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
+import { mayLongPrecede } from './call-time.ts';
 import { endsAfter, type History, lastCallOf, lastCallWith, tagOf, wasBehindIn, workloadOf } from './history.ts';
 import { datingLagMs, isLastingName, type PodNames } from './pod-names.ts';
 import {
@@ -13,6 +15,7 @@ import {
   findHandovers,
   type Handover,
   joinRuns,
+  lastCallsOf,
   longPauses,
   OVER_A_MONTH_MS,
   OVER_A_WEEK_MS,
@@ -139,7 +142,10 @@ function waitForHiddenJob(caller: OldCaller, terms: CallerTerms): Hold {
   const withNew = history.runs.filter(
     (run) => run.during === tagOf(rotation) && run.version !== call.version && !run.wasRetiring,
   );
-  const hasAlternated = withNew.some(({ fromMs }) => fromMs + lagMs < call.atMs);
+  // The log lines from an agent's outage all have one time, but keep their order.
+  const precedesLate = (run: Run): boolean =>
+    lastCallsOf(run).some((calls) => late.flatMap(lastCallsOf).some((old) => mayLongPrecede(calls, old, 2 * lagMs)));
+  const hasAlternated = withNew.some((run) => run.fromMs + lagMs < call.atMs || precedesLate(run));
   const isGeneric = withNew.length > 0 && rotation.phase === 'observe' && isGenericName(call.userAgent);
   const pauses = [...pausesOf(caller, terms), ...longPauses(late, breakMs(call.verifier, terms))];
   const dueMs = overdueMs(pauses, terms);

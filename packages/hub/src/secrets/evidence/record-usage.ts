@@ -55,8 +55,8 @@ function recordUses(hub: Using<'evidence'>, verifier: string, usage: DatedUsage,
   if (count === null) return;
   const sources = samples
     .filter((sample) => sample.version === version)
-    .map(({ address, atMs, userAgent, route, host }) => ({
-      address: nameOf(address, atMs),
+    .map(({ address, statedMs, userAgent, route, host }) => ({
+      address: nameOf(address, statedMs),
       userAgent,
       route,
       host,
@@ -83,11 +83,11 @@ function noteRefusedCallers(
 ): void {
   if (samples.length === 0) return;
   const disabled = hub.secrets.disabled(secret);
-  for (const { version, address, atMs, userAgent, host, count = 1 } of samples) {
+  for (const { version, address, statedMs, userAgent, host, count = 1 } of samples) {
     if (!disabled.includes(version)) continue;
     hub.refused.note(secret, version, {
       verifier,
-      address: nameOf(address, atMs),
+      address: nameOf(address, statedMs),
       userAgent,
       host,
       count,
@@ -99,10 +99,10 @@ function noteRefusedCallers(
 
 /** Only services report callers of both versions. A listener reports only callers of the retiring version. */
 function recordCallers(hub: Using<'evidence'>, verifier: string, { secret, samples }: DatedUsage): void {
-  for (const { address, userAgent, host, version, atMs, time: span } of samples) {
+  for (const { address, userAgent, host, version, atMs, statedMs, time: span } of samples) {
     if (!hub.secrets.accepts(secret).includes(version)) continue;
     const { firstMs: sinceMs, ...time } = span;
-    const call = { address, userAgent, host, version, verifier, atMs, sinceMs, time };
-    hub.callers.note(secret, hub.reports.podNames(secret).caller(call));
+    const caller = hub.reports.podNames(secret).caller({ address, userAgent, host, version, verifier, atMs: statedMs });
+    hub.callers.note(secret, { ...caller, atMs, sinceMs, time });
   }
 }
