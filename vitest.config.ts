@@ -34,7 +34,7 @@ const isQuick = (file: string): boolean => !matchesGlob(file, long) && quick.som
 /** The end-to-end path of one capability. */
 const main = 'tests/e2e/**/*.main.test.ts';
 /** The data, scripts and agents of earlier releases. */
-const releases = ['tests/e2e/release-data/*.test.ts', 'tests/e2e/**/{previous-release,released-scripts}.test.ts'];
+const releases = ['tests/e2e/release-data/**/*.test.ts', 'tests/e2e/**/{previous-release,released-scripts}.test.ts'];
 /** These measure rates under their own load, or need a whole core, so no other test runs beside them. */
 const alone = 'tests/e2e/**/*.alone.test.ts';
 /** These wait for deadlines, which a busy machine would miss. Together they need about one core. */
