@@ -82,6 +82,13 @@ it.each([
   expect([await found, await runsDaemon(ports, 'web')]).toEqual([isDaemon, isDaemon]);
 });
 
+it.each([
+  ['web.timer', false],
+  ['web.socket', true],
+])('takes a long run that %s has started for a daemon: %s', async (TriggeredBy, isDaemon) => {
+  expect(await runsDaemon(systemd({ ...up, TriggeredBy }), 'web')).toBe(isDaemon);
+});
+
 it('takes no answer from systemd for no proof', async () => {
   const ports = systemd(up);
   ports.processes.outcome = () => ({ kind: 'exited', status: 1 });

@@ -19,19 +19,19 @@ interface UnitPorts {
 type Fields = Readonly<Record<string, string | undefined>>;
 
 const PROPERTIES =
-  'Type,ActiveState,ActiveEnterTimestamp,InvocationID,ConditionResult,ConditionTimestamp,Result,ExecMainCode,ExecMainStatus';
+  'Type,TriggeredBy,ActiveState,ActiveEnterTimestamp,InvocationID,ConditionResult,ConditionTimestamp,Result,ExecMainCode,ExecMainStatus';
 const RUNNING: ReadonlySet<string | undefined> = new Set(['active', 'reloading', 'refreshing']);
 /** The values of `ExecMainCode`, with the journal's words for them. */
 const EXIT_CODES: Fields = { 1: 'exited', 2: 'killed', 3: 'dumped' };
 
 /**
  * Whether the unit has a program that has stayed up, or `undefined` if systemd does not say. Call this before a restart.
- * A job may be running too, after a boot or for a timer, so a program that has just started gets the time to finish.
+ * A job may be running too, after a boot, so a program that has just started gets the time to finish.
  */
 export async function runsDaemon(ports: UnitPorts, unit: string): Promise<boolean | undefined> {
   const first = await show(ports, unit);
   if (first === undefined) return undefined;
-  if (!hasProgram(first) || !RUNNING.has(first['ActiveState'])) return false;
+  if (!hasProgram(first) || hasTimer(first) || !RUNNING.has(first['ActiveState'])) return false;
   // The timestamp is rounded down to a second.
   const leftMs = Date.parse(first['ActiveEnterTimestamp'] ?? '') + 1_000 + UNIT_STAYS_UP_MS - ports.clock.now();
   const last = leftMs > 0 ? await showAfter(ports, unit, Math.min(leftMs, UNIT_STAYS_UP_MS)) : first;
@@ -63,6 +63,10 @@ export async function explainFailedStart(ports: UnitPorts, unit: string): Promis
 /** Targets and sockets have no `Type`, and a oneshot service has finished when `systemctl restart` returns. */
 function hasProgram({ Type }: Fields): boolean {
   return Type !== undefined && Type !== 'oneshot';
+}
+
+function hasTimer({ TriggeredBy = '' }: Fields): boolean {
+  return TriggeredBy.split(' ').some((unit) => unit.endsWith('.timer'));
 }
 
 /** systemd may unload a unit that has exited with 0. That unit shows an unmet condition too, but no time of a check. */
