@@ -188,7 +188,7 @@ const delays: fc.Arbitrary<Step>[] = [
     byMs: fc.constantFrom(-86_400_000, -60_000, 500, 86_400_000),
   }),
 ];
-const faults = [...delays, fc.record({ does: fc.constant('restart agent'), host: either })];
+const faults: fc.Arbitrary<Step>[] = [...delays, fc.record({ does: fc.constant('restart agent'), host: either })];
 const callWith = (...versions: number[]): fc.Arbitrary<Step> =>
   fc.record({ does: fc.constant('call'), host: either, worker: either, version: fc.constantFrom(...versions) });
 const some = (...steps: fc.Arbitrary<Step>[]) => fc.array(fc.oneof(...steps), { maxLength: 12, size: 'max' });
@@ -204,7 +204,7 @@ it('holds a job whose last call had the old version', () => {
     some(...faults),
     callWith(OLD),
     some(...faults),
-    holds,
+    (before, current, between, old, after) => holds(before, current, between, old, after),
   );
   fc.assert(property, options);
 });
