@@ -50,10 +50,12 @@ it('gives the new version to healthy hosts only', { timeout: 400_000 }, async ()
   const isActive = async () =>
     (await fleet().ask<{ host: { status: string } }>('GET', '/v1/hosts/web-stolen')).host.status === 'active';
   await fleet().waitUntil('the reinstalled machine has joined', isActive, PATIENTLY);
-  const repeated = await rollcall(3, 'host compromised web-stolen --yes');
+  const repeated = await rollcall(3, 'host compromised web-stolen');
   expect(repeated).toMatch(/NOT\s+lock\s+out.*rollcall host compromised web-stolen --again/s);
   expect(await isActive()).toBe(true);
-  const second = await rollcall(0, 'host compromised web-stolen --again --others trust --yes');
+  expect(await rollcall(0, 'host compromised web-stolen --again --dry-run')).toContain('will lock out web-stolen.');
+  // A script for 0.5.0 has no --again.
+  const second = await rollcall(0, 'host compromised web-stolen --others trust --yes');
   expect(second).toContain('Locked out web-stolen.');
   expect(await isActive()).toBe(false);
 });

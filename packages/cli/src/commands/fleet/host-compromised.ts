@@ -25,7 +25,7 @@ export const compromised: Verb = defineVerb<Options>({
   usage: 'compromised <host>',
   summary: 'Lock out a stolen host, and replace what it knew',
   details:
-    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. A repeat continues the same report, and only --again locks out a machine that has rejoined since. Exits 3 while a rotation waits for you, or if the host has rejoined and you decide nothing about an open list.',
+    'Bans the host, and revokes the tokens with which it could join. Then rotates each of its secrets, as soon as the intruder cannot get the new version. `rollcall status` shows what is left. A repeat continues the same report, and --again locks out a machine that has rejoined since. So does --yes, once that report is finished. Exits 3 while a rotation waits for you, or if the host has rejoined and you decide nothing about an open list.',
   examples: [
     'rollcall host compromised web-2 --dry-run',
     'rollcall host compromised web-2 --since 3d --deadline 1h',
@@ -57,6 +57,11 @@ export const compromised: Verb = defineVerb<Options>({
     const send = (dryRun: boolean): Promise<CompromiseAnswer> =>
       context.hub().call(routes.containHost, { params: { host }, body: { ...body, dryRun } });
     let plan = await send(true);
+    // Released scripts report a second intrusion like the first, and nobody reads that it has locked out nothing.
+    if (options.yes === true && isFinished(plan) && trust.length + evict.length + done.length === 0) {
+      body.again = true;
+      plan = await send(true);
+    }
     if (others !== undefined) {
       // By name, so that a host that joins during the question is not covered.
       body[others] = [...body[others], ...listUndecided(plan).map(({ name }) => name)];
@@ -81,6 +86,11 @@ export const compromised: Verb = defineVerb<Options>({
     return { json: answer, text: formatCompromise(answer, false, context.view), exit };
   },
 });
+
+/** Whether the host has rejoined, and its earlier report has nothing left to continue. */
+function isFinished({ isSpared, items }: CompromiseAnswer): boolean {
+  return isSpared === true && items.every(({ state }) => state === 'done');
+}
 
 /** A hub from before 0.6 ignores `again`, and takes a request with decisions as part of the earlier report. */
 function assertReportsAgain({ host, isSpared, hasRejoined, changes }: CompromiseAnswer): void {
