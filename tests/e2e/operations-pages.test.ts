@@ -1,6 +1,6 @@
 /**
  * Runs the pages that assume an installed hub, without root or systemd. System paths move into a temporary directory,
- * and `systemctl` starts and stops a plain process. package/debian.test.ts covers the units.
+ * and `systemctl` starts and stops a plain process. package/debian.main.test.ts covers the units.
  */
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Checks the documentation against the command tree. tests/e2e/docs.test.ts runs the commands in `sh` blocks. */
+/** Checks the documentation against the command tree. tests/e2e/docs.main.test.ts runs the commands in `sh` blocks. */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Route, routes } from '@rollcall/protocol';

@@ -215,7 +215,7 @@ describe('the hub', () => {
     [routes.issueJwt, jwtBody],
   ]);
 
-  // A JWT names no registered host. jwt-join.test.ts has its refusals.
+  // A JWT names no registered host. jwt-join.main.test.ts has its refusals.
   it.each(
     routesFor('self-proving').filter(
       (route) => route !== routes.challenge && route !== routes.signIn && route !== routes.joinByJwt,

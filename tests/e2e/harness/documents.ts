@@ -17,7 +17,7 @@
  *
  * A page that needs more than the sandbox names the test that runs its commands:
  *
- *     <!-- tested by tests/e2e/quickstart.test.ts -->
+ *     <!-- tested by tests/e2e/quickstart.main.test.ts -->
  */
 
 export interface Step {

@@ -12,10 +12,10 @@ const writes = inFile('packages/agent/src/token-files/run-token-files.test.ts', 
 const destinations = inFile('packages/agent/src/stores/run-destinations.test.ts', false);
 const managed = inFile('packages/agent/src/managed-files/managed-destination.test.ts', false);
 const hub = inFile('packages/hub/src/secrets/shared-tokens/services.test.ts', false);
-const commands = inFile('tests/e2e/connect/commands.test.ts', false);
+const commands = inFile('tests/e2e/connect/commands.main.test.ts', false);
 const proxies = inFile('tests/e2e/connect/advice.test.ts', true);
-const stores = inFile('tests/e2e/secret-stores.test.ts', true);
-const kubernetes = inFile('tests/e2e/kubernetes-secrets.test.ts', false);
+const stores = inFile('tests/e2e/secret-stores.main.test.ts', true);
+const kubernetes = inFile('tests/e2e/kubernetes-secrets.main.test.ts', false);
 const onKubelet = inFile('tests/e2e/kubernetes/cluster.test.ts', true);
 
 const rotation = inFile('tests/e2e/advice.test.ts', true)('the advice finishes a rotation, and refuses no request');

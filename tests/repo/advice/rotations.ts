@@ -21,7 +21,7 @@ const serverFixed = ofAuthority('holds the rotation until its probe shows the ne
 const serverProbed = ofAuthority('stops a strict hub until it has a new agent and a probe');
 const ofKeys = testsIn('packages/hub/src/operations/rotate/key-kind.test.ts', false);
 const listDeclared = ofKeys('stops until a program has the key, and gets it as a list');
-const withKeys = testsIn('tests/e2e/run/keys.test.ts', false);
+const withKeys = testsIn('tests/e2e/run/keys.main.test.ts', false);
 const commandsFixed = withKeys('keeps the old encryption key until the commands prove that no data needs it');
 const RUN = 'tests/e2e/run/run.test.ts';
 
@@ -53,7 +53,10 @@ export const rotations: Ledger = {
   host_data_damaged: atHub('host_data_damaged: the host rejoins'),
   host_offline: [atHub('host_offline: the agent starts'), wholeRotation],
   certificate_not_presented: atHub('certificate_not_presented: mTLS is denied for the host'),
-  host_ahead: testsIn('tests/e2e/adopt-tokens.test.ts', true)('rejects no valid request after the hub has lost $lost'),
+  host_ahead: testsIn(
+    'tests/e2e/adopt-tokens.main.test.ts',
+    true,
+  )('rejects no valid request after the hub has lost $lost'),
   host_cloned: wholeRotation,
   delivery_refused: atHub('delivery_refused: the disk has room again, and the rotation is resumed'),
   report_missing: wait,
@@ -156,7 +159,7 @@ export const rotations: Ledger = {
 
   bundle_outdated: [wait, atHub('bundle_outdated: a host without an agent is excluded')],
   certificate_files_outdated: testsIn(
-    'tests/e2e/service-identities.test.ts',
+    'tests/e2e/service-identities.main.test.ts',
     true,
   )('lose no call during a rotation to a new root, which waits until nginx has reloaded'),
   certificate_outdated: wait,
@@ -193,7 +196,7 @@ export const rotations: Ledger = {
     true,
   )('restarts daemons that call each other, and waits for each process with the old version'),
   run_secret_in_arguments: {
-    file: 'tests/e2e/run/managed-files.test.ts',
+    file: 'tests/e2e/run/managed-files.main.test.ts',
     title: 'go with a placeholder in the arguments, and not with a literal copy',
     traffic: false,
   },

@@ -1,4 +1,4 @@
-/** Tests the commands sent to HAProxy's stats socket, and its errors. tests/e2e/proxies.test.ts uses a real HAProxy. */
+/** Tests the commands sent to HAProxy's stats socket, and its errors. tests/e2e/proxies.main.test.ts uses a real HAProxy. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';

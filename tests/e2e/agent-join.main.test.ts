@@ -1,4 +1,4 @@
-/** `hub init --start` and `agent join` without systemd. package/debian.test.ts covers the units. */
+/** `hub init --start` and `agent join` without systemd. package/debian.main.test.ts covers the units. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

@@ -1,7 +1,7 @@
 /**
  * Follows README.md and docs/quickstart.md with an existing fleet under constant traffic: a Python control plane and Perl
  * daemons that know one token, and a forgotten cron job. All share this machine, without systemd.
- * package/debian.test.ts runs the commands unchanged.
+ * package/debian.main.test.ts runs the commands unchanged.
  */
 
 import { spawn } from 'node:child_process';
