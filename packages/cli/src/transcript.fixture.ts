@@ -137,6 +137,7 @@ const readOnlyMachine: Io['machine'] = {
   systemctl: refuse,
   ownCommand: () => ['/usr/bin/rollcall'],
   listenersAt: refuse,
+  runAs: refuse,
   startInBackground: refuse,
   stopInBackground: refuse,
 };

@@ -1,4 +1,4 @@
-/** What the command line hands to the wrapper of `rollcall run`. It contains no secret. */
+/** What the command line hands to the wrapper of `rollcall run`. Its only secrets are those of `ListedKeys`. */
 import type { Escapes, Value } from '@rollcall/core/internal/managed-files';
 import type { KeyList } from '@rollcall/core/internal/uses';
 
@@ -41,10 +41,19 @@ export interface RunSecret {
   readonly variable: string | undefined;
   /** Variables that Rollcall does not set, because the program gets its login from a managed file. */
   readonly omits?: readonly string[] | undefined;
+  /** The managed files of --file, which may set the variable of a list. */
+  readonly files?: readonly string[] | undefined;
+  readonly listed?: ListedKeys | undefined;
   /** A job wants this accepted version instead of the current one. */
   readonly pinned?: number | undefined;
   /** The list of accepted tokens in a mounted Secret. `path` is then a plain file there, and no agent is on this host. */
   readonly acceptPath?: string | undefined;
+}
+
+/** The keys that the variable of a list has without Rollcall. They are no versions, so no rotation ends them. */
+export interface ListedKeys {
+  readonly variable: string;
+  readonly keys: readonly string[];
 }
 
 export interface Address {

@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import { RollcallError } from '@rollcall/core/errors';
 import { storeProviders } from '@rollcall/platforms/internal/stores';
 import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
-import type { BackgroundCommand, BackgroundProcess, Machine } from '../setup/machine.ts';
+import type { BackgroundCommand, BackgroundProcess, Machine, UnitCommand } from '../setup/machine.ts';
 
 const run = promisify(execFile);
 const SHOWN_LOG_LINES = 10;
@@ -31,6 +31,7 @@ export const nodeMachine: Machine = {
     return (await systemctl(['show', '--property=LoadState'], unit)).trim() !== 'LoadState=not-found';
   },
   systemctl,
+  runAs,
   ownCommand: () => [process.execPath, ...ownScript()],
   listenersAt: async (port) => (await readTcpSockets(port)).filter((one) => one.isListening).map((one) => one.address),
   startInBackground,
@@ -52,6 +53,24 @@ async function systemctl(action: readonly string[], unit?: string): Promise<stri
       { cause },
     );
   }
+}
+
+/** The variables travel on standard input, so they are in no argument, and cannot affect `runuser`, which runs as root. */
+function runAs({ script, user, group, directory, variables }: UnitCommand): Promise<number | null> {
+  const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
+  const lines = [
+    `cd ${directory === '~' ? directory : quote(directory)}`,
+    ...Object.entries(variables).map(([name, value]) => `export ${quote(`${name}=${value}`)}`),
+    `exec /bin/sh -c ${quote(script)} </dev/null`,
+  ];
+  const child = spawn('runuser', ['-u', user, ...(group ? ['-g', group] : []), '--', '/bin/sh', '-e'], {
+    env: { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' },
+    stdio: ['pipe', 'ignore', 'ignore'],
+    // Without root's terminal.
+    detached: true,
+  });
+  child.stdin.on('error', () => undefined).end(`${lines.join('\n')}\n`);
+  return new Promise((resolve) => child.once('error', () => resolve(null)).once('exit', resolve));
 }
 
 async function startInBackground({

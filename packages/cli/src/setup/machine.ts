@@ -17,7 +17,18 @@ export interface BackgroundProcess {
   outputIfExited(): Promise<readonly string[] | undefined>;
 }
 
+/** A line for the shell, with the identity and the variables of a unit. */
+export interface UnitCommand {
+  readonly script: string;
+  readonly user: string;
+  readonly group: string | undefined;
+  readonly directory: string;
+  readonly variables: Readonly<Record<string, string>>;
+}
+
 export interface Machine {
+  /** Resolves to its exit status, or to `null` if it could not start or was killed. Discards its output. */
+  runAs(command: UnitCommand): Promise<number | null>;
   /** Whether systemd runs and knows the unit. */
   hasUnit(unit: string): Promise<boolean>;
   /** Resolves to its output. Throws `start_failed`. */

@@ -1,6 +1,8 @@
 /** Connects a unit with its grants and files, and undoes that. */
+
 import { RollcallError } from '@rollcall/core/errors';
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
+import type { Credential } from '@rollcall/run/internal/credentials';
 import { loadAgent } from '../optional-package.ts';
 import { VARIABLE_WAIT_MS } from '../run/find-secret.ts';
 import { register, TLS_SUFFIX } from '../run/register.ts';
@@ -9,6 +11,7 @@ import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-age
 import { manageFile, readHeldSecrets, releaseFile, reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
 import { type Connection, readConnections, unneeded } from './drop-in.ts';
+import { guardUnitKey } from './guard-keys.ts';
 import { needsRestart } from './judge-unit.ts';
 import type { UnitPlan } from './plan-unit.ts';
 import { checksToken, readRunClaims, readWrapperStates } from './prove-unit.ts';
@@ -36,8 +39,9 @@ export async function connectUnit(
   for (const port of to.ports) if ((await context.io.machine.listenersAt(port)).length > 0) ports.push(port);
   const added: string[] = [];
   try {
-    for (const file of plan.files) if (await manageFile(context, before, file)) added.push(file.path);
     for (const one of plan.wanted) await register(context, await reread(context, before), one, plan.grant);
+    await guardKeys(context, before, plan);
+    for (const file of plan.files) if (await manageFile(context, before, file)) added.push(file.path);
     await assertOwnVariables(context, before, plan);
     await switchUnit(context, {
       setup: await reread(context, before),
@@ -57,10 +61,36 @@ export async function connectUnit(
   if (from !== undefined) await release(context, before, from);
 }
 
-/** `rollcall run` refuses two secrets with one variable. Only a grant tells the default variable of its secret. */
-async function assertOwnVariables(context: Context, setup: AgentSetup, { wanted }: UnitPlan): Promise<void> {
-  const { listRunFiles } = await import('@rollcall/run/internal/launch');
+/** Call before the agent manages the unit's files, because it replaces an old key there at once. */
+async function guardKeys(context: Context, setup: AgentSetup, plan: UnitPlan): Promise<void> {
+  const { DEFAULT_VARIABLE } = await import('@rollcall/run/internal/credentials');
+  const { request, from, wanted, files } = plan;
+  const credentials = await readCredentials(context, setup, plan);
+  for (const held of await readHeldSecrets(context, setup)) {
+    const given = [...credentials, ...wanted].find(({ secret }) => secret === held.secret);
+    // A wrapper has replaced the key in the unit's variables already, but not in a file that is new to it.
+    const isWrapped = from?.secrets.includes(held.secret) && files.every(({ path }) => from.needs.includes(path));
+    if (given === undefined || isWrapped) continue;
+    const key = { ...held, variable: given.variable ?? DEFAULT_VARIABLE };
+    await guardUnitKey(
+      context,
+      request.unit,
+      files.map(({ path }) => path),
+      key,
+      request.options,
+    );
+  }
+}
+
+/** `rollcall run` refuses two secrets with one variable. */
+async function assertOwnVariables(context: Context, setup: AgentSetup, plan: UnitPlan): Promise<void> {
   const { environmentOf } = await import('@rollcall/run/internal/credentials');
+  environmentOf(await readCredentials(context, setup, plan), undefined);
+}
+
+/** Only a grant tells the default variable of its secret. */
+async function readCredentials(context: Context, setup: AgentSetup, { wanted }: UnitPlan): Promise<Credential[]> {
+  const { listRunFiles } = await import('@rollcall/run/internal/launch');
   const { clock } = context.io;
   const fileOf = (name: string) =>
     listRunFiles(`${setup.home}/tokens`).find(({ secret, variable }) => secret === name && variable !== undefined);
@@ -68,11 +98,10 @@ async function assertOwnVariables(context: Context, setup: AgentSetup, { wanted 
   const endMs = clock.monotonic() + VARIABLE_WAIT_MS;
   while (wanted.some(({ secret }) => !fileOf(secret)) && clock.monotonic() < endMs) await clock.sleep(100);
   const held = await readHeldSecrets(context, setup);
-  const credentials = wanted.flatMap(({ secret, variable }) => {
+  return wanted.flatMap(({ secret, variable }) => {
     const [file, token] = [fileOf(secret), held.find((one) => one.secret === secret)?.versions[0]];
     return file && token ? { ...file, ...token, variable: variable ?? file.variable ?? undefined } : [];
   });
-  environmentOf(credentials, undefined);
 }
 
 /** Gives these grants and files the settings of `before`. */

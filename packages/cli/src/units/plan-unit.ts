@@ -1,4 +1,5 @@
 /** Works out everything that connecting a unit changes, and changes nothing. */
+
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { DEFAULT_STATE_DIR } from '../agent-state.ts';
@@ -22,6 +23,7 @@ import { type Context, optionKeyOf, type VerbOptions } from '../verb.ts';
 import { checkRewrite } from './check-rewrite.ts';
 import { type Connection, formatDropIn, readConnections, type UnitRecord } from './drop-in.ts';
 import { type FoundFile, findFiles, findValues, variableFor } from './find-secrets.ts';
+import type { KeyOptions } from './guard-keys.ts';
 import { assertWrappable, isJob } from './judge-unit.ts';
 import { planPorts } from './plan-ports.ts';
 import type { Unit } from './read-unit.ts';
@@ -31,12 +33,13 @@ import { placeholderOf, rewriteCommand, wrapCommand } from './wrap-command.ts';
 export interface UnitRequest {
   readonly unit: Unit;
   readonly paths: readonly string[];
-  readonly options: RunOptions & { readonly force?: boolean };
+  readonly options: RunOptions & KeyOptions & { readonly force?: boolean };
   /** Those that go to `rollcall run`. */
   readonly flags: readonly VerbOptions[];
 }
 
 export interface UnitPlan {
+  readonly request: UnitRequest;
   readonly from: Connection | undefined;
   readonly to: Connection;
   readonly commands: readonly Command[];
@@ -114,6 +117,7 @@ export async function planUnit(context: Context, setup: AgentSetup, request: Uni
   const record: UnitRecord = { name, secrets: wanted.map((one) => one.secret), needs, keeps, ports, to };
   const startTimeoutMs = readTimeout('--start-timeout', options.startTimeout);
   return {
+    request,
     from,
     to: { ...record, unit: unit.id, text: formatDropIn(unit.id, record, commands) },
     commands,

@@ -94,10 +94,12 @@ export interface Knowledge {
 }
 
 export interface SecretFacts {
-  /** The secret encrypts, so its rotation ends only when the data is re-encrypted. */
+  /** Data may need the secret, so the hub sets no deadline for it. */
   readonly hasNoDeadline?: boolean;
   /** The hub cannot rotate a fixed value, or a vendor's key. */
   readonly needsPerson?: 'fixed' | 'vendor' | undefined;
+  /** It looks like a key and has no declared use, so only a person may end a version. */
+  readonly isLikelyKey?: boolean;
   readonly highest: number;
   /** The versions that have not ended. */
   readonly valid: readonly number[];

@@ -126,6 +126,11 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
         'The intruder may have this fixed value, which Rollcall never rotates.',
         `Move its programs to a new secret as their manual says, or accept the risk. Then run \`rollcall host compromised ${compromise.host} --done ${idOf(item)}\``,
       );
+    case 'likely_key':
+      return open(
+        'The intruder may have this secret. It looks like a key, so a rotation could make data unreadable.',
+        `Declare it as encrypts, signs, sent or fixed, and the hub continues: \`rollcall secret declare ${name} --use USE\``,
+      );
     case 'vendor':
       return open(
         'The intruder may have this key, which works until you revoke it at its vendor.',

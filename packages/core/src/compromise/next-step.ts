@@ -1,4 +1,5 @@
 /** When a secret of a compromised host is rotated: only once the intruder cannot get the new version. */
+import type { Rotation } from '../rotation/model/phases.ts';
 import { isSuperseded } from '../rotation/steps/supersede.ts';
 import { isBeforeDisable } from '../rotation/steps/token-start.ts';
 import { shortestDeadlineMs } from '../rotation/time/shortest-deadline.ts';
@@ -14,17 +15,26 @@ export type SecretStep =
   | { readonly kind: 'paused' }
   | { readonly kind: 'fixed' }
   | { readonly kind: 'vendor' }
+  | { readonly kind: 'likely_key' }
   | { readonly kind: 'canceled' };
 
 /** Time passes between this decision and the check of the deadline. */
 const MARGIN_MS = 5_000;
 
 export function decideSecretStep(compromise: Compromise, item: SecretItem, facts: Facts): SecretStep {
-  const { running, highest = 0, valid = [], hasNoDeadline, needsPerson } = facts.secrets.get(item.name) ?? {};
+  const {
+    running,
+    highest = 0,
+    valid = [],
+    hasNoDeadline,
+    needsPerson,
+    isLikelyKey,
+  } = facts.secrets.get(item.name) ?? {};
   if (valid.every((version) => version > item.upTo)) return { kind: 'unconfirmed' };
   const items = compromise.items.filter((other) => isOpen(other) && comesBefore(other, item.name));
   if (items.length > 0) return { kind: 'wait', items };
   if (needsPerson !== undefined && running === undefined) return { kind: needsPerson };
+  if (isLikelyKey) return leaveToPerson(item, running);
   const isMaster = item.name === 'master';
   const share = (isWhole: boolean): number =>
     Math.max(Math.ceil(compromise.windowMs / (isWhole ? 1 : 2)), shortestDeadlineMs(facts.heartbeatMs) + MARGIN_MS);
@@ -45,6 +55,13 @@ export function decideSecretStep(compromise: Compromise, item: SecretItem, facts
   const { deadlineMs } = running.terms;
   const isLate = (isMaster || isBeforeDisable(running.phase)) && (deadlineMs ?? Infinity) > facts.nowMs + inMs;
   return isLate ? { kind: 'shorten', inMs, isLast } : { kind: 'rotating', deadlineMs, isLast };
+}
+
+/** The hub starts no rotation, and neither replaces nor shortens that of an operator. */
+function leaveToPerson({ upTo }: SecretItem, running: Rotation | undefined): SecretStep {
+  if (running?.reason !== 'leak' || running.to <= upTo) return { kind: 'likely_key' };
+  if (running.pausedBecause !== null) return { kind: 'paused' };
+  return { kind: 'rotating', deadlineMs: running.terms.deadlineMs, isLast: true };
 }
 
 function comesBefore(item: Item, secret: string): boolean {

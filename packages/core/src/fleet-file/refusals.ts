@@ -1,6 +1,8 @@
 /** Why the changes of a fleet file cannot be made. */
+
 import { ALL_HOSTS, poolNamedBy } from '../keys/participant.ts';
 import { keepsVersions } from '../uses/declaration.ts';
+import { type DataNeed, mayLoseKey } from '../uses/key-gate.ts';
 import { type Change, describeHiddenRemoval, foreseeHolders, type HubSetup } from './difference.ts';
 import { idOf, listEntries, pathOf, referencesOf, sectionOf } from './entries.ts';
 import { type DeclaredOperator, type FileProblem, type FleetFile, findNamed } from './file.ts';
@@ -10,6 +12,7 @@ export interface Attempt {
   readonly hub: HubSetup;
   readonly changes: readonly Change[];
   readonly prune: boolean;
+  readonly dataNeedOf: (secret: string) => DataNeed;
   /** The operator whose token applies the file. */
   readonly self: string | undefined;
 }
@@ -66,12 +69,12 @@ function findMistake(change: Change, attempt: Attempt): string | undefined {
 }
 
 /** Only an explicit command may lead to the loss of a version that stored data may need. */
-function findDataLoss({ kind, action, name, key }: Change, { hub, wanted }: Attempt): string | undefined {
-  if (!keepsVersions(findNamed(hub.file.secrets, name) ?? {}) || hub.waiting?.includes(name)) return undefined;
-  if (kind === 'secret' && action === 'remove')
+function findDataLoss({ kind, action, name, key }: Change, { wanted, dataNeedOf }: Attempt): string | undefined {
+  if (kind === 'secret' && action === 'remove' && !mayLoseKey(dataNeedOf(name), { by: 'prune' }))
     return `is never pruned, because stored data may need it; add it to the file, or run \`rollcall secret delete ${name}\``;
   const next = findNamed(wanted.secrets, name) ?? {};
-  if (kind !== 'declaration' || key !== 'use' || keepsVersions(next)) return undefined;
+  if (kind !== 'declaration' || key !== 'use' || dataNeedOf(name) !== 'declared' || keepsVersions(next))
+    return undefined;
   // The hub refuses a key that signs without these. A fleet file may come from others, so only plain words enter a command.
   const needed = next.use === 'signs' ? (['lifetime', 'format'] as const) : [];
   const flags = needed.map((flag) => (/^[\w:+.-]+$/.test(next[flag] ?? '') ? ` --${flag} ${next[flag]}` : ''));

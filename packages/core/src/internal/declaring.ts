@@ -1,5 +1,6 @@
 export * from '../uses/change-declaration.ts';
 export * from '../uses/declaration.ts';
+export { generateLike } from '../uses/infer-format.ts';
 export { parseKeyList } from '../uses/key-list.ts';
 export * from '../uses/likely-key.ts';
 export * from '../uses/next-value.ts';

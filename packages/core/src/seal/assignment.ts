@@ -47,6 +47,8 @@ export interface Assignment {
   /** The secret signs or encrypts. `list` says how its programs get the other accepted version. */
   readonly isKey?: true;
   readonly list?: KeyList;
+  /** Whether stored data may need the secret. Without it, that holds for every key. */
+  readonly mayEncrypt?: boolean;
   /** RFC 3339 in UTC. Informational: no decision depends on the host's clock. */
   readonly issuedAt: string;
 }
@@ -73,6 +75,7 @@ export function encodeAssignment(assignment: Assignment): JsonObject {
       : { refuse: refuse.map(({ version, value }) => ({ version, value: encodeValue(value) })) }),
     ...(assignment.isKey && { isKey: true }),
     ...(assignment.list && { list: formatKeyList(assignment.list) }),
+    ...(assignment.mayEncrypt !== undefined && { mayEncrypt: assignment.mayEncrypt }),
     issuedAt: assignment.issuedAt,
   };
   parseAssignment(json); // fail here, not when it is read
@@ -108,6 +111,7 @@ function assignmentOf(value: decode.Decoder<AssignmentValue>): decode.Decoder<As
     refuse: decode.optional(decode.nonEmpty(refused)),
     isKey: decode.ifTrue,
     list: decode.optional(decode.map(decode.text(100), parseKeyList)),
+    mayEncrypt: decode.ifOneOf([true, false]),
     issuedAt: decode.text(40),
   });
 }

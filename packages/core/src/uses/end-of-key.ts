@@ -2,12 +2,14 @@
  * When nothing needs the retiring version of a key any more. First, every process must have stopped signing or
  * encrypting with it. Then its signatures must expire, or each program must re-encrypt its data, one after another.
  */
+
 import type { Blocker, Reason } from '../rotation/model/blocker.ts';
 import { isExcluded, type Participant, retiringVersion, serviceId } from '../rotation/model/participant.ts';
 import type { Rotation } from '../rotation/model/phases.ts';
 import { isEvicted } from '../rotation/model/registry.ts';
 import { orderOf, type Reencrypter } from '../run/reencryption.ts';
 import type { UseTerms } from './declaration.ts';
+import { mayLoseKey } from './key-gate.ts';
 
 /** Exists once no process signs or encrypts with the retiring version. */
 export interface KeyEnding {
@@ -109,9 +111,10 @@ function resultOf(one: OnHost, ending: KeyEnding | undefined): Reencrypter['stat
   return ending !== undefined && one.order === orderOf(ending.sinceMs) ? one.state : 'idle';
 }
 
-/** `unproven` is an unverified item instead of a blocker. */
+/** `unproven` is an unverified item instead of a blocker, so it waits for a person. */
 function hasFinished(one: OnHost, ending: KeyEnding | undefined): boolean {
-  return ['passed', 'unproven'].includes(resultOf(one, ending));
+  const proof = resultOf(one, ending);
+  return proof === 'unproven' || mayLoseKey('declared', { by: 'rotation', proof });
 }
 
 function whyUnfinished(one: OnHost, ending: KeyEnding | undefined): Reason {

@@ -28,6 +28,20 @@ export function formatKeyList({ variable, format }: KeyList): string {
   return variable === undefined ? format : `${variable}=${format}`;
 }
 
+/** The keys in the value of a list's variable. A text that is no list in JSON counts as one key. */
+export function splitKeys({ format }: KeyList, text: string): string[] {
+  const keys = format === 'json' ? parseJsonKeys(text) : text.split(format === 'comma' ? ',' : /\s/);
+  return keys.filter((key) => key.trim() !== '');
+}
+
+function parseJsonKeys(text: string): string[] {
+  try {
+    return [JSON.parse(text) as unknown].flat().filter((key) => typeof key === 'string');
+  } catch {
+    return [text];
+  }
+}
+
 /** `key` is the one to sign or encrypt with, and `own` is its variable. */
 export function keyVariables(
   { variable, format }: KeyList,

@@ -9,9 +9,11 @@ import { readLogin } from '@rollcall/platforms/internal/issuers';
 import type { RunSecret, Token } from '../plan.ts';
 import { MARK_VARIABLE, markOf } from './marks.ts';
 
+export const DEFAULT_VARIABLE = 'NODE_TOKEN';
+
 export interface Credential extends RunSecret, Token {
   readonly list?: KeyList | undefined;
-  /** For `--verify`: the variables of a list get only this key. */
+  /** For `--verify`: the variables of a list get only this version. */
   readonly only?: Token;
 }
 
@@ -34,13 +36,13 @@ export function environmentOf(
   const variables = new Map([[MARK_VARIABLE, [...(inherited ? [inherited] : []), ...marks].join(',')]]);
   const described = new Set<unknown>();
   for (const credential of credentials) {
-    const { variable, list, only } = credential;
+    const { variable, list, only, listed } = credential;
     const [token, ...others] = only ? [only.token] : keysOf(credential);
     const hasSeveral = hasSeveralVariables(token);
     const format = hasSeveral ? undefined : readLogin(token)?.format;
     const prefix = variable !== undefined && hasSeveral ? `${variable}_` : '';
-    const own = variable ?? importedVariableOf(token) ?? format?.urlVariable ?? 'NODE_TOKEN';
-    const all = list ? keyVariables(list, own, token, others) : variablesOf(token, own);
+    const own = variable ?? importedVariableOf(token) ?? format?.urlVariable ?? DEFAULT_VARIABLE;
+    const all = list ? keyVariables(list, own, token, [...others, ...(listed?.keys ?? [])]) : variablesOf(token, own);
     // The variables of a client library can describe only one login, so a further one gets only its URL.
     for (const [name, value] of format && described.has(format) ? all.slice(0, 1) : all) {
       if (credential.omits?.includes(prefix + name)) continue;

@@ -145,16 +145,17 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     const secrets: RunSecret[] = [];
     for (const one of wanted) secrets.push(await findSecret(context, options, one, runner.listRunFiles));
     const identity = `${secrets[0]?.path}${TLS_SUFFIX}/combined.pem`;
+    const files = options.file?.map((file) => resolve(file));
     const plan: RunPlan = {
       command: [program, ...args],
-      secrets,
+      secrets: secrets.map((secret) => runner.keepListedKeys({ ...secret, files })),
       drainTimeoutMs,
       startTimeoutMs,
       adaptsStartTimeout: options.startTimeout === undefined,
       ...service,
       keyCommands,
       template: templatePath,
-      files: options.file?.map((file) => resolve(file)),
+      files,
       hold,
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,

@@ -1,4 +1,5 @@
 /** `rollcall service connect`: keeps a systemd unit or a file on the current version of its secrets. */
+
 import { resolve } from 'node:path';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig, shellWord } from '@rollcall/protocol';
@@ -9,6 +10,7 @@ import { type ManagedFilePlan, manageFile, planManagedFile } from '../../service
 import { readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { connectUnit, isApplied } from '../../units/change-unit.ts';
 import { dropInPathOf, formatSettings } from '../../units/drop-in.ts';
+import { dropOldKeyOption, guardFileKeys } from '../../units/guard-keys.ts';
 import { needsRestart } from '../../units/judge-unit.ts';
 import { findExposed } from '../../units/plan-ports.ts';
 import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
@@ -21,6 +23,7 @@ import { runVerb } from './run.ts';
 interface ConnectOptions extends RunOptions {
   readonly yes?: boolean;
   readonly force?: boolean;
+  readonly dropOldKey?: boolean;
 }
 
 const descriptions: Readonly<Record<string, string>> = {
@@ -53,6 +56,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     ...runFlags,
     ...fileFlags,
     { flags: '--force', description: 'also manage a file that git tracks, or replace how it is reloaded' },
+    dropOldKeyOption,
     yesOption,
   ],
   run: async (context, args, options) => {
@@ -82,7 +86,7 @@ async function withFiles(
   paths: readonly string[],
   options: ConnectOptions,
 ): Promise<Result> {
-  const { secret: secrets, force, ...rest } = options;
+  const { secret: secrets, force, dropOldKey, ...rest } = options;
   const settings = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && settings['reload_command'] === undefined)
     throw usageError(
@@ -99,6 +103,7 @@ async function withFiles(
       'the file already reloads or restarts a program, and can have only one such setting',
       'To replace it, add --force. For several programs, use one --reload-command.',
     );
+  await guardFileKeys(context, setup, plans, { dropOldKey });
   const text: string[] = [];
   for (const plan of plans) {
     await manageFile(context, setup, plan);

@@ -1,7 +1,10 @@
 /** What the stores and services without an agent mean for a rotation. */
+
 import { type Dependent, dependentId } from '../../dependents/dependent.ts';
 import { POOL_PREFIX } from '../../keys/participant.ts';
 import { limits } from '../../limits.ts';
+import { isEndingKey } from '../../uses/end-of-key.ts';
+import { mayLoseKey } from '../../uses/key-gate.ts';
 import { isExcluded, stayingVersion } from '../model/participant.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
 
@@ -23,16 +26,15 @@ export interface OrphanEvidence {
   readonly ruleOf?: (pool: string) => PoolRule;
   /** An earlier release has created the hub. */
   readonly storesOnlyWarn?: boolean;
+  readonly encrypts?: boolean;
 }
 
 const ON_OLDER_HUB =
   'The hub is older than Rollcall 0.4.0. To make such stores stop rotations, set `unverified: stop` on the hub.';
 
 /** Without `rotation`: what the next one would find in any phase. */
-export function findOrphanItems(
-  { dependents = [], ruleOf, storesOnlyWarn }: OrphanEvidence,
-  rotation?: Rotation,
-): OrphanItem[] {
+export function findOrphanItems(evidence: OrphanEvidence, rotation?: Rotation): OrphanItem[] {
+  const { dependents = [], ruleOf, storesOnlyWarn } = evidence;
   const excluded = new Set(rotation?.excluded);
   const ofHub = storesOnlyWarn ? ON_OLDER_HUB : undefined;
   const items: OrphanItem[] = [];
@@ -41,6 +43,10 @@ export function findOrphanItems(
     const { kind, health, uri, count } = one;
     const isLeftOut = isExcluded(dependentId(one), excluded);
     if (health !== 'orphaned' && !(health === 'unknown' && isLeftOut)) continue;
+    if (wouldLoseKey(one, evidence, isLeftOut, rotation)) {
+      services.push(one);
+      continue;
+    }
     if (rotation !== undefined && !isAffected(one, rotation)) continue;
     const warning = rotation && whyOnlyWarn(one, rotation, isLeftOut);
     const pool = one.pool ?? '';
@@ -61,6 +67,19 @@ export function findOrphanItems(
       items.push({ who: inPool(first), code: 'service_vanished', ...nameHosts(same), warning: first.warning });
   }
   return items;
+}
+
+/** A vanished host may return with data that nothing has re-encrypted. */
+function wouldLoseKey(
+  { kind, pool }: Dependent,
+  { encrypts, ruleOf }: OrphanEvidence,
+  isLeftOut: boolean,
+  rotation?: Rotation,
+): boolean {
+  if (kind !== 'service' || (rotation !== undefined && !isEndingKey(rotation))) return false;
+  const rule = ruleOf?.(pool ?? '');
+  const isConfirmed = isLeftOut || rule === 'warn' || rule === 'deleted';
+  return !mayLoseKey(encrypts ? 'declared' : 'none', { by: 'rotation', isConfirmed });
 }
 
 function codeOfStore({ host, health }: Dependent): string {

@@ -6,7 +6,6 @@ import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import { type RecordedVersion, recordTrust, type TrustRecord, type TrustSeen } from '@rollcall/core/pins';
 import {
   AUTHORITY,
-  endOfVersion,
   isBeforeDisable,
   isEnabled,
   isLeaked,
@@ -142,7 +141,8 @@ function whyRefused(version: VersionRecord, rotation: Rotation | undefined, nowM
   if (version.state === 'destroyed') return 'destroyed';
   if (version.state === 'disabled') return isEnabled(version, nowMs) ? null : 'disabled';
   if (rotation === undefined || !isRetired(version.version, rotation, nowMs)) return null;
-  return endOfVersion(rotation);
+  // The record never takes `destroyed` back, and the hub may keep a leaked version for its data.
+  return secretKind(rotation.secret).keepsDisabledVersions ? 'disabled' : 'destroyed';
 }
 
 function deadlineOf(

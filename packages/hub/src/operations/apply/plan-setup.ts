@@ -30,6 +30,7 @@ import { listParticipants, showParticipant } from '../../secrets/assignments/par
 import { textOf } from '../../secrets/issuers/check-start.ts';
 import { assertNotAwaited } from '../../secrets/probes/change-verifiers.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { listVersions } from '../../secrets/versions/secrets.ts';
 import { hostsThatMayHaveIt } from '../manage-secrets/delete-secret.ts';
 import { previewChange } from '../manage-secrets/preview-change.ts';
@@ -66,7 +67,14 @@ export async function makePlan(hub: Caches, tx: Tx, { file, prune = false }: Pla
   const { wanted, mistakes: unresolved } = await resolveFile(hub, file, present.file);
   const difference = findDifference(wanted, present, prune);
   const self = actor.verified ? actor.id : undefined;
-  const attempt = { wanted, hub: present, changes: difference.changes, prune, self };
+  const attempt = {
+    wanted,
+    hub: present,
+    changes: difference.changes,
+    prune,
+    self,
+    dataNeedOf: (secret: string) => dataNeedOf(hub, secret),
+  };
   const mistakes = [...unresolved, ...findMistakes(attempt), ...findStranded(wanted, present)];
   if (mistakes.length > 0) return { ...refused, mistakes };
 

@@ -1,4 +1,5 @@
 /** Reads what a host could know, and the present state of the things on its list. */
+
 import {
   type Compromise,
   type Facts,
@@ -6,6 +7,7 @@ import {
   type Knowledge,
   type SecretFacts,
 } from '@rollcall/core/internal/compromise';
+import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { POOL_PREFIX } from '@rollcall/core/keys';
 import { isEnabled, liveMasterVersions } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
@@ -24,6 +26,7 @@ import { reportedStores } from '../../secrets/dependents/reported.ts';
 import { readAllOrphans } from '../../secrets/evidence/orphan-records.ts';
 import { findIssuer, listIssuers } from '../../secrets/issuers/issuer-record.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { knowsMasterVersion, listMasterVersions, versionKnownByFleet } from '../../secrets/versions/master-versions.ts';
 import { listVersions, MASTER } from '../../secrets/versions/secrets.ts';
 import { showUnconfirmed } from '../../secrets/versions/unconfirmed-hosts.ts';
@@ -58,9 +61,11 @@ export async function readFacts(
     if (highest === 0) continue;
     const found = await awaitOrUnreadable(readSecretFacts(hub, db, name));
     const { use, expiries } = hub.secrets.declaration(name);
+    const mustStay = !mayLoseKey(dataNeedOf(hub, name), { by: 'compromise' });
     secrets.set(name, {
       highest,
-      hasNoDeadline: use === 'encrypts',
+      hasNoDeadline: mustStay,
+      isLikelyKey: mustStay && use === undefined,
       needsPerson: use === 'fixed' ? 'fixed' : expiries && 'vendor',
       ...(found === 'unreadable' ? { valid: [1], unconfirmed: [] } : found),
     });

@@ -124,6 +124,8 @@ it('replaces a damaged record only with a use', async () => {
 it('warns in each plan until the use and the format are declared', async () => {
   await add({ variable: 'DATA_ENCRYPTION_KEY', format: 'none' });
   expect(await planRotation(hub, 'app')).toMatchObject({ likelyUse: 'encrypts', formatChange: { to: 'rcf' } });
+  expect(previewDataLoss(hub, { deleteSecret: 'app' })).toEqual({ neededByData: 'app' });
+  await declare({ use: 'sent' });
   expect(previewDataLoss(hub, { deleteSecret: 'app' })).toEqual({});
   await declare({ use: 'encrypts' });
   const { likelyUse, formatChange, refusal } = await planRotation(hub, 'app');

@@ -6,7 +6,7 @@
 import { decodeUtf8, encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { type Detour, findDetour, findWaiting, isRolledBack, needsDetour } from '@rollcall/core/internal/legs';
-import { keepsVersions } from '@rollcall/core/internal/uses';
+import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { isSilent } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import {
@@ -38,6 +38,7 @@ import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.
 import { assignableHostsOf } from '../../secrets/shared-tokens/check-token-start.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
 import { viewToken } from '../../secrets/shared-tokens/view-token.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import {
   destroyVersion,
   disableVersion,
@@ -65,7 +66,14 @@ export async function enableVersion(
     const rotations = (await listRotationsOf(tx, hub.vault, secret)).filter(
       (rotation) => rotation.id !== after?.id || !isRunning(rotation),
     );
-    const untilMs = decideEnable(versions, rotations, request, hub.clock.now());
+    // Only the leaked version of an encryption key can read its data.
+    const mayHaveLeaked = isDeclaredToEncrypt(hub, secret);
+    const untilMs = decideEnable(
+      versions,
+      mayHaveLeaked ? rotations.filter(isRunning) : rotations,
+      request,
+      hub.clock.now(),
+    );
     const version = withNumber(versions, request.version);
     const ban = findBan(hub, version);
     if (ban !== undefined) throw new RollcallError(ban, { version: version.version });
@@ -87,12 +95,17 @@ export async function enableVersion(
 
 /** A restored database may still contain a version that has since leaked or been destroyed. */
 export function findBan(
-  { trust }: Pick<Hub, 'trust'>,
-  { digest, value }: VersionRecord,
+  hub: Pick<Hub, 'trust' | 'secrets'>,
+  { secret, digest, value }: VersionRecord,
 ): 'version_leaked' | 'version_destroyed' | undefined {
-  const recorded = trust.record.versions.get(encodeHex(digest));
-  if (recorded?.isLeaked) return 'version_leaked';
+  const recorded = hub.trust.record.versions.get(encodeHex(digest));
+  if (recorded?.isLeaked && !isDeclaredToEncrypt(hub, secret)) return 'version_leaked';
   return value === undefined || recorded?.refused === 'destroyed' ? 'version_destroyed' : undefined;
+}
+
+function isDeclaredToEncrypt({ secrets }: Pick<Hub, 'secrets'>, secret: string): boolean {
+  const { use, isUnreadable } = secrets.declaration(secret);
+  return use === 'encrypts' && !isUnreadable;
 }
 
 /** Call last in its transaction. */
@@ -176,7 +189,7 @@ export function destroyDisabledVersion(
 export async function changeDueVersions(hub: Using<'evidence'>, secret: string, fence?: Fence): Promise<boolean> {
   const isDue = (version: VersionRecord): boolean => {
     const due = dueChange(version, hub.clock.now());
-    return due === 'disable' || (due === 'destroy' && !keepsVersions(hub.secrets.declaration(secret)));
+    return due === 'disable' || (due === 'destroy' && mayLoseKey(dataNeedOf(hub, secret), { by: 'retention' }));
   };
   // Check the cache first, because this runs twice a second.
   if (!hub.secrets.versions(secret).some(isDue)) return false;

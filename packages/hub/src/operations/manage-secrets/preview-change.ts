@@ -1,6 +1,6 @@
 /** Selects the dependents that a change would cut off. Changes nothing. */
+
 import { RollcallError } from '@rollcall/core/errors';
-import { keepsVersions } from '@rollcall/core/internal/declaring';
 import { verifierId } from '@rollcall/core/keys';
 import { isHostFresh } from '@rollcall/core/liveness';
 import type { DependentRow } from '@rollcall/protocol/internal/dependents';
@@ -8,6 +8,7 @@ import type { PreviewBody } from '@rollcall/protocol/internal/preview';
 import type { Using } from '../../hub.ts';
 import { includesHost, listParticipants, toStoredParticipant } from '../../secrets/assignments/participants.ts';
 import { listDependents, listDependentsOfHosts } from '../../secrets/dependents/list-dependents.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { catchUp } from '../../transactions/refresh.ts';
 
 type Deps = Using<'evidence' | 'pools'>;
@@ -64,12 +65,9 @@ export async function previewChange(hub: Deps, body: Partial<Changes>): Promise<
   return (await Promise.all((Object.keys(selectors) as (keyof Changes)[]).map(select))).flat();
 }
 
-export function previewDataLoss(
-  { secrets }: Deps,
-  { endVersion, deleteSecret }: PreviewBody,
-): { neededByData?: string } {
+export function previewDataLoss(hub: Deps, { endVersion, deleteSecret }: PreviewBody): { neededByData?: string } {
   const secret = endVersion?.secret ?? deleteSecret;
-  return secret !== undefined && keepsVersions(secrets.declaration(secret)) ? { neededByData: secret } : {};
+  return secret !== undefined && dataNeedOf(hub, secret) !== 'none' ? { neededByData: secret } : {};
 }
 
 function onHosts(hub: Deps, hosts: readonly string[]): Promise<DependentRow[]> {

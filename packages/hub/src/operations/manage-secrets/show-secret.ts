@@ -2,8 +2,8 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
-import { keepsVersions } from '@rollcall/core/internal/declaring';
 import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/legs';
+import { mayLoseKey } from '@rollcall/core/internal/uses';
 import {
   destroyAtMs,
   isEnabled,
@@ -28,6 +28,7 @@ import { toRefusedCallers } from '../../secrets/evidence/show-refused.ts';
 import { findIssuer, showIssuer } from '../../secrets/issuers/issuer-record.ts';
 import { findLogins } from '../../secrets/issuers/old-passwords.ts';
 import { findRotation, listRotationsOf } from '../../secrets/rotation/rotations.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { readSuspectBelow } from '../../secrets/versions/lost-history.ts';
 import { findSecret, listSecretNames, listVersions, type VersionRecord } from '../../secrets/versions/secrets.ts';
@@ -51,7 +52,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
     ...row,
-    ...(await showDeclaration(hub, db, name)),
+    ...showDeclaration(hub, name),
     ...(await showDetour(hub, db, row)),
     ...(await showStores(hub, db, name)),
     ...showIssuer(name, await findIssuer(hub, db, name), hub.clock.now(), hub.secrets.rotation(name)),
@@ -116,7 +117,7 @@ async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db,
       version: version.version,
       scheme: version.scheme?.name ?? 'token',
       createdAt: toTime(version.createdAtMs),
-      ...stateAndTimes(version, rotation, clock.now(), keepsVersions(secrets.declaration(name))),
+      ...stateAndTimes(version, rotation, clock.now(), !mayLoseKey(dataNeedOf({ secrets }, name), { by: 'retention' })),
       ...(version.state === 'disabled' && version.version < suspectBelow && { mayHaveLeaked: true }),
     };
     const hasEnded = row.state === 'disabled' || Date.parse(row.verifyUntil ?? '') <= clock.now();

@@ -2,6 +2,7 @@
 
 import type { CreateSecretBody, ServiceReport, TokenFileReport } from '@rollcall/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { addWebPool, EXPIRE_AFTER_MS, joinWith, recover, runFor } from '../../fleet/pools/pool.fixture.ts';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { codeOf, createTestHub, HOUR_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import type { StartInput } from '../../secrets/rotation/kind.ts';
@@ -10,6 +11,7 @@ import { continueCompromises } from '../contain/continue-compromises.ts';
 import { createSecret } from '../manage-secrets/create-secret.ts';
 import { declareSecret } from '../manage-secrets/declare-secret.ts';
 import { destroyDisabledVersion, enableVersion } from '../manage-secrets/disabled-versions.ts';
+import { acceptUnverified } from './accept-unverified.ts';
 import { pauseRotation, resumeRotation } from './change-rotation.ts';
 import { observeRotations } from './observe-rotations.ts';
 import { planRotation } from './plan.ts';
@@ -270,6 +272,26 @@ it('gives a running rotation no deadline for a compromised host, and starts anot
   await continueCompromises(hub);
   expect([await settle([a]), states()]).toEqual(['done', ['disabled', 'disabled', 'current']]);
 });
+
+it.each(['returns', 'is given up'])(
+  'keeps the old key for the data of a vanished host until that %s',
+  async (ending) => {
+    const host = await joinWith(hub, await addWebPool(hub), 'web-1');
+    const web: Played = { host, file: {}, result: 'running', order: 0 };
+    await create(ENCRYPTS);
+    await start();
+    expect(await settle([a, b, web])).toMatch(/^observe, .*web-1 reencryption_running/);
+    await runFor(hub, 3 * EXPIRE_AFTER_MS, () => Promise.all([beat(a), beat(b)]));
+    expect(await settle()).toBe('observe, pool:web/run service_vanished');
+    if (ending === 'returns') {
+      await recover(hub, host);
+      await runFor(hub, EXPIRE_AFTER_MS, () => Promise.all([a, b, web].map(beat)));
+      expect(await settle([a, b, web])).toBe('observe, web-1 reencryption_running');
+      web.result = 'passed';
+    } else await acceptUnverified(hub, 'key', { code: 'service_vanished', reason: 'its data is shared' }, operator);
+    expect(await settle(ending === 'returns' ? [a, b, web] : [a, b])).toMatch(/^done/);
+  },
+);
 
 describe('a signing key behind a wrapper', () => {
   const ONE_KEY = { use: 'signs', lifetime: '2h' } as const;

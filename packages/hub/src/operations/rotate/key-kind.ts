@@ -9,19 +9,22 @@ import {
   nextEnding,
 } from '@rollcall/core/internal/key-rotation';
 import { orderOf } from '@rollcall/core/internal/run';
-import { isKey } from '@rollcall/core/internal/uses';
+import { isKey, mayLoseKey } from '@rollcall/core/internal/uses';
 import { isRunning, type Rotation } from '@rollcall/core/rotation';
 import { hubActor } from '../../audit/audit.ts';
+import { assertMayChange } from '../../continuity/lost-changes/restore-gap.ts';
 import { keyedRecord } from '../../database/records.ts';
 import type { Db, Tx } from '../../database/schema.ts';
 import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import { field, type Part, postpone, type RecordedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
-import type { Basics, Caches } from '../../hub.ts';
+import type { Basics, Caches, Using } from '../../hub.ts';
+import { listHostsAhead } from '../../secrets/assignments/hosts-ahead.ts';
 import { timingOf } from '../../secrets/evidence/timing.ts';
 import type { RotationKind, StartInput } from '../../secrets/rotation/kind.ts';
 import { findRunning } from '../../secrets/rotation/rotations.ts';
 import { recordRotation } from '../../secrets/rotation/write.ts';
 import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
+import { dataNeedOf } from '../../secrets/versions/data-need.ts';
 
 interface KeyView extends TokenView {
   /** Set if the stored ending is outdated. */
@@ -32,10 +35,10 @@ export function withKeys(kind: RotationKind<TokenView>): RotationKind<KeyView> {
   return {
     ...kind,
 
-    check: (hub, db, latest, input) => kind.check(hub, db, latest, withoutDeadline(hub, latest, input)),
+    check: async (hub, db, latest, input) => kind.check(hub, db, latest, await guardStart(hub, db, latest, input)),
 
     async start(hub, tx, latest, input) {
-      const started = await kind.start(hub, tx, latest, withoutDeadline(hub, latest, input));
+      const started = await kind.start(hub, tx, latest, await guardStart(hub, tx, latest, input));
       if (started.rotation.reason === input.reason) return started;
       return { ...started, details: { ...started.details, because: input.reason } };
     },
@@ -62,7 +65,8 @@ export function withKeys(kind: RotationKind<TokenView>): RotationKind<KeyView> {
     },
 
     decideDeadline(hub, view, input) {
-      if (encrypts(hub, view.rotation.secret)) throw new RollcallError('key_has_no_deadline');
+      if (!mayLoseKey(dataNeedOf(hub, view.rotation.secret), { by: 'deadline' }))
+        throw new RollcallError('key_has_no_deadline');
       return kind.decideDeadline(hub, view, input);
     },
   };
@@ -72,13 +76,30 @@ function encrypts({ secrets }: Caches, secret: string): boolean {
   return secrets.declaration(secret).use === 'encrypts';
 }
 
+/** Returns the terms on which the rotation may start. */
+async function guardStart(
+  hub: Using<'evidence'>,
+  db: Db,
+  latest: Rotation | null,
+  input: StartInput,
+): Promise<StartInput> {
+  const { secret, reason, overwrite, exclude } = input;
+  const need = dataNeedOf(hub, secret);
+  assertMayOverwriteKey(hub, secret, overwrite);
+  if (!mayLoseKey(need, { by: 'deadline' })) return withoutDeadline(latest, input);
+  // After a leak, a rotation overwrites the hosts that are ahead without being told to.
+  if (reason === 'leak' && !mayLoseKey(need, { by: 'overwrite' })) {
+    assertMayOverwriteKey(hub, secret, (await listHostsAhead(hub)).has(secret));
+    await assertMayChange(hub, db, secret, { exclude });
+  }
+  return input;
+}
+
 /**
  * A deadline would take an encryption key from programs whose data still needs it, and nothing from the intruder. So a
  * leak starts an ordinary rotation, which advances by itself.
  */
-function withoutDeadline(hub: Caches, latest: Rotation | null, input: StartInput): StartInput {
-  if (!encrypts(hub, input.secret)) return input;
-  assertMayOverwriteKey(hub, input.secret, input.overwrite);
+function withoutDeadline(latest: Rotation | null, input: StartInput): StartInput {
   if (input.reason === 'leak' && latest !== null && isRunning(latest)) {
     const hint = `Data needs both versions until it ends: see \`rollcall rotation status ${input.secret}\`. Then repeat this command, because the new version may have leaked too.`;
     throw new RollcallError('rotation_running', { hosts: [], hint });
@@ -90,7 +111,10 @@ function withoutDeadline(hub: Caches, latest: Rotation | null, input: StartInput
 
 /** After a restore, hosts may have the only copy of the key that the data needs. */
 export function assertMayOverwriteKey(hub: Caches, secret: string, overwrite = false): void {
-  if (overwrite && encrypts(hub, secret)) throw new RollcallError('key_not_overwritten', { secret });
+  const need = dataNeedOf(hub, secret);
+  if (!overwrite || mayLoseKey(need, { by: 'overwrite' })) return;
+  const hint = `It looks like a key. Take it from the hosts with \`rollcall secret adopt ${secret}\`. If no stored data needs it, run \`rollcall secret declare ${secret} --use sent\` instead. Then repeat the command.`;
+  throw new RollcallError('key_not_overwritten', { secret, ...(need === 'likely' && { hint }) });
 }
 
 const endings = keyedRecord<{ readonly of: string; readonly ending: KeyEnding | undefined }>('key_ending');

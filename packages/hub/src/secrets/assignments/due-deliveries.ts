@@ -14,6 +14,7 @@ import { mayReceiveSecrets, readRecipient } from '../../fleet/hosts/sealed-chann
 import type { HostTrust } from '../../fleet/registry/host-entry.ts';
 import type { Basics, Caches, Hub, Using } from '../../hub.ts';
 import { wouldMisread } from '../../legacy/old-readers.ts';
+import { dataNeedOf } from '../versions/data-need.ts';
 import { MASTER } from '../versions/secrets.ts';
 import type { AssignmentEntry } from './assignment-entries.ts';
 import type { AssignmentRecord } from './assignments.ts';
@@ -166,11 +167,13 @@ function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord, reci
 }
 
 /** Throws `store_unreadable`, because programs would lose their list of keys. */
-function describeKey({ secrets }: DeliveryHub, secret: string): Pick<Assignment, 'isKey' | 'list'> {
+function describeKey({ secrets }: DeliveryHub, secret: string): Pick<Assignment, 'isKey' | 'list' | 'mayEncrypt'> {
   const declared = secrets.declaration(secret);
   if (declared.isUnreadable)
     throw new RollcallError('store_unreadable', { table: 'meta', row: `declaration ${secret}` });
-  return isKey(declared) ? { isKey: true, ...(declared.keyList && { list: declared.keyList }) } : {};
+  const mayEncrypt = dataNeedOf({ secrets }, secret) !== 'none';
+  if (!isKey(declared)) return mayEncrypt ? { mayEncrypt } : {};
+  return { isKey: true, mayEncrypt, ...(declared.keyList && { list: declared.keyList }) };
 }
 
 /** Omits destroyed versions, because the rotation that needed proof of their rejection has ended. */

@@ -48,8 +48,15 @@ function leftBehind(hub: DependentsHub, entry: HostEntry): { readonly secret: st
     return entry.assignments
       .filter(({ secret }) => secret !== MASTER && hasToken(entry, secret))
       .map(({ secret }) => ({ secret, orphan: unknownOrphans(sinceMs) }));
+  const files = hub.reports.last(entry.id)?.report.tokenFiles ?? [];
+  const hasData = (secret: string, name: string): boolean =>
+    hub.secrets.declaration(secret).use === 'encrypts' &&
+    files.some((file) => file.name === name && file.reencrypters !== undefined);
   return reportedDependents(hub, entry).flatMap(
     ({ secret, kind, name, host, pool, uri, site, version, checksTokens }) => {
+      // The version that a program has does not say which one its data needs.
+      if (kind !== 'store' && hasData(secret, name))
+        return { secret, orphan: { kind: 'service', name, host, pool, sinceMs } };
       const known = {
         ...(uri !== undefined && { uri }),
         ...(site && { site }),

@@ -7,8 +7,8 @@ import type { TokenVersion } from '@rollcall/core/rotation';
 import { parseDuration } from '@rollcall/core/time';
 import { noteChange } from '../../database/changes.ts';
 import { type KeyedRecord, keyedRecord } from '../../database/records.ts';
-import type { Db, Tx } from '../../database/schema.ts';
-import { awaitOrUnreadable, type Readable } from '../../database/trust-row.ts';
+import type { Db, MetaTable, Tx } from '../../database/schema.ts';
+import { awaitOrUnreadable, openRow, readOrUnreadable } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
 
 export interface StoredDeclaration extends Omit<Declaration, 'expires'> {
@@ -22,6 +22,8 @@ export const declarationRecord: KeyedRecord<StoredDeclaration> = keyedRecord('de
 
 export interface LiveDeclaration extends StoredDeclaration, UseTerms {
   readonly isUnreadable?: true;
+  /** The variable that the secret was imported from; `null` if that row is damaged. */
+  readonly variable?: string | null;
 }
 
 export const UNDECLARED: LiveDeclaration = {};
@@ -29,7 +31,19 @@ export const UNDECLARED: LiveDeclaration = {};
 const UNREADABLE: LiveDeclaration = { use: 'encrypts', isUnreadable: true };
 
 export async function loadDeclarations(db: Db, vault: Vault): Promise<ReadonlyMap<string, LiveDeclaration>> {
-  return new Map((await declarationRecord.list(db, vault)).map(([secret, stored]) => [secret, prepare(stored)]));
+  const rows = await db
+    .selectFrom('meta')
+    .selectAll()
+    .where((is) => is('key', 'like', 'declaration %').or('key', 'like', 'variable %'))
+    .execute();
+  const all = new Map<string, LiveDeclaration>();
+  for (const row of rows) {
+    const [kind, secret = ''] = row.key.split(' ');
+    const opened = readOrUnreadable(() => openRow<MetaTable>(vault, 'meta', row));
+    const text = opened === 'unreadable' ? null : opened.value;
+    all.set(secret, { ...all.get(secret), ...(kind === 'variable' ? { variable: text } : prepare(text)) });
+  }
+  return all;
 }
 
 /** Throws `store_unreadable`. */
@@ -59,8 +73,9 @@ export function toDeclaration(stored: StoredDeclaration, versions: readonly Toke
   return pickDeclaration({ ...stored, expires });
 }
 
-function prepare(stored: Readable<StoredDeclaration>): LiveDeclaration {
-  if (stored === 'unreadable') return UNREADABLE;
+function prepare(json: string | null): LiveDeclaration {
+  if (json === null) return UNREADABLE;
+  const stored = JSON.parse(json) as StoredDeclaration;
   const keyList = parseKeyList(stored.list ?? '');
   return {
     ...stored,

@@ -1,6 +1,7 @@
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import type { RunPolicy } from '@rollcall/core/internal/policy';
 import { isOpenDrop } from '@rollcall/core/internal/risks';
+import { mayLoseKey } from '@rollcall/core/internal/uses';
 import { limits } from '@rollcall/core/limits';
 import {
   canaryMs,
@@ -46,6 +47,7 @@ import { type RotationKind, type RotationProgress, withoutExcluded } from '../ro
 import { insertRotation } from '../rotation/rotations.ts';
 import { storeRotation } from '../rotation/write.ts';
 import { askForScans } from '../scans/request-scans.ts';
+import { dataNeedOf } from '../versions/data-need.ts';
 import {
   createVersion,
   destroyVersion,
@@ -220,14 +222,15 @@ async function endHandover({ vault, clock }: Basics, tx: Tx, { secret }: Rotatio
   }
 }
 
-/** Keeps one version in use and disables the other, or destroys it after a leak. */
+/** Keeps one version in use and disables the other, or destroys it after a leak unless data may need it. */
 export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): Promise<void> {
   const { secret, to } = rotation;
   const [kept, ended] = [stayingVersion(rotation), retiringVersion(rotation)];
   const versions = await listVersions(tx, hub.vault, secret);
+  const mayDestroy = mayLoseKey(dataNeedOf(hub, secret), { by: 'leak' });
   for (const version of versions) {
     if (version.version !== ended) continue;
-    if (endOfVersion(rotation) === 'destroyed') await destroyVersion(tx, hub.vault, version);
+    if (endOfVersion(rotation) === 'destroyed' && mayDestroy) await destroyVersion(tx, hub.vault, version);
     else await disableVersion(tx, hub.vault, version, hub.clock.now());
   }
   for (const version of versions) {

@@ -1,4 +1,5 @@
 /** The processes of the wrapped program. They stay in the wrapper's process group, so that the terminal and job control work. */
+
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -9,6 +10,7 @@ import { withVersions } from '../../credentials/inherited.ts';
 import { MARK_VARIABLE, marksIn } from '../../credentials/marks.ts';
 import type { RunPlan, StandIn } from '../../plan.ts';
 import type { Ending, Signal } from '../../supervisor/state.ts';
+import { keepListedKeys } from '../files/keep-listed-keys.ts';
 import type { HeldCredential } from '../files/take-credential.ts';
 import { attempt } from '../files/usable-files.ts';
 import { listDescendants, reapOrphans } from './process-tree.ts';
@@ -52,7 +54,9 @@ export class Program {
   ): void {
     for (const other of this.#runs.values()) this.#findFamily(other);
     const inherited = { ...withVersions(process.env, this.#standIns, credentials), ...variables };
-    const env = { ...inherited, ...environmentOf(credentials, inherited[MARK_VARIABLE]) };
+    // An operator may have declared the list since the wrapper started.
+    const withListed = credentials.map((one) => (one.list ? keepListedKeys(one, inherited) : one));
+    const env = { ...inherited, ...environmentOf(withListed, inherited[MARK_VARIABLE]) };
     const [file, ...args] = fillArguments(command, env);
     for (const { claims } of credentials) claims.setInherited(true);
     const child = spawn(file, args, { env, stdio: 'inherit' });

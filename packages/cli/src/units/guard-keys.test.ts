@@ -1,0 +1,73 @@
+/** Runs `--verify` for real, which takes root. The host has missed the rotation from `OLD` to `NEW`. */
+import { describe, expect, it } from 'vitest';
+import { nodeMachine } from '../adapters/node-machine.ts';
+import type { Context } from '../verb.ts';
+import { guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
+import type { Unit } from './read-unit.ts';
+
+const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];
+const context = { io: { machine: nodeMachine }, progress: () => undefined } as unknown as Context;
+const needs = (key: string): string => `env | grep -qF ${key}`;
+const both = [{ version: 2 }, { version: 1 }];
+
+interface Case extends KeyOptions {
+  readonly variables?: Readonly<Record<string, string>>;
+  readonly assignment?: object;
+  readonly state?: string;
+}
+
+function connect({ variables, assignment, state = 'inactive', ...options }: Case): Promise<void> {
+  const properties = { User: 'nobody', WorkingDirectory: '/usr', Type: 'simple', ActiveState: state };
+  const unit = { id: 'app.service', properties, variables: new Map(Object.entries({ APP_KEY: OLD, ...variables })) };
+  const list = { variable: 'OLD_KEYS', format: 'comma' };
+  const key = {
+    secret: 'app',
+    variable: 'APP_KEY',
+    versions: [
+      { version: 2, token: NEW },
+      { version: 1, token: OLD },
+    ],
+    assignment: { send: 2, accept: [{ version: 2 }], isKey: true, mayEncrypt: true, list, ...assignment },
+  };
+  return guardUnitKey(context, unit as unknown as Unit, [], key as unknown as UnitKey, options);
+}
+
+// Skipped without root: only root can run a command as another user.
+describe.skipIf(process.getuid?.() !== 0)('connecting a unit', () => {
+  it.each<[string, Case]>([
+    ['without --verify', {}],
+    ['if data needs the old key', { verify: needs(OLD) }],
+    [
+      'if --verify would find the old key in another variable',
+      { verify: `${needs(OLD)} && ${needs(NEW)}`, variables: { COPY: OLD } },
+    ],
+    ['if --verify passes with any key', { verify: 'true' }],
+    ['while the program encrypts with the old key', { verify: needs(NEW), state: 'active' }],
+    ['for a key that the host does not know', { variables: { APP_KEY: 'another-key' } }],
+    ['for a retired key in the list', { variables: { APP_KEY: NEW, OLD_KEYS: OLD } }],
+    ['for an accepted key without a list', { assignment: { accept: both, list: undefined } }],
+    ['for any key of an earlier hub', { assignment: { mayEncrypt: undefined } }],
+  ])('is refused %s', async (_when, given) => {
+    await expect(connect(given)).rejects.toMatchObject({ code: 'key_still_needed' });
+    await expect(connect({ ...given, dropOldKey: true })).resolves.toBeUndefined();
+  });
+
+  it.each<[string, Case]>([
+    ['with the current key', { variables: { APP_KEY: NEW, OLD_KEYS: 'by-hand' }, state: 'active' }],
+    ['while the old key is enabled', { assignment: { accept: both } }],
+    ['for a key that only signs', { assignment: { mayEncrypt: false } }],
+    [
+      'if --verify needs only keys that stay',
+      { verify: `${needs(NEW)} && ${needs('by-hand')}`, variables: { OLD_KEYS: 'by-hand' } },
+    ],
+    [
+      'with its user, directory and variables for --verify',
+      {
+        verify: `${needs(NEW)} && test "$(id -un) $PWD $NOTE" = "nobody /usr it's \\$x"`,
+        variables: { NOTE: "it's $x" },
+      },
+    ],
+  ])('goes on %s', async (_when, given) => {
+    await expect(connect(given)).resolves.toBeUndefined();
+  });
+});

@@ -1,0 +1,159 @@
+/** Keeps `service connect` from taking an encryption key away, as from a host that has missed a rotation. */
+import { randomBytes } from 'node:crypto';
+import { RollcallError } from '@rollcall/core/errors';
+import { generateLike } from '@rollcall/core/internal/declaring';
+import { keyVariables, mayLoseKey, type ProgramLoss, splitKeys } from '@rollcall/core/internal/uses';
+import { type AgentSetup, tokenFilesOf } from '../services/local-agent.ts';
+import { type HeldSecret, type ManagedFilePlan, readHeldSecrets, secretsIn } from '../services/managed-files.ts';
+import type { Context, VerbOptions } from '../verb.ts';
+import { needsRestart } from './judge-unit.ts';
+import { readIfFile, type Unit } from './read-unit.ts';
+
+export interface KeyOptions {
+  readonly verify?: string | undefined;
+  readonly dropOldKey?: boolean | undefined;
+}
+
+export const dropOldKeyOption: VerbOptions = {
+  flags: '--drop-old-key',
+  description: 'connect although the program loses an encryption key; data that needs it becomes unreadable',
+};
+
+/** A secret that a unit is about to get in `variable`. */
+export interface UnitKey extends HeldSecret {
+  readonly variable: string;
+}
+
+interface OldKey {
+  readonly token: string;
+  /** Absent if the host knows no such version. */
+  readonly version?: number;
+}
+
+/** Throws `key_still_needed`. A file has no `--verify`, so only a person can give its key up. */
+export async function guardFileKeys(
+  context: Context,
+  setup: AgentSetup,
+  plans: readonly Pick<ManagedFilePlan, 'path' | 'secrets'>[],
+  { dropOldKey }: KeyOptions,
+): Promise<void> {
+  const keys = (await readHeldSecrets(context, setup)).filter((held) => !mayLose(held, { isConfirmed: dropOldKey }));
+  for (const { path, secrets } of plans) {
+    const managed = tokenFilesOf(setup).flatMap((one) => (one.path === path ? one.secret : []));
+    for (const held of keys.filter(({ secret }) => secrets.includes(secret) && !managed.includes(secret))) {
+      const content = await readIfFile(context, path);
+      const [lost] = findLost(held, [content], hasList(held, content));
+      if (lost !== undefined) throw refusal(held, lost, `the agent would replace that in ${path}`);
+    }
+  }
+}
+
+/** Throws `key_still_needed`. `paths` are the unit's files. Changes nothing. */
+export async function guardUnitKey(
+  context: Context,
+  unit: Unit,
+  paths: readonly string[],
+  key: UnitKey,
+  { verify, dropOldKey }: KeyOptions,
+): Promise<void> {
+  if (mayLose(key, { isConfirmed: dropOldKey })) return;
+  const { readDotenv } = await import('@rollcall/run/internal/launch');
+  const { list } = key.assignment;
+  const files = await Promise.all(paths.map((path) => readIfFile(context, path)));
+  const variables = { ...readDotenv(files.map(String)), ...Object.fromEntries(unit.variables) };
+  const listed = list ? splitKeys(list, variables[list.variable ?? key.variable] ?? '') : [];
+  const own = list && (list.variable ?? key.variable) === key.variable ? listed.shift() : variables[key.variable];
+  const isForeign = (text: string): boolean => key.versions.every(({ token }) => token !== text.trim());
+  const lost = [
+    ...(own && isForeign(own) ? [{ token: own }] : []),
+    ...findLost(key, [...files, ...[...unit.variables].map((pair) => Buffer.from(pair.join('=')))], list !== undefined),
+  ];
+  const [first] = lost;
+  if (first === undefined) return;
+  if (verify === undefined) throw refusal(key, first, 'the command has no --verify');
+
+  context.progress(`Running --verify without ${nameOf(key, first)}.`);
+  const kept = listKept(key, list !== undefined).map(({ token }) => token);
+  const run = ([token = '', ...others]: readonly string[]): Promise<number | null> => {
+    const set = list ? keyVariables(list, key.variable, token, others) : [[key.variable, token] as const];
+    const hide = (text: string): string => lost.reduce((rest, old) => rest.replaceAll(old.token, () => token), text);
+    return runInUnit(context, unit, verify, [
+      ...[...unit.variables].map(([name, text]) => [name, hide(text)] as const),
+      ...set,
+    ]);
+  };
+  const status = await run([...kept, ...listed.filter((one) => isForeign(one) && one !== own)]);
+  // The control. A command that passes with a random key reads no data, or gets its keys from somewhere else.
+  const proof =
+    status !== 0 ? 'incomplete' : (await run([generateLike(kept[0] ?? '', randomBytes)])) ? 'passed' : 'unproven';
+  if (!mayLose(key, { proof }))
+    throw refusal(
+      key,
+      first,
+      status === 0
+        ? '--verify also passes with a random key'
+        : `--verify fails without it (status ${status ?? 'unknown'})`,
+    );
+  if (needsRestart(unit.properties) && !kept.includes(own ?? '')) {
+    const hint = `--verify passes now. Run \`systemctl stop ${unit.id}\`, repeat this command, and start the unit.`;
+    throw refusal(key, first, 'the running program may still encrypt with it', hint);
+  }
+}
+
+function mayLose({ assignment }: HeldSecret, grounds: Omit<ProgramLoss, 'by'>): boolean {
+  return mayLoseKey((assignment.mayEncrypt ?? assignment.isKey) ? 'likely' : 'none', { by: 'connect', ...grounds });
+}
+
+function hasList({ assignment: { list } }: HeldSecret, content: Buffer): boolean {
+  return list !== undefined && new RegExp(`^[^#;\\n]*${list.variable ?? ''}`, 'm').test(content.toString());
+}
+
+/** The versions that a connected program has, beginning with the one that it encrypts with. */
+function listKept({ versions, assignment: { send, accept } }: HeldSecret, withList: boolean): OldKey[] {
+  const numbers = new Set([send, ...(withList ? accept.map(({ version }) => version) : [])]);
+  return [...numbers].flatMap((number) => versions.filter(({ version }) => version === number));
+}
+
+function findLost(held: HeldSecret, contents: readonly Buffer[], withList: boolean): OldKey[] {
+  const kept = listKept(held, withList);
+  return held.versions.filter(
+    (one) =>
+      !kept.includes(one) && contents.some((content) => secretsIn(content, [{ ...held, versions: [one] }]).length > 0),
+  );
+}
+
+function runInUnit(
+  { io }: Context,
+  { properties }: Unit,
+  script: string,
+  variables: readonly (readonly [name: string, value: string])[],
+): Promise<number | null> {
+  const { User: user = 'root', Group: group, WorkingDirectory = '/' } = properties;
+  const directory = WorkingDirectory.replace(/^[!-]/, '');
+  return io.machine.runAs({ script, user, group, directory, variables: Object.fromEntries(variables) });
+}
+
+function nameOf({ secret }: HeldSecret, { version }: OldKey): string {
+  return version === undefined
+    ? `a value of ${secret} that this host does not know`
+    : `version ${version} of ${secret}`;
+}
+
+function refusal(
+  held: HeldSecret,
+  lost: OldKey,
+  because: string,
+  remedy: string = adviseKeeping(held, lost),
+): RollcallError {
+  const hint = `${remedy} If no data needs the key, add --drop-old-key. See docs/reference/key-gate.md.`;
+  return new RollcallError('key_still_needed', { cause: `it has ${nameOf(held, lost)}, and ${because}`, hint });
+}
+
+function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { version }: OldKey): string {
+  if (list === undefined)
+    return `The program needs a list of keys. On the hub, run \`rollcall secret declare ${secret} --use encrypts --list VARIABLE=FORMAT\`.`;
+  if (version === undefined)
+    return 'If it is an old version, enable that on the hub with `rollcall secret enable`. Otherwise import it as a secret of its own.';
+  if (accept.some((one) => one.version === version)) return `Add an empty ${list.variable} to the file.`;
+  return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and repeat this command. Then re-encrypt within that day: \`rollcall run --secret ${secret} -- COMMAND\`.`;
+}

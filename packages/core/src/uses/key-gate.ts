@@ -1,0 +1,50 @@
+/**
+ * The one rule for taking an encryption key from a program, and for destroying one on the hub. Commands whose purpose is
+ * that loss do not ask, because they are a person's word: docs/reference/key-gate.md lists them.
+ */
+import type { Reencryption } from '../run/reencryption.ts';
+import { keepsVersions, type UseTerms } from './declaration.ts';
+import type { LikelyUse } from './likely-key.ts';
+
+/** Whether stored data needs a secret. `likely`: it looks like a key, and has no declared use. */
+export type DataNeed = 'declared' | 'likely' | 'none';
+
+/** One program loses a version, at the end of a rotation or a rollback, or when it is connected. */
+export interface ProgramLoss {
+  readonly by: 'rotation' | 'connect';
+  /** The result of its `--verify` without that version. */
+  readonly proof?: Reencryption['state'] | undefined;
+  /** A person has said that the program can do without it. */
+  readonly isConfirmed?: boolean | undefined;
+}
+
+export type KeyLoss =
+  | ProgramLoss
+  /** All programs lose a version at a time that an operator has set, or that the hub sets for a compromised host. */
+  | { readonly by: 'deadline' | 'compromise' }
+  /** The last copy ends: on the hosts after a restore, or on the hub after a leak, after 30 days, or for a fleet file. */
+  | { readonly by: 'overwrite' | 'leak' | 'retention' | 'prune' };
+
+export function mayLoseKey(need: DataNeed, loss: KeyLoss): boolean {
+  if (need === 'none') return true;
+  switch (loss.by) {
+    case 'rotation':
+    case 'connect':
+      return loss.proof === 'passed' || loss.isConfirmed === true;
+    // The operator rotates it as a token, which it may be. The hub keeps the old version.
+    case 'deadline':
+      return need === 'likely';
+    case 'compromise':
+    case 'overwrite':
+    case 'leak':
+    case 'retention':
+    case 'prune':
+      return false;
+  }
+}
+
+/** Any likely use counts, because programs also encrypt with keys that are named after sessions. */
+export function judgeDataNeed(declared: UseTerms, likely: LikelyUse | undefined): DataNeed {
+  if (keepsVersions(declared)) return 'declared';
+  return declared.use === undefined && likely !== undefined ? 'likely' : 'none';
+}
