@@ -64,8 +64,10 @@ export async function guardUnitKey(
   const listed = list ? splitKeys(list, variables[list.variable ?? key.variable] ?? '') : [];
   const own = list && (list.variable ?? key.variable) === key.variable ? listed.shift() : variables[key.variable];
   const isForeign = (text: string): boolean => key.versions.every(({ token }) => token !== text.trim());
+  // A file may spell a version in a way that dotenv reads differently.
+  const isCertain = unit.variables.has(key.variable) || files.every((file) => secretsIn(file, [key]).length === 0);
   const lost = [
-    ...(own && isForeign(own) ? [{ token: own }] : []),
+    ...(own && isCertain && isForeign(own) ? [{ token: own }] : []),
     ...findLost(key, [...files, ...[...unit.variables].map((pair) => Buffer.from(pair.join('=')))], list !== undefined),
   ];
   const [first] = lost;

@@ -28,17 +28,17 @@ export function formatKeyList({ variable, format }: KeyList): string {
   return variable === undefined ? format : `${variable}=${format}`;
 }
 
-/** The keys in the value of a list's variable. A text that is no list in JSON counts as one key. */
+/** The keys in the value of a list's variable. Words for an empty list are none, because anyone could sign with them. */
 export function splitKeys({ format }: KeyList, text: string): string[] {
   const keys = format === 'json' ? parseJsonKeys(text) : text.split(format === 'comma' ? ',' : /\s/);
-  return keys.filter((key) => key.trim() !== '');
+  return keys.filter((key) => !/^\s*(?:null|none|false|empty|\[\])?\s*$/i.test(key));
 }
 
 function parseJsonKeys(text: string): string[] {
   try {
     return [JSON.parse(text) as unknown].flat().filter((key) => typeof key === 'string');
   } catch {
-    return [text];
+    return [];
   }
 }
 

@@ -22,6 +22,10 @@ it.each<[string, string, Variables, string, string]>([
   ['versions', 'OLD_KEYS=comma', { KEY: 'v0', OLD_KEYS: 'v0,v1,v3,a' }, '', 'v2,a'],
   ['the version of an outer run', 'OLD_KEYS=comma', { OLD_KEYS: 'v0,a', ROLLCALL_RUN: markOf('/x', 'v0') }, '', 'v2,a'],
   ['a file from Windows', 'OLD_KEYS=comma', {}, '\uFEFFOLD_KEYS="a,b"\r\n# OLD_KEYS=c\r\n', 'v2,a,b'],
+  ['a file with JSON', 'OLD_KEYS=json', {}, 'OLD_KEYS=["a$("]', '["v2","a$("]'],
+  ['a file with code', 'OLD_KEYS=comma', {}, 'OLD_KEYS = earlier\nOLD_KEYS=getenv("X")\nOLD_KEYS="$X"', 'v2'],
+  ['a word for nothing', 'OLD_KEYS=comma', { OLD_KEYS: 'null' }, '', 'v2'],
+  ['broken JSON', 'OLD_KEYS=json', { OLD_KEYS: '[OLD]' }, '', '["v2"]'],
   ['a file that a variable hides', 'OLD_KEYS=comma', { OLD_KEYS: 'a' }, 'OLD_KEYS=b', 'v2,a'],
 ])('builds the list from %s', (_what, declared, inherited, dotenv, expected) => {
   const path = mkdtempSync(`${tmpdir()}/rollcall-listed-`);

@@ -13,7 +13,11 @@ export function keepListedKeys<Secret extends RunSecret>(secret: Secret, inherit
   return { ...secret, listed: findListedKeys(secret, tokens, { ...readDotenv(texts), ...inherited }) };
 }
 
-/** Reads the texts of files as dotenv libraries do. */
+/** A line of code, or one that refers to another variable, would give a key that anyone can guess. */
+const LITERAL = /^\s*(?:export )?\w+=(?:'.*|\[".*|"[^$`]*|[\w+/=:,.-]*\s*(?:#.*)?)$/;
+
+/** Reads the literal assignments in these texts as dotenv libraries do. */
 export function readDotenv(texts: readonly string[]): Variables {
-  return Object.fromEntries(texts.flatMap((text) => Object.entries(parseEnv(text.trimStart()))));
+  const lines = texts.flatMap((text) => text.split(/\r?\n/)).filter((line) => LITERAL.test(line));
+  return Object.fromEntries(lines.flatMap((line) => Object.entries(parseEnv(line.trim()))));
 }
