@@ -1,4 +1,5 @@
 /** Runs `--verify` for real, which takes root. The host has missed the rotation from `OLD` to `NEW`. */
+import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { nodeMachine } from '../adapters/node-machine.ts';
 import type { Context } from '../verb.ts';
@@ -6,7 +7,7 @@ import { guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
 import type { Unit } from './read-unit.ts';
 
 const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];
-const context = { io: { machine: nodeMachine }, progress: () => undefined } as unknown as Context;
+const context = { io: { machine: nodeMachine, random: randomBytes }, progress: () => undefined } as unknown as Context;
 const needs = (key: string): string => `env | grep -qF ${key}`;
 const both = [{ version: 2 }, { version: 1 }];
 

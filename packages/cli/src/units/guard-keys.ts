@@ -1,9 +1,8 @@
 /** Keeps `service connect` from taking an encryption key away, as from a host that has missed a rotation. */
-import { randomBytes } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
 import { generateLike } from '@rollcall/core/internal/declaring';
 import { keyVariables, mayLoseKey, type ProgramLoss, splitKeys } from '@rollcall/core/internal/uses';
-import { type AgentSetup, tokenFilesOf } from '../services/local-agent.ts';
+import type { AgentSetup } from '../services/local-agent.ts';
 import { type HeldSecret, type ManagedFilePlan, readHeldSecrets, secretsIn } from '../services/managed-files.ts';
 import type { Context, VerbOptions } from '../verb.ts';
 import { needsRestart } from './judge-unit.ts';
@@ -34,13 +33,12 @@ interface OldKey {
 export async function guardFileKeys(
   context: Context,
   setup: AgentSetup,
-  plans: readonly Pick<ManagedFilePlan, 'path' | 'secrets'>[],
+  plans: readonly ManagedFilePlan[],
   { dropOldKey }: KeyOptions,
 ): Promise<void> {
   const keys = (await readHeldSecrets(context, setup)).filter((held) => !mayLose(held, { isConfirmed: dropOldKey }));
-  for (const { path, secrets } of plans) {
-    const managed = tokenFilesOf(setup).flatMap((one) => (one.path === path ? one.secret : []));
-    for (const held of keys.filter(({ secret }) => secrets.includes(secret) && !managed.includes(secret))) {
+  for (const { path, secrets } of plans.filter(({ dropIns }) => dropIns.length > 0)) {
+    for (const held of keys.filter(({ secret }) => secrets.includes(secret))) {
       const content = await readIfFile(context, path);
       const [lost] = findLost(held, [content], hasList(held, content));
       if (lost !== undefined) throw refusal(held, lost, `the agent would replace that in ${path}`);
@@ -87,7 +85,7 @@ export async function guardUnitKey(
   const status = await run([...kept, ...listed.filter((one) => isForeign(one) && one !== own)]);
   // The control. A command that passes with a random key reads no data, or gets its keys from somewhere else.
   const proof =
-    status !== 0 ? 'incomplete' : (await run([generateLike(kept[0] ?? '', randomBytes)])) ? 'passed' : 'unproven';
+    status !== 0 ? 'incomplete' : (await run([generateLike(kept[0] ?? '', context.io.random)])) ? 'passed' : 'unproven';
   if (!mayLose(key, { proof }))
     throw refusal(
       key,
