@@ -52,7 +52,9 @@ export async function applySetup(
   }
   hub.nudgeRotation();
   const secrets = new Set(applied.changes.filter((one) => sectionOf(one) === 'secrets').map(({ name }) => name));
-  const found = [...secrets].map((secret) => ({ secret, ...showLikelyUse(hub, secret) }));
+  const found = await Promise.all(
+    [...secrets].map(async (secret) => ({ secret, ...(await showLikelyUse(hub, hub.db, secret)) })),
+  );
   const likelyKeys = found.filter(({ likelyUse }) => likelyUse !== undefined);
   return { ...showPlan(applied), ...(likelyKeys.length > 0 && { likelyKeys }) };
 }

@@ -1,23 +1,35 @@
 /** Shows what is declared about a secret, and what probably should be. */
 
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
-import { canKeepFormat, findFormatChange } from '@rollcall/core/internal/declaring';
+import { canKeepFormat, findFormatChange, findLikelyUse } from '@rollcall/core/internal/declaring';
 import type { PlanAnswer, SecretRow } from '@rollcall/protocol';
+import { findMeta } from '../../database/meta.ts';
+import type { Db } from '../../database/schema.ts';
+import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Hub } from '../../hub.ts';
-import { textOf } from '../../secrets/issuers/check-start.ts';
+import { hasFields, textOf } from '../../secrets/issuers/check-start.ts';
 import { toDeclaration } from '../../secrets/policy/declarations.ts';
-import { likelyUseOf } from '../../secrets/versions/data-need.ts';
+import { MASTER } from '../../secrets/versions/secrets.ts';
 
-type Deps = Pick<Hub, 'secrets'>;
+type Deps = Pick<Hub, 'secrets' | 'vault'>;
 
-export function showDeclaration(hub: Deps, secret: string): Partial<SecretRow> {
+export async function showDeclaration(hub: Deps, db: Db, secret: string): Promise<Partial<SecretRow>> {
   const declared = hub.secrets.declaration(secret);
   if (declared.isUnreadable) return { isDeclarationDamaged: true };
-  return { ...toDeclaration(declared, hub.secrets.versions(secret)), ...showLikelyUse(hub, secret) };
+  return { ...toDeclaration(declared, hub.secrets.versions(secret)), ...(await showLikelyUse(hub, db, secret)) };
 }
 
-export function showLikelyUse(hub: Deps, secret: string): Pick<SecretRow, 'likelyUse'> {
-  const likelyUse = likelyUseOf(hub, secret);
+export async function showLikelyUse(
+  { secrets, vault }: Deps,
+  db: Db,
+  secret: string,
+): Promise<Pick<SecretRow, 'likelyUse'>> {
+  const { use, expiries } = secrets.declaration(secret);
+  if (secret === MASTER || (use ?? expiries) !== undefined || secrets.isIssued(secret)) return {};
+  const current = secrets.versions(secret).find(({ state }) => state === 'current');
+  if (current === undefined || hasFields(current)) return {};
+  const variable = await awaitOrUnreadable(findMeta(db, vault, `variable ${secret}`));
+  const likelyUse = findLikelyUse(secret, variable, textOf(current) ?? '');
   return likelyUse === undefined ? {} : { likelyUse };
 }
 

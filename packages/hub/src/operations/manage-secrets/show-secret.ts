@@ -52,7 +52,7 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   const refused = row.versions.flatMap(({ version }) => toRefusedCallers(hub, name, version));
   return {
     ...row,
-    ...showDeclaration(hub, name),
+    ...(await showDeclaration(hub, db, name)),
     ...(await showDetour(hub, db, row)),
     ...(await showStores(hub, db, name)),
     ...showIssuer(name, await findIssuer(hub, db, name), hub.clock.now(), hub.secrets.rotation(name)),

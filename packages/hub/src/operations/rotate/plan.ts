@@ -63,7 +63,7 @@ export async function planRotation(hub: Deps, secret: string, batch: number = GR
   const disabled = hub.secrets.versions(secret).filter(({ state }) => state === 'disabled');
   return {
     ...plan,
-    ...showLikelyUse(hub, secret),
+    ...(await showLikelyUse(hub, hub.db, secret)),
     ...showFormatChange(hub, secret, plan.kind),
     ...(hub.secrets.declaration(secret).expiries && { hasExpiry: true }),
     ...(plan.kind === 'issued' && disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),

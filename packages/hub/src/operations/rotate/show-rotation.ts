@@ -43,7 +43,7 @@ export async function showRotation(
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
   const toRow = (one: Blocker): BlockerRow => toJudgedRow(withStores(hub, rotation.secret, one));
-  const { use, likelyUse, expires } = showDeclaration(hub, rotation.secret);
+  const { use, likelyUse, expires } = await showDeclaration(hub, hub.db, rotation.secret);
   const status: RotationStatus = {
     rotation: toRotationRow(view.rotation),
     ...(use && { use }),

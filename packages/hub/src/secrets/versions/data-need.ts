@@ -12,7 +12,7 @@ export function dataNeedOf(hub: Pick<Hub, 'secrets'>, secret: string): DataNeed 
 }
 
 /** Judges every version, because a rotation may have replaced a value that looked like a key with a token. */
-export function likelyUseOf({ secrets }: Pick<Hub, 'secrets'>, secret: string): LikelyUse | undefined {
+function likelyUseOf({ secrets }: Pick<Hub, 'secrets'>, secret: string): LikelyUse | undefined {
   const { use, expiries, variable } = secrets.declaration(secret);
   if (secret === MASTER || (use ?? expiries) !== undefined || secrets.isIssued(secret)) return undefined;
   const texts = secrets.versions(secret).flatMap(({ value }) => (value && decodeUtf8(value.reveal())) ?? []);
