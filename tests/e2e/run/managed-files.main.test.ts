@@ -1,7 +1,8 @@
 /** A daemon that opens its own file for each request, and a cron file. Covers docs/reference/managed-files.md. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, renameSync, rmSync } from 'node:fs';
+import { linkSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import type { RotationStatus } from '@rollcall/protocol';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Child, startChild } from '../harness/child.ts';
@@ -31,6 +32,7 @@ let front = 0;
 
 const envWith = (token: string) => `# Grüße\r\nNODE_TOKEN="${token}"\r\n`;
 const cronWith = (token: string) => `0 3 * * * root curl -H X-Node-Token:${token} localhost\n`;
+const twoWith = (token: string) => `API_TOKEN=${token}\nDATA_KEY=${FIRST}\n`;
 const pathOf = (name: string) => join(fleet().dir, 'searched', name);
 const read = (name: string) => readFileSync(pathOf(name), 'utf8');
 const sent = () => /Token:(\S+)/.exec(read('cron'))?.[1] ?? '';
@@ -98,6 +100,27 @@ describe('managed files', { timeout: 240_000 }, () => {
     await rollcall('secret', 'scan', 'fleet');
   });
 
+  it('show each copy by name, and leave a key with the same value to root', async () => {
+    const path = fleet().write('searched/two', twoWith(FIRST));
+    const { stdout } = await service('connect', path, '--yes');
+    expect(stdout).toMatch(/API_TOKEN = \*+ +gets fleet\n.*DATA_KEY = \*+ +stays for now/);
+    expect((await service('list')).stdout).toContain('managed_file_copy_undecided');
+    expect(await service('connect', path, '--skip', 'DATA_KYE')).toMatchObject({ code: 2 });
+    expect(await service('connect', path, '--skip', 'DATA_KEY')).toMatchObject({ code: 0 });
+    expect((await service('list')).stdout).not.toContain('managed_file_copy_undecided');
+  });
+
+  it('are no databases, and the scan proposes none', async () => {
+    const database = new DatabaseSync(pathOf('data'));
+    database.exec(`create table settings(value); insert into settings values('{"token":"${FIRST}"}')`);
+    database.close();
+    const { stdout } = await fleet().rollcall('secret', 'scan', 'fleet');
+    expect([stdout.includes('data (database)'), stdout.includes('service connect')]).toEqual([true, false]);
+    expect((await service('connect', pathOf('data'), '--force')).stderr).toContain('managed_file_unsupported');
+    rmSync(pathOf('data'));
+    await rollcall('secret', 'scan', 'fleet');
+  });
+
   it('go with a placeholder in the arguments, and not with a literal copy', async () => {
     const outcomeOf = async (job: Child) => [(await job.ended).code, job.stderr()];
     const warning = expect.stringContaining('run_secret_in_arguments');
@@ -139,6 +162,7 @@ describe('managed files', { timeout: 240_000 }, () => {
       await reaches('done');
     });
     expect([read('env'), await call(FIRST)]).toEqual([envWith(sent()), 401]);
+    expect(read('two')).toBe(twoWith(sent()));
   });
 
   it('give the current version to a program whose unit has loaded a disabled one', async () => {
@@ -154,5 +178,19 @@ describe('managed files', { timeout: 240_000 }, () => {
     expect(await service('remove', pathOf('cron'))).toMatchObject({ code: 0 });
     expect((await service('list')).stdout).not.toContain('cron');
     expect(read('cron')).toBe(current);
+  });
+
+  it('that cannot be written leave their daemon running, until a deadline gives it the new version', async () => {
+    await Promise.all(started.splice(0).map((child) => child.kill('SIGTERM')));
+    const script = 'echo "$NODE_TOKEN"; exec sleep 600';
+    const daemon = run('--file', pathOf('env'), '--restart', '--start-timeout', '1s', '--', 'sh', '-c', script);
+    const before = `${sent()}\n`;
+    rmSync(pathOf('cron'));
+    await expect.poll(() => daemon.stdout(), WAIT).toBe(before);
+    linkSync(pathOf('env'), join(fleet().dir, 'snapshot'));
+    await rollcall('rotation', 'start', 'fleet', '--reason', 'leak', '--deadline', '15s', '--yes');
+    await expect.poll(async () => JSON.stringify((await status()).blockers), WAIT).toContain('second name');
+    await expect.poll(() => daemon.stdout(), WAIT).not.toBe(before);
+    await expect.poll(() => `${before}${/=(.*)/.exec(read('two'))?.[1]}\n`, WAIT).toBe(daemon.stdout());
   });
 });

@@ -185,6 +185,7 @@ export const hosts: Ledger = {
   )('names a crashed instance, also after a restart of the hub, until its host is excluded'),
 
   // Managed files
+  file_copy_undecided: managed('reports a new copy, and changes it only once root has approved it'),
   file_reverted: managed('is repaired and named for a day after a tool wrote back a forgotten version'),
 
   // Stores and Kubernetes

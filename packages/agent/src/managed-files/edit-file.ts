@@ -1,28 +1,23 @@
-/** Decides what may be replaced in a managed file. The hub chooses the values, and must not change anything else with them. */
+/** Writes each version into the places of a managed file. The hub chooses the values, and must not change anything else with them. */
 import { RollcallError } from '@rollcall/core/errors';
 import {
+  type Approval,
   type Copy,
   digestOf,
   type Earlier,
-  type Escapes,
   findCopies,
-  isDistinct,
-  mask,
+  findEarlier,
+  locate,
+  outsideOf,
   rewrite,
   type Sought,
   type Value,
-  valueIn,
 } from '@rollcall/core/internal/managed-files';
 import { holdingOf } from '@rollcall/core/internal/run';
 import type { Assignment } from '@rollcall/core/seal';
-import { createWordSearch, visitLayers } from '@rollcall/core/search';
-import { readTokens } from '../listener/acceptance.ts';
+import { type FoundPlaces, findPlaces, type Learned, valuesOf, withEscapes } from './find-places.ts';
 
-/** What the agent has learned about a file. */
-export interface Learned {
-  readonly earlier: readonly Earlier[];
-  readonly escapes: readonly Escapes[];
-}
+export type { Learned };
 
 /** The file with one holding. */
 export interface Edition {
@@ -31,60 +26,86 @@ export interface Edition {
   readonly learned: Learned;
 }
 
-export interface Editions {
-  readonly copies: readonly Copy[];
+export interface Editions extends FoundPlaces {
   /** For each holding that a program can get now. */
   readonly byHolding: ReadonlyMap<number, Edition>;
-  /** Why one of them is missing. */
+  /** Why one of them is missing, or the blocker. */
   readonly error: Error | undefined;
 }
 
 /** Configuration management usually has the first value, and a restored backup a recent one. */
 const KEPT = { first: 8, last: 56 } as const;
-/** A password with fewer characters may be an ordinary word of the file, such as `postgres`. */
-const UNLIKE_A_WORD = 9;
 
-/** Throws `managed_file_no_copy` and `managed_file_unsupported`. */
-export function listEditions(path: string, content: Uint8Array, held: Assignment, learned: Learned): Editions {
-  const tokens = readTokens(held, [...held.accept, ...(held.refuse ?? [])]);
-  const values = new Map(tokens.map(([text, { version }]) => [version, valueIn(text)]));
-  const all: Sought = { ...learned, path, list: held.list, values: [...values.values()] };
-  // A version counts once the file has had it. Otherwise the hub could name any word of the file as a version.
-  const hadIt = ({ secret }: Value): boolean => learned.earlier.some(({ digest }) => digest === digestOf(secret));
-  const own = { ...all, values: all.values.filter(hadIt) };
-  const sought = findCopies(content, own).length > 0 ? own : all;
-  const copies = findCopies(content, sought);
-  assertNoneRemains(content, sought, all.values);
-  if (copies.every(({ isComment }) => isComment)) throw new RollcallError('managed_file_no_copy');
-
+/** Throws if the file has no place left. */
+export function listEditions(
+  path: string,
+  content: Uint8Array,
+  held: Assignment,
+  learned: Learned,
+  approval?: Approval,
+): Editions {
+  const found = findPlaces(content, held, learned, approval);
+  const values = valuesOf(held);
+  const earlier = [...learned.earlier, ...found.copies.flatMap(({ digests }) => digests)];
   const byHolding = new Map<number, Edition>();
-  // The variable of a list may have been empty.
-  const countOwn = (some: readonly Copy[]): number =>
-    some.filter((one) => !(one.takesOther && held.list?.variable)).length;
-  let error: Error | undefined;
+  let error: Error | undefined = found.blocker;
   for (const [version, other] of listHoldings(held)) {
     const keys = [version, other].flatMap((one) => values.get(one ?? 0) ?? []);
     try {
-      const next = rewrite(content, sought, keys[0] as Value, keys[1]);
-      const written = findCopies(next, { values: keys, list: held.list, escapes: copies.map((copy) => copy.escapes) });
-      if (countOwn(written) !== countOwn(copies))
-        throw new RollcallError('managed_file_unsupported', { cause: `version ${version} could not be found again` });
-      const plain = keys.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));
-      const earlier = remember([
-        ...learned.earlier,
-        ...[...copies, ...written].flatMap(({ words }) => words),
-        ...plain,
-      ]);
-      byHolding.set(holdingOf(version, other), {
-        content: next,
-        copies: written,
-        learned: { earlier, escapes: written.map((copy) => copy.escapes) },
-      });
+      byHolding.set(holdingOf(version, other), edit(content, found, { values: keys, earlier, path, list: held.list }));
     } catch (thrown) {
-      error = thrown as Error;
+      error ??= thrown as Error;
     }
   }
-  return { copies, byHolding, error };
+  return { ...found, byHolding, error };
+}
+
+function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, sought: Sought): Edition {
+  const { values, earlier = [] } = sought;
+  const [key, other] = values as [Value, Value?];
+  const changing = copies.filter(({ opening }) => other ?? !opening);
+  const next = rewrite(content, changing, sought, key, other);
+  const plain = values.map(({ secret, user }) => ({ bytes: secret.length, digest: digestOf(secret), user }));
+  if (values.some((value) => embeds(value, earlier))) refuse('the new version contains an earlier one');
+
+  // The next pass must find exactly what this one writes, or a later version would replace something else.
+  const after = findCopies(next, { ...sought, earlier: [...earlier, ...plain] }).filter(({ opening }) => !opening);
+  const names = changing.map(({ name }) => name);
+  const written = withEscapes(locate(after, places, () => true).copies, spellingOf(changing));
+  const countKeys = ({ isComment }: Copy): number => (isComment || sought.list?.variable ? 1 : values.length);
+  if (
+    !outsideOf(next, written).equals(outsideOf(content, changing)) ||
+    written.some((copy) => copy.words.length !== countKeys(copy))
+  )
+    refuse('the new version could not be told from the text around it');
+  // A file without an approval would follow such a copy.
+  const isNew = ({ digest }: Earlier): boolean => earlier.every((one) => one.digest !== digest);
+  const stray = inferred && after.find(({ name, digests }) => !names.includes(name) && digests.some(isNew));
+  if (stray) refuse(`line ${stray.line} already has the new version`);
+  return {
+    content: next,
+    copies: written,
+    learned: {
+      earlier: remember([...earlier, ...written.flatMap(({ digests }) => digests), ...plain]),
+      ...spellingOf(written),
+      inferred,
+    },
+  };
+}
+
+function spellingOf(copies: readonly Copy[]): Pick<Learned, 'escapes' | 'contexts'> {
+  return { escapes: copies.map(({ escapes }) => escapes), contexts: copies.map(({ context }) => context) };
+}
+
+/** If a tool wrote `OLD` back before `@host`, the version `OLD@host` would make that host a part of the place. */
+function embeds({ secret }: Value, earlier: readonly Earlier[]): boolean {
+  const words = [...findEarlier(Buffer.from(`\n${secret}\n`), earlier)];
+  const isKnown = words.some(({ from, to }) => from === 0 && to === secret.length);
+  return !isKnown && words.some(({ from, to }) => /[^\w-]/.test(secret.slice(0, from) + secret.slice(to)));
+}
+
+function refuse(cause: string): never {
+  throw new RollcallError('managed_file_unsupported', { cause });
 }
 
 function listHoldings({ accept, list }: Assignment): (readonly [version: number, other?: number])[] {
@@ -94,18 +115,7 @@ function listHoldings({ accept, list }: Assignment): (readonly [version: number,
   ]);
 }
 
-/** The scan leaves a managed file out, so this repeats its search on what would not be replaced. */
-function assertNoneRemains(content: Uint8Array, sought: Sought, values: readonly Value[]): void {
-  const distinct = values.filter((value) => isDistinct(value, UNLIKE_A_WORD));
-  const search = createWordSearch(distinct.map(({ secret }) => Buffer.from(secret)));
-  visitLayers(mask(content, sought, ' '), (piece) => {
-    if (search(piece).size === 0) return false;
-    const cause = 'it has a second version, a compressed or wrapped copy, or a short password in an unknown setting';
-    throw new RollcallError('managed_file_unsupported', { cause });
-  });
-}
-
 function remember(words: readonly Earlier[]): Earlier[] {
-  const distinct = [...new Map(words.map((word) => [word.digest, word])).values()];
+  const distinct = [...new Map(words.map((word) => [`${word.digest} ${word.user}`, word])).values()];
   return distinct.filter((_, at) => at < KEPT.first || at >= distinct.length - KEPT.last);
 }

@@ -4,7 +4,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { gzipSync } from 'node:zlib';
 import { utf8 } from '@rollcall/core/bytes';
-import { fileIdOf } from '@rollcall/core/internal/managed-files';
+import { type Approval, fileIdOf } from '@rollcall/core/internal/managed-files';
 import type { Claim } from '@rollcall/core/internal/run';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
@@ -18,6 +18,7 @@ import { systemTokenFileStorage } from '../adapters/token-files/token-file-stora
 import { runReload } from '../token-files/run-reload.ts';
 import { tokenAssignment, tokenText } from '../token-files/token-file.fixture.ts';
 import { freshMemory } from '../token-files/token-file-memory.ts';
+import { approvePlaces } from './approve-places.ts';
 import { createManagedDestination } from './managed-destination.ts';
 
 const COMMAND = '/usr/local/bin/nightly-report';
@@ -35,6 +36,7 @@ async function manage(settings: object = {}) {
   if (isRoot) fs.chownSync(path, 1234, 5678);
   const text = JSON.stringify({ token_files: [{ name: 'app', path, secret: 'fleet', in_place: true, ...settings }] });
   const config = readAgentConfig({ file: 'agent.yaml', text }, {}).tokenFiles?.[0] as TokenFileConfig;
+  const approve = (held: Assignment): Approval => approvePlaces(path, fs.readFileSync(path), held, {}).approval;
   const clock = new FakeClock();
   let claims: Claim[] = [];
   const system = { files: systemTokenFileStorage, processes: systemProcesses, withFile };
@@ -44,13 +46,16 @@ async function manage(settings: object = {}) {
     ...{ directory, path, config, clock, start, destination: start() },
     read: () => fs.readFileSync(path, 'utf8'),
     write: (content: string) => fs.writeFileSync(path, content),
+    connect(held = sending(1)) {
+      file.config = { ...config, approval: approve(held) };
+    },
     claim(...all: [Claim['kind'], number][]) {
       claims = all.map(([kind, version]) => ({ kind, version, id: fileIdOf(path) }));
     },
     async put(held: Assignment) {
       await file.destination.refresh();
       const assignments = new Map([['fleet', held]]);
-      const stored = await file.destination.put(config, { assignments, isConfirmed: true, mayWrite: true });
+      const stored = await file.destination.put(file.config, { assignments, isConfirmed: true, mayWrite: true });
       return stored === 'later' ? expect.unreachable() : stored.status;
     },
   };
@@ -144,7 +149,8 @@ describe('a managed file', { timeout: 60_000 }, () => {
     const [odd, next] = ['django-insecure-a$b(c#d%e&f0123456789', tokenText(2)];
     const list = { variable: 'OLD_KEYS', format: 'json' } as const;
     const both: Assignment = { ...sending(1), isKey: true, list, accept: [versionOf(1, odd), versionOf(2, next)] };
-    file.write(`KEY=${odd}\r\nOLD_KEYS=[]\r\n`);
+    file.write(`KEY=${odd}\r\nOLD_KEYS='[]'\r\n`);
+    file.connect(both);
     for (const [send, key, other] of [
       [1, odd, next],
       [2, next, odd],
@@ -163,7 +169,6 @@ describe('a managed file', { timeout: 60_000 }, () => {
   });
 
   it.each([
-    ['a disabled version', { ...sending(2), refuse: [versionOf(9, COMMAND)] }],
     ['the next version', { ...sending(2), accept: [versionOf(2, COMMAND)] }],
     [
       'a quote in the next version',
@@ -173,6 +178,66 @@ describe('a managed file', { timeout: 60_000 }, () => {
     const file = await manage();
     expect((await file.put(held as Assignment)).problem).toBe('managed_file_unsupported');
     expect(file.read()).toBe(textOf(1));
+  });
+
+  it('lets the hub change nothing else through a disabled version', async () => {
+    const file = await manage();
+    const { gaps } = await file.put({ ...sending(2), refuse: [versionOf(9, COMMAND)] });
+    expect([gaps?.[0]?.code, file.read()]).toEqual(['file_copy_undecided', textOf(2)]);
+  });
+
+  it('reports a new copy, and changes it only once root has approved it', async () => {
+    const file = await manage();
+    file.connect();
+    file.write(`PEER=${tokenText(1)}\n${textOf(1)}`);
+    expect((await file.put(sending(1, 2))).gaps).toEqual([
+      { code: 'file_copy_undecided', place: `${file.path}, line 1` },
+    ]);
+    file.connect();
+    expect([(await file.put(sending(2, 1))).gaps, file.read()]).toEqual([
+      undefined,
+      `PEER=${tokenText(2)}\n${textOf(2)}`,
+    ]);
+  });
+
+  it('with a lost place changes its other places, and restarts, only once their version has ended', async () => {
+    const file = await manage({ restart_unit: 'app.service' });
+    file.write(`PEER=${tokenText(1)}\n${textOf(1)}`);
+    file.connect();
+    file.write(textOf(1));
+    expect(await file.put(sending(2, 1))).toMatchObject({ state: 'unwritten', problem: 'managed_file_no_copy' });
+    expect(file.read()).toBe(textOf(1));
+    expect([(await file.put(sending(2))).state, file.read()]).toEqual(['unreloaded', textOf(2)]);
+    await file.destination.markLoaded(file.config);
+    expect((await file.put(sending(2))).problem).toBe('managed_file_no_copy');
+  });
+
+  it('proves before the switch, and while its program waits for a turn, that it can be replaced', async () => {
+    const file = await manage();
+    file.claim(['reads', 1]);
+    const switched = sending(2, 1);
+    for (const held of [sending(1, 2), switched, switched]) {
+      const writer = fs.openSync(file.path, 'a');
+      await file.clock.advance(2_000);
+      expect(await file.put(held)).toMatchObject({ problem: 'managed_file_unusable', isStuck: true });
+      fs.closeSync(writer);
+      expect(await file.put(held)).toMatchObject({ version: 1, isStuck: false });
+    }
+  });
+
+  // Skipped without root, which alone can mount.
+  it.skipIf(!isRoot).each([
+    ['true', 'replaceable'],
+    ['mount --bind env env', 'it is a mount point'],
+    ['head -c 64k /dev/zero >fill 2>&-', 'its disk is full'],
+  ])('after `%s` is found out without a write: %s', async (fault, outcome) => {
+    const { directory } = await manage();
+    const code = `const { withFile } = await import('${new URL('../adapters/managed-files/with-file.ts', import.meta.url).href}');
+      const proof = withFile('${directory}/env', (file) => file.assertReplaceable(9));
+      console.log(await proof.then(() => 'replaceable', (error) => error.details.cause));`;
+    const script = `mount -t tmpfs -o size=64k none "$0" && cd "$0" || exit; echo a >env; ${fault}; exec "$@"`;
+    const node = [process.execPath, '--conditions=rollcall-source', '--input-type=module', '-e', code];
+    expect(execFileSync('unshare', ['-m', 'sh', '-c', script, directory, ...node]).toString()).toContain(outcome);
   });
 
   const swap = (path: string, put: (moved: string) => void) => {

@@ -1,23 +1,31 @@
 /** The destination for one secret in one managed file. */
 import { RollcallError } from '@rollcall/core/errors';
-import { fileIdOf } from '@rollcall/core/internal/managed-files';
+import { conceal, fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
 import type { Claim } from '@rollcall/core/internal/run';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { TokenFileState } from '../state/token-file-state.ts';
+import type { TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
 import { failureOf } from '../token-files/attempt-token-file.ts';
 import type { Destination, Holding } from '../token-files/destination.ts';
 import { keepRecord } from '../token-files/keep-record.ts';
 import type { TokenFilePorts } from '../token-files/run-token-files.ts';
 import { gapAt } from '../token-files/watch-readers.ts';
 import { type Editions, type Learned, listEditions } from './edit-file.ts';
-import { describeFile, type FileFacts, type FilePlan, planFile, RESTARTS_PER_HOUR, wantedOf } from './plan-file.ts';
+import {
+  awaitsChange,
+  describeFile,
+  type FileFacts,
+  type FilePlan,
+  planFile,
+  RESTARTS_PER_HOUR,
+  wantedOf,
+} from './plan-file.ts';
 
 export interface OpenFile {
   readonly content: Buffer;
   readonly uid: number;
-  /** Throws if `replace` would lack the permission. */
-  assertReplaceable(): Promise<void>;
+  /** Throws if `replace` would fail with this many bytes. The file stays untouched. */
+  assertReplaceable(bytes: number): Promise<void>;
   /** Resolves to false if someone else has changed the file meanwhile. */
   replace(content: Uint8Array): Promise<boolean>;
 }
@@ -37,9 +45,16 @@ interface FileRecord extends Learned {
   readonly repairsAtMs: readonly number[];
 }
 
+interface Inputs {
+  readonly config: TokenFileConfig;
+  readonly held: Assignment;
+}
+
 const EMPTY: FileRecord = {
   earlier: [],
   escapes: [],
+  contexts: undefined,
+  inferred: undefined,
   isReloadDue: false,
   repairsAtMs: [],
   holding: undefined,
@@ -47,23 +62,31 @@ const EMPTY: FileRecord = {
 };
 /** A wrapper holds requests while it waits for the file. */
 const CHECK_MS = { usually: 1_000, beforeRestart: 100 } as const;
+/** A disk can fill up while a program waits for its turn. */
+const PROOF_MS = 2_000;
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
 
 export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, id: string): Destination {
   const { clock, log } = ports;
   const record = keepRecord(ports, `file-${id}.json`, EMPTY, (stored) => stored);
-  let cached: { readonly content: Buffer; readonly held: Assignment; readonly editions: Editions } | undefined;
+  let cached: (Inputs & { readonly content: Buffer; readonly editions: Editions }) | undefined;
+  let proven: (Inputs & { readonly atMs: number }) | undefined;
   let latest: Holding | undefined;
   let hasWritten = false;
 
   const repairsWithin = (ms: number): number => record.get().repairsAtMs.filter((at) => clock.now() - at < ms).length;
 
-  function read({ path }: TokenFileConfig, { content, uid }: OpenFile, held: Assignment): Editions {
+  function read(config: TokenFileConfig, { content, uid }: OpenFile, held: Assignment): Editions {
     // The owner of the folder could otherwise put a file with an old version there, and read the current one.
     if (uid !== (record.get().uid ?? uid) && uid !== ports.processes.self.uid)
       throw new RollcallError('managed_file_unusable', { cause: `its owner is no longer user ${record.get().uid}` });
-    if (cached?.held !== held || !cached.content.equals(content))
-      cached = { content, held, editions: listEditions(path, content, held, record.get()) };
+    if (cached?.held !== held || cached.config !== config || !cached.content.equals(content))
+      cached = {
+        config,
+        held,
+        content,
+        editions: listEditions(config.path, content, held, record.get(), config.approval),
+      };
     return cached.editions;
   }
 
@@ -85,13 +108,45 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     };
     const plan = planFile(facts);
     if (typeof plan === 'string') return { state: 'drifted', problem: plan };
-    await file.assertReplaceable();
     if (plan.action !== 'nothing' && !(await write(file, plan, reloads))) return {};
     await record.update({ ...plan.learned, holding: plan.holding, uid });
     if (plan.action === 'repair') await noteRepair(config);
-    // This stops a rotation before any host switches to a version that the file could not take.
+    const isReloadDue = reloads && record.get().isReloadDue;
+    const state = describeFile(facts, plan, isReloadDue, repairsWithin(HOUR_MS));
+    if (isReloadDue) return state;
+    // These stop a rotation before any host switches to a version that the file could not take.
     if (facts.error !== undefined) throw facts.error;
-    return describeFile(facts, plan, reloads && record.get().isReloadDue, repairsWithin(HOUR_MS));
+    if (plan.action === 'nothing') await prove(config, file, facts, plan);
+    return state;
+  }
+
+  /** At the connect, at each step of a rotation until the switch, and repeatedly while the write waits for a restart. */
+  async function prove(
+    config: TokenFileConfig,
+    file: OpenFile,
+    { held, byHolding }: FileFacts,
+    plan: FilePlan,
+  ): Promise<void> {
+    const isOld =
+      proven?.held !== held || (plan.holding !== wantedOf(held) && clock.monotonic() - proven.atMs >= PROOF_MS);
+    if (proven?.config === config && !(isOld && awaitsChange(held, plan))) return;
+    await file.assertReplaceable(Math.max(...[...byHolding.values()].map(({ content }) => content.length)));
+    proven = { config, held, atMs: clock.monotonic() };
+  }
+
+  function share({ path, approval }: TokenFileConfig): SharedFile {
+    const { earlier, inferred } = record.get();
+    const left = [...(approval?.skipped ?? []), ...(cached?.editions.undecided.map(({ name }) => name) ?? [])];
+    const places = approval?.places ?? cached?.editions.places ?? inferred ?? [];
+    return { path, places, left, salt: id, earlier: conceal(earlier, id) };
+  }
+
+  function listGaps(path: string): TokenFileGap[] {
+    const lines = [...new Set(cached?.editions.undecided.map(({ line }) => line))];
+    return [
+      ...(repairsWithin(DAY_MS) > 0 ? [gapAt('file_reverted', path)] : []),
+      ...(lines.length > 0 ? [gapAt('file_copy_undecided', `${path}, line ${lines.join(', ')}`)] : []),
+    ];
   }
 
   /** The record comes first, so that the agent recognizes the new value after a crash. */
@@ -102,7 +157,10 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     try {
       isReplaced = await file.replace(content);
     } finally {
-      if (!isReplaced) await record.update({ holding, isReloadDue });
+      if (!isReplaced) {
+        proven = undefined;
+        await record.update({ holding, isReloadDue });
+      }
     }
     hasWritten ||= isReplaced;
     return isReplaced;
@@ -126,13 +184,15 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
         .withFile(path, (file) => update(config, file, 'later'))
         .catch(failureOf);
       const { problem, cause = problem } = found;
+      const gaps = listGaps(path);
       const status: TokenFileState = {
         ...{ name, path, secret, inPlace: true, state: 'unwritten', version: null, live: null },
         revision: holding.assignments.get(secret)?.revision ?? null,
-        earlier: record.get().earlier,
+        shared: share(config),
+        isStuck: problem !== undefined,
         ...found,
         ...(problem && { cause: cause === problem ? path : `${path}: ${cause}` }),
-        ...(repairsWithin(DAY_MS) > 0 && { gaps: [gapAt('file_reverted', path)] }),
+        ...(gaps.length > 0 && { gaps }),
       };
       const checkInMs = found.state === 'unwritten' ? CHECK_MS.beforeRestart : CHECK_MS.usually;
       return { status, hasWritten, warning: record.failure(), checkInMs };

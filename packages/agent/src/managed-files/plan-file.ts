@@ -1,6 +1,6 @@
 /** Decides whether a managed file changes now, and what the agent reports about it. */
 import { chooseHolding } from '@rollcall/core/internal/managed-files';
-import { type Claim, holdingOf, versionIn } from '@rollcall/core/internal/run';
+import { type Claim, holdingOf, holdsOnly, versionIn } from '@rollcall/core/internal/run';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { Assignment } from '@rollcall/core/seal';
 import type { TokenFileState } from '../state/token-file-state.ts';
@@ -40,6 +40,8 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   const edition = byHolding.get(holding);
   if (edition === undefined) throw facts.error as Error;
   if (present.includes(holding)) return { ...edition, holding, action: 'nothing' };
+  // A program may work with some of its places, which is better than none once their version has ended.
+  if (facts.blocker && last !== undefined && holdsOnly(last, accepted)) throw facts.blocker;
   const isRepair = left !== undefined && byHolding.has(left) && !present.includes(left);
   return { ...edition, holding, action: isRepair ? 'repair' : 'write' };
 }
@@ -62,8 +64,15 @@ export function describeFile(
     version: versionIn(holding),
     live: live instanceof SecretBytes ? live : null,
     // The token file of a wrapper reports whether its program has the list.
-    ...(held.isKey && { hasList: isWrapped || copies.some(({ takesOther }) => takesOther) }),
+    ...(held.isKey && {
+      hasList: isWrapped || (held.list !== undefined && (!held.list.variable || copies.some(({ isList }) => isList))),
+    }),
   };
+}
+
+/** Whether a rotation still has to write the file. */
+export function awaitsChange(held: Assignment, { holding }: FilePlan): boolean {
+  return holding !== wantedOf(held) || held.accept.some(({ version }) => version > held.send);
 }
 
 export function wantedOf({ send, accept, list }: Assignment): number {

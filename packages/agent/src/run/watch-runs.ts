@@ -1,6 +1,6 @@
 /** Adds the processes of `rollcall run` to the state of their token files. A file is loaded once no process is behind it. */
 
-import { type Earlier, fileIdOf } from '@rollcall/core/internal/managed-files';
+import { fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
 import { type Claim, holdingOf, judgeProcesses, portGaps } from '@rollcall/core/internal/run';
 import { secretOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
@@ -19,8 +19,8 @@ export interface RunPorts {
   readonly clock: Clock;
   /** Creates or updates the run file. `undefined` keeps the variable that it has. */
   readonly prepare: (config: TokenFileConfig, variable: string | null | undefined) => Promise<void>;
-  /** Lets wrappers recognize an old version that systemd has loaded from a managed file before its repair. */
-  readonly shareEarlier?: (config: TokenFileConfig, earlier: readonly Earlier[]) => Promise<void>;
+  /** Tells wrappers about the managed files of the secret. */
+  readonly shareFiles?: (config: TokenFileConfig, files: readonly SharedFile[]) => Promise<void>;
   /** Keeps further programs from starting with a token file that is no longer updated, and ends its grant. */
   readonly revoke: (config: TokenFileConfig) => Promise<void>;
   readonly readClaims: (path: string) => readonly Claim[];
@@ -69,8 +69,12 @@ export function withRuns(
   /** The files for which the current heartbeat reports that a program has ended. */
   let reportingEnds: readonly Watched[] = [];
 
+  const managedFor = (secret: string): TokenFileState[] =>
+    managed.filter((file) => file.secret === secret).flatMap(({ name }) => files.states(name));
+
+  /** A wrapper stops its program for a switch only while the agent claims to manage its files. */
   function answer({ path, secret }: TokenFileConfig, programs: WrappedPrograms): void {
-    const ids = managed.filter((file) => file.secret === secret).map((file) => fileIdOf(file.path));
+    const ids = managedFor(secret).flatMap((file) => (file.isStuck ? [] : fileIdOf(file.path)));
     ports.setClaims(path, [...programs.answer(), ...ids.map((id): Claim => ({ kind: 'manages', version: 0, id }))]);
   }
 
@@ -118,10 +122,12 @@ export function withRuns(
   }
 
   /** After a failure, such as a full disk, the next look tries again. */
-  async function shareEarlier(one: Watched): Promise<void> {
-    const earlier = files.states().flatMap((file) => (file.secret === one.config.secret ? (file.earlier ?? []) : []));
-    const text = JSON.stringify(earlier);
-    if (earlier.length > 0 && text !== one.shared) await ports.shareEarlier?.(one.config, earlier);
+  async function shareFiles(one: Watched): Promise<void> {
+    const shared = managedFor(one.config.secret).map((file) => file.shared);
+    // After its start, the agent has not read each file yet.
+    if (!shared.every((file) => file !== undefined)) return;
+    const text = JSON.stringify(shared);
+    if (text !== one.shared) await ports.shareFiles?.(one.config, shared);
     one.shared = text;
   }
 
@@ -130,7 +136,7 @@ export function withRuns(
     const variable = variables.get(file.secret);
     if (one.prepared !== JSON.stringify({ variable })) await ports.prepare(one.config, variable);
     one.prepared = JSON.stringify({ variable });
-    if (managed.length > 0) await shareEarlier(one).catch(() => undefined);
+    await shareFiles(one).catch(() => undefined);
     const claims = ports.readClaims(file.path);
     one.programs.read(claims);
     answer(one.config, one.programs);
@@ -149,10 +155,14 @@ export function withRuns(
       const claim = claims.find((found) => found.kind === kind);
       return claim === undefined ? [] : [{ code, place: `port ${claim.id}` }];
     });
+    const stuck = managedFor(file.secret).find(
+      ({ isStuck, path }) => isStuck && claims.some(({ kind, id }) => kind === 'reads' && id === fileIdOf(path)),
+    );
     return {
       state: isBehind ? 'unreloaded' : 'reloaded',
       restartsAtSwitch: file.hasList !== true && claims.some(({ kind }) => kind === 'restarts'),
       ...problem,
+      ...(problem.problem === 'run_restart_failed' && stuck?.cause && { cause: stuck.cause }),
       ...(gaps.length > 0 && { gaps: [...gaps, ...(file.gaps ?? [])].slice(0, Math.max(2, gaps.length)) }),
     };
   }

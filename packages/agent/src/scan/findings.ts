@@ -13,7 +13,7 @@ export interface Findings {
   readonly inManagedFiles: readonly TokenCopy[];
   /** Adds the tokens in `piece` to `found`. Returns true once all tokens are found. */
   match(piece: Buffer, found: Set<SearchedToken>): boolean;
-  note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports'>): void;
+  note(found: ReadonlySet<SearchedToken>, where: Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>): void;
   noteHashes(found: readonly FoundHash[]): void;
   totals(isComplete: boolean): Omit<SearchResult, 'copies'>;
 }

@@ -1,6 +1,6 @@
 /** What the work on a token file leaves for heartbeats and for the agent's status. */
 import type { ErrorCode } from '@rollcall/core/errors';
-import type { Earlier } from '@rollcall/core/internal/managed-files';
+import type { SharedFile } from '@rollcall/core/internal/managed-files';
 import type { SecretBytes } from '@rollcall/core/keys';
 import type { CoverageGap, TokenFileReport } from '@rollcall/protocol';
 
@@ -10,6 +10,7 @@ export const gapErrors = {
   mounts_hidden: 'token_file_mounts_hidden',
   path_shared: 'token_file_shared',
   file_reverted: 'managed_file_reverted',
+  file_copy_undecided: 'managed_file_copy_undecided',
   backend_exposed: 'run_backend_exposed',
   backend_unknown: 'run_backend_unknown',
   token_misplaced: 'run_token_misplaced',
@@ -52,8 +53,10 @@ export interface TokenFileState
   /** `rollcall run` starts its programs. */
   readonly isRun?: true;
   readonly inPlace?: true;
-  /** Digests of the versions that this managed file has had. They stay on the host. */
-  readonly earlier?: readonly Earlier[];
+  /** For wrappers that read this managed file. It stays on the host. */
+  readonly shared?: SharedFile;
+  /** The agent cannot give this managed file another version now. */
+  readonly isStuck?: boolean;
   readonly gaps?: TokenFileGap[];
   readonly problem?: ErrorCode;
   /** The underlying error, such as a system error code. */

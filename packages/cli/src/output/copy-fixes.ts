@@ -32,8 +32,29 @@ const RUNNING_JOB: Fix = { text: 'A running cron job keeps its token. Wait until
 const IF_SENDER =
   '--listen refuses requests without the token, so use --hold if the program only sends it. If it also has a login page or other keys, add --share-port, and a --ready-path that needs the token.';
 
+const IF_BINARY =
+  'Rollcall does not rewrite a binary file or an archive. If a program uses this copy, give it the token in a text file or a variable, and connect that.';
+const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([
+  [
+    'database',
+    'Rollcall does not rewrite a database. If its program uses this copy, give it the token in a text file or a variable, and connect that. Or change it in that program at each rotation.',
+  ],
+  [
+    'map',
+    'Rollcall does not rewrite a compiled map. Connect its source file, with a --reload-command that builds the map again. Then dismiss the map.',
+  ],
+  [
+    'log',
+    'A log has the token, so its readers have it too. Keep the program from logging it, dismiss this copy, and rotate.',
+  ],
+  [
+    'cache',
+    'A cache has the token. Connect the file that it is built from, with a --reload-command that clears the cache. Then dismiss the cache.',
+  ],
+]);
+
 export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
-  const plain = copies.filter(({ hash }) => hash === undefined);
+  const plain = copies.filter(({ hash, fileKind }) => (hash ?? fileKind) === undefined);
   const uses = plain.flatMap((copy) => readersOf(copy).map((reader): Use => ({ copy, reader })));
   const programs = [...Map.groupBy(uses, ({ reader }) => `${reader.name} ${reader.pid}`).values()].map((same) =>
     programOf(secret, same as [Use, ...Use[]]),
@@ -57,6 +78,9 @@ export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
       filesOf(crowded).map((file) => `UNIT ${file}`),
     ),
     ...(uses.some(({ copy, reader }) => reader.kind === 'cron' && copy.pid !== undefined) ? [RUNNING_JOB] : []),
+    ...copies.flatMap(({ fileKind }) =>
+      fileKind ? { text: BY_FILE_KIND.get(fileKind) ?? IF_BINARY, commands: [] } : [],
+    ),
     ...copies.flatMap(({ hash }) => (hash === undefined ? [] : fixHash(secret, hash))),
   ];
 }

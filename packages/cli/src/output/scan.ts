@@ -54,7 +54,9 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   ];
   const open = sorted.filter((one) => one.isOpen);
   // A running process probably uses its copy, so the example names neither one nor a file with a reader or a hash.
-  const file = open.find(({ copy }) => (copy.pid ?? copy.hash) === undefined && !copy.readers?.length);
+  const file = open.find(
+    ({ copy }) => (copy.pid ?? copy.hash) === undefined && (copy.fileKind ?? 'log') === 'log' && !copy.readers?.length,
+  );
   const placeholder = open.some(({ copy }) => copy.pid === undefined) ? 'HOST:PATH' : 'HOST:PID';
   const example = file === undefined ? placeholder : quoted(`${file.host}:${file.copy.place}`);
   return [
@@ -181,7 +183,8 @@ export function formatUnassigned(secret: string, hosts: number | undefined, view
   return ['', ...indented(note, view, 0), `  rollcall secret assign ${name} HOST`];
 }
 
-function placeOf({ place, pid, ports = [], hash, readers: [own] = [] }: Copy): string {
+function placeOf({ place, pid, ports = [], hash, fileKind, readers: [own] = [] }: Copy): string {
+  if (fileKind !== undefined) return `${place} (${fileKind})`;
   if (pid === undefined) return hash === undefined ? place : `${place} (${hash} hash)`;
   if (own?.file !== undefined) return `${place}, process ${pid} (probably read ${own.file} at its start)`;
   const listening = ports.length === 0 ? '' : `, port ${ports.join(' ')}`;

@@ -55,7 +55,10 @@ export function judgeService(
     url: service?.url ?? null,
     ok: problem === null,
     retiredInnerVersion: service?.retiredInnerVersion,
-    hasToken: fileProblem === null || (fileProblem.code === 'managed_file_reverted' && file.state === 'reloaded'),
+    hasToken:
+      fileProblem === null ||
+      (['managed_file_reverted', 'managed_file_copy_undecided'].includes(fileProblem.code) &&
+        file.state === 'reloaded'),
     acceptsToken:
       probe === undefined ? null : valid.length > 0 && valid.every((version) => probe.accepts.includes(version)),
     rejectsWrongToken:

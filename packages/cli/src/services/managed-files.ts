@@ -1,10 +1,11 @@
 /** Hands a file of the user to the agent, which then replaces the secrets in it, and takes it back. */
 import { hash } from 'node:crypto';
 import { basename, resolve } from 'node:path';
-import type { HeldSecret } from '@rollcall/agent/internal/managed-files';
+import type { Choices, HeldSecret, JudgedCopy, Proposal } from '@rollcall/agent/internal/managed-files';
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { type Copy, findCopies, valueIn } from '@rollcall/core/internal/managed-files';
+import { findCopies, valueIn } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
+import { withApproval } from '@rollcall/protocol/internal/managed-files';
 import { readDropIns } from '../agent-config.ts';
 import type { ConfigFile } from '../config-files.ts';
 import { loadAgent } from '../optional-package.ts';
@@ -12,13 +13,14 @@ import { usageError } from '../usage-error.ts';
 import type { Context } from '../verb.ts';
 import { allowWrites, forbidWrites, isSandboxed } from './agent-sandbox.ts';
 import { removeService } from './change-service.ts';
+import { askForChoice, describeCopy } from './describe-places.ts';
 import { type AgentSetup, findDropIn, readStatus, tokenFilesOf } from './local-agent.ts';
 import { formatDropIn, validate } from './plan-service.ts';
 import type { Settings } from './settings.ts';
 
 export type { HeldSecret };
 
-export interface WantedFile {
+export interface WantedFile extends Omit<Choices, 'former'> {
   readonly path: string;
   /** By default, each secret of this host that the file has. */
   readonly secrets?: readonly string[] | undefined;
@@ -30,8 +32,13 @@ export interface WantedFile {
 export interface ManagedFilePlan {
   /** Without links. */
   readonly path: string;
+  /** Empty if each copy is skipped. */
   readonly secrets: readonly string[];
+  readonly copies: readonly (Pick<JudgedCopy, 'name' | 'line' | 'verdict'> & { readonly secret: string })[];
+  /** Also those that no longer have a version of the secret. */
+  readonly skipped: readonly string[];
   readonly lines: readonly string[];
+  /** Only those that change. */
   readonly dropIns: readonly ConfigFile[];
 }
 
@@ -58,31 +65,32 @@ export async function planManagedFile(
   const path = await realPathOf(context, wanted.path);
   const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => named?.includes(secret) ?? true);
   const { askGit, inspectFile } = await import('@rollcall/agent/internal/managed-files');
-  const found = new Map<string, string>();
+  const found = new Map<string, Proposal>();
   for (const one of held) {
-    const copies = await inspectFile(path, one).catch((error: unknown) => {
+    const entry = entriesOf(setup, path).find(({ secret }) => secret === one.secret);
+    const proposal = await inspectFile(path, one, { ...wanted, former: entry?.approval }).catch((error: unknown) => {
       throw isRollcallError(error) ? new RollcallError(error.code, { file: path, ...error.details }) : error;
     });
-    if (copies.length > 0) found.set(one.secret, describeCopies(one, copies));
+    if (proposal.copies.every(({ isComment }) => isComment)) continue;
+    if (!hasPlace(proposal)) assertLeftOut(path, proposal, entry !== undefined);
+    found.set(one.secret, proposal);
   }
   const hint = 'Check the path, and that `rollcall agent status` lists the secret. For a hash of it, use a template.';
   if (found.size === 0) throw new RollcallError('managed_file_no_copy', { file: path, hint });
   const managed = entriesOf(setup, path).map(({ secret }) => secret);
-  const git = force || managed.length > 0 ? 'untracked' : askGit(path);
+  const placed = [...found].filter(([, proposal]) => hasPlace(proposal));
+  const git = force || placed.length === 0 || managed.length > 0 ? 'untracked' : askGit(path);
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
   if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
 
   assertRestartable(setup, path, settings);
-  const secrets = [...found.keys()];
-  const dropIns = secrets
-    .filter((secret) => Object.keys(settings).length > 0 || !managed.includes(secret))
-    .map((secret) => {
-      const name = nameOf(path, secret);
-      const { file, others } = findDropIn(setup, name);
-      const text = formatDropIn({ ...settings, name, path, secret, in_place: true });
-      validate(setup, others, { file, text });
-      return { path: file, text };
-    });
+  const dropIns: ConfigFile[] = [];
+  for (const [secret, proposal] of placed)
+    dropIns.push(...(await planDropIn(context, setup, { ...wanted, path }, secret, proposal)));
+  const copies = [...found]
+    .flatMap(([secret, proposal]) => proposal.copies.map((copy) => ({ ...copy, secret })))
+    .sort((a, b) => a.line - b.line);
+  const question = askForChoice(copies);
   const link =
     path === resolve(wanted.path)
       ? []
@@ -90,10 +98,67 @@ export async function planManagedFile(
   const sandbox = isSandboxed(setup, path) ? ['  The agent restarts once, to get write access to that folder.'] : [];
   return {
     path,
-    secrets,
+    secrets: placed.map(([secret]) => secret),
+    copies: copies.map(({ secret, name, line, verdict }) => ({ secret, name, line, verdict })),
+    skipped: [...found.values()].flatMap(({ approval }) => approval.skipped),
     dropIns,
-    lines: [`Keep ${printable(path)} up to date:`, ...found.values(), ...link, ...sandbox],
+    lines: [
+      `Keep ${printable(path)} up to date:`,
+      ...copies.map((copy) => describeCopy(copy.secret, copy)),
+      ...(question ? [`  Rotations ask until you decide. ${question}`] : []),
+      ...(!question && copies.length > found.size ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
+      ...link,
+      ...sandbox,
+    ],
   };
+}
+
+function hasPlace({ copies }: Proposal): boolean {
+  return copies.some(({ verdict, isComment, opening }) => verdict === 'place' && !isComment && !opening);
+}
+
+function assertLeftOut(file: string, { copies }: Proposal, isManaged: boolean): void {
+  const hint = askForChoice(copies);
+  const cause = copies.flatMap(({ line, name, doubt }) => (doubt ? `line ${line}, ${name}: ${doubt}` : [])).join('; ');
+  if (hint !== undefined) throw new RollcallError('managed_file_ambiguous', { file, cause, hint });
+  if (isManaged)
+    throw usageError('--skip leaves a managed file without a place', 'Run `rollcall service remove FILE` first.');
+}
+
+/** A misspelled --skip would let a rotation overwrite what it was meant to keep. */
+export function assertChoicesUsed({ place = [], skip = [] }: Choices, plans: readonly ManagedFilePlan[]): void {
+  const names = [...new Set(plans.flatMap(({ copies, skipped }) => [...copies.map(({ name }) => name), ...skipped]))];
+  const hint = names.length > 0 ? `The copies are: ${printable(names.join(', '))}.` : undefined;
+  if ([...place, ...skip].some((name) => !names.includes(name)))
+    throw usageError('--place or --skip names no copy', hint);
+  if (place.some((name) => skip.includes(name))) throw usageError('--place and --skip name the same copy');
+}
+
+async function planDropIn(
+  context: Context,
+  setup: AgentSetup,
+  { path, settings = {}, place, skip }: WantedFile,
+  secret: string,
+  { approval }: Proposal,
+): Promise<ConfigFile[]> {
+  const entry = entriesOf(setup, path).find((one) => one.secret === secret);
+  const keepsSettings = entry !== undefined && Object.keys(settings).length === 0;
+  // Repeating a command of 0.5.0 changes nothing, unless the agent needs a decision.
+  const staysInferred =
+    entry && (entry.approval ?? place ?? skip) === undefined && !(await needsDecision(context, setup, entry.name));
+  if (staysInferred && keepsSettings) return [];
+  const name = entry?.name ?? nameOf(path, secret);
+  const { file, existing, others } = findDropIn(setup, name);
+  const plain =
+    keepsSettings && existing ? existing.text : formatDropIn({ ...settings, name, path, secret, in_place: true });
+  const text = staysInferred ? plain : withApproval(plain, approval);
+  validate(setup, others, { file, text });
+  return text === existing?.text ? [] : [{ path: file, text }];
+}
+
+async function needsDecision(context: Context, { stateDir }: AgentSetup, name: string): Promise<boolean> {
+  const problem = (await readStatus(context, stateDir)).tokenFiles?.find((one) => one.name === name)?.problem;
+  return ['managed_file_ambiguous', 'managed_file_no_copy', 'managed_file_copy_undecided'].includes(problem ?? '');
 }
 
 function assertRestartable(setup: AgentSetup, path: string, settings: Settings): void {
@@ -109,15 +174,6 @@ function assertRestartable(setup: AgentSetup, path: string, settings: Settings):
       'this file already restarts or reloads another unit',
       'Remove it first with `rollcall service remove FILE`. For both units, connect each by its name, or name a target.',
     );
-}
-
-function describeCopies({ secret, versions }: HeldSecret, copies: readonly Copy[]): string {
-  const hasUser = versions.some(({ token }) => valueIn(token).user !== '');
-  const places = copies.map(({ line, userLine }) => {
-    if (userLine !== undefined) return `line ${line} with its user${userLine === line ? '' : ` in line ${userLine}`}`;
-    return `line ${line}${hasUser ? ' (no user found, so a rotation that changes the user will stop)' : ''}`;
-  });
-  return `  ${secret} in ${places.join(', ')}`;
 }
 
 /** Resolves to whether the file was not managed before. After a failure, the former settings return. */

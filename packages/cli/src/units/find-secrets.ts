@@ -1,6 +1,6 @@
 /** Finds the secrets of this host in a unit's files, variables and arguments. */
 import { resolve } from 'node:path';
-import { valueIn } from '@rollcall/core/internal/managed-files';
+import { kindOfFile, valueIn } from '@rollcall/core/internal/managed-files';
 import { variablesOf } from '@rollcall/platforms/internal/field-formats';
 import type { WantedSecret } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
@@ -14,7 +14,7 @@ export interface FoundFile {
   readonly secrets: readonly string[];
 }
 
-/** Returns each file once. One that the user has not `given` must have a secret. */
+/** Returns each file once. One that the user has not `given` must have a secret, and be no database or log. */
 export async function findFiles(
   context: Context,
   { home }: AgentSetup,
@@ -28,7 +28,9 @@ export async function findFiles(
     .map((text) => resolve(directory, text.replace(/^[\w.-]+=/, '')));
   const files = new Map<string, FoundFile>();
   for (const path of [...earlier, ...given, ...unit.environmentFiles, ...named, ...unit.unitFiles]) {
-    const secrets = secretsIn(await readIfFile(context, path), held);
+    const content = Buffer.from(await readIfFile(context, path));
+    if (![...earlier, ...given, ...unit.environmentFiles].includes(path) && kindOfFile(path, content)) continue;
+    const secrets = secretsIn(content, held);
     if (given.includes(path) || (secrets.length > 0 && !path.startsWith(`${home}/tokens/`)))
       files.set(await context.io.configFiles.realPath(path).catch(() => path), { path, secrets });
   }

@@ -1,7 +1,12 @@
 /** Replaces a secret in a text that belongs to someone else: a managed file, or the variables of a program. */
 export * from '../managed-files/choose-holding.ts';
-export { digestOf, type Earlier, isDistinct } from '../managed-files/places.ts';
+export * from '../managed-files/copies.ts';
+export * from '../managed-files/doubts.ts';
+export * from '../managed-files/file-kind.ts';
+export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';
+export * from '../managed-files/places.ts';
 export * from '../managed-files/rewrite.ts';
+export * from '../managed-files/shared-file.ts';
 export type { Sought } from '../managed-files/slots.ts';
 export type { Escapes } from '../managed-files/spelling.ts';
 export * from '../managed-files/value.ts';

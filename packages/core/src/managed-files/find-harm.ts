@@ -1,8 +1,8 @@
 /** Finds reasons why a login would not work after its replacement, or why another login would stop working. */
 import { systemNamedBy } from '../issuers/login-url.ts';
 import { findUnpaired } from './find-user.ts';
+import { leadOf } from './find-words.ts';
 import { lineAt } from './layers.ts';
-import { leadOf } from './places.ts';
 import type { Slot } from './slots.ts';
 import type { Value } from './value.ts';
 

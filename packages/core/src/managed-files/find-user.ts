@@ -1,7 +1,7 @@
 /** Finds the user that belongs to a password. The same word often names the database, or the user of another login. */
 import { RollcallError } from '../errors.ts';
 import { namesFor } from '../issuers/field-names.ts';
-import { leadOf, nameAt } from './places.ts';
+import { leadOf, nameAt } from './find-words.ts';
 import { findSpelled, type Spelled } from './spelling.ts';
 
 const MAX_MENTIONS = 500;

@@ -1,12 +1,11 @@
 /** Where a file takes the other version of a key. */
 import type { KeyList } from '../uses/key-list.ts';
-import { isInComment } from './find-user.ts';
-import { nameAt } from './places.ts';
+import type { Span } from './layers.ts';
 
-/** `at` is the position of a copy. */
-export function takesOther(text: string, at: number, list: KeyList | undefined): boolean {
-  if (list === undefined || isInComment(text, at)) return false;
-  return list.variable === undefined || nameAt(text, at) === list.variable;
+/** Where a list takes its first key from Rollcall, and what must surround that key. */
+export interface Opening extends Span {
+  readonly open: string;
+  readonly close: string;
 }
 
 /** `lead` is the line before the first key. Returns `undefined` if a second key would break that line. */
@@ -16,13 +15,26 @@ export function separatorAfter(lead: string, list: KeyList | undefined): string 
   return quote && (list?.format === 'json' ? `${quote},${quote}` : ' ');
 }
 
-/** The value of the list's own variable, if the file sets that to nothing. `open` and `close` must surround a key there. */
-export function findEmptyList(
-  text: string,
-  list: KeyList | undefined,
-): { readonly from: number; readonly to: number; readonly open: string; readonly close: string } | undefined {
-  const pattern = `(?<=^[ \\t]*(?:export )?${list?.variable}=)(["']?)(?:\\[\\])?\\1(?=[ \\t]*$|[ \\t]+#)`;
-  const found = list?.variable === undefined ? null : new RegExp(pattern, 'm').exec(text);
-  const [open, close] = list?.format === 'json' ? [`'["`, `"]'`] : ["'", "'"];
-  return found ? { from: found.index, to: found.index + found[0].length, open, close } : undefined;
+/** The quote with which this line begins its value, if any. */
+export function quoteOf(lead: string): string {
+  return /=(["']?)/.exec(lead)?.[1] ?? '';
+}
+
+/** The start of the list's own variable. Its keys stay, and if it has no quotes yet, it gets those of the key. */
+export function findOpening(text: string, { variable, format }: KeyList, keyQuote: string): Opening | undefined {
+  const line = `^(?:\xef\xbb\xbf)?[ \\t]*(export )?${variable}=(["']?)(.*?)\\2(?:[ \\t]+#.*|[ \\t]*)$`;
+  const found = [...text.matchAll(new RegExp(line, 'gmd'))].at(-1);
+  const [, exported, own = '', keys = ''] = found ?? [];
+  const [from = 0, to = 0] = found?.indices?.[3] ?? [];
+  if (found === undefined || /^["']|^null$/.test(keys)) return undefined;
+  const inner = own === '"' ? '\\"' : '"';
+  if (keys === '' || keys === '[]') {
+    // A shell would remove the quotes of JSON.
+    const added = own ? '' : format === 'json' && (keyQuote || exported) ? "'" : keyQuote;
+    const [open, close] = format === 'json' ? [`[${inner}`, `${inner}]`] : ['', ''];
+    return { from, to, open: added + open, close: close + added };
+  }
+  if (format === 'json')
+    return /^\[\s*\\?"/.test(keys) ? { from: from + 1, to: from + 1, open: inner, close: `${inner},` } : undefined;
+  return format === 'comma' || own ? { from, to: from, open: '', close: format === 'comma' ? ',' : ' ' } : undefined;
 }

@@ -1,78 +1,52 @@
-/** Finds the places of a secret in a text. */
-import { hash } from 'node:crypto';
-import { rankOf } from '../issuers/field-names.ts';
-import { isWordAt, wordsOfLength } from '../search/words.ts';
-import { findSpelled, type Spelled } from './spelling.ts';
-import type { Value } from './value.ts';
+/** A place is a setting of a managed file that root has approved. The agent writes nowhere else. */
+import type { Copy } from './copies.ts';
 
-/** A value as the file has spelled it. The host forgets old versions, but another tool may write one back. */
-export interface Earlier {
-  readonly bytes: number;
-  readonly digest: string;
-  readonly user: string;
+export interface Place {
+  /** As in `Copy`. A name that the file has twice is two places. */
+  readonly name: string;
+  /** The setting of the user that changes with this password. */
+  readonly user?: string | undefined;
+  /** The characters before and after the value. Absent for the variable of a list. */
+  readonly between?: string | undefined;
 }
 
-export interface Place extends Spelled {
-  readonly value: Value;
+export interface Approval {
+  readonly places: readonly Place[];
+  /** The names of the copies that must keep their value. */
+  readonly skipped: readonly string[];
 }
 
-const DISTINCT_CHARACTERS = 16;
-const LEAD_CHARACTERS = 400;
-/** What stands between a name and its value in env files, YAML, JSON, PHP, XML and command lines. */
-const NAME = /(?<![\w.-])([\w.-]+)(?:["']\s+value=|=["']?\$\{\w+:?-)?[\s"'\\[\]=:,>]*$/;
-
-export function digestOf(spelled: string): string {
-  return hash('sha256', spelled);
+export interface Located {
+  /** The copies that may change. */
+  readonly copies: readonly Copy[];
+  /** The names with fewer copies than places, and those with more. */
+  readonly lost: readonly string[];
+  readonly ambiguous: readonly string[];
 }
 
-/** Whether the secret cannot be in a file by chance, as the password `wordpress` is. */
-export function isDistinct({ secret, user, rest = [] }: Value, characters: number = DISTINCT_CHARACTERS): boolean {
-  return secret.length >= characters && secret !== user && !rest.includes(secret);
+export function placeOf({ name, userSetting, isList, layer: { text }, from, to }: Copy): Place {
+  const between = [text[from - 1], text[to]].map((one = ' ') => (/[!-~]/.test(one) ? one : ' ')).join('');
+  return { name, user: userSetting, between: isList ? undefined : between };
 }
 
-/** In the order of the text. */
-export function findPlaces(text: string, values: readonly Value[], earlier: readonly Earlier[]): Place[] {
-  const bytes = Buffer.from(`\n${text}\n`, 'latin1');
-  const known = values.flatMap((value) => findSpelled(text, value.secret).map((found) => ({ ...found, value })));
-  const places: Place[] = [];
-  for (const place of [...known, ...findEarlier(bytes, earlier)].sort((a, b) => a.from - b.from || b.to - a.to)) {
-    const isWord = place.from >= (places.at(-1)?.to ?? 0) && isWordAt(bytes, place.from + 1, place.to - place.from);
-    if (isWord && (isDistinct(place.value) || isPassword(text, place))) places.push(place);
-  }
-  return places;
-}
-
-function* findEarlier(bytes: Buffer, earlier: readonly Earlier[]): Generator<Place> {
-  for (const [length, alike] of Map.groupBy(earlier, (one) => one.bytes)) {
-    const users = new Map(alike.map(({ digest, user }) => [digest, user]));
-    for (const word of wordsOfLength(bytes, length)) {
-      const [secret, from] = [word.toString('latin1'), word.byteOffset - bytes.byteOffset - 1];
-      const user = users.get(digestOf(secret));
-      if (user !== undefined) yield { from, to: from + length, escapes: {}, value: { secret, user } };
-    }
-  }
-}
-
-/** Whether the syntax shows that the place is a whole password. */
-function isPassword(text: string, { from, to, value }: Place): boolean {
-  const [name, lead] = [nameAt(text, from), leadOf(text, from)];
-  const isNamed = /^-[pa]$/.test(name) || (/\W$/.test(lead) && rankOf(name.replace(/^-+/, ''), value.secret) >= 0);
-  const isInUrl = /:\/\/[^\s:/@]*:$/.test(lead) && text[to] === '@';
-  const followsUser = value.user !== '' && lead.endsWith(`${value.user}:`);
-  return (isNamed || isInUrl || followsUser) && /^[\s\0"'@;,&<})]?$/.test(text.charAt(to));
-}
-
-/** What the line has before this position. */
-export function leadOf(text: string, at: number): string {
-  return (
-    text
-      .slice(Math.max(0, at - LEAD_CHARACTERS), at)
-      .split(/[\r\n]/)
-      .at(-1) ?? ''
-  );
-}
-
-/** The setting or option whose value begins here. */
-export function nameAt(text: string, at: number): string {
-  return NAME.exec(leadOf(text, at))?.[1] ?? '';
+/**
+ * `isKnown`: the file has had this value. Any other value is only the hub's word, which could include the text around the
+ * secret, so it must also stand between the approved characters.
+ */
+export function locate(found: readonly Copy[], places: readonly Place[], isKnown: (copy: Copy) => boolean): Located {
+  const groups = [...Map.groupBy(places, ({ name }) => name)].map(([name, same]) => {
+    const fits = (copy: Copy): boolean =>
+      (!copy.opening && isKnown(copy)) || same.some(({ between }) => between === placeOf(copy).between);
+    const copies = found
+      .filter((copy) => copy.name === name && fits(copy))
+      .map((copy) => (same.some(({ user }) => user === copy.userSetting) ? copy : { ...copy, user: undefined }));
+    return { name, copies, surplus: copies.length - same.length };
+  });
+  // No program depends on a comment.
+  const needed = groups.filter(({ name }) => !name.startsWith('#'));
+  return {
+    copies: groups.flatMap(({ copies, surplus }) => (surplus > 0 ? [] : copies)).sort((a, b) => a.line - b.line),
+    lost: needed.filter(({ surplus }) => surplus < 0).map(({ name }) => name),
+    ambiguous: needed.filter(({ surplus }) => surplus > 0).map(({ name }) => name),
+  };
 }

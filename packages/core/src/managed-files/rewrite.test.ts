@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { encodeCredential } from '../issuers/fields.ts';
 import { parseKeyList } from '../uses/key-list.ts';
-import { findCopies, rewrite } from './rewrite.ts';
+import { findCopies } from './copies.ts';
+import { rewrite as rewriteCopies } from './rewrite.ts';
 import type { Sought } from './slots.ts';
 import { type Value, valueIn } from './value.ts';
 
@@ -12,6 +13,9 @@ const [app, appB] = [
   { secret: NEW, user: 'app_b' },
 ];
 const base64 = (text: string) => Buffer.from(text).toString('base64');
+
+const rewrite = (content: Buffer, sought: Sought, next: Value, other?: Value) =>
+  rewriteCopies(content, findCopies(content, sought), sought, next, other);
 
 function replace(text: string, from: Value, to: Value, more: Partial<Sought> = {}, other?: Value): string {
   return rewrite(Buffer.from(text), { values: [from], path: '/etc/app', ...more }, to, other).toString();
@@ -148,10 +152,14 @@ describe('a token', () => {
     `Environment="A=pa$s'w/rd%%&0123456789ü"`,
   ])('gets its spelling back after a rollback: %s', (text) => {
     const copies = findCopies(Buffer.from(text), { values: [odd] });
-    const [escapes, earlier] = [copies.map((copy) => copy.escapes), copies.flatMap(({ words }) => words)];
+    const [escapes, earlier] = [copies.map((copy) => copy.escapes), copies.flatMap(({ digests }) => digests)];
     const rotated = replace(text, odd, token(NEW));
     expect(rotated).toBe(text.replace(/pa.*(?:ü|%BC)/, NEW));
-    expect(replace(rotated, token(NEW), odd, { escapes, earlier })).toBe(text);
+    const now = findCopies(Buffer.from(rotated), { values: [token(NEW)] }).map((copy) => ({
+      ...copy,
+      escapes: escapes[0] ?? {},
+    }));
+    expect(rewriteCopies(Buffer.from(rotated), now, { earlier, path: '/etc/app' }, odd).toString()).toBe(text);
   });
 
   it.each([
@@ -179,7 +187,7 @@ describe('a token', () => {
 
   it('is recognized by its digest after the host has forgotten it', () => {
     const text = `DB_USER=app\nDB_PASSWORD=${OLD}\n`;
-    const earlier = findCopies(Buffer.from(text), { values: [app] }).flatMap(({ words }) => words);
+    const earlier = findCopies(Buffer.from(text), { values: [app] }).flatMap(({ digests }) => digests);
     expect(replace(text, appB, appB)).toBe(text);
     expect(replace(text, appB, appB, { earlier })).toBe(`DB_USER=app_b\nDB_PASSWORD=${NEW}\n`);
   });

@@ -1,109 +1,86 @@
-/** Reads where a text has a secret, and puts another version there. Every other byte stays. */
+/** Puts another version in place of the copies that the caller has chosen. Every other byte stays. */
 import { RollcallError } from '../errors.ts';
+import type { Copy } from './copies.ts';
 import { findHarm } from './find-harm.ts';
-import { isInComment } from './find-user.ts';
-import { findEmptyList, separatorAfter, takesOther } from './key-lists.ts';
-import { editLayers, lineAt } from './layers.ts';
-import { digestOf, type Earlier, leadOf } from './places.ts';
-import { findSlots, type Slot, type Sought } from './slots.ts';
+import { digestOf, leadOf } from './find-words.ts';
+import { quoteOf, separatorAfter } from './key-lists.ts';
+import { applyEdits, type Edit } from './layers.ts';
+import type { Sought } from './slots.ts';
 import { type Escapes, spell } from './spelling.ts';
 import type { Value } from './value.ts';
 
-export interface Copy {
-  readonly line: number;
-  readonly userLine: number | undefined;
-  readonly isComment: boolean;
-  readonly escapes: Escapes;
-  /** Several if it is a list of keys. */
-  readonly words: readonly Earlier[];
-  /** The other version of a key goes here. */
-  readonly takesOther: boolean;
-}
-
-interface Edit {
-  readonly from: number;
-  readonly to: number;
-  readonly text: string;
-}
-
-/** Throws `managed_file_unsupported`, as do the other functions. */
-export function findCopies(content: Uint8Array, sought: Sought): Copy[] {
-  const copies: Copy[] = [];
-  editLayers(content, (text, inBase64) => {
-    for (const { from, user, escapes, places } of findSlots(text, sought)) {
-      copies.push({
-        line: inBase64 ?? lineAt(text, from),
-        userLine: user && (inBase64 ?? lineAt(text, user.from)),
-        isComment: isInComment(text, from),
-        escapes,
-        words: places.map((one) => ({
-          bytes: one.to - one.from,
-          digest: digestOf(text.slice(one.from, one.to)),
-          user: one.value.user,
-        })),
-        takesOther: takesOther(text, from, sought.list),
-      });
-    }
-    return text;
-  });
-  const known = sought.escapes?.length === copies.length ? sought.escapes : [];
-  return copies.map((copy, at) => ({ ...copy, escapes: { ...known[at], ...copy.escapes } }));
-}
+/** The length of the text that follows, as PHP's `serialize` and the log of Redis write it. */
+const LENGTH_BEFORE = /(?:\bs:\d+:\\?"[^"]*|\n\$\d+\r\n.*)$/;
 
 /** Puts this text in place of each copy, and checks nothing. */
-export function mask(content: Uint8Array, sought: Sought, standIn: string): Buffer {
-  return editLayers(content, (text) =>
-    applyEdits(
-      text,
-      findSlots(text, sought).map((slot) => ({ ...slot, text: standIn })),
-    ),
+export function mask(content: Uint8Array, copies: readonly Copy[], standIn: string): Buffer {
+  return applyEdits(
+    content,
+    copies.map((copy) => editOf(copy, standIn)),
   );
 }
 
-/** `other` is the second key of a list. */
-export function rewrite(content: Uint8Array, sought: Sought, next: Value, other?: Value): Buffer {
-  const { list, earlier = [] } = sought;
-  const copies = findCopies(content, sought);
-  const digests = new Set([...earlier, ...copies.flatMap(({ words }) => words)].map(({ digest }) => digest));
-  return editLayers(content, (text, inBase64) => {
-    const path = inBase64 === undefined ? sought.path : undefined;
-    const slots = findSlots(text, sought);
-    const refuse = (at: number, reason: string): never => {
-      throw new RollcallError('managed_file_unsupported', { cause: `line ${inBase64 ?? lineAt(text, at)}: ${reason}` });
-    };
-    const write = (value: string, at: number, escapes: Escapes, lead = leadOf(text, at)): string =>
-      spell(value, {
-        escapes,
-        lead,
-        path,
-        hadIt: (word) => digests.has(digestOf(word)) || text.startsWith(word, at),
-      }) ?? refuse(at, 'the value has a character that may need an escape');
-
-    const edit = (slot: Slot, copy: Copy): Edit[] => {
-      const { from, to, user } = slot;
-      const harm = copy.isComment ? undefined : findHarm(text, slot, slots, next);
-      if (harm !== undefined) refuse(from, harm);
-      const keys = !copy.takesOther || !other ? [next] : list?.variable ? [other] : [next, other];
-      const separator = keys.length === 1 ? '' : separatorAfter(leadOf(text, from), list);
-      const words = keys.map(({ secret }) => write(secret, from, copy.escapes));
-      return [
-        { from, to, text: words.join(separator ?? refuse(from, 'the key is not written as a list in quotes')) },
-        ...(user ? [{ ...user, text: write(next.user, user.from, user.escapes) }] : []),
-      ];
-    };
-    const edits = slots.flatMap((slot) => edit(slot, copies.shift() as Copy));
-    const empty = findEmptyList(text, list);
-    if (empty && other) {
-      const key = write(other.secret, empty.from, {}, leadOf(text, empty.from) + empty.open);
-      edits.push({ ...empty, text: empty.open + key + empty.close });
-    }
-    return applyEdits(text, edits);
-  });
+/** What no rewrite of these copies may change. */
+export function outsideOf(content: Uint8Array, copies: readonly Copy[]): Buffer {
+  const users = copies.flatMap(({ layer, user }) => (user ? { ...user, layer, text: '\0' } : []));
+  return applyEdits(content, [...copies.map((copy) => editOf(copy, '\0')), ...users]);
 }
 
-/** Two passwords can share a user. */
-function applyEdits(text: string, edits: readonly Edit[]): string {
-  return [...new Map(edits.map((edit) => [edit.from, edit])).values()]
-    .sort((a, b) => b.from - a.from)
-    .reduce((whole, edit) => whole.slice(0, edit.from) + edit.text + whole.slice(edit.to), text);
+/** `other` is the second key of a list. Throws `managed_file_unsupported`. */
+export function rewrite(
+  content: Uint8Array,
+  copies: readonly Copy[],
+  { list, earlier = [], path }: Omit<Sought, 'values'>,
+  next: Value,
+  other?: Value,
+): Buffer {
+  const had = new Set([...earlier, ...copies.flatMap(({ digests }) => digests)].map(({ digest }) => digest));
+  const edit = (copy: Copy): Edit[] => {
+    const { layer, from, to, user, isComment } = copy;
+    const refuse = (reason: string): never => {
+      throw new RollcallError('managed_file_unsupported', { cause: `line ${copy.line}: ${reason}` });
+    };
+    const write = (value: string, escapes: Escapes, lead: string): string =>
+      spell(value, { escapes, lead, path: syntaxOf(copy, path), hadIt: (word) => had.has(digestOf(word)) }) ??
+      refuse('the value has a character that may need an escape');
+
+    const beside = copies.filter((one) => one.layer === layer);
+    const harm = isComment ? undefined : findHarm(layer.text, copy, beside, next);
+    if (harm !== undefined) refuse(harm);
+    const keys = !other || isComment || !list ? [next] : copy.isList ? [other] : list.variable ? [next] : [next, other];
+    const separator = keys.length === 1 ? '' : separatorAfter(leadOfCopy(copy), list);
+    const text = keys
+      .map(({ secret }) => write(secret, escapesOf(copy, beside), leadOfCopy(copy)))
+      .join(separator ?? refuse('the key is not written as a list in quotes'));
+    if (text.length !== to - from && LENGTH_BEFORE.test(layer.text.slice(Math.max(0, from - 400), from)))
+      refuse('the file also stores the length of the value');
+    if (user === undefined || layer.text.slice(user.from, user.to) === next.user) return [editOf(copy, text)];
+    return [
+      editOf(copy, text),
+      { ...user, layer, text: write(next.user, user.escapes, leadOf(layer.text, user.from)) },
+    ];
+  };
+  return applyEdits(content, copies.filter(({ opening }) => other ?? !opening).flatMap(edit));
+}
+
+function editOf({ layer, from, to, opening }: Copy, text: string): Edit {
+  return { layer, from, to, text: opening ? opening.open + text + opening.close : text };
+}
+
+function leadOfCopy({ layer, from, opening }: Copy): string {
+  return leadOf(layer.text, from) + (opening?.open ?? '');
+}
+
+/** A key moves into the list with the spelling that it had within the same quotes. */
+function escapesOf(copy: Copy, beside: readonly Copy[]): Escapes {
+  const isAlike = (key: Copy): boolean =>
+    !key.isList && !key.isComment && quoteOf(leadOfCopy(key)) === quoteOf(leadOfCopy(copy));
+  return copy.isList ? { ...beside.find(isAlike)?.escapes, ...copy.escapes } : copy.escapes;
+}
+
+/** The `path` for `spell`. Base64 may contain JSON or a script, so only a bare credential there can have any character. */
+function syntaxOf({ layer: { text, within }, from, to, user }: Copy, path: string | undefined): string | undefined {
+  if (within === undefined) return path;
+  const isFirst = /^(?:[\w.@-]*:)?$/.test(text.slice(0, from)) || (user?.from === 0 && user.to === from - 1);
+  return isFirst && /^:?\s*$/.test(text.slice(to)) ? undefined : '';
 }

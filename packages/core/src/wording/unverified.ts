@@ -137,6 +137,10 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'The agent hands the token to a command, and cannot read it back.',
     'Set `store_read_command`, and run `rollcall agent reload` on the host. Or check the store yourself.',
   ],
+  file_copy_undecided: [
+    'A managed file has a copy that will keep the old version: {place}.',
+    'On the host, repeat `rollcall service connect` with --place NAME to keep that copy up to date, or with --skip NAME to leave it.',
+  ],
   file_reverted: [
     'Another tool has written an old version back into {place}, and the agent has repaired that.',
     'Make that tool, such as Ansible or Puppet, leave the lines of the secret alone. This ends a day after its last write.',

@@ -2,6 +2,7 @@
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
+import { readApproval } from './approval-line.ts';
 import { type ConfigOf, type Given, readConfig } from './config-file.ts';
 import {
   address,
@@ -200,9 +201,10 @@ function withDropIn(config: AgentConfig, dropIn: ConfigSource): AgentConfig {
     problems.push(`${dropIn.file}: token_files: an agent can have at most ${limits.tokenFilesPerHost}`);
   problems.push(...problemsOfAddedIssuers(config.issuers, issuers).map((problem) => `${dropIn.file}: ${problem}`));
   if (problems.length > 0) throw new RollcallError('config_invalid', { problems });
+  const approval = added.length === 1 && added[0]?.inPlace ? readApproval(dropIn) : undefined;
   return {
     ...config,
-    tokenFiles: [...earlier, ...added],
+    tokenFiles: [...earlier, ...added.map((tokenFile) => (approval ? { ...tokenFile, approval } : tokenFile))],
     ...(issuers && { issuers: [...(config.issuers ?? []), ...issuers] }),
   };
 }

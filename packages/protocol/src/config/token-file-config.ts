@@ -1,5 +1,6 @@
 /** Token file configuration: which secret a file holds, and how to reload the program that reads it. */
 
+import type { Approval } from '@rollcall/core/internal/managed-files';
 import { isServiceIdentity } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type JwtConfig, jwtOf, jwtTable, problemsOfJwt } from './audience-config.ts';
@@ -18,6 +19,8 @@ export interface TokenFileConfig extends JwtConfig {
   readonly path: string;
   /** `path` is a managed file instead: it belongs to a program, and the agent replaces only the secret in it. */
   readonly inPlace?: true;
+  /** Where that file may change. Without it, the agent infers the places. */
+  readonly approval?: Approval;
   readonly store?: StoreConfig;
   /** Restarted when their Kubernetes Secret changes. */
   readonly workloads?: readonly string[];

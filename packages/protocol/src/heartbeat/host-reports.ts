@@ -221,6 +221,8 @@ export const tokenCopy = Type.Object({
   pid: Type.Optional(count(1)),
   /** Only in `hashes`: `bcrypt` or `sha256`. */
   hash: Type.Optional(word()),
+  /** For a file that is no configuration: `database`, `map`, `log`, `cache` or `binary`. */
+  fileKind: Type.Optional(word()),
   /** The copy is the password of a credential with several fields. */
   isLogin: Type.Optional(Type.Boolean()),
   /** Empty if the agent cannot tell. Older agents do not say. */

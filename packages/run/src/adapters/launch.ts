@@ -16,7 +16,7 @@ import { MARK_VARIABLE } from '../credentials/marks.ts';
 import type { RunPlan } from '../plan.ts';
 import type { ProcessTemplate } from './files/process-template.ts';
 import { takeCredential } from './files/take-credential.ts';
-import { attempt, readEarlier, readTokens } from './files/usable-files.ts';
+import { attempt, readSharedFiles, readTokens } from './files/usable-files.ts';
 import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
 import { say, warn } from './system/log.ts';
 
@@ -29,7 +29,7 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const known = plan.secrets.map((secret) => ({
     secret,
     values: readTokens(secret)?.accept.map(({ token }) => valueIn(token)) ?? [],
-    earlier: plan.files && readEarlier(secret),
+    managed: plan.files && readSharedFiles(secret),
   }));
   const files = plan.files?.flatMap((path) => attempt(() => readFileSync(path)) ?? []);
   const credentials = known.map((one) => {

@@ -11,7 +11,7 @@ import { withVersions } from '../credentials/inherited.ts';
 import { type Address, PORT_PLACEHOLDER, type Port, type RunPlan, type Token } from '../plan.ts';
 import { isReplacing, needsWatchdog, programOf, takesTurns, versionClaimsOf } from '../supervisor/describe.ts';
 import { POD_STOP_SIGNALS, PodStop } from '../supervisor/pod-stop.ts';
-import { CANNOT_START, waitLimitMs } from '../supervisor/restart.ts';
+import { CANNOT_START, hasWayBack, waitLimitMs } from '../supervisor/restart.ts';
 import type {
   Answer,
   Exit,
@@ -264,12 +264,15 @@ export class Wrapper {
     await this.#awaitReady(run);
   }
 
-  /** A file that keeps another version fails a switch, and this names it. Any other start takes the file's version. */
+  /**
+   * A file that keeps another version fails a switch that has a way back, and this names it. Any other start takes the
+   * file's version, or the current one if that has ended.
+   */
   async #awaitFiles(credentials: HeldCredential[]): Promise<string | undefined> {
     const found = await Promise.all(credentials.map(async (one, at) => this.#files[at]?.request(one).catch(warnAbout)));
     for (const [at, file] of found.entries()) {
       if (!file) continue;
-      if (this.#state.purpose === 'switch') return file.path;
+      if (this.#state.purpose === 'switch' && hasWayBack(this.#state)) return file.path;
       if (file.holding === undefined) warn('run_file_outdated', file.path);
       else credentials.splice(at, 1, this.#take(at, file.holding))[0]?.claims.close();
       this.#files[at]?.follow(credentials[at]);

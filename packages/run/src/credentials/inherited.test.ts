@@ -1,4 +1,4 @@
-import { valueIn } from '@rollcall/core/internal/managed-files';
+import { conceal, digestOf, type SharedFile, valueIn } from '@rollcall/core/internal/managed-files';
 import { encodeCredential } from '@rollcall/core/issuers';
 import { expect, it } from 'vitest';
 import { environmentOf } from './environment.ts';
@@ -34,4 +34,36 @@ it('overrides no login that the program reads from its file, unless an argument 
 it('replaces a variable whose version is unknown', () => {
   const started = start({ DATABASE_URL: 'postgres://app:ended@primary/shop' }, second, [Buffer.from(AT_REPLICA)]);
   expect(started['DATABASE_URL']).toContain('app_b:second');
+});
+
+const [LONG, NEXT] = ['0a'.repeat(16), '1b'.repeat(16)];
+
+function managedWith(values: string[], places: string[], left: string[] = []): SharedFile {
+  const earlier = values.map((value) => ({ bytes: value.length, digest: digestOf(value), user: '' }));
+  return {
+    path: '/env',
+    places: places.map((name) => ({ name, between: '= ' })),
+    left,
+    salt: 's',
+    earlier: conceal(earlier, 's'),
+  };
+}
+
+function restart(variables: Variables, file: SharedFile): Variables {
+  const kept = withStandIns(variables, [{ values: [valueIn(NEXT)], managed: [file] }]);
+  return withVersions(kept.variables, kept.standIns, [{ token: NEXT }]);
+}
+
+it('leaves the variables that a managed file leaves, and keys that are no place', () => {
+  const same = { SKIPPED: LONG, ENCRYPTION_KEY: LONG };
+  const started = restart({ ...same, SECRET: LONG, PEER: LONG }, managedWith([LONG], ['SECRET'], ['SKIPPED']));
+  expect(started).toEqual({ ...same, SECRET: NEXT, PEER: NEXT });
+});
+
+it('replaces an earlier password at its place, without anything that could confirm a guess', () => {
+  const file = managedWith(['hunter2', LONG], ['URL']);
+  expect(file).toEqual(managedWith(['letmein', LONG], ['URL']));
+  expect(JSON.stringify(file)).not.toContain(digestOf(LONG));
+  const started = restart({ URL: 'redis://:hunter2@primary', MAIL_PASSWORD: 'letmein' }, file);
+  expect(started).toEqual({ URL: `redis://:${NEXT}@primary`, MAIL_PASSWORD: 'letmein' });
 });

@@ -2,13 +2,29 @@
  * A unit loads a managed file into variables, and some have the secret under a name that Rollcall does not set. The wrapper
  * keeps those with a stand-in, so that it has no stray copy, and gives each process its own version there.
  */
-import { findCopies, mask, rewrite, type Sought, valueIn } from '@rollcall/core/internal/managed-files';
+import {
+  type Copy,
+  findCopies,
+  isNamedAsKey,
+  mask,
+  namesSetting,
+  recognizeEarlier,
+  rewrite,
+  type SharedFile,
+  type Value,
+  valueIn,
+} from '@rollcall/core/internal/managed-files';
 import { fieldsOf } from '@rollcall/core/issuers';
 import type { StandIn } from '../plan.ts';
 import { type Credential, environmentOf } from './environment.ts';
 import { MARK_VARIABLE } from './marks.ts';
 
 export type Variables = Readonly<Record<string, string | undefined>>;
+
+export interface KnownSecret {
+  readonly values: readonly Value[];
+  readonly managed?: readonly SharedFile[] | undefined;
+}
 
 const SEPARATOR = '\0\n';
 
@@ -18,28 +34,29 @@ const SEPARATOR = '\0\n';
  */
 export function findOmitted(
   credential: Credential,
-  sought: Sought,
+  known: KnownSecret,
   { variables, files, command }: { variables: Variables; files: readonly Buffer[]; command: readonly string[] },
 ): string[] {
   if (fieldsOf(credential.token) === undefined) return [];
   const names = Object.keys(environmentOf([credential], undefined)).filter((name) => name !== MARK_VARIABLE);
-  const hasIt = (text: Buffer): boolean => findCopies(text, sought).length > 0;
+  const hasIt = (text: Buffer): boolean => findCopies(text, known).length > 0;
   // Otherwise an inherited variable has an unknown version, and must not stay.
-  const isSupplied = hasIt(toText(variables)) || (files.some(hasIt) && !names.some((name) => name in variables));
+  const isSupplied =
+    findFollowing(toText(variables), known).length > 0 ||
+    (files.some(hasIt) && !names.some((name) => name in variables));
   const isNeeded = (name: string): boolean => !(name in variables) && command.join().includes(`{rollcall:${name}}`);
   return isSupplied ? names.filter((name) => !isNeeded(name)) : [];
 }
 
-/** `secrets` has the known versions of each secret. */
 export function withStandIns(
   variables: Variables,
-  secrets: readonly Sought[],
+  secrets: readonly KnownSecret[],
 ): { readonly variables: Variables; readonly standIns: StandIn[] } {
   let text = toText(variables);
-  const standIns = secrets.map((sought, at) => {
-    const copies = findCopies(text, sought);
-    const value = { secret: `rollcall0stand0in${at}`, user: copies[0]?.words[0]?.user ?? '' };
-    text = mask(text, sought, value.secret);
+  const standIns = secrets.map((known, at) => {
+    const copies = findFollowing(text, known);
+    const value = { secret: `rollcall0stand0in${at}`, user: copies[0]?.value.user ?? '' };
+    text = mask(text, copies, value.secret);
     return { ...value, escapes: copies.map(({ escapes }) => escapes) };
   });
   return { variables: fromText(text), standIns };
@@ -53,9 +70,27 @@ export function withVersions(
   let text = toText(variables);
   for (const [at, standIn] of standIns.entries()) {
     const { token, only } = credentials[at] as Credential;
-    text = rewrite(text, { values: [standIn], escapes: standIn.escapes }, valueIn(only?.token ?? token));
+    const copies = findCopies(text, { values: [standIn] }).map((copy, index) => ({
+      ...copy,
+      escapes: standIn.escapes[index] ?? {},
+    }));
+    text = rewrite(text, copies, {}, valueIn(only?.token ?? token));
   }
   return fromText(text);
+}
+
+/** A variable keeps its value if a managed file leaves it alone, or if it may be a key that only has the same value. */
+function findFollowing(text: Buffer, { values, managed = [] }: KnownSecret): Copy[] {
+  const earlier = Object.entries(fromText(text)).flatMap(([name, value = '']) =>
+    managed.flatMap((file) => recognizeEarlier(name, value, file)),
+  );
+  const places = managed.flatMap((file) => file.places.map(({ name }) => name));
+  const left = managed.flatMap((file) => file.left);
+  return findCopies(text, { values, earlier }).filter((copy) => {
+    if (managed.length === 0) return true;
+    if (namesSetting(left, copy.setting)) return places.includes(copy.setting) && !left.includes(copy.setting);
+    return namesSetting(places, copy.setting) || !isNamedAsKey(copy);
+  });
 }
 
 function toText(variables: Variables): Buffer {

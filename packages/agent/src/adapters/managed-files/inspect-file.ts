@@ -2,11 +2,9 @@
 import { spawnSync } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { isRollcallError } from '@rollcall/core/errors';
-import type { Copy } from '@rollcall/core/internal/managed-files';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import { readTokens } from '../../listener/acceptance.ts';
-import { listEditions } from '../../managed-files/edit-file.ts';
+import { approvePlaces, type Choices, type Proposal } from '../../managed-files/approve-places.ts';
 import { loadState } from '../../state/load.ts';
 import { resolveDirectory, systemFiles } from '../system/system-files.ts';
 import { withFile } from './with-file.ts';
@@ -30,15 +28,8 @@ export async function readHeldSecrets(stateDir: string): Promise<HeldSecret[]> {
 }
 
 /** Throws what the agent would report, except that a file may have no copy. */
-export function inspectFile(path: string, { assignment }: HeldSecret): Promise<readonly Copy[]> {
-  return withFile(path, async ({ content }) => {
-    const { copies, error } = listEditions(path, content, assignment, { earlier: [], escapes: [] });
-    if (error !== undefined) throw error;
-    return copies;
-  }).catch((error: unknown) => {
-    if (isRollcallError(error, 'managed_file_no_copy')) return [];
-    throw error;
-  });
+export function inspectFile(path: string, { assignment }: HeldSecret, choices: Choices): Promise<Proposal> {
+  return withFile(path, async ({ content }) => approvePlaces(path, content, assignment, choices));
 }
 
 /** `unknown`: the file is in a repository, and git is missing or fails. */

@@ -3,7 +3,7 @@
  * that appears anywhere in the path cannot lead elsewhere.
  */
 import { type BigIntStats, constants } from 'node:fs';
-import { access, type FileHandle, lstat, open, readlink, rename, rm } from 'node:fs/promises';
+import { type FileHandle, lstat, open, readFile, readlink, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -14,6 +14,10 @@ import { type InTurn, takeTurns } from '../../stores/take-turns.ts';
 
 const READ = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const CAUSES: Readonly<Record<string, string>> = {
+  EBUSY: 'it is a mount point; mount its folder instead',
+  EDQUOT: 'its disk quota is full',
+  ENOSPC: 'its disk is full',
+  EPERM: 'it is immutable, or the agent may not replace it or set its owner',
   ELOOP: 'its path has a symbolic link',
   ENOENT: 'it does not exist',
   EROFS: 'its folder is read-only for the agent',
@@ -43,29 +47,47 @@ async function openFile<Result>(path: string, use: (file: OpenFile) => Promise<R
   if (stats.nlink > 1n) throw unusable('it has a second name, which would keep the old version');
   if (stats.size > limits.tokenFileMaxBytes) throw unusable(`it has more than ${limits.tokenFileMaxBytes} bytes`);
   const { buffer, bytesRead } = await file.read(Buffer.alloc(Number(stats.size)));
+  // cron, and patterns such as *.conf, pass over this name.
+  const temporary = `${within}/.${basename(path)}.rollcall`;
+
+  async function withSuccessor<Done>(content: Uint8Array, finish: () => Promise<Done>): Promise<Done> {
+    await rm(temporary, { force: true });
+    try {
+      await writeLike(temporary, content, file, stats);
+      await using control = await open(temporary, READ);
+      // The rest of that process's output would be lost. The control shows whether this file system can tell.
+      if (!isUnwritten(file.fd) && isUnwritten(control.fd)) throw unusable('another process is writing to it');
+      return await finish();
+    } finally {
+      await rm(temporary, { force: true });
+    }
+  }
+
   return await use({
     content: buffer.subarray(0, bytesRead),
     uid: Number(stats.uid),
-    assertReplaceable: () => access(within, constants.W_OK),
-    async replace(content) {
-      // cron, and patterns such as *.conf, pass over this name.
-      const temporary = `${within}/.${basename(path)}.rollcall`;
-      await rm(temporary, { force: true });
-      try {
-        await writeLike(temporary, content, file, stats);
-        await using control = await open(temporary, READ);
-        // The rest of that process's output would be lost. The control shows whether this file system can tell.
-        if (!isUnwritten(file.fd) && isUnwritten(control.fd)) throw unusable('another process is writing to it');
+    // A real rename would restart programs that watch the file, and detach it from containers that mount it.
+    assertReplaceable: (bytes) =>
+      withSuccessor(Buffer.alloc(bytes, '\n'), async () => {
+        if ((await mountOf(file)) !== (await mountOf(folder))) throw unusable('EBUSY');
+        // Linux checks whether the name may go, as for a rename, before it finds that this is no directory.
+        await rmdir(own).catch((error: unknown) => {
+          if (causeOf(error) !== 'ENOTDIR') throw error;
+        });
+      }),
+    replace: (content) =>
+      withSuccessor(content, async () => {
         const now = await lstat(own, { bigint: true });
         if (now.ino !== stats.ino || now.ctimeNs !== stats.ctimeNs || now.size !== stats.size) return false;
         await rename(temporary, own);
         await folder.sync();
         return true;
-      } finally {
-        await rm(temporary, { force: true });
-      }
-    },
+      }),
   });
+}
+
+async function mountOf({ fd }: FileHandle): Promise<string | undefined> {
+  return /^mnt_id:\s*(\d+)/m.exec(await readFile(`/proc/self/fdinfo/${fd}`, 'latin1'))?.[1];
 }
 
 async function writeLike(path: string, content: Uint8Array, model: FileHandle, stats: BigIntStats): Promise<void> {

@@ -1,7 +1,7 @@
 /** The agent's side of run files, and its search for marked processes. */
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
-import type { Earlier } from '@rollcall/core/internal/managed-files';
+import type { SharedFile } from '@rollcall/core/internal/managed-files';
 import { type Claim, GRANTS_TURNS } from '@rollcall/core/internal/run';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { EARLIER_SUFFIX, marksIn, RUN_FILE_SUFFIX, type RunFile } from '@rollcall/run/internal/credentials';
@@ -22,7 +22,7 @@ const tracking = new Map<string, Claims>();
 export function createSystemRuns(scope: () => SearchedPlaces['processes']): Omit<RunPorts, 'clock'> {
   // Each look sets the claims again.
   const setClaims: RunPorts['setClaims'] = (path, claims) => attempt(() => tracking.get(path)?.set(claims));
-  return { prepare, shareEarlier, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
+  return { prepare, shareFiles, revoke, readClaims, setClaims, findMarked: (marks) => findMarked(marks, scope()) };
 }
 
 /** A run file that cannot be read reports that itself. */
@@ -88,12 +88,13 @@ async function prepare(
 }
 
 /** It has the readers of the run file. */
-async function shareEarlier({ path, mode }: TokenFileConfig, record: readonly Earlier[]): Promise<void> {
+async function shareFiles({ path, mode }: TokenFileConfig, files: readonly SharedFile[]): Promise<void> {
+  if (files.length === 0) return rm(path + EARLIER_SUFFIX, { force: true });
   const { uid, gid } = await stat(path + RUN_FILE_SUFFIX);
   const temporary = `${path}${EARLIER_SUFFIX}.tmp`;
   await rm(temporary, { force: true });
   await using file = await open(temporary, 'wx', 0o600);
-  await file.writeFile(JSON.stringify({ record }));
+  await file.writeFile(JSON.stringify({ files }));
   await file.chown(uid, gid);
   await file.chmod(mode);
   await rename(temporary, path + EARLIER_SUFFIX);

@@ -2,8 +2,11 @@
  * Searches this host for copies of tokens: first process environments and arguments, then files. It reads one file at a
  * time and sleeps half of the time. It blocks its thread, so `search-main.ts` runs it in a separate process.
  */
+import { closeSync, constants, openSync, readSync } from 'node:fs';
+import { kindOfFile } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { readPieces } from '@rollcall/protocol/adapters/search-files';
+import { attempt } from '@rollcall/run/internal/run-files';
 import type { Coverage } from '../../scan/coverage.ts';
 import { createFindings, type Findings } from '../../scan/findings.ts';
 import { createHashSearch, type HashSearch } from '../../scan/hashes.ts';
@@ -66,7 +69,7 @@ interface Source {
   readonly listedPath?: string;
   readonly linkedDirectory?: string | undefined;
   /** Called only if a token was found. */
-  readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports'>;
+  readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>;
 }
 
 function* listSources(places: SearchedPlaces, coverage: Coverage): Generator<Source, void> {
@@ -79,7 +82,12 @@ function* listSources(places: SearchedPlaces, coverage: Coverage): Generator<Sou
     readMounts(),
   )) {
     if (kind === 'unread' || kind === 'too_large') coverage.skip(path, kind === 'unread' ? 'unreadable' : kind);
-    yield { files: kind === 'file' ? [rawPath] : [], listedPath, linkedDirectory, describe: () => ({ place: path }) };
+    yield {
+      files: kind === 'file' ? [rawPath] : [],
+      listedPath,
+      linkedDirectory,
+      describe: () => describeFile(path, rawPath),
+    };
   }
 }
 
@@ -91,6 +99,21 @@ function selectProcesses({ processes = 'all' }: SearchedPlaces, coverage: Covera
   const tree = listProcessTree(processes);
   if (tree === undefined) coverage.addGap('process_missing', String(processes));
   return tree ?? [];
+}
+
+function describeFile(place: string, rawPath: string | Buffer): Pick<TokenCopy, 'place' | 'fileKind'> {
+  const fileKind = kindOfFile(place, attempt(() => readStart(rawPath)) ?? Buffer.alloc(0));
+  return { place, ...(fileKind && { fileKind }) };
+}
+
+/** As much as a managed file can have. */
+function readStart(path: string | Buffer): Buffer {
+  const [fd, buffer] = [openSync(path, constants.O_NONBLOCK), Buffer.alloc(limits.tokenFileMaxBytes)];
+  try {
+    return buffer.subarray(0, readSync(fd, buffer));
+  } finally {
+    closeSync(fd);
+  }
 }
 
 function describeProcess(pid: number): Pick<TokenCopy, 'place' | 'pid' | 'ports'> {

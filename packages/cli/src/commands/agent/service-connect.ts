@@ -3,10 +3,11 @@
 import { resolve } from 'node:path';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig, shellWord } from '@rollcall/protocol';
+import { withoutApproval } from '@rollcall/protocol/internal/managed-files';
 import { wrap } from '../../output/page.ts';
 import type { RunOptions } from '../../run/read-options.ts';
 import { type AgentSetup, choiceFlags, readSetup, readStatus } from '../../services/local-agent.ts';
-import { type ManagedFilePlan, manageFile, planManagedFile } from '../../services/managed-files.ts';
+import { assertChoicesUsed, type ManagedFilePlan, manageFile, planManagedFile } from '../../services/managed-files.ts';
 import { readSettingFlags, settingFlags } from '../../services/settings.ts';
 import { connectUnit, isApplied } from '../../units/change-unit.ts';
 import { dropInPathOf, formatSettings } from '../../units/drop-in.ts';
@@ -24,6 +25,8 @@ interface ConnectOptions extends RunOptions {
   readonly yes?: boolean;
   readonly force?: boolean;
   readonly dropOldKey?: boolean;
+  readonly place?: readonly string[];
+  readonly skip?: readonly string[];
 }
 
 const descriptions: Readonly<Record<string, string>> = {
@@ -44,7 +47,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect <unit-or-file...>',
   summary: 'Keep a systemd unit or a file on the current secret',
   details:
-    'An argument with a slash is a file, in which the agent replaces only the secret. A unit gets a drop-in that starts it with `rollcall run`, and restarts. If it does not stay up, the former unit runs again. `rollcall service remove` undoes either.',
+    'An argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit gets a drop-in that starts it with `rollcall run`, and restarts. If it does not stay up, the former unit runs again. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect node-daemon /etc/node.env --listen :8080',
     'rollcall service connect web --hold :8000',
@@ -55,6 +58,8 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   options: [
     ...runFlags,
     ...fileFlags,
+    { flags: '--place <name>', description: 'also keep this copy in a file up to date', repeats: true },
+    { flags: '--skip <name>', description: 'never change this copy in a file', repeats: true },
     { flags: '--force', description: 'also manage a file that git tracks, or replace how it is reloaded' },
     dropOldKeyOption,
     yesOption,
@@ -86,7 +91,7 @@ async function withFiles(
   paths: readonly string[],
   options: ConnectOptions,
 ): Promise<Result> {
-  const { secret: secrets, force, dropOldKey, ...rest } = options;
+  const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
   const settings = readSettingFlags(rest, []);
   if (paths.some(isUnitFile) && settings['reload_command'] === undefined)
     throw usageError(
@@ -94,10 +99,16 @@ async function withFiles(
       "Connect the unit by its name. For a job, you can add --reload-command '/bin/systemctl daemon-reload' instead.",
     );
   const plans: ManagedFilePlan[] = [];
-  for (const path of paths) plans.push(await planManagedFile(context, setup, { path, secrets, force, settings }));
+  for (const path of paths)
+    plans.push(await planManagedFile(context, setup, { path, secrets, force, settings, place, skip }));
+  assertChoicesUsed(options, plans);
+  if (plans.some((plan) => plan.secrets.length === 0))
+    throw usageError('--skip leaves a file without a place', 'Leave that file out.');
   const dropIns = plans.flatMap((plan) => plan.dropIns);
   const formerOf = (path: string) => setup.dropIns.find(({ file }) => file === path);
-  const changes = dropIns.filter(({ path, text }) => formerOf(path)?.text !== text);
+  const changes = dropIns.filter(
+    ({ path, text }) => withoutApproval(formerOf(path)?.text ?? '') !== withoutApproval(text),
+  );
   if (!force && changes.some(({ path }) => readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload))
     throw usageError(
       'the file already reloads or restarts a program, and can have only one such setting',
@@ -109,7 +120,7 @@ async function withFiles(
     await manageFile(context, setup, plan);
     text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
   }
-  return { json: { changed: changes.length > 0, files: plans.map(fileJson) }, text };
+  return { json: { changed: dropIns.length > 0, files: plans.map(fileJson) }, text };
 }
 
 async function withUnit(
@@ -123,7 +134,7 @@ async function withUnit(
   const { id } = unit;
   const plan = await planUnit(context, setup, { unit, paths, options, flags: runVerb.options });
   const restarts = needsRestart(unit.properties);
-  const changed = !(await isApplied(setup, plan, restarts));
+  const changed = plan.files.some(({ dropIns }) => dropIns.length > 0) || !(await isApplied(setup, plan, restarts));
   const json = {
     unit: id,
     name: plan.to.name,
@@ -169,8 +180,8 @@ function formatPlan({ to, commands, grant, files }: UnitPlan): string[] {
   ];
 }
 
-function fileJson({ path, secrets }: ManagedFilePlan): object {
-  return { path, secrets };
+function fileJson({ path, secrets, copies }: ManagedFilePlan): object {
+  return { path, secrets, copies };
 }
 
 function formatUndo(target: string, options: ConnectOptions): string {

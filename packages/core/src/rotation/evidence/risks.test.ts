@@ -37,7 +37,7 @@ it('leaves out only faults, mere warnings and callers of the old version', () =>
       .sort()
       .join(' '),
   ).toBe(
-    'caller_ambiguous caller_not_switched dependents_forgotten file_reverted jwt_key_recent log_malformed log_unreadable login_untested path_mounted ' +
+    'caller_ambiguous caller_not_switched dependents_forgotten file_copy_undecided file_reverted jwt_key_recent log_malformed log_unreadable login_untested path_mounted ' +
       'path_shared period_missed store_excluded store_orphaned token_not_held token_too_long usage_incomplete usage_refused',
   );
 });

@@ -2,12 +2,12 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RollcallError } from '@rollcall/core/errors';
-import { fileIdOf, findCopies, rewrite, valueIn } from '@rollcall/core/internal/managed-files';
+import { fileIdOf, findCopies, locate, rewrite, type SharedFile, valueIn } from '@rollcall/core/internal/managed-files';
 import type { Claim } from '@rollcall/core/internal/run';
 import { holdingOfToken } from '../../credentials/choose-token.ts';
 import type { RunSecret, Token, Tokens } from '../../plan.ts';
 import { type HeldClaims, openClaims, readClaims } from './claim-locks.ts';
-import { attempt, readTokens } from './usable-files.ts';
+import { attempt, readSharedFiles, readTokens } from './usable-files.ts';
 
 export interface Outdated {
   readonly path: string;
@@ -39,9 +39,14 @@ export class ProgramFiles {
     this.#claim();
   }
 
-  /** Throws `run_file_outdated` if a file has another version, and no agent would change that. */
+  /** Throws `run_file_outdated` if a file has another version, and no agent can change that now. */
   assertManaged(token: Token): void {
-    const stuck = this.#listOutdated(token).find(({ path }) => !this.#isManaged(path));
+    // A file that only systemd reads is taken to have the version of the program.
+    const isChanging = this.#running !== undefined && holdingOfToken(this.#running) !== holdingOfToken(token);
+    const unread = readSharedFiles(this.#secret).filter(
+      ({ path }) => isChanging && this.#listPaths().includes(path) && !attempt(() => readFileSync(path)),
+    );
+    const stuck = [...this.#listOutdated(token), ...unread].find(({ path }) => !this.#isManaged(path));
     if (stuck !== undefined) throw new RollcallError('run_file_outdated', { cause: stuck.path });
   }
 
@@ -60,13 +65,17 @@ export class ProgramFiles {
   /** An unmanaged file without any version is there for another secret. */
   #listOutdated(token: Token): Outdated[] {
     const tokens = readTokens(this.#secret);
+    const managed = readSharedFiles(this.#secret);
     return this.#listPaths().flatMap((path) => {
+      const shared = managed.find((file) => file.path === path);
       // Otherwise the program cannot read it either, as when only systemd does.
       const content = attempt(() => readFileSync(path));
-      if (content === undefined || hasToken(content, token, tokens)) return [];
+      if (content === undefined || hasToken(content, token, tokens, shared)) return [];
       const holdings = tokens?.accept.flatMap((one) => [one, ...tokens.accept.map((other) => ({ ...one, other }))]);
-      const found = holdings?.find((one) => hasToken(content, one, tokens));
-      return found !== undefined || this.#isManaged(path) ? { path, holding: found && holdingOfToken(found) } : [];
+      const found = holdings?.find((one) => hasToken(content, one, tokens, shared));
+      return (found ?? shared) !== undefined || this.#isManaged(path)
+        ? { path, holding: found && holdingOfToken(found) }
+        : [];
     });
   }
 
@@ -85,8 +94,10 @@ export class ProgramFiles {
   }
 }
 
-function hasToken(content: Buffer, { token, other }: Token, tokens: Tokens | undefined): boolean {
+function hasToken(content: Buffer, { token, other }: Token, tokens: Tokens | undefined, shared?: SharedFile): boolean {
   const sought = { values: (tokens?.accept ?? [{ token }]).map((one) => valueIn(one.token)), list: tokens?.list };
-  const wanted = attempt(() => rewrite(content, sought, valueIn(token), other && valueIn(other.token)));
-  return wanted?.equals(content) === true && findCopies(content, sought).length > 0;
+  const found = attempt(() => findCopies(content, sought)) ?? [];
+  const copies = shared ? locate(found, shared.places, () => true).copies : found.filter(({ opening }) => !opening);
+  const wanted = attempt(() => rewrite(content, copies, sought, valueIn(token), other && valueIn(other.token)));
+  return wanted?.equals(content) === true && copies.some(({ opening }) => !opening);
 }

@@ -1,7 +1,7 @@
 /** Reads token files as the user of `rollcall run`, without the agent. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { RollcallError } from '@rollcall/core/errors';
-import type { Earlier } from '@rollcall/core/internal/managed-files';
+import type { SharedFile } from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { tokensOfMount } from '../../credentials/mounted-tokens.ts';
 import { EARLIER_SUFFIX, RUN_FILE_SUFFIX, type RunFile, type RunSecret, type Tokens } from '../../plan.ts';
@@ -48,8 +48,11 @@ export function readTokens({
   return tokens.secret === secret ? tokens : { accept: [], disabled: [] };
 }
 
-export function readEarlier({ path }: RunSecret): readonly Earlier[] | undefined {
-  return attempt(() => (JSON.parse(readFileSync(path + EARLIER_SUFFIX, 'utf8')) as { record: Earlier[] }).record);
+/** The managed files of the secret. An agent of 0.5.0 names none. */
+export function readSharedFiles({ path }: RunSecret): readonly SharedFile[] {
+  return (
+    attempt(() => (JSON.parse(readFileSync(path + EARLIER_SUFFIX, 'utf8')) as { files?: SharedFile[] }).files) ?? []
+  );
 }
 
 export function attempt<T>(act: () => T): T | undefined {

@@ -1,0 +1,73 @@
+/** Chooses the places of a file when root connects it. */
+import { isRollcallError } from '@rollcall/core/errors';
+import { type Approval, type Copy, findCopies, findDoubt, placeOf } from '@rollcall/core/internal/managed-files';
+import type { Assignment } from '@rollcall/core/seal';
+import { listEditions } from './edit-file.ts';
+import { valuesOf } from './find-places.ts';
+
+export interface Choices {
+  /** The names from --place and --skip. */
+  readonly place?: readonly string[] | undefined;
+  readonly skip?: readonly string[] | undefined;
+  /** From an earlier command. It counts for the other names. */
+  readonly former?: Approval | undefined;
+  /** The other files of the same program. */
+  readonly beside?: readonly Uint8Array[] | undefined;
+}
+
+export interface JudgedCopy extends Copy {
+  readonly verdict: 'place' | 'skipped' | 'undecided';
+  readonly doubt: string | undefined;
+}
+
+export interface Proposal {
+  readonly copies: readonly JudgedCopy[];
+  readonly approval: Approval;
+}
+
+/** Throws what the agent would report, except that the file may have no place. */
+export function approvePlaces(
+  path: string,
+  content: Uint8Array,
+  held: Assignment,
+  { place = [], skip = [], former, beside = [] }: Choices,
+): Proposal {
+  const values = valuesOf(held);
+  const sought = { values: [...values.values()], list: held.list };
+  const accepted = findCopies(content, { ...sought, values: held.accept.flatMap(({ version }) => values.get(version) ?? []) });
+  // A disabled key in a list stays there, so it is no part of the place.
+  const found = findCopies(content, sought).map(
+    (copy) => accepted.find(({ name, line }) => copy.words.length > 1 && name === copy.name && line === copy.line) ?? copy,
+  );
+  const skipped = [
+    ...new Set([
+      ...(former?.skipped.filter((name) => !place.includes(name)) ?? []),
+      ...found.map(({ name }) => name).filter((name) => skip.includes(name)),
+    ]),
+  ];
+  const rest = [...found, ...beside.flatMap((other) => findCopies(other, sought))].filter(
+    ({ name }) => ![...skipped, ...skip].includes(name),
+  );
+  const copies = found.map((copy): JudgedCopy => {
+    const same = found.filter(({ name }) => name === copy.name);
+    const [doubt] = same.flatMap((one) => findDoubt(one, rest, held.isKey) ?? []);
+    const wasApproved = (former?.places.filter(({ name }) => name === copy.name).length ?? 0) >= same.length;
+    const isPlace = doubt === undefined || wasApproved || place.includes(copy.name);
+    return { ...copy, doubt, verdict: skipped.includes(copy.name) ? 'skipped' : isPlace ? 'place' : 'undecided' };
+  });
+  // Sorted, so that moved lines are no reason to restart a unit.
+  const approval = {
+    places: copies
+      .filter(({ verdict }) => verdict === 'place')
+      .map(placeOf)
+      .sort((a, b) => a.name.localeCompare(b.name, 'en')),
+    skipped,
+  };
+  try {
+    const { error } = listEditions(path, content, held, { earlier: [], escapes: [] }, approval);
+    if (error !== undefined) throw error;
+  } catch (error) {
+    if (!isRollcallError(error, 'managed_file_no_copy')) throw error;
+  }
+  return { copies, approval };
+}

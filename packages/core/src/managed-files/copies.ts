@@ -1,0 +1,73 @@
+/** Lists and names the copies of a secret in a text. */
+import { isInComment } from './find-user.ts';
+import { digestOf, type Earlier, leadOf } from './find-words.ts';
+import { findOpening, type Opening, quoteOf } from './key-lists.ts';
+import { decodeOuter, type Layer, lineAt, listInner } from './layers.ts';
+import { sectionsAt, settingAt } from './names.ts';
+import { findSlots, type Slot, type Sought } from './slots.ts';
+
+export interface Copy extends Slot {
+  readonly layer: Layer;
+  readonly setting: string;
+  /** The setting with its sections, such as `client.password`. In a comment, it begins with `#`. */
+  readonly name: string;
+  /** The name and the last quote before the value. An escape holds only while both stay. */
+  readonly context: string;
+  readonly line: number;
+  readonly userSetting: string | undefined;
+  readonly userLine: number | undefined;
+  readonly isComment: boolean;
+  /** Several if it is a list of keys. */
+  readonly digests: readonly Earlier[];
+  /** It is in the variable that has only the other keys of a list. */
+  readonly isList: boolean;
+  /** That variable has no version of the secret yet. */
+  readonly opening?: Opening;
+}
+
+/** Throws `managed_file_unsupported`. */
+export function findCopies(content: Uint8Array, sought: Sought): Copy[] {
+  const outer = { text: decodeOuter(content) };
+  const copiesIn = (layer: Layer): Copy[] =>
+    findSlots(layer.text, sought).map((slot) => describe(outer.text, layer, slot, sought));
+  const plain = copiesIn(outer);
+  const taken = plain.flatMap((copy) => [copy, ...(copy.user ? [copy.user] : [])]);
+  // A value may itself look like base64.
+  const inner = listInner(outer.text).filter(({ within }) =>
+    taken.every(({ from, to }) => to <= within.from || from >= within.to),
+  );
+  const copies = [...plain, ...inner.flatMap(copiesIn)];
+
+  const key = plain.find(({ isComment }) => !isComment);
+  if (key === undefined || sought.list?.variable === undefined || copies.some(({ isList }) => isList)) return copies;
+  const opening = findOpening(outer.text, sought.list, quoteOf(leadOf(outer.text, key.from)));
+  if (opening === undefined) return copies;
+  const slot = { from: opening.from, to: opening.to, value: key.value, escapes: {}, words: [], user: undefined };
+  return [...copies, { ...describe(outer.text, outer, slot, sought), opening }];
+}
+
+function describe(outer: string, layer: Layer, slot: Slot, { list }: Sought): Copy {
+  const [{ text, within }, { from, user }] = [layer, slot];
+  // In USER:PASSWORD, the user changes too.
+  const own = settingAt(text, user?.to === from - 1 ? user.from : from);
+  const setting = within ? `${settingAt(outer, within.from)}.${own}`.replace(/\.value$/, '') : own;
+  const isComment = isInComment(text, from) || isInComment(outer, within?.from ?? from);
+  const name = (isComment ? '#' : '') + [...sectionsAt(outer, within?.from ?? from), setting].join('.');
+  return {
+    ...slot,
+    layer,
+    setting,
+    name,
+    context: name + (leadOf(text, from).match(/["']/g)?.at(-1) ?? ''),
+    line: lineAt(outer, within?.from ?? from),
+    userSetting: user && settingAt(text, user.from),
+    userLine: user && lineAt(outer, within?.from ?? user.from),
+    isComment,
+    digests: slot.words.map((word) => ({
+      bytes: word.to - word.from,
+      digest: digestOf(text.slice(word.from, word.to)),
+      user: word.value.user,
+    })),
+    isList: !isComment && own === list?.variable,
+  };
+}

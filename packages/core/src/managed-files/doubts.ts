@@ -1,0 +1,40 @@
+/** Which copies become places only if a person names them. */
+import type { Copy } from './copies.ts';
+import { isDistinct, isPassword, leadOf } from './find-words.ts';
+
+const OF_KEY = /key|secret|salt|pepper|crypt|cipher|sign|hmac|passphrase|seed/i;
+const OF_CREDENTIAL = /(?:secret.?)?(?:api|access|client|auth).?(?:key|secret)|keycloak|secrets\./gi;
+/** An option with a user and password, or a whole line of .pgpass or base64. */
+const BEFORE_LOGIN = /(?:\s-u|--user)[\s="']*[^\s:]+:$|^(?:[^\s:]+:)+$/;
+
+/** Returns the reason. `all` are the copies of the same program. `isKnown`: the agent has written this value. */
+export function findDoubt(copy: Copy, all: readonly Copy[], isKey = false, isKnown = false): string | undefined {
+  if (copy.isList) return undefined;
+  if (mayBeWord(copy)) return 'it may be an ordinary word';
+  const others = all.filter(
+    ({ name, isComment, isList }) => !isComment && !isList && name !== copy.name.replace(/^#/, ''),
+  );
+  if (others.length > 0 && (isKey || isNamedAsKey(copy))) return 'it may have another purpose';
+  const differs = others.some(({ value }) => value.secret !== copy.value.secret);
+  return differs && !isKnown && !isNamedAsCredential(copy) ? 'it has another version' : undefined;
+}
+
+/** Data may depend on a key, so overwriting one by mistake cannot be undone. */
+export function isNamedAsKey({ name }: Copy): boolean {
+  return OF_KEY.test(name.replaceAll(OF_CREDENTIAL, ''));
+}
+
+export function isNamedAsCredential(copy: Copy): boolean {
+  return isPassword(copy.layer.text, copy) || /auth(?:orization)?$/i.test(copy.setting);
+}
+
+/** `mkdir -p shop` and `chown shop:shop` have the syntax of a login. */
+function mayBeWord({ value, layer: { text }, from, to }: Copy): boolean {
+  if (isDistinct(value)) return false;
+  const lead = leadOf(text, from);
+  const isPair = value.user !== '' && lead.endsWith(`${value.user}:`) && text[to] !== '@' && !BEFORE_LOGIN.test(lead);
+  return (
+    isPair ||
+    (/\s-[pa]\s+["']?$/.test(lead) && !/\b(?:redis-cli|valkey-cli|sshpass|mongo\w*|login) [^;|&]*$/.test(lead))
+  );
+}

@@ -1,0 +1,2 @@
+/** How `rollcall service connect` records the places of a managed file. */
+export { withApproval, withoutApproval } from '../config/approval-line.ts';
