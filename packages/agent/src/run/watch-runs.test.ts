@@ -1,5 +1,6 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { type Claim, readAgentAnswer, toProgramClaims, type WrappedProgram } from '@rollcall/core/internal/run';
+import { fileIdOf } from '@rollcall/core/internal/managed-files';
 import { FakeClock } from '@rollcall/core/testing';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
@@ -11,14 +12,14 @@ const web = { id: 7, service: 'web', budget: '1', handover: 'holds', state: 'up'
 const stopped = toProgramClaims({ ...web, state: 'stopped' });
 
 /** A daemon with two secrets. */
-async function watchDaemon() {
+async function watchDaemon(...managed: { name: string }[]) {
   const clock = new FakeClock(0);
   const configs = ['api', 'db'].map((name) => ({ name, secret: name, path: name, run: 'environment' }));
   const written = { state: 'reloaded', version: 1, revision: 1 };
   const ofWrapper = new Map(configs.map(({ path }) => [path, toProgramClaims(web)]));
   const ofAgent = new Map<string, readonly Claim[]>();
   const nothing = async () => undefined;
-  const files = { states: () => configs.map((one) => ({ ...one, ...written })), reports: plainReport(), run: nothing };
+  const files = { states: (name?: string) => [...configs, ...managed].filter((one) => one.name === (name ?? one.name)).map((one) => ({ ...one, ...written })), reports: plainReport(), run: nothing };
   const ports = {
     clock,
     prepare: nothing,
@@ -27,7 +28,7 @@ async function watchDaemon() {
     setClaims: (path: string, claims: readonly Claim[]) => void ofAgent.set(path, claims),
     findMarked: async () => [],
   };
-  const runs = withRuns(ports, files as unknown as TokenFiles, configs as TokenFileConfig[], new Map());
+  const runs = withRuns(ports, files as unknown as TokenFiles, [...configs, ...managed] as TokenFileConfig[], new Map());
   const stopping = new AbortController();
   const running = runs.run(stopping.signal);
   onTestFinished(() => {
@@ -38,6 +39,8 @@ async function watchDaemon() {
   return {
     written,
     ofWrapper,
+    ofAgent,
+    runs,
     mayExit: () => readAgentAnswer([...ofAgent.values()].flat(), web.id).isNoted,
     look: async () => {
       await clock.advance(250);
@@ -51,6 +54,18 @@ async function watchDaemon() {
     },
   };
 }
+
+it('lets no wrapper stop its program for a file that cannot be written, and names the cause', async () => {
+  const file = { name: 'env', secret: 'api', path: '/env', inPlace: true, isStuck: true, cause: 'its disk is full' };
+  const { ofWrapper, ofAgent, runs, look } = await watchDaemon(file);
+  const isManaged = () => ofAgent.get('api')?.some(({ kind }) => kind === 'manages');
+  ofWrapper.set('api', [{ kind: 'reads', version: 2, id: fileIdOf('/env') }, { kind: 'failed', version: 1, id: 7 }]);
+  await look();
+  expect([isManaged(), runs.states('api')[0]?.cause]).toEqual([false, file.cause]);
+  file.isStuck = false;
+  await look();
+  expect(isManaged()).toBe(true);
+});
 
 it('lets a wrapper exit only after it has seen the stop on the run file of each secret', async () => {
   const { ofWrapper, look, mayExit } = await watchDaemon();
