@@ -34,10 +34,14 @@ export function approvePlaces(
 ): Proposal {
   const values = valuesOf(held);
   const sought = { values: [...values.values()], list: held.list };
-  const accepted = findCopies(content, { ...sought, values: held.accept.flatMap(({ version }) => values.get(version) ?? []) });
+  const accepted = findCopies(content, {
+    ...sought,
+    values: held.accept.flatMap(({ version }) => values.get(version) ?? []),
+  });
   // A disabled key in a list stays there, so it is no part of the place.
   const found = findCopies(content, sought).map(
-    (copy) => accepted.find(({ name, line }) => copy.words.length > 1 && name === copy.name && line === copy.line) ?? copy,
+    (copy) =>
+      accepted.find(({ name, line }) => copy.words.length > 1 && name === copy.name && line === copy.line) ?? copy,
   );
   const skipped = [
     ...new Set([

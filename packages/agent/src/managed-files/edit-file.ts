@@ -15,7 +15,8 @@ import {
 } from '@rollcall/core/internal/managed-files';
 import { holdingOf } from '@rollcall/core/internal/run';
 import type { Assignment } from '@rollcall/core/seal';
-import { type FoundPlaces, findPlaces, type Learned, valuesOf, withEscapes } from './find-places.ts';
+import { type FoundPlaces, findPlaces, valuesOf, withEscapes } from './find-places.ts';
+import type { Learned } from './learned.ts';
 
 export type { Learned };
 

@@ -4,8 +4,6 @@ import {
   type Approval,
   type Copy,
   digestOf,
-  type Earlier,
-  type Escapes,
   findCopies,
   isDistinct,
   isText,
@@ -20,16 +18,7 @@ import type { Assignment } from '@rollcall/core/seal';
 import { createWordSearch, visitLayers } from '@rollcall/core/search';
 import { readTokens } from '../listener/acceptance.ts';
 import { inferPlaces } from './infer-places.ts';
-
-/** What the agent has learned about a file. */
-export interface Learned {
-  readonly earlier: readonly Earlier[];
-  /** For each copy that it has written, like `contexts`, which the records of 0.5.0 lack. */
-  readonly escapes: readonly Escapes[];
-  readonly contexts?: readonly string[] | undefined;
-  /** The places of a file without an approval. */
-  readonly inferred?: readonly Place[] | undefined;
-}
+import type { Learned } from './learned.ts';
 
 export interface FoundPlaces {
   readonly places: readonly Place[];

@@ -7,7 +7,7 @@ import {
   type Place,
   placeOf,
 } from '@rollcall/core/internal/managed-files';
-import type { Learned } from './find-places.ts';
+import type { Learned } from './learned.ts';
 
 const GENERATED = /^rc[a-z]_[\w-]{48,}$/;
 const PATH_OR_ADDRESS = /^\/[a-z]+\/|:\/\//;

@@ -1,6 +1,6 @@
 import { setImmediate as settle } from 'node:timers/promises';
-import { type Claim, readAgentAnswer, toProgramClaims, type WrappedProgram } from '@rollcall/core/internal/run';
 import { fileIdOf } from '@rollcall/core/internal/managed-files';
+import { type Claim, readAgentAnswer, toProgramClaims, type WrappedProgram } from '@rollcall/core/internal/run';
 import { FakeClock } from '@rollcall/core/testing';
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { expect, it, onTestFinished } from 'vitest';
@@ -19,7 +19,12 @@ async function watchDaemon(...managed: { name: string }[]) {
   const ofWrapper = new Map(configs.map(({ path }) => [path, toProgramClaims(web)]));
   const ofAgent = new Map<string, readonly Claim[]>();
   const nothing = async () => undefined;
-  const files = { states: (name?: string) => [...configs, ...managed].filter((one) => one.name === (name ?? one.name)).map((one) => ({ ...one, ...written })), reports: plainReport(), run: nothing };
+  const files = {
+    states: (name?: string) =>
+      [...configs, ...managed].filter((one) => one.name === (name ?? one.name)).map((one) => ({ ...one, ...written })),
+    reports: plainReport(),
+    run: nothing,
+  };
   const ports = {
     clock,
     prepare: nothing,
@@ -28,7 +33,12 @@ async function watchDaemon(...managed: { name: string }[]) {
     setClaims: (path: string, claims: readonly Claim[]) => void ofAgent.set(path, claims),
     findMarked: async () => [],
   };
-  const runs = withRuns(ports, files as unknown as TokenFiles, [...configs, ...managed] as TokenFileConfig[], new Map());
+  const runs = withRuns(
+    ports,
+    files as unknown as TokenFiles,
+    [...configs, ...managed] as TokenFileConfig[],
+    new Map(),
+  );
   const stopping = new AbortController();
   const running = runs.run(stopping.signal);
   onTestFinished(() => {
@@ -59,7 +69,10 @@ it('lets no wrapper stop its program for a file that cannot be written, and name
   const file = { name: 'env', secret: 'api', path: '/env', inPlace: true, isStuck: true, cause: 'its disk is full' };
   const { ofWrapper, ofAgent, runs, look } = await watchDaemon(file);
   const isManaged = () => ofAgent.get('api')?.some(({ kind }) => kind === 'manages');
-  ofWrapper.set('api', [{ kind: 'reads', version: 2, id: fileIdOf('/env') }, { kind: 'failed', version: 1, id: 7 }]);
+  ofWrapper.set('api', [
+    { kind: 'reads', version: 2, id: fileIdOf('/env') },
+    { kind: 'failed', version: 1, id: 7 },
+  ]);
   await look();
   expect([isManaged(), runs.states('api')[0]?.cause]).toEqual([false, file.cause]);
   file.isStuck = false;

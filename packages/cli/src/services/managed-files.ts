@@ -68,7 +68,11 @@ export async function planManagedFile(
   const found = new Map<string, Proposal>();
   for (const one of held) {
     const entry = entriesOf(setup, path).find(({ secret }) => secret === one.secret);
-    const proposal = await inspectFile(path, one, { ...wanted, former: entry?.approval }).catch((error: unknown) => {
+    const proposal = await inspectFile(path, one, {
+      ...wanted,
+      former: entry?.approval,
+      ...(entry && { beside: [] }),
+    }).catch((error: unknown) => {
       throw isRollcallError(error) ? new RollcallError(error.code, { file: path, ...error.details }) : error;
     });
     if (proposal.copies.every(({ isComment }) => isComment)) continue;

@@ -11,6 +11,7 @@ import { argumentsOf, type Rewrite } from './wrap-command.ts';
 
 export interface FoundFile {
   readonly path: string;
+  readonly content: Buffer;
   readonly secrets: readonly string[];
 }
 
@@ -28,11 +29,11 @@ export async function findFiles(
     .map((text) => resolve(directory, text.replace(/^[\w.-]+=/, '')));
   const files = new Map<string, FoundFile>();
   for (const path of [...earlier, ...given, ...unit.environmentFiles, ...named, ...unit.unitFiles]) {
-    const content = Buffer.from(await readIfFile(context, path));
+    const content = await readIfFile(context, path);
     if (![...earlier, ...given, ...unit.environmentFiles].includes(path) && kindOfFile(path, content)) continue;
     const secrets = secretsIn(content, held);
     if (given.includes(path) || (secrets.length > 0 && !path.startsWith(`${home}/tokens/`)))
-      files.set(await context.io.configFiles.realPath(path).catch(() => path), { path, secrets });
+      files.set(await context.io.configFiles.realPath(path).catch(() => path), { path, content, secrets });
   }
   return [...files.values()];
 }

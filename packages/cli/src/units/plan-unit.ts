@@ -17,12 +17,18 @@ import {
 } from '../run/read-options.ts';
 import { assertAssigned, isRegistered, tokenFileNameOf } from '../run/register.ts';
 import { type AgentSetup, choiceFlags, tokenFilesOf } from '../services/local-agent.ts';
-import { type ManagedFilePlan, planManagedFile, readHeldSecrets } from '../services/managed-files.ts';
+import {
+  assertChoicesUsed,
+  type ManagedFilePlan,
+  planManagedFile,
+  readHeldSecrets,
+  type WantedFile,
+} from '../services/managed-files.ts';
 import { usageError } from '../usage-error.ts';
 import { type Context, optionKeyOf, type VerbOptions } from '../verb.ts';
 import { checkRewrite } from './check-rewrite.ts';
 import { type Connection, formatDropIn, readConnections, type UnitRecord } from './drop-in.ts';
-import { type FoundFile, findFiles, findValues, variableFor } from './find-secrets.ts';
+import { findFiles, findValues, variableFor } from './find-secrets.ts';
 import type { KeyOptions } from './guard-keys.ts';
 import { assertWrappable, isJob } from './judge-unit.ts';
 import { planPorts } from './plan-ports.ts';
@@ -33,7 +39,7 @@ import { placeholderOf, rewriteCommand, wrapCommand } from './wrap-command.ts';
 export interface UnitRequest {
   readonly unit: Unit;
   readonly paths: readonly string[];
-  readonly options: RunOptions & KeyOptions & { readonly force?: boolean };
+  readonly options: RunOptions & KeyOptions & Pick<WantedFile, 'force' | 'place' | 'skip'>;
   /** Those that go to `rollcall run`. */
   readonly flags: readonly VerbOptions[];
 }
@@ -74,21 +80,25 @@ export async function planUnit(context: Context, setup: AgentSetup, request: Uni
     found.map(({ path }) => path),
     choiceFlags(request.options),
   );
-  const files: ManagedFilePlan[] = [];
+  const { force, place, skip } = request.options;
+  const plans: ManagedFilePlan[] = [];
   const passed: string[] = [];
   for (const { path, secrets } of found) {
     const isUnitFile = unit.unitFiles.includes(path);
     const file = await planManagedFile(context, setup, {
       path,
       secrets: secrets.length > 0 ? secrets : chosen,
-      force: request.options.force,
+      ...{ force, place, skip },
+      beside: found.flatMap((other) => (other.path === path ? [] : [other.content])),
       ...(isUnitFile && OF_UNIT_FILE),
     });
-    files.push(file);
-    if (!isUnitFile) passed.push(file.path);
+    plans.push(file);
+    if (!isUnitFile && file.secrets.length > 0) passed.push(file.path);
   }
+  assertChoicesUsed(request.options, plans);
+  const files = plans.filter(({ secrets }) => secrets.length > 0);
 
-  const options = withDefaults(request, found);
+  const options = withDefaults(request, files);
   const wanted = readSecrets(options);
   const { moves, ports, to } = await planPorts(context, options, from, others);
   const programs = unit.commands.map((one) => rewriteCommand(unit, one, { moves, ...findValues(unit, wanted, held) }));
@@ -131,8 +141,8 @@ export async function planUnit(context: Context, setup: AgentSetup, request: Uni
 const nameOf = ({ id }: Unit): string => toServiceName(id.replace(/\.service$/, ''));
 
 /** Also applies the checks of `rollcall run`, which would otherwise fail only after the program has stopped. */
-function withDefaults({ unit, options }: UnitRequest, found: readonly FoundFile[]): RunOptions {
-  const secret = options.secret ?? [...new Set(found.flatMap(({ secrets }) => secrets))].sort();
+function withDefaults({ unit, options }: UnitRequest, files: readonly ManagedFilePlan[]): RunOptions {
+  const secret = options.secret ?? [...new Set(files.flatMap(({ secrets }) => secrets))].sort();
   if (secret.length === 0) throw new RollcallError('unit_secret_missing');
   if (options.listen && options.secret === undefined && secret.length > 1)
     throw usageError(

@@ -22,7 +22,8 @@ export function settingAt(text: string, at: number): string {
   const start = text.slice(Math.max(0, at - MAX_LEAD), at).replace(BYTE_ORDER_MARK, '');
   const [line = '', above = ''] = start.split(/[\r\n]+/).reverse();
   const lead = line.replace(START_OF_URL, '').replace(/\$\{\w+:?-$/, '');
-  const name = namesIn(LIST.exec(lead)?.[1] ?? lead).at(-1) ?? namesIn(CONTINUED.test(above) ? above : '').at(-1) ?? 'value';
+  const name =
+    namesIn(LIST.exec(lead)?.[1] ?? lead).at(-1) ?? namesIn(CONTINUED.test(above) ? above : '').at(-1) ?? 'value';
   const [assigned = name] = namesIn(ASSIGNMENT.exec(lead)?.[1] ?? '');
   if (assigned !== name) return `${assigned} ${name}`;
   if (!name.startsWith('-')) return name;
