@@ -43,15 +43,15 @@ export function approvePlaces(
     (copy) =>
       accepted.find(({ name, line }) => copy.words.length > 1 && name === copy.name && line === copy.line) ?? copy,
   );
+  // A file without any place has no approval, so this one tells the wrapper what is skipped there.
+  const all = [...found, ...beside.flatMap((other) => findCopies(other, sought))];
   const skipped = [
     ...new Set([
       ...(former?.skipped.filter((name) => !place.includes(name)) ?? []),
-      ...found.map(({ name }) => name).filter((name) => skip.includes(name)),
+      ...all.map(({ name }) => name).filter((name) => skip.includes(name)),
     ]),
   ];
-  const rest = [...found, ...beside.flatMap((other) => findCopies(other, sought))].filter(
-    ({ name }) => ![...skipped, ...skip].includes(name),
-  );
+  const rest = all.filter(({ name }) => !skipped.includes(name));
   const copies = found.map((copy): JudgedCopy => {
     const same = found.filter(({ name }) => name === copy.name);
     const [doubt] = same.flatMap((one) => findDoubt(one, rest, held.isKey) ?? []);

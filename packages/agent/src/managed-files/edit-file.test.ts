@@ -109,6 +109,14 @@ describe('a place', () => {
     expect([named.send(NEW), named.text]).toEqual([undefined, text.replace(OLD, NEW).replace(OLD, NEW)]);
   });
 
+  it('is chosen together with the other files of its unit', () => {
+    const [token, key] = [`API_TOKEN=${OLD}`, `DISK_KEY=${OLD}`];
+    const held = tokenAssignment({ accept: [versionOf(OLD, 0)] });
+    const approve = (text: string, choices: Choices) => approvePlaces('/etc/app', utf8(text), held, choices).approval;
+    expect([approve(key, {}).places.length, approve(key, { beside: [utf8(token)] }).places.length]).toEqual([1, 0]);
+    expect(approve(token, { beside: [utf8(key)], skip: ['DISK_KEY'] }).skipped).toEqual(['DISK_KEY']);
+  });
+
   it('is not a word of a command that equals the password', () => {
     const commands = 'mkdir -p shop\nchown shop:shop /var/backups\n';
     const file = new Managed(`${commands}PGPASSWORD=shop pg_dump -U shop shop`).connect(login('shop', 'shop'));

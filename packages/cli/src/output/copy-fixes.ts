@@ -110,7 +110,7 @@ function fixProgram({ secret }: Secret, program: Program): Fix {
   if (kind === 'unwrappable') return fixUnwrappable(unit, program);
   if (kind === 'wrapped')
     return {
-      text: `${name} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}.`,
+      text: `${name} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}. If you left that variable out with --skip, dismiss the process.`,
       commands: [],
     };
   return fixProcess(secret, program);

@@ -68,10 +68,12 @@ export async function planManagedFile(
   const found = new Map<string, Proposal>();
   for (const one of held) {
     const entry = entriesOf(setup, path).find(({ secret }) => secret === one.secret);
+    // Repeating a command raises no new question about a file that is already managed.
+    const beside = entry && wanted.skip === undefined ? [] : wanted.beside;
     const proposal = await inspectFile(path, one, {
       ...wanted,
       former: entry?.approval,
-      ...(entry && { beside: [] }),
+      beside,
     }).catch((error: unknown) => {
       throw isRollcallError(error) ? new RollcallError(error.code, { file: path, ...error.details }) : error;
     });
@@ -110,7 +112,7 @@ export async function planManagedFile(
       `Keep ${printable(path)} up to date:`,
       ...copies.map((copy) => describeCopy(copy.secret, copy)),
       ...(question ? [`  Rotations ask until you decide. ${question}`] : []),
-      ...(!question && copies.length > found.size ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
+      ...(!question && !wanted.skip && copies.length > found.size ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
       ...link,
       ...sandbox,
     ],
