@@ -1,6 +1,6 @@
 /** What the work on a token file leaves for heartbeats and for the agent's status. */
 import type { ErrorCode } from '@rollcall/core/errors';
-import type { SharedFile } from '@rollcall/core/internal/managed-files';
+import type { Earlier, SharedFile } from '@rollcall/core/internal/managed-files';
 import type { SecretBytes } from '@rollcall/core/keys';
 import type { CoverageGap, TokenFileReport } from '@rollcall/protocol';
 
@@ -53,6 +53,8 @@ export interface TokenFileState
   /** `rollcall run` starts its programs. */
   readonly isRun?: true;
   readonly inPlace?: true;
+  /** Callers of 0.5.0 may pass it. Nothing reads it. */
+  readonly earlier?: readonly Earlier[];
   /** For wrappers that read this managed file. It stays on the host. */
   readonly shared?: SharedFile;
   /** The agent cannot give this managed file another version now. */
