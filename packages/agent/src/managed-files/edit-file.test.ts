@@ -72,6 +72,8 @@ describe('a place', () => {
     ['curl -H "Authorization: Bearer §" h', 'Authorization'],
     ['DATA_KEY_2024_V1 = decode("§")', 'DATA_KEY_2024_V1 decode'],
     ['env:\n  - name: TOKEN\n    value: §', 'env.TOKEN'],
+    ["$c['api']['key']='§';", 'c.api.key'],
+    ['/opt/sync admin Sommer2024 §', 'sync'],
     ['TOKENS=hunter2,§', 'TOKENS'],
     [`allow ${'f9'.repeat(16)} §`, 'allow'],
   ])('in %j is named %s', (text, name) => {

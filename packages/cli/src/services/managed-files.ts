@@ -42,6 +42,7 @@ export interface ManagedFilePlan {
   readonly dropIns: readonly ConfigFile[];
 }
 
+const RESTART_WRAPPERS = '  A wrapped program that has this file in its variables must restart before the next rotation.';
 const WAIT_MS = 15_000;
 
 export async function readHeldSecrets({ io }: Context, { stateDir }: AgentSetup): Promise<HeldSecret[]> {
@@ -63,7 +64,8 @@ export async function planManagedFile(
 ): Promise<ManagedFilePlan> {
   const { secrets: named, force = false, settings = {} } = wanted;
   const path = await realPathOf(context, wanted.path);
-  const held = (await readHeldSecrets(context, setup)).filter(({ secret }) => named?.includes(secret) ?? true);
+  const all = await readHeldSecrets(context, setup);
+  const held = all.filter(({ secret }) => named?.includes(secret) ?? true);
   const { askGit, inspectFile } = await import('@rollcall/agent/internal/managed-files');
   const found = new Map<string, Proposal>();
   for (const one of held) {
@@ -85,6 +87,7 @@ export async function planManagedFile(
   if (found.size === 0) throw new RollcallError('managed_file_no_copy', { file: path, hint });
   const managed = entriesOf(setup, path).map(({ secret }) => secret);
   const placed = [...found].filter(([, proposal]) => hasPlace(proposal));
+  assertOneSecretEach(setup, path, all, found);
   const git = force || placed.length === 0 || managed.length > 0 ? 'untracked' : askGit(path);
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
   if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
@@ -113,6 +116,7 @@ export async function planManagedFile(
       ...copies.map((copy) => describeCopy(copy.secret, copy)),
       ...(question ? [`  Rotations ask until you decide. ${question}`] : []),
       ...(!question && !wanted.skip && copies.length > found.size ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
+      ...(managed.length > 0 && dropIns.length > 0 && (wanted.skip ?? wanted.place) ? [RESTART_WRAPPERS] : []),
       ...link,
       ...sandbox,
     ],
@@ -121,6 +125,18 @@ export async function planManagedFile(
 
 function hasPlace({ copies }: Proposal): boolean {
   return copies.some(({ verdict, isComment, opening }) => verdict === 'place' && !isComment && !opening);
+}
+
+/** Two secrets can have one value, and the rotation of either would overwrite the other. */
+function assertOneSecretEach(setup: AgentSetup, file: string, all: readonly HeldSecret[], found: ReadonlyMap<string, Proposal>): void {
+  const owns = ({ secret, versions }: HeldSecret, { name, value }: JudgedCopy): boolean => {
+    const { approval } = found.get(secret) ?? entriesOf(setup, file).find((one) => one.secret === secret) ?? {};
+    return approval?.places.some((place) => place.name === name) === true && versions.some(({ token }) => valueIn(token).secret === value.secret);
+  };
+  const shared = [...found.values()].flatMap(({ copies }) => copies).find((copy) => all.filter((one) => owns(one, copy)).length > 1);
+  if (shared === undefined) return;
+  const hint = 'Connect the file once for each, with --secret NAME, and with --skip for the copies of the other.';
+  throw new RollcallError('managed_file_ambiguous', { file, cause: `two secrets have the value of ${shared.name}`, hint });
 }
 
 function assertLeftOut(file: string, { copies }: Proposal, isManaged: boolean): void {

@@ -3,7 +3,7 @@ import type { Copy } from './copies.ts';
 import { isDistinct, isPassword, leadOf } from './find-words.ts';
 
 const OF_KEY = /key|secret|salt|pepper|crypt|cipher|sign|hmac|passphrase|seed/i;
-const OF_CREDENTIAL = /(?:secret.?)?(?:api|access|client|auth).?(?:key|secret)|keycloak|keystone|secrets\./gi;
+const OF_CREDENTIAL = /(?:secret.?)?(?:api|access|client).?(?:key|secret)|keycloak|keystone|secrets\./gi;
 /** An option with a user and password, or a whole line of .pgpass or base64. */
 const BEFORE_LOGIN = /(?:\s-u|--user)[\s="']*[^\s:]+:$|^(?:[^\s:]+:)+$/;
 

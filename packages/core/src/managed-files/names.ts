@@ -14,6 +14,10 @@ const LIST = /^\W*(?:export )?(\w+)["']?\s*[=:](?:.*,\s*\\?["']?|["'](?:[^\s"']{
 const ASSIGNMENT = /^\s*(?:export |const |let |var )*["'$]?([\w.-]+)["']?(?:=\S*$|\s+=|:\s)/;
 /** A line that names the value in the next one. */
 const CONTINUED = /^\W*name"?: |(?:\s=|[(\\])\s*$/;
+/** An argument without a name may be another password, unless it reads like a name itself. */
+const ARGUMENT = /(?<=[A-Za-z]\S{0,64} {1,64})\w[^\s=:]*(?= +[^\s=:]| +$)/g;
+const LABEL = /(?:pass|password|passwd|token|secret|key|salt|user|login|authorization)$|^[a-z]+(?:_[a-z]+)+$/i;
+const SUBSCRIPT = /\[["']([\w-]+)["']\]/g;
 const HEADING = /^\[+([\w. "/:-]{1,64})\]+\s*(?:[#;].*)?$/;
 const PARENT = /^[\s"'<-]*([\w.-]{1,64})["']?\s*(?:[:>]|(?::|=>?)?\s*[[{(])\s*(?:#.*)?$/;
 
@@ -21,9 +25,10 @@ const PARENT = /^[\s"'<-]*([\w.-]{1,64})["']?\s*(?:[:>]|(?::|=>?)?\s*[[{(])\s*(?
 export function settingAt(text: string, at: number): string {
   const start = text.slice(Math.max(0, at - MAX_LEAD), at).replace(BYTE_ORDER_MARK, '');
   const [line = '', above = ''] = start.split(/[\r\n]+/).reverse();
-  const lead = line.replace(START_OF_URL, '').replace(/\$\{\w+:?-$/, '');
+  const lead = line.replace(START_OF_URL, '').replace(/\$\{\w+:?-$/, '').replaceAll(SUBSCRIPT, '.$1');
+  const labels = lead.replaceAll(ARGUMENT, (word) => (LABEL.test(word) ? word : ''));
   const name =
-    namesIn(LIST.exec(lead)?.[1] ?? lead).at(-1) ?? namesIn(CONTINUED.test(above) ? above : '').at(-1) ?? 'value';
+    namesIn(LIST.exec(lead)?.[1] ?? labels).at(-1) ?? namesIn(CONTINUED.test(above) ? above : '').at(-1) ?? 'value';
   const [assigned = name] = namesIn(ASSIGNMENT.exec(lead)?.[1] ?? '');
   if (assigned !== name) return `${assigned} ${name}`;
   if (!name.startsWith('-')) return name;

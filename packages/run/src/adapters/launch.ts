@@ -2,7 +2,7 @@
  * Replaces the process of the command line. A job takes its place, so signals, terminal and exit status need no
  * forwarding. A daemon gets the wrapper, which starts without the memory of the command line.
  */
-import { accessSync, constants, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { accessSync, constants, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { constants as system } from 'node:os';
 import { extname, resolve } from 'node:path';
 import { isSea } from 'node:sea';
@@ -11,7 +11,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import { type Value, valueIn } from '@rollcall/core/internal/managed-files';
 import { fillArguments, hasLiteral, hasPlaceholder } from '../credentials/arguments.ts';
 import { environmentOf } from '../credentials/environment.ts';
-import { findOmitted, type Variables, withStandIns, withVersions } from '../credentials/inherited.ts';
+import { findOmitted, seenBy, type Variables, withStandIns, withVersions } from '../credentials/inherited.ts';
 import { MARK_VARIABLE } from '../credentials/marks.ts';
 import type { RunPlan } from '../plan.ts';
 import type { ProcessTemplate } from './files/process-template.ts';
@@ -26,10 +26,11 @@ const WRAPPER_NAME = 'rollcall-run';
 
 /** Returns only if the program cannot be executed. */
 export function launch(plan: RunPlan, template?: ProcessTemplate): void {
+  const realPaths = plan.files?.map((path) => attempt(() => realpathSync(path)) ?? path) ?? [];
   const known = plan.secrets.map((secret) => ({
     secret,
     values: readTokens(secret)?.accept.map(({ token }) => valueIn(token)) ?? [],
-    managed: plan.files && readSharedFiles(secret),
+    managed: plan.files && seenBy(realPaths, readSharedFiles(secret)),
   }));
   const files = plan.files?.flatMap((path) => attempt(() => readFileSync(path)) ?? []);
   const credentials = known.map((one) => {

@@ -2,7 +2,7 @@ import { conceal, digestOf, type SharedFile, valueIn } from '@rollcall/core/inte
 import { encodeCredential } from '@rollcall/core/issuers';
 import { expect, it } from 'vitest';
 import { environmentOf } from './environment.ts';
-import { findOmitted, type Variables, withStandIns, withVersions } from './inherited.ts';
+import { findOmitted, seenBy, type Variables, withStandIns, withVersions } from './inherited.ts';
 
 const loginOf = (user: string, password: string) =>
   encodeCredential({ user, password, host: 'primary', port: '5432', dbname: 'shop', parameters: '' });
@@ -49,8 +49,8 @@ function managedWith(values: string[], places: string[], left: string[] = []): S
   };
 }
 
-function restart(variables: Variables, file: SharedFile): Variables {
-  const kept = withStandIns(variables, [{ values: [valueIn(NEXT)], managed: [file] }]);
+function restart(variables: Variables, ...managed: SharedFile[]): Variables {
+  const kept = withStandIns(variables, [{ values: [valueIn(NEXT)], managed }]);
   return withVersions(kept.variables, kept.standIns, [{ token: NEXT }]);
 }
 
@@ -58,6 +58,11 @@ it('leaves the variables that a managed file leaves, and keys that are no place'
   const same = { SKIPPED: LONG, ENCRYPTION_KEY: LONG };
   const started = restart({ ...same, SECRET: LONG, PEER: LONG }, managedWith([LONG], ['SECRET'], ['SKIPPED']));
   expect(started).toEqual({ ...same, SECRET: NEXT, PEER: NEXT });
+});
+
+it('follows its own file where the file of another program skips the same name', () => {
+  const files = [managedWith([LONG], ['PEER']), { ...managedWith([LONG], ['TOKEN'], ['PEER']), path: '/other' }];
+  expect(['/env', '/other'].map((path) => restart({ PEER: LONG }, ...seenBy([path], files)))).toEqual([{ PEER: NEXT }, { PEER: LONG }]);
 });
 
 it('replaces an earlier password at its place, without anything that could confirm a guess', () => {

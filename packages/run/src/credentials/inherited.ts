@@ -79,6 +79,13 @@ export function withVersions(
   return fromText(text);
 }
 
+/** `paths` are the program's own files. What is a place there follows, whatever another file leaves out. */
+export function seenBy(paths: readonly string[], managed: readonly SharedFile[]): SharedFile[] {
+  const own = managed.filter(({ path }) => paths.includes(path));
+  const places = own.flatMap((file) => file.places.map(({ name }) => name));
+  return managed.map((file) => (own.includes(file) ? file : { ...file, left: file.left.filter((name) => !places.includes(name)) }));
+}
+
 /** A variable keeps its value if a managed file leaves it alone, or if it may be a key that only has the same value. */
 function findFollowing(text: Buffer, { values, managed = [] }: KnownSecret): Copy[] {
   const earlier = Object.entries(fromText(text)).flatMap(([name, value = '']) =>
