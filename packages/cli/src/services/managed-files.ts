@@ -42,7 +42,8 @@ export interface ManagedFilePlan {
   readonly dropIns: readonly ConfigFile[];
 }
 
-const RESTART_WRAPPERS = '  A wrapped program that has this file in its variables must restart before the next rotation.';
+const RESTART_WRAPPERS =
+  '  A wrapped program that has this file in its variables must restart before the next rotation.';
 const WAIT_MS = 15_000;
 
 export async function readHeldSecrets({ io }: Context, { stateDir }: AgentSetup): Promise<HeldSecret[]> {
@@ -115,7 +116,9 @@ export async function planManagedFile(
       `Keep ${printable(path)} up to date:`,
       ...copies.map((copy) => describeCopy(copy.secret, copy)),
       ...(question ? [`  Rotations ask until you decide. ${question}`] : []),
-      ...(!question && !wanted.skip && copies.length > found.size ? ['  To leave one out, repeat the command with --skip NAME.'] : []),
+      ...(!question && !wanted.skip && copies.length > found.size
+        ? ['  To leave one out, repeat the command with --skip NAME.']
+        : []),
       ...(managed.length > 0 && dropIns.length > 0 && (wanted.skip ?? wanted.place) ? [RESTART_WRAPPERS] : []),
       ...link,
       ...sandbox,
@@ -128,15 +131,29 @@ function hasPlace({ copies }: Proposal): boolean {
 }
 
 /** Two secrets can have one value, and the rotation of either would overwrite the other. */
-function assertOneSecretEach(setup: AgentSetup, file: string, all: readonly HeldSecret[], found: ReadonlyMap<string, Proposal>): void {
+function assertOneSecretEach(
+  setup: AgentSetup,
+  file: string,
+  all: readonly HeldSecret[],
+  found: ReadonlyMap<string, Proposal>,
+): void {
   const owns = ({ secret, versions }: HeldSecret, { name, value }: JudgedCopy): boolean => {
     const { approval } = found.get(secret) ?? entriesOf(setup, file).find((one) => one.secret === secret) ?? {};
-    return approval?.places.some((place) => place.name === name) === true && versions.some(({ token }) => valueIn(token).secret === value.secret);
+    return (
+      approval?.places.some((place) => place.name === name) === true &&
+      versions.some(({ token }) => valueIn(token).secret === value.secret)
+    );
   };
-  const shared = [...found.values()].flatMap(({ copies }) => copies).find((copy) => all.filter((one) => owns(one, copy)).length > 1);
+  const shared = [...found.values()]
+    .flatMap(({ copies }) => copies)
+    .find((copy) => all.filter((one) => owns(one, copy)).length > 1);
   if (shared === undefined) return;
   const hint = 'Connect the file once for each, with --secret NAME, and with --skip for the copies of the other.';
-  throw new RollcallError('managed_file_ambiguous', { file, cause: `two secrets have the value of ${shared.name}`, hint });
+  throw new RollcallError('managed_file_ambiguous', {
+    file,
+    cause: `two secrets have the value of ${shared.name}`,
+    hint,
+  });
 }
 
 function assertLeftOut(file: string, { copies }: Proposal, isManaged: boolean): void {

@@ -37,10 +37,14 @@ export async function guardFileKeys(
   { dropOldKey }: KeyOptions,
 ): Promise<void> {
   const keys = (await readHeldSecrets(context, setup)).filter((held) => !mayLose(held, { isConfirmed: dropOldKey }));
-  for (const { path, secrets } of plans.filter(({ dropIns }) => dropIns.length > 0)) {
+  for (const { path, secrets, skipped } of plans.filter(({ dropIns }) => dropIns.length > 0)) {
     for (const held of keys.filter(({ secret }) => secrets.includes(secret))) {
       const content = await readIfFile(context, path);
-      const [lost] = findLost(held, [content], hasList(held, content));
+      const [lost] = findLost(
+        held,
+        [content],
+        hasList(held, content) && !skipped.includes(held.assignment.list?.variable ?? ''),
+      );
       if (lost !== undefined) throw refusal(held, lost, `the agent would replace that in ${path}`);
     }
   }

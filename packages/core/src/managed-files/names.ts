@@ -25,7 +25,10 @@ const PARENT = /^[\s"'<-]*([\w.-]{1,64})["']?\s*(?:[:>]|(?::|=>?)?\s*[[{(])\s*(?
 export function settingAt(text: string, at: number): string {
   const start = text.slice(Math.max(0, at - MAX_LEAD), at).replace(BYTE_ORDER_MARK, '');
   const [line = '', above = ''] = start.split(/[\r\n]+/).reverse();
-  const lead = line.replace(START_OF_URL, '').replace(/\$\{\w+:?-$/, '').replaceAll(SUBSCRIPT, '.$1');
+  const lead = line
+    .replace(START_OF_URL, '')
+    .replace(/\$\{\w+:?-$/, '')
+    .replaceAll(SUBSCRIPT, '.$1');
   const labels = lead.replaceAll(ARGUMENT, (word) => (LABEL.test(word) ? word : ''));
   const name =
     namesIn(LIST.exec(lead)?.[1] ?? labels).at(-1) ?? namesIn(CONTINUED.test(above) ? above : '').at(-1) ?? 'value';

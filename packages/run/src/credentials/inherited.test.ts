@@ -62,7 +62,10 @@ it('leaves the variables that a managed file leaves, and keys that are no place'
 
 it('follows its own file where the file of another program skips the same name', () => {
   const files = [managedWith([LONG], ['PEER']), { ...managedWith([LONG], ['TOKEN'], ['PEER']), path: '/other' }];
-  expect(['/env', '/other'].map((path) => restart({ PEER: LONG }, ...seenBy([path], files)))).toEqual([{ PEER: NEXT }, { PEER: LONG }]);
+  expect(['/env', '/other'].map((path) => restart({ PEER: LONG }, ...seenBy([path], files)))).toEqual([
+    { PEER: NEXT },
+    { PEER: LONG },
+  ]);
 });
 
 it('replaces an earlier password at its place, without anything that could confirm a guess', () => {

@@ -83,7 +83,9 @@ export function withVersions(
 export function seenBy(paths: readonly string[], managed: readonly SharedFile[]): SharedFile[] {
   const own = managed.filter(({ path }) => paths.includes(path));
   const places = own.flatMap((file) => file.places.map(({ name }) => name));
-  return managed.map((file) => (own.includes(file) ? file : { ...file, left: file.left.filter((name) => !places.includes(name)) }));
+  return managed.map((file) =>
+    own.includes(file) ? file : { ...file, left: file.left.filter((name) => !places.includes(name)) },
+  );
 }
 
 /** A variable keeps its value if a managed file leaves it alone, or if it may be a key that only has the same value. */
