@@ -362,4 +362,28 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
       'restarts, planned: done',
     ],
   },
+  'key-commands': {
+    minSeeds: 30,
+    events: [
+      'data is on each host',
+      'data is shared',
+      'a managed file was replaced',
+      'a managed file was not replaced',
+      ...[
+        'host compromised',
+        'host suspend',
+        'rotation exclude',
+        'rotation pause',
+        'rotation schedule',
+        'rotate a likely key after a leak',
+        'secret destroy',
+        'secret enable',
+        'secret unassign',
+      ].map((name) => `operator: ${name}`),
+      ...['key_has_no_deadline', 'key_not_overwritten', 'fleet_file_invalid', 'secret_received'].map(
+        (code) => `operator was refused: ${code}`,
+      ),
+      'restarts, planned: done',
+    ],
+  },
 };

@@ -35,6 +35,13 @@ export const ceilings: Readonly<Record<string, Ceilings>> = {
   unattended: withoutExemptions,
   wakeups: withoutExemptions,
   rehearsals: withoutExemptions,
+  'key-commands': {
+    containment: 2,
+    'end of a version': 15,
+    'last healthy instance': 20,
+    'restart budget': 20,
+    'restarts after a failure': 5,
+  },
   restarts: {
     containment: 2,
     'end of a version': 15,

@@ -2,7 +2,9 @@
  * Two versions for shared tokens: at most two versions are accepted, the value of a version never changes, and no
  * version is disabled or destroyed before its rotation ends.
  */
+
 import { ADOPT } from '../acts/restores.ts';
+import { LIKELY } from '../keys/secrets.ts';
 import { isOver, type StoreSnapshot, type TokenVersionRow } from '../machines/store-snapshot.ts';
 import { assertThat, type Check } from './invariant.ts';
 
@@ -37,7 +39,7 @@ const oneNumberIsOneValue: Check = {
 
 const replacedAfterLeak: readonly string[] = ['accept', 'disable', 'reverting', 'withdrawing'];
 
-/** A version goes from in use to disabled to destroyed. Only a leaked version is destroyed directly. */
+/** A version goes from in use to disabled to destroyed. Only a leaked version is destroyed directly, and never that of a likely key. */
 const versionsEndAfterTheirRotation: Check = {
   onCommit: (_world, before, after, by) => {
     // An adoption repeats the ends of lost rotations.
@@ -63,7 +65,7 @@ const versionsEndAfterTheirRotation: Check = {
         );
         const isLeak = isFinished ? ended.reason === 'leak' : rotation?.reason === 'leak' && rotation.phase === 'done';
         assertThat(
-          (state === 'destroyed') === isLeak,
+          (state === 'destroyed') === (isLeak && former.secret !== LIKELY),
           'two versions',
           () => `${key} was ${state} after ${rotation?.reason}`,
         );

@@ -4,7 +4,8 @@ import type { Token } from '@rollcall/run/internal/credentials';
 import { type CommandRun, chooseToken, holdingOfToken } from '@rollcall/run/internal/supervisor';
 import type { Claimant, Host } from '../restarts/host.ts';
 import type { World } from '../world.ts';
-import { ENCRYPTS, type Writings } from './writings.ts';
+import { ENCRYPTS } from './secrets.ts';
+import { keysOfProcess, type Writings } from './writings.ts';
 
 export function startJob(
   world: World,
@@ -15,7 +16,7 @@ export function startJob(
 ): void {
   const { dice, scheduler } = world;
   const key = chooseToken(host.files.get(secret)) as Token;
-  const holder = { name: `a job on ${host.name}`, secret, key };
+  const holder = { name: `a job on ${host.name}`, host, secret, keys: keysOfProcess(host, secret, key) };
   const claim = { kind: 'holds', version: holdingOfToken(key), id: dice.below(CLAIM_IDS) } as const;
   const claimant: Claimant = { claimsOn: (of) => (of === secret ? [claim] : []), notice: () => undefined };
   writings.others.add(holder);
@@ -36,11 +37,11 @@ export function runKeyCommand(
 ): Promise<boolean> {
   const beganAtMs = world.scheduler.nowMs;
   const judge = (key: Token): boolean => {
-    if (command === 'verify') return writings.isReadableWith(keys === 'staying' ? key.version : key.other?.version);
+    if (command === 'verify') return writings.isReadableWith(host, keys === 'staying' ? key : key.other);
     const outcome = world.faultsStopped ? 'succeeded' : world.dice.pick(['succeeded', 'failed', 'missed data']);
     world.record(`a re-encryption on ${host.name} ${outcome}`);
     world.coverage.note(`a re-encryption ${outcome}`);
-    if (outcome === 'succeeded') writings.reencrypt(key, beganAtMs);
+    if (outcome === 'succeeded') writings.reencrypt(host, key, beganAtMs);
     return outcome !== 'failed';
   };
   return new Promise((resolve) => startJob(world, writings, host, ENCRYPTS, (key) => resolve(judge(key))));

@@ -6,7 +6,7 @@ import { createSecret } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
 import { operator } from '../acts/operator.ts';
 import * as rotations from '../acts/rotations.ts';
-import { createDice } from '../engine/dice.ts';
+import { createDice, type Dice } from '../engine/dice.ts';
 import type { InitialHub } from '../init-hub.ts';
 import { injectFault } from '../restarts/faults.ts';
 import { command, isRotating, repair } from '../restarts/operator.ts';
@@ -14,22 +14,32 @@ import { createSite, settle, setUp } from '../restarts/scenario.ts';
 import type { Site } from '../restarts/site.ts';
 import { type RunResult, repeat, runIn, step } from '../run.ts';
 import { runKeyCommand, startJob } from './jobs.ts';
-import { ENCRYPTS, LIFETIME_MS, SIGNS, Writings } from './writings.ts';
+import { ENCRYPTS, LIFETIME_MS, SIGNS } from './secrets.ts';
+import { Writings } from './writings.ts';
 
 const FAULTY_MS = 600_000;
 
-export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult> {
-  const site = createSite(createDice(`${seed} keys`), initialHub, {
+export function createKeySite(
+  dice: Dice,
+  initialHub: InitialHub,
+  isLocal: boolean,
+): { site: Site; writings: Writings } {
+  const site = createSite(dice, initialHub, {
     secrets: [SIGNS, ENCRYPTS],
     hosts: 2,
     services: 1,
   });
   const { world, instances } = site;
-  const writings = new Writings(site);
+  const writings = new Writings(site, isLocal);
   world.checks = [...world.checks, { onStep: () => writings.check() }];
   for (const instance of instances)
     instance.keyCommands = { secret: ENCRYPTS, run: (run) => runKeyCommand(world, writings, instance.host, run) };
-  return runIn(world, seed, async () => {
+  return { site, writings };
+}
+
+export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult> {
+  const { site, writings } = createKeySite(createDice(`${seed} keys`), initialHub, false);
+  return runIn(site.world, seed, async () => {
     await setUp(site, (hub, name) => {
       const use =
         name === SIGNS
@@ -37,12 +47,12 @@ export function runKeys(seed: string, initialHub: InitialHub): Promise<RunResult
           : ({ use: 'encrypts' } as const);
       return createSecret(hub, { name, usedBy: ['all'], list: 'comma', ...use }, operator);
     });
-    await rotateWithFaults(site, writings);
+    await rotateWithFaults(site, writings, FAULTY_MS);
     await settle(site);
   });
 }
 
-async function rotateWithFaults(site: Site, writings: Writings): Promise<void> {
+export async function rotateWithFaults(site: Site, writings: Writings, forMs: number): Promise<void> {
   const { world, secrets, hosts, instances } = site;
   const { dice, scheduler } = world;
   const every = (meanMs: number, what: string, act: () => void): void => repeat(world, what, () => meanMs, act);
@@ -52,7 +62,7 @@ async function rotateWithFaults(site: Site, writings: Writings): Promise<void> {
   every(60_000, 'the operator repairs programs', () => repair(site));
   every(10_000, 'supervisor', () => supervise(world));
   for (const secret of secrets) act(site, secret);
-  const untilMs = scheduler.nowMs + FAULTY_MS;
+  const untilMs = scheduler.nowMs + forMs;
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
 }
 

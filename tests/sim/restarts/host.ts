@@ -1,4 +1,5 @@
 /** The token files and run files of a host, in memory. The agent's side is connected as in `adapters/wiring/token-part.ts`. */
+
 import type { AgentState } from '@rollcall/agent';
 import {
   assignmentsInUse,
@@ -17,6 +18,7 @@ import type { Waiting } from '../engine/scheduler.ts';
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import type { StartIntegration } from '../machines/integration.ts';
 import type { World } from '../world.ts';
+import { type ManagedFile, withManagedFiles } from './managed-files.ts';
 
 type Destination = NonNullable<NonNullable<Parameters<typeof createTokenFiles>[3]>['destination']>;
 
@@ -35,6 +37,8 @@ export class Host {
   readonly machine: AgentMachine;
   /** By secret. */
   readonly files: Map<string, Tokens> = new Map();
+  /** Add them before the agent starts. */
+  readonly managed: ManagedFile[] = [];
   readonly wrappers: Set<Claimant> = new Set();
   /** When the agent sent the heartbeat whose response it now follows. */
   toldAsOfMs = 0;
@@ -95,9 +99,11 @@ export class Host {
       accounts: {},
       processes: { self: { pid: 1, uid: place.uid } },
     } as unknown as TokenFilePorts;
-    const destination = this.#destination();
-    const written = createTokenFiles({ ...system, ...rest }, this.#configs, durable.assignments, { destination });
-    const tokenFiles = withRuns(this.#runPorts(), written, this.#configs, durable.assignments);
+    const ports = { ...system, ...rest };
+    const configs = [...this.#configs, ...this.managed.map(({ config }) => config)];
+    const destination = withManagedFiles(this.#world, ports, this.managed, this.#destination());
+    const written = createTokenFiles(ports, configs, durable.assignments, { destination });
+    const tokenFiles = withRuns(this.#runPorts(), written, configs, durable.assignments);
     let [answer, grants]: [AgentState['lastAnswer'], string] = [undefined, ''];
     return {
       stopped: tokenFiles.run(signal),
