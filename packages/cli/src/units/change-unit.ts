@@ -12,10 +12,11 @@ import { manageFile, readHeldSecrets, releaseFile, reread } from '../services/ma
 import type { Context } from '../verb.ts';
 import { type Connection, readConnections, unneeded } from './drop-in.ts';
 import { guardUnitKey } from './guard-keys.ts';
+import { guardList } from './guard-list.ts';
 import { needsRestart } from './judge-unit.ts';
 import type { UnitPlan } from './plan-unit.ts';
 import { checksToken, readRunClaims, readWrapperStates } from './prove-unit.ts';
-import { isUnitFile, readProperties } from './read-unit.ts';
+import { isUnitFile, readIfFile, readProperties } from './read-unit.ts';
 import { switchUnit } from './switch-unit.ts';
 
 /** systemd's own default. */
@@ -64,22 +65,35 @@ export async function connectUnit(
 /** Call before the agent manages the unit's files, because it replaces an old key there at once. */
 async function guardKeys(context: Context, setup: AgentSetup, plan: UnitPlan): Promise<void> {
   const { DEFAULT_VARIABLE } = await import('@rollcall/run/internal/credentials');
-  const { request, from, wanted, files } = plan;
+  const { request, wanted, files } = plan;
+  const { unit, options } = request;
+  const connected = files.map(({ path }) => path);
+  // Many programs load this file by themselves.
+  const dotenv = `${unit.properties['WorkingDirectory']?.replace(/^[!-]/, '') ?? ''}/.env`;
+  const paths = [...new Set([await context.io.configFiles.realPath(dotenv).catch(() => dotenv), ...connected])];
   const credentials = await readCredentials(context, setup, plan);
   for (const held of await readHeldSecrets(context, setup)) {
     const given = [...credentials, ...wanted].find(({ secret }) => secret === held.secret);
-    // A wrapper has replaced the key in the unit's variables already, but not in a file that is new to it.
-    const isWrapped = from?.secrets.includes(held.secret) && files.every(({ path }) => from.needs.includes(path));
-    if (given === undefined || isWrapped) continue;
+    if (given === undefined || keepsKeys(plan, held.secret)) continue;
     const key = { ...held, variable: given.variable ?? DEFAULT_VARIABLE };
-    await guardUnitKey(
-      context,
-      request.unit,
-      files.map(({ path }) => path),
-      key,
-      request.options,
-    );
+    for (const path of paths) {
+      const text = String(await readIfFile(context, path));
+      await guardList(unit, { path, text, isConnected: connected.includes(path) }, key, options);
+    }
+    // A variable of the unit hides the key in .env already.
+    await guardUnitKey(context, unit, unit.variables.has(key.variable) ? connected : paths, key, options);
   }
+}
+
+/** Whether a wrapper already gives the unit this secret, in the same variable and at the same places. */
+function keepsKeys({ from, to, files }: UnitPlan, secret: string): boolean {
+  if (!from?.secrets.includes(secret)) return false;
+  const variableIn = ({ text }: Connection): string | undefined =>
+    new RegExp(`--secret "?(\\w+)=${secret}"? `).exec(text)?.[1];
+  return (
+    variableIn(from) === variableIn(to) &&
+    files.every(({ path, dropIns }) => from.needs.includes(path) && dropIns.length === 0)
+  );
 }
 
 /** `rollcall run` refuses two secrets with one variable. */

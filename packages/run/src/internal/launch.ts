@@ -1,6 +1,6 @@
 /** What the command `rollcall run` needs. It loads nothing of the wrapper. */
 
-export { keepListedKeys, readDotenv } from '../adapters/files/keep-listed-keys.ts';
+export { hasUnreadList, keepListedKeys, listHiddenVariables, readDotenv } from '../adapters/files/keep-listed-keys.ts';
 export { readTemplate } from '../adapters/files/process-template.ts';
 export { listRunFiles, type UsableRunFile } from '../adapters/files/usable-files.ts';
 export { installExecutable } from '../adapters/install.ts';

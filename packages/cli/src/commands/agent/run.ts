@@ -160,6 +160,10 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
       proxy: proxy && options.tlsIdentity !== undefined ? { ...proxy, tls: { cert: identity, key: identity } } : proxy,
       isQuiet: context.global.quiet === true,
     };
+    for (const name of plan.secrets.flatMap((secret) => runner.listHiddenVariables(secret)))
+      context.io.stderr.write(
+        `Warning: the program does not get the old key in ${name}, so data that needs it is unreadable. See docs/reference/key-gate.md.\n`,
+      );
     runner.launch(plan, template);
     return cannotStart(context, program, 126);
   },

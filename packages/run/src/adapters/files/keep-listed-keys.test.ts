@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { environmentOf } from '../../credentials/environment.ts';
 import type { Variables } from '../../credentials/inherited.ts';
 import { markOf } from '../../credentials/marks.ts';
-import { keepListedKeys } from './keep-listed-keys.ts';
+import { keepListedKeys, listHiddenVariables } from './keep-listed-keys.ts';
 
 const [v2, v3] = [
   { version: 2, token: 'v2' },
@@ -38,6 +38,8 @@ it.each<[string, string, Variables, string, string]>([
     { secret: 'app', path, agentPath: path, variable: 'KEY', files: [`${path}/.env`] },
     inherited,
   );
+  const hidden = [...(inherited['KEY'] ? ['KEY'] : []), ...(dotenv.includes('getenv') ? ['OLD_KEYS'] : [])];
+  expect(listHiddenVariables(launched, inherited)).toEqual(hidden);
   // A wrapper no longer has the variable when it starts its program.
   const credential = { ...keepListedKeys(launched, {}), ...v3, other: v2, list };
   expect(environmentOf([credential], undefined)[list?.variable ?? 'KEY']).toBe(expected);

@@ -1,6 +1,9 @@
 /** Rollcall's variable hides both an inherited list and one that the program loads from a file such as `.env`. */
+
 import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
+import { splitKeys } from '@rollcall/core/internal/uses';
+import { DEFAULT_VARIABLE } from '../../credentials/environment.ts';
 import type { Variables } from '../../credentials/inherited.ts';
 import { findListedKeys } from '../../credentials/listed-keys.ts';
 import type { RunSecret } from '../../plan.ts';
@@ -9,8 +12,29 @@ import { attempt, readTokens } from './usable-files.ts';
 export function keepListedKeys<Secret extends RunSecret>(secret: Secret, inherited: Variables = process.env): Secret {
   const tokens = readTokens(secret);
   if (tokens?.list === undefined) return secret;
-  const texts = secret.files?.map((path) => attempt(() => readFileSync(path, 'utf8')) ?? '') ?? [];
-  return { ...secret, listed: findListedKeys(secret, tokens, { ...readDotenv(texts), ...inherited }) };
+  return { ...secret, listed: findListedKeys(secret, tokens, { ...readDotenv(readTexts(secret)), ...inherited }) };
+}
+
+/** The variables in which the program has a key without Rollcall, and does not get it from `rollcall run`. */
+export function listHiddenVariables(secret: RunSecret, inherited: Variables = process.env): string[] {
+  const { list, accept = [] } = readTokens(secret) ?? {};
+  if (list === undefined) return [];
+  const { variable: own = DEFAULT_VARIABLE } = secret;
+  const { variable = own } = list;
+  const key = variable === own ? splitKeys(list, inherited[own] ?? '')[0] : inherited[own];
+  const isUnread = !(variable in inherited) && readTexts(secret).some((text) => hasUnreadList(text, variable));
+  return [...(key && accept.every(({ token }) => token !== key) ? [own] : []), ...(isUnread ? [variable] : [])];
+}
+
+/** Whether the text gives the variable keys that `readDotenv` leaves out. Code that reads the variable itself has none. */
+export function hasUnreadList(text: string, variable: string): boolean {
+  return [...text.matchAll(new RegExp(`^[^\\S\\n]*(?:export )?${variable}[ \\t]*=(.*)`, 'gm'))].some(
+    ([line, value = '']) => !LITERAL.test(line) && !value.includes(variable) && !/^\W*(?:null|none)?\W*$/i.test(value),
+  );
+}
+
+function readTexts({ files = [] }: RunSecret): string[] {
+  return files.map((path) => attempt(() => readFileSync(path, 'utf8')) ?? '');
 }
 
 /** A line of code, or one that refers to another variable, would give a key that anyone can guess. */
