@@ -35,6 +35,8 @@ export interface ManagedFilePlan {
   /** Empty if each copy is skipped. */
   readonly secrets: readonly string[];
   readonly copies: readonly (Pick<JudgedCopy, 'name' | 'line' | 'verdict'> & { readonly secret: string })[];
+  /** The secrets whose list has a place of its own. */
+  readonly withList: readonly string[];
   /** Also those that no longer have a version of the secret. */
   readonly skipped: readonly string[];
   readonly lines: readonly string[];
@@ -110,6 +112,7 @@ export async function planManagedFile(
     path,
     secrets: placed.map(([secret]) => secret),
     copies: copies.map(({ secret, name, line, verdict }) => ({ secret, name, line, verdict })),
+    withList: copies.flatMap(({ secret, verdict, isList }) => (verdict === 'place' && isList ? secret : [])),
     skipped: [...found.values()].flatMap(({ approval }) => approval.skipped),
     dropIns,
     lines: [

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { nodeMachine } from '../adapters/node-machine.ts';
 import type { Context } from '../verb.ts';
-import { guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
+import { findLostInFile, guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
 import type { Unit } from './read-unit.ts';
 
 const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];
@@ -71,4 +71,20 @@ describe.skipIf(process.getuid?.() !== 0)('connecting a unit', () => {
   ])('goes on %s', async (_when, given) => {
     await expect(connect(given)).resolves.toBeUndefined();
   });
+});
+
+it.each([
+  ['place', [], [1]],
+  ['place', ['app'], []],
+  ['skipped', [], []],
+] as const)('judges an enabled key in a file: %s, with the lists %j', (verdict, withList, lost) => {
+  const versions = [
+    { version: 2, token: NEW },
+    { version: 1, token: OLD },
+  ];
+  const assignment = { send: 2, accept: both, list: { variable: 'OLD_KEYS', format: 'comma' } };
+  const held = { secret: 'app', versions, assignment } as unknown as UnitKey;
+  const copies = [{ secret: 'app', name: 'APP_KEY', line: 1, verdict }];
+  const found = findLostInFile(held, { copies, withList }, Buffer.from(`APP_KEY=${OLD}\nOLD_KEYS = []\n`));
+  expect(found.map(({ version }) => version)).toEqual(lost);
 });

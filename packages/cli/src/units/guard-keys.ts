@@ -37,14 +37,10 @@ export async function guardFileKeys(
   { dropOldKey }: KeyOptions,
 ): Promise<void> {
   const keys = (await readHeldSecrets(context, setup)).filter((held) => !mayLose(held, { isConfirmed: dropOldKey }));
-  for (const { path, secrets, skipped } of plans.filter(({ dropIns }) => dropIns.length > 0)) {
+  for (const plan of plans.filter(({ dropIns }) => dropIns.length > 0)) {
+    const { path, secrets } = plan;
     for (const held of keys.filter(({ secret }) => secrets.includes(secret))) {
-      const content = await readIfFile(context, path);
-      const [lost] = findLost(
-        held,
-        [content],
-        hasList(held, content) && !skipped.includes(held.assignment.list?.variable ?? ''),
-      );
+      const [lost] = findLostInFile(held, plan, await readIfFile(context, path));
       if (lost !== undefined) throw refusal(held, lost, `the agent would replace that in ${path}`);
     }
   }
@@ -108,8 +104,24 @@ function mayLose({ assignment }: HeldSecret, grounds: Omit<ProgramLoss, 'by'>): 
   return mayLoseKey((assignment.mayEncrypt ?? assignment.isKey) ? 'likely' : 'none', { by: 'connect', ...grounds });
 }
 
-function hasList({ assignment: { list } }: HeldSecret, content: Buffer): boolean {
-  return list !== undefined && new RegExp(`^[^#;\\n]*${list.variable ?? ''}`, 'm').test(content.toString());
+/** A line that has no place keeps its key. */
+export function findLostInFile(
+  held: HeldSecret,
+  plan: Pick<ManagedFilePlan, 'copies' | 'withList'>,
+  content: Buffer,
+): OldKey[] {
+  const { list } = held.assignment;
+  const byLine = Map.groupBy(
+    plan.copies.filter(({ secret }) => secret === held.secret),
+    ({ line }) => line,
+  );
+  const stays = (line: number): boolean => byLine.get(line)?.every(({ verdict }) => verdict !== 'place') === true;
+  const lines = content
+    .toString('latin1')
+    .split('\n')
+    .map((text, at) => (stays(at + 1) ? text.replaceAll(/\w/g, ' ') : text));
+  const hasList = list !== undefined && (list.variable === undefined || plan.withList.includes(held.secret));
+  return findLost(held, [Buffer.from(lines.join('\n'), 'latin1')], hasList);
 }
 
 /** The versions that a connected program has, beginning with the one that it encrypts with. */
@@ -158,6 +170,7 @@ function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { v
     return `The program needs a list of keys. On the hub, run \`rollcall secret declare ${secret} --use encrypts --list VARIABLE=FORMAT\`.`;
   if (version === undefined)
     return 'If it is an old version, enable that on the hub with `rollcall secret enable`. Otherwise import it as a secret of its own.';
-  if (accept.some((one) => one.version === version)) return `Add an empty ${list.variable} to the file.`;
+  if (accept.some((one) => one.version === version))
+    return `Add the line ${list.variable}= to the file, and do not skip it.`;
   return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and repeat this command. Then re-encrypt within that day: \`rollcall run --secret ${secret} -- COMMAND\`.`;
 }
