@@ -20,6 +20,8 @@ export interface DirectoryContent {
   readonly accept: readonly [VersionedToken, ...VersionedToken[]];
   /** Refused, but recognized, so that refused callers can be named. */
   readonly disabled: readonly VersionedToken[];
+  /** `rollcall run` reads no map, so the maps must not show disabled tokens to its user. */
+  readonly isForWrapper?: boolean;
   /** The variable in `env`. */
   readonly variable: string;
   readonly list?: KeyList | undefined;
@@ -132,10 +134,14 @@ function plainNetwork(network: string): string {
 }
 
 /** A proxy accepts only values that are numbers. */
-function mapValues({ accept, disabled }: DirectoryContent): readonly (readonly [VersionedToken, string])[] {
+function mapValues({
+  accept,
+  disabled,
+  isForWrapper,
+}: DirectoryContent): readonly (readonly [VersionedToken, string])[] {
   return [
     ...accept.map((of) => [of, String(of.version)] as const),
-    ...disabled.map((of) => [of, `disabled-${of.version}`] as const),
+    ...(isForWrapper ? [] : disabled).map((of) => [of, `disabled-${of.version}`] as const),
   ];
 }
 

@@ -40,6 +40,17 @@ describe('the content of a token directory', () => {
     });
   });
 
+  it('shows a grantee no disabled version, and its digest only to check tokens or a list', () => {
+    const held = { ...tokenAssignment({ versions: [3] }), refuse };
+    const telling = (of: Assignment, run: 'environment' | 'proxy'): string[] =>
+      Object.entries(texts(of, { ...plain, run }))
+        .filter(([, text]) => new RegExp(`two|${SHA256_OF_TWO}`, 'i').test(text ?? ''))
+        .map(([name]) => name);
+    expect(telling(held, 'environment')).toEqual([]);
+    expect(telling(held, 'proxy')).toEqual(['tokens.json']);
+    expect(telling({ ...held, list: { format: 'comma' } }, 'environment')).toEqual(['tokens.json']);
+  });
+
   it('tells a service its socket and header', () => {
     const service: ServiceConfig = {
       probeUrl: 'http://127.0.0.1:8080/',

@@ -42,7 +42,13 @@ export interface FilledTemplate {
 /** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
 export function projectAssignment(
   { secret, epoch, revision, accept, refuse = [], send, list }: Assignment,
-  { purpose, variable, service, sendOnly }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly'>,
+  {
+    purpose,
+    variable,
+    service,
+    sendOnly,
+    run,
+  }: Pick<TokenFileConfig, 'purpose' | 'variable' | 'service' | 'sendOnly' | 'run'>,
   template?: FilledTemplate,
 ): Projection {
   const own = accept.find(({ version }) => version === send);
@@ -53,7 +59,9 @@ export function projectAssignment(
   const files = formatFiles({
     secret,
     accept: [...tokens],
-    disabled: refuse.map(read),
+    // A wrapper needs them only to check tokens, or to keep them out of a list of keys.
+    disabled: run === 'environment' && !service && !list ? [] : refuse.map(read),
+    isForWrapper: run !== undefined,
     variable,
     list: sendOnly ? undefined : list,
     ...(service === undefined ? {} : { service }),
