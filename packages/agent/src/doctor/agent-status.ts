@@ -29,6 +29,7 @@ export function describeAgent(
     held: Object.fromEntries(
       [...durable.assignments].map(([secret, { epoch, revision }]) => [secret, { epoch, revision }]),
     ),
+    honorsPlaces: true,
     hubReachable: state.hubReachable,
     ...(state.clock.state === 'unknown' ? {} : { skewMs: state.clock.skewMs }),
     problems: problemCodes(state, around, listener).map((code) => ({ code, hint: errorTable[code].hint })),

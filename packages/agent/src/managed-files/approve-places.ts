@@ -4,6 +4,7 @@ import { type Approval, type Copy, findCopies, findDoubt, placeOf } from '@rollc
 import type { Assignment } from '@rollcall/core/seal';
 import { listEditions } from './edit-file.ts';
 import { valuesOf } from './find-places.ts';
+import { coverCopies, findSurplus } from './skipped-copies.ts';
 
 export interface Choices {
   /** The names from --place and --skip. */
@@ -38,8 +39,9 @@ export function approvePlaces(
     ...sought,
     values: held.accept.flatMap(({ version }) => values.get(version) ?? []),
   });
+  const present = findCopies(content, sought);
   // A disabled key in a list stays there, so it is no part of the place.
-  const found = findCopies(content, sought).map(
+  const found = present.map(
     (copy) =>
       accepted.find(({ name, line }) => copy.words.length > 1 && name === copy.name && line === copy.line) ?? copy,
   );
@@ -51,8 +53,13 @@ export function approvePlaces(
       ...all.map(({ name }) => name).filter((name) => skip.includes(name)),
     ]),
   ];
+  const formerKept = former?.kept?.filter(({ name }) => skipped.includes(name));
+  const kept = coverCopies(present, { skipped: skip, kept: formerKept }, values);
+  const surplus = findSurplus(present, { skipped, kept }, values);
   const rest = all.filter(({ name }) => !skipped.includes(name));
   const copies = found.map((copy): JudgedCopy => {
+    if (surplus.some(({ name, line }) => name === copy.name && line === copy.line))
+      return { ...copy, doubt: 'a new copy has this skipped name', verdict: 'undecided' };
     const same = found.filter(({ name }) => name === copy.name);
     const [doubt] = same.flatMap((one) => findDoubt(one, rest, held.isKey) ?? []);
     const wasApproved = (former?.places.filter(({ name }) => name === copy.name).length ?? 0) >= same.length;
@@ -66,6 +73,7 @@ export function approvePlaces(
       .map(placeOf)
       .sort((a, b) => a.name.localeCompare(b.name, 'en')),
     skipped,
+    ...(kept.length > 0 && { kept }),
   };
   try {
     const { error } = listEditions(path, content, held, { earlier: [], escapes: [] }, approval);

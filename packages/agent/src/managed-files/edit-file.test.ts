@@ -22,14 +22,22 @@ class Managed {
   learned: Learned = { earlier: [], escapes: [] };
   approval: Approval | undefined;
   undecided: string[] = [];
+  readonly #tokens: string[] = [];
   readonly #more: Partial<Assignment>;
 
   constructor(text: string, more: Partial<Assignment> = {}) {
     [this.text, this.#more] = [text, more];
   }
 
+  /** Sends the first one. A token keeps its version. */
+  #hold(tokens: readonly string[]): Assignment {
+    this.#tokens.push(...tokens.filter((token) => !this.#tokens.includes(token)));
+    const accept = tokens.map((token) => versionOf(token, this.#tokens.indexOf(token)));
+    return tokenAssignment({ ...this.#more, accept, send: accept[0]?.version ?? 1 });
+  }
+
   connect(token = OLD, choices: Choices = {}): this {
-    const held = tokenAssignment({ ...this.#more, accept: [versionOf(token, 0)] });
+    const held = this.#hold([token]);
     this.approval = approvePlaces('/etc/app', utf8(this.text), held, { ...choices, former: this.approval }).approval;
     expect(this.send(token)).toBeUndefined();
     return this;
@@ -37,7 +45,7 @@ class Managed {
 
   /** One pass of the agent. Returns the code of a refusal. */
   send(...tokens: string[]): string | undefined {
-    const held = tokenAssignment({ ...this.#more, accept: tokens.map(versionOf) });
+    const held = this.#hold(tokens);
     try {
       const { byHolding, error, undecided } = listEditions(
         '/etc/app',
@@ -154,17 +162,37 @@ describe('a place', () => {
   });
 });
 
+describe('a later copy with a skipped name', () => {
+  it.each([
+    ['the same version', OLD, ['JOB', 'JOB']],
+    ['a later version', NEW, ['JOB']],
+  ])('and %s is undecided until root skips it too', (_, token, undecided) => {
+    const file = new Managed(`A=${OLD}\nJOB=${OLD}`).connect(OLD, { skip: ['JOB'] });
+    expect([file.send(token), file.undecided]).toEqual([undefined, []]);
+    file.text += `\nJOB=${token}`;
+    expect([file.send(token), file.undecided]).toEqual([undefined, undecided]);
+    expect(file.connect(token).undecided).toEqual(undecided);
+    const { approval } = file.connect(token, { skip: ['JOB'] });
+    expect([file.undecided, file.connect(token, { skip: ['JOB'] }).approval]).toEqual([[], approval]);
+    expect([file.send(THIRD), file.text]).toEqual([undefined, `A=${THIRD}\nJOB=${OLD}\nJOB=${token}`]);
+  });
+});
+
 describe('a list of keys', () => {
   it.each([
     ['comma', '', '', '§'],
     ['comma', '"', '', '"§"'],
     ['comma', '', "'' # none", "'§' # none"],
-    ['json', '', '[]', '["§"]'],
+    ['json', '', '[]', `'["§"]'`],
+    ['json', '', '', `'["§"]'`],
+    ['json', '', '"[]"', `'["§"]'`],
+    ['json', '', "'[]'", `'["§"]'`],
+    ['space', '', '', "'§'"],
     ['json', '"', '', `'["§"]'`],
     ['comma', '', 'first,second', '§,first,second'],
     ['space', '', '"first second"', '"§ first second"'],
     ['json', '', `'["first"]'`, `'["§","first"]'`],
-  ] as const)('as %s, beside a key in %j, keeps the quotes and keys of %j', (format, quote, before, after) => {
+  ] as const)('as %s, beside a key in %j, adds a key to %j', (format, quote, before, after) => {
     const textOf = (key: string, list: string) => `KEY=${quote}${key}${quote}\r\nOLD_KEYS=${list}\r\n`;
     const file = new Managed(textOf(OLD, before), { isKey: true, list: { variable: 'OLD_KEYS', format } }).connect();
     expect(file.text).toBe(textOf(OLD, before));

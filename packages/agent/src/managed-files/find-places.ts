@@ -19,6 +19,7 @@ import { createWordSearch, visitLayers } from '@rollcall/core/search';
 import { readTokens } from '../listener/acceptance.ts';
 import { inferPlaces } from './infer-places.ts';
 import type { Learned } from './learned.ts';
+import { findSurplus } from './skipped-copies.ts';
 
 export interface FoundPlaces {
   readonly places: readonly Place[];
@@ -76,11 +77,13 @@ export function findPlaces(content: Uint8Array, held: Assignment, learned: Learn
     problemWith('managed_file_no_copy', approval || isEmpty ? lost : []);
   if (isEmpty) throw blocker ?? new RollcallError('managed_file_no_copy');
   const decided = new Set([...places.map(({ name }) => name), ...(approval?.skipped ?? [])]);
+  const present = findCopies(content, { values: all, list });
+  const surplus = approval ? findSurplus(present, approval, byVersion) : [];
   return {
     places,
     copies: withEscapes(copies, learned),
-    undecided: findCopies(content, { values: all, list }).filter(
-      ({ name, isComment, opening }) => !isComment && !decided.has(name) && (approval ?? !opening),
+    undecided: present.filter(
+      (copy) => surplus.includes(copy) || (!copy.isComment && !decided.has(copy.name) && (approval ?? !copy.opening)),
     ),
     inferred: approval || doubted.length > 0 ? learned.inferred : places,
     blocker,

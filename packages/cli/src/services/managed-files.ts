@@ -65,9 +65,18 @@ export async function planManagedFile(
   setup: AgentSetup,
   wanted: WantedFile,
 ): Promise<ManagedFilePlan> {
+  return planForSecrets(context, setup, wanted, await readHeldSecrets(context, setup));
+}
+
+/** `all` has each secret of this host. */
+export async function planForSecrets(
+  context: Context,
+  setup: AgentSetup,
+  wanted: WantedFile,
+  all: readonly HeldSecret[],
+): Promise<ManagedFilePlan> {
   const { secrets: named, force = false, settings = {} } = wanted;
   const path = await realPathOf(context, wanted.path);
-  const all = await readHeldSecrets(context, setup);
   const held = all.filter(({ secret }) => named?.includes(secret) ?? true);
   const { askGit, inspectFile } = await import('@rollcall/agent/internal/managed-files');
   const found = new Map<string, Proposal>();
@@ -91,6 +100,9 @@ export async function planManagedFile(
   const managed = entriesOf(setup, path).map(({ secret }) => secret);
   const placed = [...found].filter(([, proposal]) => hasPlace(proposal));
   assertOneSecretEach(setup, path, all, found);
+  // After an upgrade of the package, the former agent may still run.
+  if ([...found.values()].some(leavesCopy) && !(await readStatus(context, setup.stateDir)).honorsPlaces)
+    throw new RollcallError('managed_file_agent_too_old', { file: path });
   const git = force || placed.length === 0 || managed.length > 0 ? 'untracked' : askGit(path);
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
   if (git !== 'untracked') throw new RollcallError('managed_file_tracked', { file: path, ...cause });
@@ -131,6 +143,10 @@ export async function planManagedFile(
 
 function hasPlace({ copies }: Proposal): boolean {
   return copies.some(({ verdict, isComment, opening }) => verdict === 'place' && !isComment && !opening);
+}
+
+function leavesCopy({ copies, approval }: Proposal): boolean {
+  return approval.skipped.length > 0 || copies.some(({ verdict }) => verdict !== 'place');
 }
 
 /** Two secrets can have one value, and the rotation of either would overwrite the other. */

@@ -20,19 +20,20 @@ export function quoteOf(lead: string): string {
   return /=(["']?)/.exec(lead)?.[1] ?? '';
 }
 
-/** The start of the list's own variable. Its keys stay, and if it has no quotes yet, it gets those of the key. */
+/** The start of the list's own variable. Its keys stay. An empty list with commas and no quotes gets those of the key. */
 export function findOpening(text: string, { variable, format }: KeyList, keyQuote: string): Opening | undefined {
-  const line = `^(?:\xef\xbb\xbf)?[ \\t]*(export )?${variable}=(["']?)(.*?)\\2(?:[ \\t]+#.*|[ \\t]*)$`;
+  const line = `^(?:\xef\xbb\xbf)?[ \\t]*(?:export )?${variable}=(["']?)(.*?)\\1(?:[ \\t]+#.*|[ \\t]*)$`;
   const found = [...text.matchAll(new RegExp(line, 'gmd'))].at(-1);
-  const [, exported, own = '', keys = ''] = found ?? [];
-  const [from = 0, to = 0] = found?.indices?.[3] ?? [];
+  const [, own = '', keys = ''] = found ?? [];
+  const [from = 0, to = 0] = found?.indices?.[2] ?? [];
   if (found === undefined || /^["']|^null$/.test(keys)) return undefined;
   const inner = own === '"' ? '\\"' : '"';
   if (keys === '' || keys === '[]') {
-    // A shell would remove the quotes of JSON.
-    const added = own ? '' : format === 'json' && (keyQuote || exported) ? "'" : keyQuote;
-    const [open, close] = format === 'json' ? [`[${inner}`, `${inner}]`] : ['', ''];
-    return { from, to, open: added + open, close: close + added };
+    const added = own ? '' : keyQuote;
+    if (format === 'comma') return { from, to, open: added, close: added };
+    // A shell would remove the quotes of JSON, and end the value at a space.
+    const [open, close] = format === 'json' ? [`'["`, `"]'`] : ["'", "'"];
+    return { from: from - own.length, to: to + own.length, open, close };
   }
   if (format === 'json')
     return /^\[\s*\\?"/.test(keys) ? { from: from + 1, to: from + 1, open: inner, close: `${inner},` } : undefined;

@@ -14,6 +14,8 @@ export interface Approval {
   readonly places: readonly Place[];
   /** The names of the copies that must keep their value. */
   readonly skipped: readonly string[];
+  /** Each copy in this file that root has skipped, with the version that it had. */
+  readonly kept?: readonly { readonly name: string; readonly version: number }[] | undefined;
 }
 
 export interface Located {

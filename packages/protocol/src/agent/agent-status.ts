@@ -88,6 +88,8 @@ export const agentStatusAnswer = Type.Object({
   listener: Type.Optional(listenerStatus),
   tokenFiles: Type.Optional(Type.Array(tokenFileStatus)),
   services: Type.Optional(Type.Array(serviceStatus)),
+  /** The agent writes only at the approved places of a managed file. Absent up to 0.5.0. */
+  honorsPlaces: Type.Optional(Type.Boolean()),
 });
 /** `POST /v1/reload` on the agent's socket. Both lists contain configuration keys. */
 export const agentReloadAnswer = Type.Object({

@@ -8,7 +8,8 @@ const LINE = /^# Approved: (.*)\r?\n?/m;
 const MAX_NAMES = 1_024;
 const name = decode.text(4_096);
 const place = decode.object({ name, user: decode.optional(name), between: decode.optional(decode.text(2)) });
-const approval = decode.object({ places: decode.list(place, MAX_NAMES), skipped: decode.list(name, MAX_NAMES) });
+const kept = decode.optional(decode.list(decode.object({ name, version: decode.integer(1) }), MAX_NAMES));
+const approval = decode.object({ places: decode.list(place, MAX_NAMES), skipped: decode.list(name, MAX_NAMES), kept });
 
 export function readApproval({ file, text }: { readonly file: string; readonly text: string }): Approval | undefined {
   const [, json] = LINE.exec(text) ?? [];
