@@ -1,7 +1,7 @@
 /** A job's calls travel from services through their agents to the hub, with any delays and wrong clocks on the way. */
 
 import { createTokenCounters, UseDates } from '@rollcall/agent/internal/call-time';
-import { CallerList, findUnsettled, historyOf, historyRule } from '@rollcall/core/internal/callers';
+import { CallerList, findUnsettled, historyOf, historyRule, lastCallWith } from '@rollcall/core/internal/callers';
 import type { Rotation } from '@rollcall/core/rotation';
 import { dateCall } from '@rollcall/hub/internal/call-time';
 import fc from 'fast-check';
@@ -261,6 +261,12 @@ it.each([
   [[OLD, OLD, NEW, NEW], false],
 ])('judges the versions %j in log lines without times by their order', (versions, expected) => {
   expect(holds({ does: 'read backlog', host: 0, versions })).toBe(expected);
+});
+
+it('names the verifier that saw the old version, if the order is unknown', () => {
+  const world = new World().run([call(OLD, 0), call(NEW, 1)]);
+  expect(world.holds()).toBe(true);
+  expect(world.callers.kept().map((one) => lastCallWith(OLD, one)?.verifier)).toEqual(['host-0/api']);
 });
 
 it('suspects a second program if the versions alternated, although one report has all calls', () => {

@@ -71,7 +71,9 @@ export function lastCallOf({ address, userAgent, host, pod, verifier, runs }: Hi
 export function lastCallWith(version: number, history: History): Caller | undefined {
   const own = history.runs.filter((run) => run.version === version);
   const others = history.runs.filter((run) => run.version !== version);
-  return endsAfter(others, own) ? undefined : lastCallOf({ ...history, runs: own });
+  const reports = history.runs.at(-1)?.version === version ? [] : history.reports;
+  const { verifier } = reports.find((report) => report.version === version) ?? history;
+  return endsAfter(others, own) ? undefined : lastCallOf({ ...history, verifier, runs: own });
 }
 
 /** Whether each call of `earlier` is known to precede some call of `later`. */

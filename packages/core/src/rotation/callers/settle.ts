@@ -239,7 +239,7 @@ function findOldCallers(histories: readonly History[], terms: CallerTerms): OldC
     const old = history.runs.filter((run) => run.version === version);
     const atMs = old.at(-1)?.untilMs;
     if (atMs === undefined || !(terms.isUnattended || wasBehindIn(terms.rotation, history))) return [];
-    const call = { ...lastCallOf(history), version, atMs };
+    const call = lastCallWith(version, history) ?? { ...lastCallOf(history), version, atMs };
     const run = workload.runs.get(history)?.findLast(({ fromMs }) => fromMs <= atMs) as Run;
     const late = isEarlierJob(call, terms) ? [] : old.filter(({ untilMs }) => untilMs > switchedAtMs(terms));
     return [{ history, workload, call, run, old, late }];
