@@ -2,9 +2,9 @@
 // biome-ignore format: one row, one line
 export const managedFileRows = {
   // --- Managed files
-  managed_file_no_copy: [409, 3, 'A file, or one of its places, has no version of the secret that this host knows.', 'Put the current value there. If you have renamed or removed a setting, repeat `rollcall service connect`. If the file no longer needs the secret, run `rollcall service remove FILE`.'],
-  managed_file_ambiguous: [409, 3, 'Rollcall cannot tell which copies of the secret in a file may change.', 'Repeat `rollcall service connect`, which lists them, and choose with --place NAME or --skip NAME.'],
-  managed_file_copy_undecided: [409, 3, 'A managed file has a copy of the secret outside its places, which a rotation will not change.', 'Repeat `rollcall service connect` with --place NAME to keep that copy up to date, or with --skip NAME to leave it.'],
+  managed_file_no_copy: [409, 3, 'A file, or one of its places, has no version of the secret that this host knows.', 'Put the current value there. If you have renamed or removed a setting, repeat `rollcall service connect UNIT_OR_FILE`. If the file no longer needs the secret, run `rollcall service remove FILE`.'],
+  managed_file_ambiguous: [409, 3, 'Rollcall cannot tell which copies of the secret in a file may change.', 'Repeat `rollcall service connect UNIT_OR_FILE`, which lists them, and choose with --place NAME or --skip NAME.'],
+  managed_file_copy_undecided: [409, 3, 'A managed file has a copy of the secret outside its places, which a rotation will not change.', 'Repeat `rollcall service connect UNIT_OR_FILE` with --place NAME to keep that copy up to date, or with --skip NAME to leave it.'],
   managed_file_unsupported: [409, 3, 'Rollcall cannot safely replace the secret in a file, and has left it unchanged.', 'Edit what the cause names, or write the file from a template: docs/reference/managed-files.md.'],
   managed_file_unusable: [409, 3, 'Rollcall cannot read or replace a managed file.', 'Correct what the cause names. If the file has moved, run `rollcall service remove FILE`, and connect the new path.'],
   managed_file_agent_too_old: [409, 3, 'The running agent is too old to leave a copy out, and would overwrite it. Nothing has changed.', 'Restart the agent with this release, as with `systemctl restart rollcall-agent`, and repeat the command.'],
