@@ -14,15 +14,16 @@ const productSources = /\/packages\/(?!dashboard)[^/]+\/src\/.*(?<!\.test|\.fixt
 // Workers inherit this. Without it, each of them strips the types of all sources again.
 process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, '.bootstrap/compile-cache');
 
-/** The decisions, and the main paths of the rotation engine, the agent and the front. Also the rules for imports and pages. */
+/** The decisions, and the main paths of the rotation engine, the agent and the front. Also the rules for imports. */
 const quick = [
   'packages/core/src',
   'packages/hub/src/operations/rotate',
   'packages/agent/src/loop',
   'packages/run/src',
   'tests/callers',
-  'tests/repo',
-].map((folder) => `${folder}/**/*.test.ts`);
+]
+  .map((folder) => `${folder}/**/*.test.ts`)
+  .concat('tests/repo/import*.test.ts');
 /** These need other programs, or try every case of something, so they are never quick. */
 const long = '**/*.long.test.ts';
 const units = globSync('{packages/*/src,examples,tests}/**/*.test.ts', {

@@ -154,7 +154,7 @@ describe('the parts', () => {
     ['packages/agent/src/loop/agent.test.ts', 'quick'],
     ['packages/run/src/adapters/front/proxy.test.ts', 'quick'],
     ['tests/repo/imports.test.ts', 'quick'],
-    ['tests/repo/bootstrap.long.test.ts', 'units'],
+    ['packages/hub/src/operations/rotate/advice.long.test.ts', 'units'],
     ['tests/surface/gate.test.ts', 'units'],
   ])('have %s in %s', (file, name) => {
     expect(found).toContainEqual({ name, file });
