@@ -30,8 +30,9 @@ describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.5.0'), 0)
 
     const get = (port: number, path: string): Promise<string> => host.run(`curl -fsS 127.0.0.1:${port}/${path}`);
     const firstOf = (file: string, name: string): Promise<string> => host.run(`. /run/first/${file}; echo "$${name}"`);
+    /** Under curl's own name, the hub would suspect a forgotten job behind the request with the old version. */
     const statusWith = (token: string): Promise<string> =>
-      host.run(`curl -sS -o /dev/null -w '%{http_code}' -H 'X-Node-Token: ${token}' 127.0.0.1:8001`);
+      host.run(`curl -sS -A check/1 -o /dev/null -w '%{http_code}' -H 'X-Node-Token: ${token}' 127.0.0.1:8001`);
     const verified = (): Promise<string[]> => Promise.all(facts.signatures.map((one) => get(8002, `verify/${one}`)));
     const usersIn = (dir: string): Promise<string> =>
       host.run(`for file in shop backup blog; do
@@ -68,6 +69,7 @@ describe.skipIf(!canBootMachines).each(sampleReleases(releasesSince('0.5.0'), 0)
       await host.run('systemctl start rollcall-agent api web notes mail worker nginx');
       await expect.poll(() => get(8000, 'variable/REGION'), WAIT).toBe('west');
       expect(await statusWith(await firstOf('api.env', 'NODE_TOKEN'))).toBe('200');
+      expect(await statusWith(await get(8000, 'variable/NODE_TOKEN'))).toBe('200');
       await host.run('systemctl start job');
       await expect.poll(verified, WAIT).toEqual(['True', 'True']);
       await expect.poll(() => get(8003, 'read'), WAIT).toBe('first second');
