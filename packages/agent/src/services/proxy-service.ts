@@ -72,6 +72,9 @@ export function createProxyService(
   let isClosed = false;
   let notes: WrapperNotes = {};
   let announced = '';
+  let reports = 0;
+  /** The last report was only a part, so the next one has calls from the same time. */
+  let wasPart = false;
 
   function look(): void {
     let present: ReadonlySet<number>;
@@ -141,12 +144,16 @@ export function createProxyService(
   function reportUsage(body: Uint8Array): void {
     try {
       const [report, wrapper] = [parseUsageReport(body), parseWrapper(body)];
+      // A wrapper up to 0.5.0 states no times. But each of its whole reports has only calls since the one before.
+      const isWhole = wrapper !== undefined && !wasPart;
+      const inOrder = isWhole && { order: { source: `${nonce}.${wrapper.id}`, position: ++reports } };
+      wasPart = wrapper === undefined;
       for (const { version, source: address, userAgent, count, ...times } of report.uses) {
         const token = tokens.byVersion.get(version);
         // Behind a load balancer, the probes of other agents arrive too.
         if (token === undefined || marks.proberOf(version, userAgent) !== undefined) continue;
         const caller = { address, userAgent: withoutMark(userAgent), route: '', declaredHost: null };
-        usage.note(token, caller, dates.date(times, report.clock), count);
+        usage.note(token, caller, { ...inOrder, ...dates.date(times, report.clock) }, count);
       }
       if (wrapper === undefined) return;
       if (!wrappers.has(wrapper.id)) look();
