@@ -119,6 +119,16 @@ join: /etc/rollcall/join-token
 #    # audience: billing  # With identity: write a JWT-SVID for this audience instead of the certificate. With allowed_identities: the audience that the check call requires.
 #    # allowed_identities: [/service/control-plane, /host/web-1/caller]  # Identities that pass the check call with a JWT-SVID, without the shared token; none by default.
 
+# Set by `rollcall service connect`: systemd units that the agent restarts after their managed files change. Reloaded on SIGHUP.
+#units:
+#  - unit: web.service  # The systemd service.
+#    name: web  # Instances with the same name share a budget of restarts; by default the name of the managed file.
+#    files: [/etc/web.env]  # The managed files from which the unit gets its secrets.
+#    # max_unavailable: 25%  # How many hosts may restart the program at the same time: a number or a share; 1 by default.
+#    # start_timeout: 30s  # How long the unit must stay up after a restart; 30s by default.
+#    # reencrypt: ./manage reencrypt  # For a key that encrypts: rewrites all data with the new version.
+#    # verify: ./manage read-all  # Fails unless the key that it gets decrypts all data.
+
 # Database logins and API keys that this agent creates, tests and disables for the fleet. Reloaded on SIGHUP.
 #issuers:
 #  - secret: app-db  # The secret that this issuer manages.

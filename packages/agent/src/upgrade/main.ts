@@ -81,9 +81,16 @@ export async function runAgentProcess(given: AgentProcessOptions): Promise<void>
     // After a failed trial, the agent resumes with the settings that reloads have applied.
     const reload = async (): Promise<AgentOptions> => {
       const next = await readConfig();
-      const { logLevel = 'info', tokenFiles = [], scanPaths, scanProcesses } = next;
+      const { logLevel = 'info', tokenFiles = [], units = [], scanPaths, scanProcesses } = next;
       const { scanPaths: _replaced, ...fixed } = options;
-      options = { ...fixed, logLevel, tokenFiles, scanProcesses, ...(scanPaths === undefined ? {} : { scanPaths }) };
+      options = {
+        ...fixed,
+        logLevel,
+        tokenFiles,
+        units,
+        scanProcesses,
+        ...(scanPaths === undefined ? {} : { scanPaths }),
+      };
       return next;
     };
     options = { ...options, reload };

@@ -23,6 +23,7 @@ import type { ConfigSource } from './plain-yaml.ts';
 import { commandLine } from './reload-config.ts';
 import { daemonSocketList, workloadSocketList } from './socket-config.ts';
 import { clashes, isWithin, type TokenFileConfig, tokenFileList, trueOrFalse } from './token-file-config.ts';
+import { findRepeatedUnits, unitList } from './unit-config.ts';
 
 /** The setting that narrows the search of processes. */
 const processScope: FlagKind<'all' | 'none' | number> = {
@@ -152,6 +153,13 @@ export const agentConfigTable = {
     about: 'Files with a shared token or a certificate for other programs on this host. The agent keeps them current.',
     example: '',
   },
+  units: {
+    key: 'units',
+    kind: unitList,
+    isLive: true,
+    about: 'Set by `rollcall service connect`: systemd units that the agent restarts after their managed files change.',
+    example: '',
+  },
   issuers: {
     key: 'issuers',
     kind: issuerList,
@@ -189,22 +197,30 @@ export function readAgentConfig(
   return config;
 }
 
-/** A drop-in file can only add token files and issuers, so no file overrides another. */
+const dropInTable = {
+  tokenFiles: agentConfigTable.tokenFiles,
+  units: agentConfigTable.units,
+  issuers: agentConfigTable.issuers,
+};
+
+/** A drop-in file can only add token files, units and issuers, so no file overrides another. */
 function withDropIn(config: AgentConfig, dropIn: ConfigSource): AgentConfig {
   const { tokenFiles: earlier = [] } = config;
-  const table = { tokenFiles: agentConfigTable.tokenFiles, issuers: agentConfigTable.issuers };
-  const { tokenFiles: added = [], issuers } = readConfig(table, dropIn, {}, {});
+  const { tokenFiles: added = [], units, issuers } = readConfig(dropInTable, dropIn, {}, {});
   const problems = added
     .flatMap((tokenFile, index) => clashes(tokenFile, index, earlier))
     .map(({ name, problem }) => `${dropIn.file}: token_files.${name}: ${problem}`);
   if (earlier.length + added.length > limits.tokenFilesPerHost)
     problems.push(`${dropIn.file}: token_files: an agent can have at most ${limits.tokenFilesPerHost}`);
   problems.push(...problemsOfAddedIssuers(config.issuers, issuers).map((problem) => `${dropIn.file}: ${problem}`));
+  for (const { problem } of findRepeatedUnits(config.units ?? [], units ?? []))
+    problems.push(`${dropIn.file}: units.unit: ${problem}`);
   if (problems.length > 0) throw new RollcallError('config_invalid', { problems });
   const approval = added.length === 1 && added[0]?.inPlace ? readApproval(dropIn) : undefined;
   return {
     ...config,
     tokenFiles: [...earlier, ...added.map((tokenFile) => (approval ? { ...tokenFile, approval } : tokenFile))],
+    ...(units && { units: [...(config.units ?? []), ...units] }),
     ...(issuers && { issuers: [...(config.issuers ?? []), ...issuers] }),
   };
 }

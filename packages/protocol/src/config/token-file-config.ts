@@ -104,7 +104,7 @@ const variable: ConfigKind<string> = {
   accepts: 'must be the name of a variable: letters, digits and _, not starting with a digit',
 };
 
-export { trueOrFalse };
+export { name as nameKind, trueOrFalse };
 
 const itemTable = {
   name: { key: 'name', kind: name, about: 'Name shown in the agent status.', example: 'web', isRequired: true },

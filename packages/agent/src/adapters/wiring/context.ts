@@ -2,6 +2,7 @@
 import type { Clock } from '@rollcall/core/ports';
 import type { IssuerConfig, SocketConfig, TokenFileConfig, WorkloadSocketConfig } from '@rollcall/protocol';
 import type { createLog, LogLevel } from '@rollcall/protocol/adapters/log';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
 import type { ReportsPort } from '../../reports/reports.ts';
 import type { SearchedPlaces } from '../../scan/search.ts';
 import type { AgentFlags } from '../../startup/read-given.ts';
@@ -18,6 +19,7 @@ export interface AgentOptions extends AgentFlags {
   readonly listen?: string;
   /** Files with a shared token for other programs on this host. */
   readonly tokenFiles?: readonly TokenFileConfig[];
+  readonly units?: readonly UnitConfig[];
   readonly workloadApi?: readonly WorkloadSocketConfig[];
   readonly issuers?: readonly IssuerConfig[];
   readonly daemonApi?: readonly SocketConfig[];

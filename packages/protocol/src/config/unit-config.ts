@@ -1,0 +1,98 @@
+/** The systemd units that read managed files. The agent restarts each one after its files have changed. */
+
+import { limits } from '@rollcall/core/limits';
+import { absolutePath, type ConfigKind, duration } from './config-kinds.ts';
+import { type ConfigList, type ItemProblem, listOf } from './config-list.ts';
+import { reloadTable } from './reload-config.ts';
+import { nameKind } from './token-file-config.ts';
+
+export interface UnitConfig {
+  /** With the suffix `.service`. */
+  readonly unit: string;
+  /** Of the service. Without it, each managed file gives its own name, as for `restart_unit`. */
+  readonly name?: string;
+  /** The paths of managed files. */
+  readonly files: readonly string[];
+  readonly maxUnavailable?: string;
+  readonly startTimeoutMs?: number;
+  /** Lines for the shell. A unit has both or neither. */
+  readonly reencrypt?: string;
+  readonly verify?: string;
+}
+
+const MAX_FILES = 64;
+
+const service: ConfigKind<string> = {
+  parse: (value) => (String(value).endsWith('.service') ? reloadTable.restartUnit.kind.parse(value) : undefined),
+  accepts: 'must be the full name of a service, for example web.service',
+};
+
+const files: ConfigKind<readonly string[]> = {
+  parse: (value) =>
+    Array.isArray(value) && value.length > 0 && value.length <= MAX_FILES && value.every(absolutePath.parse)
+      ? value
+      : undefined,
+  accepts: `must be a list of 1 to ${MAX_FILES} absolute paths`,
+};
+
+const script: ConfigKind<string> = {
+  parse: (value) => (typeof value === 'string' && value.trim() !== '' && !value.includes('\0') ? value : undefined),
+  accepts: 'must be a line for the shell',
+};
+
+const itemTable = {
+  unit: { key: 'unit', kind: service, about: 'The systemd service.', example: 'web.service', isRequired: true },
+  name: {
+    key: 'name',
+    kind: nameKind,
+    about: 'Instances with the same name share a budget of restarts; by default the name of the managed file.',
+    example: 'web',
+  },
+  files: {
+    key: 'files',
+    kind: files,
+    about: 'The managed files from which the unit gets its secrets.',
+    example: '[/etc/web.env]',
+    isRequired: true,
+  },
+  maxUnavailable: reloadTable.maxUnavailable,
+  startTimeoutMs: {
+    key: 'start_timeout',
+    kind: duration,
+    about: 'How long the unit must stay up after a restart; 30s by default.',
+    example: '30s',
+    isAlternative: true,
+  },
+  reencrypt: {
+    key: 'reencrypt',
+    kind: script,
+    about: 'For a key that encrypts: rewrites all data with the new version.',
+    example: './manage reencrypt',
+    isAlternative: true,
+  },
+  verify: {
+    key: 'verify',
+    kind: script,
+    about: 'Fails unless the key that it gets decrypts all data.',
+    example: './manage read-all',
+    isAlternative: true,
+  },
+} as const;
+
+export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
+  maxItems: limits.tokenFilesPerHost,
+  problemsOf: ({ reencrypt, verify }) =>
+    (reencrypt === undefined) === (verify === undefined)
+      ? []
+      : [{ name: verify === undefined ? 'reencrypt' : 'verify', problem: 'set both reencrypt and verify' }],
+  build: (item) => item as UnitConfig,
+  problemsOfAll: (units) => findRepeatedUnits([], units),
+});
+
+export function findRepeatedUnits(earlier: readonly UnitConfig[], added: readonly UnitConfig[]): ItemProblem[] {
+  return added.flatMap(({ unit }, index) =>
+    [...earlier, ...added.slice(0, index)].some((one) => one.unit === unit)
+      ? { index, name: 'unit', problem: 'another entry has this unit' }
+      : [],
+  );
+}

@@ -1,0 +1,1 @@
+export { type UnitConfig, unitList } from '../config/unit-config.ts';
