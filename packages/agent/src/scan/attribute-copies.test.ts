@@ -37,3 +37,24 @@ it.each([
   const kept = withoutConnected(processes, [{ secret: 'api', version: 3, place: '/a' }], [web], request);
   expect(kept.map(({ version }) => version)).toEqual(versions);
 });
+
+it.each<[string, Program['kind'], string[], number[]]>([
+  ['is not connected', 'unit', [], [2, 3]],
+  ['is connected', 'unit', ['/a'], [2]],
+  ['runs under a wrapper', 'wrapped', [], [2]],
+])('if a unit %s, the copies that its start has made count with these versions', (_what, kind, files, versions) => {
+  const setup = { tokens, managed: [{ path: '/a', secret: 'api' }], units: [{ unit: 'web.service', files }] };
+  const copies = [2, 3].map((version) => ({ secret: 'api', version, place: '/run/web/a', fileKind: 'runtime' }));
+  const kept = withoutConnected(copies, [{ secret: 'api', version: 3, place: '/a' }], [{ ...web, kind }], setup);
+  expect(kept.map(({ version }) => version)).toEqual(versions);
+});
+
+it.each([
+  ['any', [2]],
+  [undefined, [2, 3]],
+])('if the source of a map reloads %s, the map counts with the versions %j', (reloads, versions) => {
+  const maps = [2, 3].map((version) => ({ secret: 'api', version, place: '/a.db', fileKind: 'map' }));
+  const setup = { tokens, managed: [{ path: '/a', secret: 'api', reloads }] };
+  const kept = withoutConnected(maps, [{ secret: 'api', version: 3, place: '/a' }], [], setup);
+  expect(kept.map(({ version }) => version)).toEqual(versions);
+});

@@ -1,39 +1,60 @@
 /** Decides which programs use each copy of a token, and how they get it. */
 import { limits } from '@rollcall/core/limits';
-import { describePlace, type ManagedFile, type SearchedToken, type SearchRequest, type TokenCopy } from './search.ts';
+import type { Clue } from './likely-readers.ts';
+import { describePlace, type SearchRequest, type TokenCopy } from './search.ts';
 
 export type Reader = NonNullable<TokenCopy['readers']>[number];
 export type Source = 'environment' | 'arguments' | 'file';
 
 /** A unit, a cron line, or a process that belongs to neither. */
-export interface Program extends Omit<Reader, 'source' | 'secrets'> {
+export interface Program extends Omit<Reader, 'source' | 'secrets' | 'clue' | 'isUnconnected'> {
   readonly kind: 'unit' | 'unwrappable' | 'wrapped' | 'cron' | 'process';
-  /** Its first process, if it is a running service of systemd, or listens. */
+  /** Its first process, if it is a running service of systemd or a supervisor, or listens. */
   readonly daemon?: number | undefined;
   /** `undefined` if nothing shows that the program uses this copy. */
   readonly sourceOf: (copy: TokenCopy) => Source | undefined;
+  readonly clueOf?: (copy: TokenCopy) => Clue | undefined;
 }
 
-export function attributeCopies(
-  copies: readonly TokenCopy[],
-  programs: readonly Program[],
-  tokens: readonly SearchedToken[],
-): TokenCopy[] {
+export interface Setup extends Pick<SearchRequest, 'tokens' | 'managed' | 'units'> {
+  /** Without it, the agent cannot tell daemons from jobs well enough to hold a rotation. */
+  readonly hasSystemd?: boolean;
+}
+
+export function attributeCopies(copies: readonly TokenCopy[], programs: readonly Program[], setup: Setup): TokenCopy[] {
   const readers = new Map<TokenCopy, Reader[]>(copies.map((copy) => [copy, []]));
-  for (const { sourceOf, daemon: _daemon, ...program } of programs) {
+  for (const program of programs) {
+    const { sourceOf, clueOf, daemon: _daemon, ...described } = program;
     const used = copies.flatMap((copy) => {
       const source = sourceOf(copy);
       return source === undefined ? [] : { copy, source };
     });
-    const secrets = [...new Set(used.flatMap(({ copy }) => (copy.hash ? [] : copy.secret)))]
-      .sort()
-      .slice(0, limits.namedSecrets);
+    const secrets = [...new Set(used.map(({ copy }) => copy.secret))].sort().slice(0, limits.namedSecrets);
     for (const { copy, source } of used) {
-      const name = describePlace(program.name, tokens);
-      readers.get(copy)?.push({ ...program, name, source, ...(secrets.length > 1 && { secrets }) });
+      const clue = clueOf?.(copy);
+      readers.get(copy)?.push({
+        ...described,
+        name: describePlace(program.name, setup.tokens),
+        source,
+        ...(clue && { clue }),
+        ...(setup.hasSystemd && keepsCopy(program, copy, source) && { isUnconnected: true }),
+        ...(setup.units?.some(({ unit }) => unit === program.name) && { canMovePort: false }),
+        ...(secrets.length > 1 && { secrets }),
+      });
     }
   }
-  return [...readers].map(([copy, all]) => ({ ...copy, readers: all.slice(0, limits.readersPerCopy) }));
+  // The list may be cut, and the hub needs the readers that hold a rotation.
+  const rank = ({ isUnconnected }: Reader): number => (isUnconnected ? 0 : 1);
+  return [...readers].map(([copy, all]) => ({
+    ...copy,
+    readers: all.sort((a, b) => rank(a) - rank(b)).slice(0, limits.readersPerCopy),
+  }));
+}
+
+/** A wrapper replaces the variables and arguments of its program, and may give it a template with a hash. */
+function keepsCopy({ kind, daemon }: Program, { fileKind, hash }: TokenCopy, source: Source): boolean {
+  if (daemon === undefined || (fileKind ?? 'runtime') !== 'runtime') return false;
+  return kind !== 'wrapped' || (source === 'file' && hash === undefined);
 }
 
 /**
@@ -43,17 +64,17 @@ export function attributeCopies(
 export function findUnconnected(
   inManagedFiles: readonly TokenCopy[],
   programs: readonly Program[],
-  { tokens, managed = [] }: SearchRequest,
+  setup: Setup,
   isStale: (pid: number, path: string) => boolean,
 ): TokenCopy[] {
   return programs.flatMap((program) => {
     const { kind, name, daemon: pid } = program;
     if (pid === undefined || kind === 'wrapped') return [];
-    return attributeCopies(inManagedFiles, [program], tokens).flatMap(
+    return attributeCopies(inManagedFiles, [program], setup).flatMap(
       ({ place: file, readers: [reader] = [], ...copy }) => {
-        const reloads = reloadOf({ ...copy, place: file }, managed);
-        if (reader?.source !== 'file' || reloads === 'any' || isUnit(reloads, name)) return [];
-        const accepted = tokens.filter(({ secret, use }) => secret === copy.secret && use !== 'disabled');
+        const inFile = { ...copy, place: file };
+        if (reader?.source !== 'file' || reloadOf(inFile, setup) === 'any' || restarts(inFile, name, setup)) return [];
+        const accepted = setup.tokens.filter(({ secret, use }) => secret === copy.secret && use !== 'disabled');
         const version = Math.min(copy.version, ...(isStale(pid, file) ? accepted.map((one) => one.version) : []));
         return { ...copy, version, place: reader.name, pid, readers: [{ ...reader, file }] };
       },
@@ -61,27 +82,44 @@ export function findUnconnected(
   });
 }
 
-/** A process with the version of its managed file needs no fix, if cron or the agent starts it again. After a switch, it counts. */
+/**
+ * Leaves out the copies that come from a managed file, and have its version: in a process that cron or the agent starts
+ * again, in the runtime directory of such a unit, or in the map that a command builds. After a switch, they count.
+ */
 export function withoutConnected(
   copies: readonly TokenCopy[],
   inManagedFiles: readonly TokenCopy[],
   programs: readonly Program[],
-  { managed = [] }: SearchRequest,
+  setup: Setup,
 ): TokenCopy[] {
-  const follows = (copy: TokenCopy, file: TokenCopy): boolean =>
-    copy.secret === file.secret &&
-    copy.version === file.version &&
-    programs.some(
-      ({ kind, name, sourceOf }) =>
-        (kind === 'cron' || isUnit(reloadOf(file, managed), name)) && sourceOf(copy) && sourceOf(file),
-    );
-  return copies.filter((copy) => copy.pid === undefined || !inManagedFiles.some((file) => follows(copy, file)));
+  const follows = (copy: TokenCopy, file: TokenCopy): boolean => {
+    if (copy.secret !== file.secret || copy.version !== file.version) return false;
+    if (copy.fileKind === 'map')
+      return copy.place.replace(/\.\w+$/, '') === file.place && reloadOf(file, setup) === 'any';
+    const isRuntime = copy.fileKind === 'runtime';
+    if (copy.pid === undefined && !isRuntime) return false;
+    return programs.some(({ kind, name, sourceOf }) => {
+      if (!sourceOf(copy)) return false;
+      if (kind === 'wrapped') return isRuntime && sourceOf(file) !== undefined;
+      return restarts(file, name, setup) || (kind === 'cron' && sourceOf(file) !== undefined);
+    });
+  };
+  const isFromWrapper = (copy: TokenCopy): boolean =>
+    copy.fileKind === 'runtime' &&
+    setup.tokens.some(
+      ({ secret, version, use }) => secret === copy.secret && version === copy.version && use === 'sent',
+    ) &&
+    programs.some(({ kind, sourceOf }) => kind === 'wrapped' && sourceOf(copy));
+  return copies.filter((copy) => !isFromWrapper(copy) && !inManagedFiles.some((file) => follows(copy, file)));
 }
 
-function reloadOf(copy: TokenCopy, managed: readonly ManagedFile[]): string | undefined {
+function reloadOf(copy: TokenCopy, { managed = [] }: Setup): string | undefined {
   return managed.find(({ path, secret }) => path === copy.place && secret === copy.secret)?.reloads;
 }
 
-function isUnit(written: string | undefined, unit: string): boolean {
-  return written !== undefined && [written, `${written}.service`].includes(unit);
+/** Whether the agent reloads or restarts the unit when this managed file changes. */
+function restarts(file: TokenCopy, name: string, setup: Setup): boolean {
+  const written = reloadOf(file, setup);
+  if (written !== undefined && [written, `${written}.service`].includes(name)) return true;
+  return setup.units?.some(({ unit, files }) => unit === name && files.includes(file.place)) === true;
 }

@@ -31,6 +31,13 @@ export function createFindings(
   );
   const findWords = createWordSearch([...tokenOf.keys()]);
   let more = 0;
+  const isManaged = (place: string, token: SearchedToken): boolean =>
+    managed.some(({ path, secret }) => path === place && secret === token.secret);
+  const noteManaged = (copy: TokenCopy): void => {
+    const isSame = ({ secret, version, place }: TokenCopy): boolean =>
+      secret === copy.secret && version === copy.version && place === copy.place;
+    if (!inManagedFiles.some(isSame)) inManagedFiles.push(copy);
+  };
   return {
     coverage,
     inManagedFiles,
@@ -50,11 +57,8 @@ export function createFindings(
           place,
           ...(token.isLogin && { isLogin: true }),
         };
-        if (
-          where.pid === undefined &&
-          managed.some(({ path, secret }) => path === where.place && secret === token.secret)
-        ) {
-          inManagedFiles.push(copy);
+        if (where.pid === undefined && isManaged(where.place, token)) {
+          noteManaged(copy);
           continue;
         }
         const places = noted.get(token) as Set<string>;
@@ -67,8 +71,12 @@ export function createFindings(
     },
     noteHashes(found) {
       const distinct = new Map(found.map((one) => [`${one.token.secret} ${one.token.version} ${one.place}`, one]));
-      for (const { token, place, hash } of [...distinct.values()].slice(0, limits.copiesPerHost))
-        report({ secret: token.secret, version: token.version, place: describePlace(place, tokens), hash });
+      for (const { token, place, hash } of [...distinct.values()].slice(0, limits.copiesPerHost)) {
+        const copy = { secret: token.secret, version: token.version, place: describePlace(place, tokens) };
+        // A hash that the agent does not rewrite shows once the host has switched.
+        if (token.use === 'sent' && isManaged(place, token)) noteManaged(copy);
+        else report({ ...copy, hash });
+      }
     },
     totals: (isComplete) => ({ ...coverage.summarize(), more, isComplete }),
   };

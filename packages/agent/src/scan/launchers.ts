@@ -1,4 +1,4 @@
-/** Reads what systemd units and cron lines start. It serves advice only, so it knows just the usual forms. */
+/** Reads what systemd units and cron lines start. It knows just the usual forms. */
 import { basename } from 'node:path';
 
 export interface Launcher {
@@ -9,6 +9,14 @@ export interface Launcher {
 
 export interface UnitFile extends Launcher {
   readonly environmentFiles: readonly string[];
+  /** The sources of `LoadCredential`, and the directories for its configuration and state. */
+  readonly places: readonly string[];
+  /** What systemd fills or empties at each start. */
+  readonly runtimeDirectories: readonly string[];
+  /** The arguments of its commands, and its variables as NAME=VALUE. */
+  readonly args: readonly string[];
+  readonly variables: readonly string[];
+  readonly startsAsRoot: boolean;
   readonly isJob: boolean;
   readonly canBeWrapped: boolean;
 }
@@ -18,7 +26,7 @@ export interface CronLine extends Launcher {
   readonly text: string;
 }
 
-const UNIT_FILE = /\/systemd\/system\/([^/]+\.service)(?:\.d\/[^/]+\.conf)?$/;
+const UNIT_FILE = /\/systemd\/(?:system|generator(?:\.late)?)\/([^/]+\.service)(?:\.d\/[^/]+\.conf)?$/;
 /** cron ignores names with a dot, such as `report.bak`. */
 const CRONTAB = /\/(?:crontab|cron\.d\/[\w-]+|spool\/cron\/(?:crontabs\/)?[^/]+)$/;
 const CRON_SCRIPT = /\/cron\.(?:hourly|daily|weekly|monthly)\/[\w-]+$/;
@@ -46,7 +54,7 @@ export function isWrapped(words: readonly string[]): boolean {
 }
 
 /** `texts` has the unit file, and then its drop-ins. */
-export function parseUnit(name: string, texts: readonly string[]): UnitFile {
+export function parseUnit(name: string, texts: readonly string[], hasTimer = false): UnitFile {
   const instance = /@(.*)\.service$/.exec(name)?.[1] ?? '';
   const settings = new Map<string, string[]>();
   for (const line of texts
@@ -60,17 +68,34 @@ export function parseUnit(name: string, texts: readonly string[]): UnitFile {
   const last = (key: string): string => all(key).at(-1) ?? '';
   const isOn = (key: string): boolean => !/^(?:|no|false|off|0)$/i.test(last(key));
   const obstacles = ['DynamicUser', 'MemoryDenyWriteExecute', 'RootDirectory', 'RootImage'];
+  const split = (key: string): string[] => all(key).flatMap(splitWords);
+  const below = (top: string, key: string): string[] => split(key).map((one) => `${top}/${one.split(':')[0]}`);
+  const credentials = all('LoadCredential').flatMap((one) => /:(\/.*)/.exec(one)?.[1] ?? `/etc/credstore/${one}`);
   return {
-    words: wordsIn(['ExecStart', 'Environment', 'LoadCredential'].flatMap(all).join(' ')),
+    words: [...wordsIn(['ExecStart', 'ExecStartPre', 'Environment'].flatMap(all).join(' ')), ...credentials],
     directory: all('WorkingDirectory').at(-1),
     environmentFiles: all('EnvironmentFile'),
-    isJob: last('Type') === 'oneshot',
+    places: [...credentials, ...below('/etc', 'ConfigurationDirectory'), ...below('/var/lib', 'StateDirectory')],
+    runtimeDirectories: [`/run/credentials/${name}`, ...below('/run', 'RuntimeDirectory')],
+    args: split('ExecStart'),
+    variables: split('Environment'),
+    startsAsRoot: ['', 'root', '0'].includes(last('User')) && !isOn('DynamicUser'),
+    isJob: last('Type') === 'oneshot' ? !isOn('RemainAfterExit') : hasTimer && last('Restart') !== 'always',
     canBeWrapped:
       /^[:-]*[^:@+!|-]/.test(last('ExecStart')) &&
       !['forking', 'dbus'].includes(last('Type')) &&
       !(last('Type') === 'oneshot' && isOn('RemainAfterExit')) &&
       !obstacles.some(isOn),
   };
+}
+
+function splitWords(text: string): string[] {
+  return (text.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, ''));
+}
+
+/** As NAME=VALUE. */
+export function parseVariables(environmentFile: string): string[] {
+  return (environmentFile.match(/^[ \t]*\w+=.*/gm) ?? []).map((line) => splitWords(line).join(' '));
 }
 
 export function parseCronFile(path: string, content: string): CronLine[] {

@@ -6,6 +6,7 @@ export interface RunningProcess {
   readonly name: string;
   readonly unit: string | undefined;
   readonly args: readonly string[];
+  readonly uid?: number | undefined;
 }
 
 export type Processes = ReadonlyMap<number, RunningProcess>;
@@ -14,7 +15,17 @@ export type Processes = ReadonlyMap<number, RunningProcess>;
 const STARTER = /^(?:(?:ba|da|z)?sh|sudo|su|runuser|flock|timeout|tini|npm.*|yarn|uv|poetry|.*\.sh|rollcall.*)$/;
 /** They start the programs of others, so restarting them is no fix. */
 const SHARED_UNIT =
-  /^(?:sshd?|crond?|anacron|atd|(?:\w+-)?getty|rc-local|cloud-\w+|supervisord?|pm2-\w+|docker|containerd|rollcall-\w+)[.@]/;
+  /^(?:sshd?|crond?|anacron|atd|(?:\w+-)?getty|rc-local|cloud-\w+|pm2-\w+|docker|containerd|rollcall-\w+)[.@]/;
+
+/** Whether the unit may be a reader, and the search may go where its processes live. */
+export function isOrdinaryUnit(unit: string | undefined): unit is string {
+  return unit !== undefined && !SHARED_UNIT.test(unit);
+}
+
+/** Its configuration has the variables of its programs, and names files that only they read. */
+export function isSupervisor(unit: string): boolean {
+  return /^supervisord?[.@]/.test(unit);
+}
 
 /** The process, and then its ancestors. */
 export function lineageOf(first: RunningProcess, processes: Processes): RunningProcess[] {
@@ -29,7 +40,7 @@ export function ownUnitOf(
   processes: Processes,
   holders: ReadonlySet<number | undefined>,
 ): string | undefined {
-  if (one.unit === undefined || SHARED_UNIT.test(one.unit)) return undefined;
+  if (!isOrdinaryUnit(one.unit) || (isSupervisor(one.unit) && one.parent !== 1)) return undefined;
   const inUnit = lineageOf(one, processes).filter(({ unit }) => unit === one.unit);
   const isOwn = ({ name, pid, args }: RunningProcess): boolean =>
     name === one.name ||

@@ -45,12 +45,13 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
       const orderOf = ({ secret, version }: TokenCopy) =>
         order.indexOf(tokens.find((token) => token.secret === secret && token.version === version)?.use ?? 'sent');
       const sorted = result.copies.toSorted((a, b) => orderOf(a) - orderOf(b));
-      const { copies = [], hashes } = Object.groupBy(sorted, ({ hash }) => (hash === undefined ? 'copies' : 'hashes'));
+      const { copies = [], hashes, suspects } = Object.groupBy(sorted, listOf);
       last = {
         id,
         ...result,
         copies,
-        ...(hashes && { hashes }),
+        ...(hashes && { hashes: hashes.slice(0, limits.copiesPerHost) }),
+        ...(suspects && { suspects: suspects.slice(0, limits.copiesPerHost) }),
         ...(searched.managed && { managedFiles: searched.managed.length }),
       };
       finished.notify();
@@ -80,6 +81,11 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
     report: () => last,
     reports: wakingReport(finished),
   };
+}
+
+function listOf({ hash, readers: [reader] = [] }: TokenCopy): 'copies' | 'hashes' | 'suspects' {
+  if (hash !== undefined) return 'hashes';
+  return reader?.file !== undefined && reader.clue !== undefined ? 'suspects' : 'copies';
 }
 
 /** Includes disabled versions, because programs with a copy of one are refused. */

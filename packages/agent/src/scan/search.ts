@@ -21,6 +21,7 @@ export interface SearchedPlaces {
   readonly excluded: readonly string[];
   /** Managed files by real path. The agent keeps that secret current there, and reports what it cannot replace. */
   readonly managed?: readonly ManagedFile[];
+  readonly units?: readonly ConnectedUnit[];
   readonly cluster?: SearchedCluster;
   readonly stores?: readonly SearchedStore[];
 }
@@ -30,6 +31,12 @@ export interface ManagedFile {
   readonly secret: string;
   /** What the agent reloads or restarts after a change: a unit, or `any` for a signal or command, which may reach any reader. */
   readonly reloads?: string | undefined;
+}
+
+/** A unit that the agent restarts when one of these managed files changes. */
+export interface ConnectedUnit {
+  readonly unit: string;
+  readonly files: readonly string[];
 }
 
 export interface SearchedStore {
@@ -99,10 +106,8 @@ export function fitReport(whole: ScanReport, maxBytes: number): ScanReport {
   let room = Math.min(report.copies.length, limits.copiesPerHost);
   let fitted = keepCopies(report, room);
   const isTooLarge = () => Buffer.byteLength(JSON.stringify({ ...fitted, skipped })) > maxBytes;
-  // Readers and hashes only serve advice, so they must not take the room of evidence.
-  if (isTooLarge() && report.copies.some(({ readers }) => readers))
-    return fitReport({ ...whole, copies: whole.copies.map(({ readers: _readers, ...copy }) => copy) }, maxBytes);
-  if (isTooLarge() && whole.hashes?.length) return fitReport({ ...whole, hashes: whole.hashes.slice(0, -1) }, maxBytes);
+  const shorter = isTooLarge() && withLessAdvice(whole);
+  if (shorter) return fitReport(shorter, maxBytes);
   while (skipped.length > 0 && isTooLarge()) skipped = skipped.slice(0, -1);
   while (room > 0 && isTooLarge()) {
     room -= 1;
@@ -111,6 +116,20 @@ export function fitReport(whole: ScanReport, maxBytes: number): ScanReport {
   // Without `moreOf`, the hub assumes that every version has more copies.
   const { moreOf: _moreOf, ...smallest } = fitted;
   return { ...(isTooLarge() ? smallest : fitted), skipped };
+}
+
+/** Advice must not take the room of evidence. Of the readers that hold a rotation, each copy keeps one. */
+function withLessAdvice(report: ScanReport): ScanReport | undefined {
+  const { copies, hashes = [], suspects = [] } = report;
+  if (copies.some(({ readers }) => readers && (readers.length !== 1 || !readers[0]?.isUnconnected))) {
+    const shortened = copies.map(({ readers, ...copy }): TokenCopy => {
+      const first = readers?.find(({ isUnconnected }) => isUnconnected);
+      return first === undefined ? copy : { ...copy, readers: [first] };
+    });
+    return { ...report, copies: shortened };
+  }
+  if (hashes.length > 0) return { ...report, hashes: hashes.slice(0, -1) };
+  return suspects.length > 1 ? { ...report, suspects: suspects.slice(0, -1) } : undefined;
 }
 
 /** Keeps at most `room` entries. The last one counts the gaps that do not fit, so a list never becomes empty. */

@@ -1,36 +1,48 @@
+import { isPortMovable } from '@rollcall/agent/internal/readers';
 import type { ScanAnswer } from '@rollcall/protocol';
 import { expect, it } from 'vitest';
+import { movePort } from '../units/move-port.ts';
 import { formatScan } from './scan.ts';
 import { plainStyle } from './style.ts';
 
-const unit = { kind: 'unit', name: 'web.service', source: 'file', addresses: [':80'] };
+const older = { kind: 'unit', name: 'web.service', source: 'file', addresses: [':80'] };
+const unit = { ...older, canMovePort: true };
+const fixed = { ...older, canMovePort: false };
 const job = { kind: 'cron', name: '/etc/cron.d/a:1', source: 'file' };
+const map = { place: '/etc/postfix/a.db', fileKind: 'map' };
 
 it.each<[object, string[], boolean?]>([
   [{ readers: [unit, job] }, ['web.service /a --listen :80']],
-  [{ readers: [unit] }, ['web.service /a --hold :80'], false],
-  [{ readers: [{ ...unit, source: 'environment' }], isLogin: true }, ['web.service --hold :80']],
+  [{ readers: [older] }, ['web.service /a --listen :80']],
+  [{ readers: [unit] }, ['web.service /a'], false],
+  [{ readers: [{ ...unit, source: 'environment' }], isLogin: true }, ['web.service']],
   [{ readers: [{ ...unit, secrets: ['a', 'api'] }] }, ['web.service /a --listen :80 --secret api --secret a']],
-  [{ readers: [{ ...unit, addresses: [':80', ':81'] }] }, ['web.service /a --listen ADDRESS']],
-  [{ readers: [{ ...unit, kind: 'unwrappable' }] }, ['/a --restart-unit web.service']],
+  [{ readers: [{ ...older, addresses: [':80', ':81'] }] }, ['web.service /a']],
+  [{ readers: [fixed], place: '/etc/nginx/sites-available/a' }, ['web.service /etc/nginx/sites-available/a']],
+  [{ readers: [{ ...fixed, kind: 'unwrappable' }] }, ['web.service /a']],
+  [{ readers: [{ ...older, kind: 'unwrappable' }] }, ['/a --restart-unit web.service']],
   [
-    { readers: [{ ...unit, kind: 'unwrappable' }], place: '/etc/systemd/system/web.service' },
+    { readers: [{ ...older, kind: 'unwrappable' }], place: '/etc/systemd/system/web.service' },
     ['FILE --restart-unit web.service'],
   ],
   [{ readers: [{ ...unit, file: '/b' }], pid: 7 }, ['web.service /b --listen :80']],
+  [{ readers: [fixed], fileKind: 'runtime' }, ['web.service']],
   [{ readers: [{ ...unit, kind: 'wrapped' }] }, []],
   [{ readers: [{ ...job, kind: 'process' }] }, ['/a', 'run --secret api --file /a --restart -- PROGRAM']],
+  [
+    { readers: [fixed, { ...job, kind: 'process' }] },
+    ['web.service /a', 'run --secret api --file /a --restart -- PROGRAM'],
+  ],
   [{ readers: [job], place: '/a $(b)' }, ["'/a $(b)'"]],
+  [{ readers: [{ ...unit, name: '--x.service', addresses: ['--yes'] }], place: '/a\nb' }, ['UNIT FILE']],
+  [{ readers: [fixed], hash: 'bcrypt' }, ['web.service /a']],
   [
-    { readers: [{ ...unit, name: '--x.service', addresses: ['--yes'] }], place: '/a\nb' },
-    ['UNIT FILE --listen ADDRESS'],
+    [map, { place: '/etc/postfix/a', readers: [fixed] }],
+    ["/etc/postfix/a --reload-command '/usr/sbin/postmap /etc/postfix/a'"],
   ],
-  [
-    { readers: [unit], hash: 'bcrypt' },
-    ['run --secret api --template TEMPLATE --listen ADDRESS --to NEW_PORT -- PROGRAM'],
-  ],
+  [{ ...map, place: '/etc/a.db' }, []],
 ])('prints one command for both hosts: %j', (copy, commands, isToken = true) => {
-  const copies = [{ version: 1, place: '/a', dismissed: null, ...copy }];
+  const copies = [copy].flat().map((one) => ({ version: 1, place: '/a', dismissed: null, ...one }));
   const hosts = ['a', 'b'].map((host) => ({ host, copies, isComplete: true, more: 0, unread: 0, skipped: [] }));
   const answer = { secret: 'api', stayingVersion: null, isToken, hosts } as unknown as ScanAnswer;
   const lines = formatScan(answer, { width: 80, style: plainStyle, nowMs: 0 });
@@ -38,4 +50,16 @@ it.each<[object, string[], boolean?]>([
     commands,
   );
   expect(lines.join()).toContain('On a, b');
+});
+
+it.each<[string[], string[], boolean]>([
+  [['--port', '80'], ['PORT=80'], true],
+  [['--bind=0.0.0.0:80', '--advertise', 'localhost:80'], [], true],
+  [['$ARGS'], ['ARGS=-v -p 80'], true],
+  [['--port', '8080', 'http://db:80/'], [], false],
+  [['80', '80'], [], false],
+])('the agent predicts whether connect finds the port 80 in %j and %j', (args, variables, isMovable) => {
+  const move = { from: { port: 80 }, to: { host: '127.0.0.1', port: '81' }, isOptional: true };
+  const given = { args, variables };
+  expect([isPortMovable(':80', args, variables), movePort(given, move) !== given]).toEqual([isMovable, isMovable]);
 });

@@ -24,13 +24,18 @@ interface Program extends Reader {
   /** Those of `files` that it opens itself. */
   readonly opened: readonly string[];
   readonly hasArgument: boolean;
+  /** All its copies were made when it started. */
+  readonly hasOnlyRuntimeCopies: boolean;
   readonly portFlag: '--listen' | '--hold' | undefined;
 }
 
 const CONNECT = 'rollcall service connect';
 const RUNNING_JOB: Fix = { text: 'A running cron job keeps its token. Wait until it has ended.', commands: [] };
-const IF_SENDER =
-  '--listen refuses requests without the token, so use --hold if the program only sends it. If it also has a login page or other keys, add --share-port, and a --ready-path that needs the token.';
+const IF_SHARED =
+  'If it also has a login page or other keys, add --share-port, and a --ready-path that needs the token.';
+const IF_CHECKER =
+  'A server that checks the token in requests also needs --listen: see docs/guides/connect-a-service.md.';
+const LISTEN_REFUSES = '--listen refuses requests without the token';
 
 const IF_BINARY =
   'Rollcall does not rewrite a binary file or an archive. If a program uses this copy, give it the token in a text file or a variable, and connect that.';
@@ -41,12 +46,13 @@ const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([
   ],
   [
     'map',
-    'Rollcall does not rewrite a compiled map. Connect its source file, with a --reload-command that builds the map again. Then dismiss the map.',
+    'Rollcall does not rewrite a compiled map. Connect its source file, with a --reload-command that builds the map again. If the source is not beside the map, then dismiss the map.',
   ],
   [
     'log',
     'A log has the token, so its readers have it too. Keep the program from logging it, dismiss this copy, and rotate.',
   ],
+  ['runtime', 'A unit makes this copy when it starts. Connect that unit, with the file that the copy comes from.'],
   [
     'cache',
     'A cache has the token. Connect the file that it is built from, with a --reload-command that clears the cache. Then dismiss the cache.',
@@ -54,35 +60,59 @@ const BY_FILE_KIND: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
-  const plain = copies.filter(({ hash, fileKind }) => (hash ?? fileKind) === undefined);
+  const maps = copies.filter(isPostfixMap);
+  const isSource = (path: string | undefined): boolean => maps.some(({ place }) => sourceOfMap(place) === path);
+  const rest = copies.filter((copy) => !maps.includes(copy) && !isSource(pathOf(copy)));
+  const plain = rest.filter(({ fileKind }) => (fileKind ?? 'runtime') === 'runtime');
   const uses = plain.flatMap((copy) => readersOf(copy).map((reader): Use => ({ copy, reader })));
   const programs = [...Map.groupBy(uses, ({ reader }) => `${reader.name} ${reader.pid}`).values()].map((same) =>
     programOf(secret, same as [Use, ...Use[]]),
   );
+  const ofUnits = programs.filter(({ kind }) => ['unit', 'unwrappable'].includes(kind)).flatMap(({ files }) => files);
   const ofDaemons = programs.filter(({ kind }) => kind !== 'cron').flatMap(({ files }) => files);
   const ofJobs = programs.flatMap(({ files }) => files).filter((file) => !ofDaemons.includes(file));
-  const unknown = filesOf(plain.filter((copy) => readersOf(copy).length === 0));
+  const unread = plain.filter((copy) => readersOf(copy).length === 0);
   const crowded = plain.filter(({ readers = [] }) => readers.length >= limits.readersPerCopy);
   return [
-    ...programs.filter(({ kind }) => kind !== 'cron').map((program) => fixProgram(secret, program)),
+    ...programs.filter(({ kind }) => kind !== 'cron').map((program) => fixProgram(secret, program, ofUnits)),
+    ...maps.map(fixPostfixMap),
     ...fixFiles(
       'Keep the files of cron jobs up to date.',
       ofJobs.length === 0 ? [] : [[...new Set(ofJobs)].sort().join(' ')],
     ),
     ...fixFiles(
-      'Connect each file, and leave the token in it: Rollcall cannot tell which program reads it. That is enough for a job, or for PHP, which reads it at each request. For a daemon, add its unit to the command. If it has no unit, also start it with `rollcall run` and --file. If it reads the file again by itself, only add `--reload-command /bin/true`.',
-      unknown,
+      'Connect each file, and leave the token in it. Rollcall found no daemon that reads it. A job, a stopped unit or a PHP application needs nothing more. If a daemon does read it, add its unit to the command.',
+      filesOf(unread),
     ),
     ...fixFiles(
       'More programs may read this file than a host can list. Connect each.',
       filesOf(crowded).map((file) => `UNIT ${file}`),
     ),
     ...(uses.some(({ copy, reader }) => reader.kind === 'cron' && copy.pid !== undefined) ? [RUNNING_JOB] : []),
-    ...copies.flatMap(({ fileKind }) =>
-      fileKind ? { text: BY_FILE_KIND.get(fileKind) ?? IF_BINARY, commands: [] } : [],
-    ),
-    ...copies.flatMap(({ hash }) => (hash === undefined ? [] : fixHash(secret, hash))),
+    ...rest
+      .filter((copy) => !plain.includes(copy) || unread.includes(copy))
+      .flatMap(({ fileKind }) => (fileKind ? { text: BY_FILE_KIND.get(fileKind) ?? IF_BINARY, commands: [] } : [])),
   ];
+}
+
+function isPostfixMap({ fileKind, place }: Copy): boolean {
+  return fileKind === 'map' && /\/postfix[^/]*\/.+\.(?:db|lmdb|cdb)$/.test(place);
+}
+
+function sourceOfMap(map: string): string {
+  return map.replace(/\.\w+$/, '');
+}
+
+/** Postfix notices a new map by itself. */
+function fixPostfixMap({ place }: Copy): Fix {
+  const source = sourceOfMap(place);
+  const type = place.slice(source.length + 1);
+  // The agent splits the command at spaces.
+  const file = wordOf(source, /^\/[\w./@+-]+$/, 'FILE');
+  return {
+    text: 'Connect the source of the map. The command builds the map again after each change.',
+    commands: [`${CONNECT} ${file} --reload-command '/usr/sbin/postmap ${type === 'db' ? '' : `${type}:`}${file}'`],
+  };
 }
 
 /** An older agent names no readers, but a process is its own. */
@@ -99,40 +129,48 @@ function programOf({ isToken = true }: Secret, uses: readonly [Use, ...Use[]]): 
     files: filesOf(uses.map(({ copy }) => copy)),
     opened: filesOf(uses.filter((use) => use.reader.source === 'file').map(({ copy }) => copy)),
     hasArgument: uses.some((use) => use.reader.source === 'arguments'),
+    hasOnlyRuntimeCopies: uses.every(({ copy }) => copy.fileKind === 'runtime'),
     portFlag: reader.addresses?.length ? portFlag : undefined,
   };
 }
 
-function fixProgram({ secret }: Secret, program: Program): Fix {
-  const { kind, name } = program;
+/** `ofUnits` are the files that the command of a unit connects. */
+function fixProgram({ secret }: Secret, program: Program, ofUnits: readonly string[]): Fix {
+  const { kind, name, canMovePort, hasOnlyRuntimeCopies } = program;
   const unit = wordOf(name, /^\w[^/]*\.service$/, 'UNIT');
-  if (kind === 'unit') return fixUnit(secret, unit, program);
-  if (kind === 'unwrappable') return fixUnwrappable(unit, program);
+  if (kind === 'unwrappable' && canMovePort === undefined) return fixUnwrappable(unit, program);
+  if (kind === 'unit' || kind === 'unwrappable') return fixUnit(secret, unit, program);
+  if (kind === 'wrapped' && hasOnlyRuntimeCopies)
+    return {
+      text: 'The unit made this copy when systemd last started it, and `rollcall run` restarts only its program. Restart the unit.',
+      commands: [`systemctl restart ${unit}`],
+    };
   if (kind === 'wrapped')
     return {
       text: `${name} already runs under Rollcall, but has its own copy. If a restart does not end that, repeat its \`${CONNECT}\` with the same flags, and add this secret and its file. If you wrote \`rollcall run\` yourself, connect the file, and add --secret and --file there. In an argument, write {rollcall:VARIABLE}. If you left that variable out with --skip, dismiss the process.`,
       commands: [],
     };
-  return fixProcess(secret, program);
+  return fixProcess(secret, { ...program, files: program.files.filter((file) => !ofUnits.includes(file)) });
 }
 
-function fixUnit(secret: string, unit: string, { opened, portFlag, addresses = [], secrets = [] }: Program): Fix {
-  const address = wordOf(addresses.join(' '), /^[\da-f.:[\]]+$/, 'ADDRESS');
-  const isChecked = portFlag === '--listen';
+function fixUnit(secret: string, unit: string, program: Program): Fix {
+  const { opened, portFlag, canMovePort, addresses = [], secrets = [] } = program;
+  // An older agent does not say whether the port can move.
+  const address = (canMovePort ?? true) ? wordOf(addresses.join(' '), /^[\da-f.:[\]]+$/, '') : '';
+  const connect = [CONNECT, unit, ...opened].join(' ');
+  if (portFlag !== '--listen') return { text: 'Connect the unit.', commands: [connect] };
+  if (address === '') return { text: `Connect the unit. ${IF_CHECKER}`, commands: [connect] };
   // --listen checks the first secret, and --secret leaves out those that it does not name.
-  const named = isChecked && secrets.length > 1 ? [...new Set([secret, ...secrets])] : [];
-  const flags = [
-    ...(portFlag ? [portFlag, address] : []),
-    ...named.map((one) => `--secret ${wordOf(one, /^\w/, 'NAME')}`),
-  ];
-  const text = [
-    'Connect the unit, which restarts it once.',
-    ...(isChecked ? [IF_SENDER] : []),
-    ...(addresses.length > 1 ? ['It has several addresses: name the one that its callers use.'] : []),
-  ];
-  return { text: text.join(' '), commands: [[CONNECT, unit, ...opened, ...flags].join(' ')] };
+  const named = secrets.length > 1 ? [...new Set([secret, ...secrets])] : [];
+  return {
+    text: `Connect the unit, which restarts it once. ${LISTEN_REFUSES}, so leave it out if the program only sends the token. ${IF_SHARED}`,
+    commands: [
+      [connect, '--listen', address, ...named.map((one) => `--secret ${wordOf(one, /^\w/, 'NAME')}`)].join(' '),
+    ],
+  };
 }
 
+/** On a host before 0.6, `service connect UNIT` refuses such a unit. */
 function fixUnwrappable(unit: string, { files, portFlag }: Program): Fix {
   // A restart does not make systemd read a changed unit file.
   const usable = files.filter((file) => !file.includes('/systemd/system/'));
@@ -157,7 +195,7 @@ function fixProcess(secret: string, { files, opened, portFlag, hasArgument }: Pr
       : 'A process got the token when it started. Start it like this.',
     ...(hasArgument ? ['In its arguments, replace the token with {rollcall:VARIABLE}.'] : []),
     ...(portFlag ? ['Move it to NEW_PORT on loopback. Its ADDRESS closes for this one restart.'] : []),
-    ...(portFlag === '--listen' ? [IF_SENDER] : []),
+    ...(portFlag === '--listen' ? [`${LISTEN_REFUSES}, so use --hold if the program only sends it. ${IF_SHARED}`] : []),
   ];
   const flags = [
     ...opened.map((file) => `--file ${file}`),
@@ -171,16 +209,14 @@ function fixFiles(text: string, targets: readonly string[]): Fix[] {
   return targets.map((target) => ({ text, commands: [`${CONNECT} ${target}`] }));
 }
 
-function fixHash({ secret }: Secret, hash: string): Fix {
-  return {
-    text: `A program that checks this hash will refuse the next version, and no rotation waits for it. Managed files do not rewrite hashes. Copy the file to TEMPLATE, with {{send | ${hash}}} in place of the hash. Start the program like this, with {template} in place of the file's path, and then dismiss the file. For Basic authentication, add --basic-user USER. For a unit, follow docs/guides/connect-a-service.md#if-it-stores-a-hash.`,
-    commands: [`rollcall run --secret ${secret} --template TEMPLATE --listen ADDRESS --to NEW_PORT -- PROGRAM`],
-  };
+/** The file that has the copy, or from which a daemon has read it. */
+function pathOf({ pid, place, readers }: Copy): string | undefined {
+  return pid === undefined ? place : readers?.[0]?.file;
 }
 
 function filesOf(copies: readonly Copy[]): string[] {
   const paths = copies
-    .flatMap(({ pid, place, readers }) => (pid === undefined ? place : (readers?.[0]?.file ?? [])))
+    .flatMap((copy) => (copy.fileKind === 'runtime' ? [] : (pathOf(copy) ?? [])))
     .map((path) => wordOf(path, /^\//, 'FILE'));
   return [...new Set(paths)].sort();
 }

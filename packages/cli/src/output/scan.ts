@@ -37,8 +37,8 @@ function hasTimedOut({ isTimedOut, isComplete }: Host): boolean {
 
 export function formatScan(answer: ScanAnswer, view: View): string[] {
   const { secret, hosts } = answer;
-  const found = hosts.flatMap(({ host, copies, hashes = [] }) =>
-    [...copies, ...hashes].map((copy) => ({ host, copy, isOpen: isOpen(copy, answer) })),
+  const found = hosts.flatMap(({ host, copies, hashes = [], suspects = [] }) =>
+    [...copies, ...hashes, ...suspects].map((copy) => ({ host, copy, isOpen: isOpen(copy, answer) })),
   );
   const sorted = [...found.filter((one) => one.isOpen), ...found.filter((one) => !one.isOpen)];
   const rows = sorted.flatMap(({ host, copy, isOpen: mustChange }) => [
@@ -105,7 +105,7 @@ function describeFinding(answer: ScanAnswer, open: readonly { host: string; copy
 function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: Copy }[], view: View): string[] {
   const copies = found.map(({ copy }) => copy);
   const onHosts = Map.groupBy(
-    found.filter(({ copy }) => !isInStore(copy) && !isInProxy(copy)),
+    found.filter(({ copy }) => !isInStore(copy)),
     ({ host }) => host,
   );
   const fixes = [...onHosts].flatMap(([host, own]) =>
@@ -117,15 +117,15 @@ function formatFixes(answer: ScanAnswer, found: readonly { host: string; copy: C
   const inStore =
     'replace, in a store or in Kubernetes: make its readers use a key that an agent writes, restart them, then remove the copy. In a workload, replace the value with a secretKeyRef. See docs/guides/secret-stores.md.';
   const inProxy =
-    'replace, in the configuration of a proxy: if it checks the token there, connect the service first. Then remove that old check, which would reject the new version, and reload the proxy. See docs/reference/proxies.md. If it sends the token, see docs/guides/token-files.md.';
+    'The command for a proxy fits if the proxy sends the token. If it checks the token, add the service instead, and then remove that old check: see docs/reference/proxies.md.';
   return [
-    ...(copies.some(isInProxy) ? indented(inProxy, view, 0) : []),
     ...(copies.some(isInStore) ? indented(inStore, view, 0) : []),
     ...[...Map.groupBy(fixes, ({ text }) => text)].flatMap(([text, same]) => [
       ...indented(text, view, 0),
       ...formatCommands(same, view),
       '',
     ]),
+    ...(copies.some(isInProxy) ? [...indented(inProxy, view, 0), ''] : []),
   ];
 }
 

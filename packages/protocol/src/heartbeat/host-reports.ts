@@ -203,6 +203,12 @@ const copyReader = Type.Object({
   pid: Type.Optional(count(1)),
   /** Where the program gets the token: `environment`, `arguments`, or `file` if it opens the file itself. */
   source: word(),
+  /** Present if the program does not name the file: `configuration`, `package`, `directory` or `user`. */
+  clue: Type.Optional(word()),
+  /** It keeps running with what it has read, and Rollcall does not give it a new version. Only on hosts with systemd. */
+  isUnconnected: Type.Optional(Type.Boolean()),
+  /** For a unit: whether `service connect --listen` can move its port. Absent before 0.6, whose connect wraps every unit. */
+  canMovePort: Type.Optional(Type.Boolean()),
   /** The managed file that it has read, and that nothing makes it read again. */
   file: Type.Optional(sentence(limits.placeCharacters)),
   /** Where it listens: `HOST:PORT`, or `:PORT` for all addresses. */
@@ -221,7 +227,7 @@ export const tokenCopy = Type.Object({
   pid: Type.Optional(count(1)),
   /** Only in `hashes`: `bcrypt` or `sha256`. */
   hash: Type.Optional(word()),
-  /** For a file that is no configuration: `database`, `map`, `log`, `cache` or `binary`. */
+  /** For a file that is no configuration: `database`, `map`, `log`, `cache`, `binary`, or `runtime` if a unit's start makes it. */
   fileKind: Type.Optional(word()),
   /** The copy is the password of a credential with several fields. */
   isLogin: Type.Optional(Type.Boolean()),
@@ -246,6 +252,8 @@ export const scanReport = Type.Object({
   copies: Type.Array(tokenCopy, { maxItems: limits.copiesPerHost }),
   /** Files with a hash of a token. They block nothing, and are apart so that an older hub does not take them for copies. */
   hashes: Type.Optional(Type.Array(tokenCopy, { maxItems: limits.copiesPerHost })),
+  /** Daemons that only a `clue` ties to a managed file. They are apart for the same reason. */
+  suspects: Type.Optional(Type.Array(tokenCopy, { maxItems: limits.copiesPerHost })),
   /** How many managed files the agent had when it searched. */
   managedFiles: Type.Optional(count(1)),
   /** How many more copies there are. */

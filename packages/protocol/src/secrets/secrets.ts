@@ -223,6 +223,8 @@ export const scanAnswer = Type.Object({
       searchedAt: nullable(time()),
       copies: Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) })),
       hashes: Type.Optional(Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) }))),
+      /** Daemons that may read a managed file, if they only cause a warning. Otherwise they are in `copies`. */
+      suspects: Type.Optional(Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) }))),
       more: count(),
       unread: count(),
       skipped: Type.Array(Type.Object({ ...skippedPlace.properties, dismissed: nullable(sentence(200)) })),

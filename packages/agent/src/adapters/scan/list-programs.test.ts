@@ -23,6 +23,7 @@ const filesIn = (dir: string): Record<string, string> => ({
   job: `# see ${dir}/notes\n. ${dir}/web.env`,
   notes: TOKEN,
   'managed.env': `${TOKEN} ${OTHER}`,
+  'hashed.yml': hash('sha256', TOKEN),
   'managed.yml': `${TOKEN} ${hash('sha256', TOKEN)}`,
 });
 
@@ -56,7 +57,7 @@ it('names the programs that use each copy, and leaves out what the agent manages
   expect(lines.sort()).toEqual([
     'fleet app/.env unit web.service file',
     'fleet cron.d/report cron cron.d/report:3 environment',
-    'fleet managed.yml sha256',
+    'fleet hashed.yml sha256',
     'fleet notes',
     `fleet own.env process 127.0.0.1:${port} file`,
     'fleet systemd/system/old.service unwrappable old.service arguments',

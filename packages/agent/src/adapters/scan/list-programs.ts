@@ -1,8 +1,7 @@
 /** Lists the units, cron lines and processes of this host, each with the copies that it uses. */
-import { readdirSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { limits } from '@rollcall/core/limits';
-import { attempt } from '@rollcall/run/internal/run-files';
+import { isWithin } from '@rollcall/protocol/adapters/search-files';
 import type { Program, Source } from '../../scan/attribute-copies.ts';
 import type { Findings } from '../../scan/findings.ts';
 import {
@@ -10,17 +9,27 @@ import {
   isCronFile,
   isWrapped,
   parseCronFile,
-  parseUnit,
+  parseVariables,
   unitOfFile,
   wordsIn,
 } from '../../scan/launchers.ts';
-import { leaderOf, lineageOf, ownUnitOf, type Processes, type RunningProcess } from '../../scan/process-owners.ts';
+import type { Clue } from '../../scan/likely-readers.ts';
+import { isPortMovable } from '../../scan/movable-port.ts';
+import {
+  isSupervisor,
+  leaderOf,
+  lineageOf,
+  ownUnitOf,
+  type Processes,
+  type RunningProcess,
+} from '../../scan/process-owners.ts';
 import type { SearchedToken, TokenCopy } from '../../scan/search.ts';
-import { listeningAddresses, listReadFiles, readProcess, workingDirectory } from '../system/read-proc.ts';
+import { listeningAddresses, listReadFiles, workingDirectory } from '../system/read-proc.ts';
+import { findClues } from './find-clues.ts';
 import { createNamedFiles, type NamedFiles } from './named-files.ts';
+import { type InstalledUnit, readUnitFiles } from './read-unit-files.ts';
+import type { System } from './system.ts';
 
-/** In the order of precedence. */
-const UNIT_DIRECTORIES = ['/etc', '/run', '/usr/local/lib', '/usr/lib', '/lib'].map((top) => `${top}/systemd/system`);
 /** They name a file, or work in its directory, without using its secret. */
 const BYSTANDER = /^(?:less|more|tail|cat|sleep|n?vim?|nano|emacs|git|sudo|su|sshd?|tmux.*|screen|rollcall.*)$/;
 
@@ -29,18 +38,23 @@ interface Host {
   readonly processes: Processes;
   readonly copies: readonly TokenCopy[];
   readonly contains: (text: string, copy: TokenCopy) => boolean;
+  readonly clueOf: (unit: string, path: string) => Clue | undefined;
 }
 
 /** Starts only from the processes, units and cron files that the search has covered. */
-export function listPrograms({ visited, match }: Findings, copies: readonly TokenCopy[]): Program[] {
-  const files = createNamedFiles(copies.filter(({ pid }) => pid === undefined).map(({ place }) => place));
-  const processes = new Map(visited.pids.map((pid) => [pid, readProcess(pid)]));
+export function listPrograms(
+  { visited, match }: Pick<Findings, 'visited' | 'match'>,
+  copies: readonly TokenCopy[],
+  system: System,
+): Program[] {
+  const inFiles = copies.filter(({ pid }) => pid === undefined);
+  const files = createNamedFiles(inFiles.map(({ place }) => place));
+  const processes = new Map(visited.pids.map((pid) => [pid, system.readProcess(pid)]));
   const contains = (text: string, { secret, version }: TokenCopy): boolean => {
     const found = new Set<SearchedToken>();
     match(Buffer.from(`\n${text}\n`), found);
     return [...found].some((token) => token.secret === secret && token.version === version);
   };
-  const host = { files, processes, copies, contains };
   const launchers = [...visited.launchers];
   const jobs = launchers
     .filter(isCronFile)
@@ -53,13 +67,34 @@ export function listPrograms({ visited, match }: Findings, copies: readonly Toke
   const owners = [...members.keys()];
   // An alias is a link to the file of its unit.
   const installed = launchers.flatMap((path) => unitOfFile(files.realPath(path) ?? '') ?? unitOfFile(path) ?? []);
-  const units = new Set([...owners.filter((owner) => typeof owner === 'string'), ...installed]);
-  return [
-    ...[...units]
-      .filter((unit) => !unit.endsWith('@.service'))
-      .map((unit) => ofUnit(unit, launchers, members.get(unit) ?? [], host)),
+  const units = [...new Set([...owners.filter((owner) => typeof owner === 'string'), ...installed])]
+    .filter((name) => !name.endsWith('@.service'))
+    .map((name) => {
+      const own = members.get(name) ?? [];
+      const unit = readUnitFiles(name, launchers, own.length > 0 ? system.unitDirectories : [], files);
+      return { name, unit, members: own };
+    });
+  const daemons = units
+    .filter(({ unit, members: own }) => own.length > 0 && !unit.isJob)
+    .map((one) => ({ ...one, named: listNamed(one.unit, one.members, files) }));
+  const configuration = inFiles.filter(({ fileKind }) => fileKind === undefined).map(({ place }) => place);
+  const clues = findClues(configuration, daemons, files, system);
+  const clueOf: Host['clueOf'] = (unit, path) => clues.get(path)?.get(unit);
+  const host = { files, processes, copies, contains, clueOf };
+  const programs = [
+    ...units.map(({ name, unit, members: own }) => ofUnit(name, unit, own, host)),
     ...jobs.map((job) => ofJob(job, members.get(job) ?? [], host)),
     ...owners.filter((owner) => typeof owner === 'number').map((pid) => ofProcess(pid, members.get(pid) ?? [], host)),
+  ];
+  return withSupervised(programs, host);
+}
+
+function listNamed(unit: InstalledUnit, members: readonly RunningProcess[], files: NamedFiles): string[] {
+  return [
+    ...unit.paths,
+    ...unit.loaded,
+    ...files.namedBy(unit),
+    ...members.flatMap((one) => namedByProcess(one, files)),
   ];
 }
 
@@ -72,12 +107,12 @@ function findJob(one: RunningProcess, jobs: readonly Job[], processes: Processes
   return command ? jobs.find(({ text }) => text.replaceAll('\\%', '%').includes(command)) : undefined;
 }
 
-function ofUnit(name: string, launchers: readonly string[], members: readonly RunningProcess[], host: Host): Program {
+function ofUnit(name: string, unit: InstalledUnit, members: readonly RunningProcess[], host: Host): Program {
   const { files } = host;
-  const paths = listUnitFiles(name, launchers, members.length > 0).flatMap((path) => files.realPath(path) ?? []);
-  const unit = parseUnit(name, paths.map(files.readText));
-  const loaded = unit.environmentFiles.flatMap((path) => files.realPath(path) ?? []);
-  const { sourceOf, ...running } = describeMembers(members, [...paths, ...loaded, ...files.namedBy(unit)], host);
+  const { paths, loaded } = unit;
+  const named = files.namedBy(unit);
+  const inferred = host.copies.flatMap(({ place }) => (host.clueOf(name, place) ? place : []));
+  const { sourceOf, ...running } = describeMembers(members, [...paths, ...loaded, ...named, ...inferred], host);
   const inUnitFile = (copy: TokenCopy): Source =>
     host.contains(
       files
@@ -88,27 +123,41 @@ function ofUnit(name: string, launchers: readonly string[], members: readonly Ru
     )
       ? 'arguments'
       : 'environment';
+  const ownSourceOf = (copy: TokenCopy): Source | undefined => {
+    if (copy.fileKind === 'runtime')
+      return unit.runtimeDirectories.some((directory) => isWithin(copy.place, directory)) ? 'file' : undefined;
+    return paths.includes(copy.place) ? inUnitFile(copy) : loaded.includes(copy.place) ? 'environment' : sourceOf(copy);
+  };
+  const [address = '', ...others] = running.addresses ?? [];
+  const variables = [...unit.variables, ...loaded.map(files.readText).flatMap(parseVariables)];
   return {
     kind: isWrapped(unit.words) ? 'wrapped' : unit.canBeWrapped ? 'unit' : 'unwrappable',
     name,
     ...running,
+    canMovePort:
+      unit.canBeWrapped && address !== '' && others.length === 0 && isPortMovable(address, unit.args, variables),
     daemon: unit.isJob ? undefined : members[0]?.pid,
-    sourceOf: (copy) =>
-      paths.includes(copy.place) ? inUnitFile(copy) : loaded.includes(copy.place) ? 'environment' : sourceOf(copy),
+    sourceOf: ownSourceOf,
+    clueOf: ({ place }) => host.clueOf(name, place),
   };
 }
 
-/** The unit file, and then its drop-ins. Those of a running unit may be outside `scan_paths`. */
-function listUnitFiles(unit: string, launchers: readonly string[], isRunning: boolean): string[] {
-  const names = [unit, unit.replace(/@.*/, '@.service')];
-  const list = (directory: string): string[] =>
-    attempt(() => readdirSync(directory).map((name) => join(directory, name))) ?? [];
-  const installed = (isRunning ? UNIT_DIRECTORIES : []).flatMap((top) =>
-    [top, ...names.map((name) => join(top, `${name}.d`))].flatMap(list),
-  );
-  const all = [...new Set([...installed, ...launchers])].filter((path) => names.includes(unitOfFile(path) ?? ''));
-  const dropIns = all.filter((path) => path.endsWith('.conf')).sort((a, b) => (basename(a) < basename(b) ? -1 : 1));
-  return [...all.filter((path) => !dropIns.includes(path)).slice(0, 1), ...dropIns];
+/** A supervisor whose own configuration has the secret gives it to its programs, so it answers for their copies. */
+function withSupervised(programs: readonly Program[], { processes, copies }: Host): Program[] {
+  const supervisorOf = (copy: TokenCopy): Program | undefined => {
+    const unit = programs.find(({ name }) => name === processes.get(copy.pid ?? 0)?.unit);
+    const isSource = (file: TokenCopy): boolean => file.pid === undefined && file.secret === copy.secret;
+    const passesOn = unit !== undefined && !unit.sourceOf(copy) && copies.filter(isSource).some(unit.sourceOf);
+    return passesOn && isSupervisor(unit.name) ? unit : undefined;
+  };
+  const supervisors = new Map(copies.map((copy) => [copy, supervisorOf(copy)]));
+  return programs.map((program) => ({
+    ...program,
+    sourceOf: (copy) => {
+      const supervisor = supervisors.get(copy);
+      return supervisor === undefined ? program.sourceOf(copy) : supervisor === program ? 'environment' : undefined;
+    },
+  }));
 }
 
 function ofJob(job: Job, members: readonly RunningProcess[], host: Host): Program {
@@ -136,6 +185,7 @@ function ofProcess(pid: number, members: readonly RunningProcess[], host: Host):
     name: leader.unit === undefined ? leader.name : `${leader.name} in ${leader.unit}`,
     pid,
     ...describeMembers(members, [], host),
+    ...(isSupervisor(leader.unit ?? '') && { daemon: pid }),
   };
 }
 

@@ -1,6 +1,6 @@
 /** Finds the files that a program names. A daemon has usually closed its configuration, so open files say too little. */
-import { realpathSync, statSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, matchesGlob, resolve } from 'node:path';
 import { isWithin, readPieces } from '@rollcall/protocol/adapters/search-files';
 import { attempt } from '@rollcall/run/internal/run-files';
 import { type Launcher, wordsIn } from '../../scan/launchers.ts';
@@ -9,6 +9,9 @@ import { readMounts } from '../system/read-proc.ts';
 
 const SCRIPT_BYTES = 262_144;
 const MOST_WORDS = 64;
+const MOST_INCLUDES = 512;
+/** As in `include_dir /etc/a`, `IncludeOptional a/*.conf`, `!include_try a`, and supervisord's `files = a`. */
+const INCLUDE = /^[ \t]*(?:[!@$.]?include[\w-]*|files(?=[ \t]*=))[ \t=:]+(.+)/gim;
 /** Libraries load these from the working directory. */
 const DOTENV = ['.env', '.env.local', '.env.production'];
 
@@ -18,6 +21,12 @@ export interface NamedFiles {
   readonly readText: (path: string) => string;
   /** The real paths in the commands, in the scripts and settings that those name, and in the working directory. */
   readonly namedBy: (launcher: Launcher) => string[];
+  /** The real paths that these configuration files include, at any depth. */
+  readonly includedBy: (files: readonly string[]) => string[];
+  /** The real paths of the wanted files whose absolute path stands in this one. */
+  readonly mentionedBy: (file: string) => string[];
+  /** The real paths of the entries of a directory, or of the matches of a glob in the last name of `pattern`. */
+  readonly expand: (pattern: string) => string[];
 }
 
 /** `wanted` has the paths of the copies. */
@@ -59,5 +68,30 @@ export function createNamedFiles(wanted: readonly string[]): NamedFiles {
     const loaded = directory === '/' ? [] : DOTENV.map((name) => join(directory, name));
     return [...direct, ...[...indirect, ...loaded].flatMap((path) => realPath(path) ?? [])];
   };
-  return { realPath, readText, namedBy };
+  const expand = (pattern: string): string[] => {
+    const list = (directory: string): string[] =>
+      (attempt(() => readdirSync(realPath(directory) ?? '')) ?? []).map((name) => join(directory, name));
+    const paths = /[*?[]/.test(pattern)
+      ? list(dirname(pattern)).filter((path) => matchesGlob(path, pattern))
+      : [pattern, ...list(pattern)];
+    return paths.flatMap((path) => realPath(path) ?? []);
+  };
+  const includedBy = (roots: readonly string[]): string[] =>
+    roots.flatMap((root) => followIncludes(root, readText, expand));
+  const mentionedBy = (file: string): string[] =>
+    mentionedIn(file).flatMap((word) => (word.startsWith('/') ? (realPath(word) ?? []) : []));
+  return { realPath, readText, namedBy, includedBy, mentionedBy, expand };
+}
+
+/** Some programs resolve a relative path from the including file, and others from the first one. */
+function followIncludes(root: string, readText: NamedFiles['readText'], expand: NamedFiles['expand']): string[] {
+  const reached = new Set([root]);
+  for (const file of reached) {
+    if (reached.size > MOST_INCLUDES) break;
+    const targets = [...readText(file).matchAll(INCLUDE)].flatMap(([, rest = '']) => rest.match(/[^\s"';,]+/g) ?? []);
+    for (const target of targets.slice(0, MOST_WORDS))
+      for (const from of new Set([dirname(file), dirname(root)]))
+        for (const path of /\w/.test(target) ? expand(resolve(from, target)) : []) reached.add(path);
+  }
+  return [...reached].slice(1);
 }

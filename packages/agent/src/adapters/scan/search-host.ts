@@ -21,18 +21,21 @@ import {
   processName,
   readMounts,
 } from '../system/read-proc.ts';
+import { listNearbyFiles } from './nearby-files.ts';
 import { listSearchedFiles } from './searched-files.ts';
+import { type System, thisSystem } from './system.ts';
 
 export interface SearchOptions {
   readonly maxMs: number;
   /** Whether the agent that started the search has exited. */
   readonly isAbandoned?: () => boolean;
+  readonly system?: System;
 }
 
 /** Reports each copy as soon as it is found, so that results are not lost if a broken disk hangs. */
 export function searchHost(
   { tokens, ...searched }: SearchRequest,
-  { maxMs, isAbandoned = () => false }: SearchOptions,
+  { maxMs, isAbandoned = () => false, system = thisSystem }: SearchOptions,
   report: (copy: TokenCopy) => void,
   findings: Findings = createFindings(tokens, report, searched.managed),
 ): Omit<SearchResult, 'copies'> {
@@ -47,7 +50,7 @@ export function searchHost(
     return findings.totals(isComplete);
   };
 
-  for (const source of listSources(searched, coverage)) {
+  for (const source of listSources(searched, coverage, system)) {
     const { pid, listedPath = '', linkedDirectory } = source;
     if (isOver()) {
       // Linked directories come last, so the search has finished the paths that the operator chose.
@@ -72,15 +75,21 @@ interface Source {
   readonly describe: () => Pick<TokenCopy, 'place' | 'pid' | 'ports' | 'fileKind'>;
 }
 
-function* listSources(places: SearchedPlaces, coverage: Coverage): Generator<Source, void> {
-  for (const pid of selectProcesses(places, coverage)) {
+function* listSources(places: SearchedPlaces, coverage: Coverage, system: System): Generator<Source, void> {
+  const pids = selectProcesses(places, coverage);
+  for (const pid of pids) {
     yield { pid, files: [`/proc/${pid}/environ`, `/proc/${pid}/cmdline`], describe: () => describeProcess(pid) };
   }
-  for (const { kind, path, rawPath, listedPath, linkedDirectory } of listSearchedFiles(
-    places,
-    coverage,
-    readMounts(),
-  )) {
+  const entries = listSearchedFiles(places, coverage, readMounts());
+  // These have a budget of their own, and linked directories may use up the time.
+  for (const { path, openAs, isRuntime } of places.isDefault ? listNearbyFiles(places, pids, coverage, system) : []) {
+    yield {
+      files: [openAs],
+      listedPath: path,
+      describe: () => ({ place: path, ...(isRuntime && { fileKind: 'runtime' }) }),
+    };
+  }
+  for (const { kind, path, rawPath, listedPath, linkedDirectory } of entries) {
     if (kind === 'unread' || kind === 'too_large') coverage.skip(path, kind === 'unread' ? 'unreadable' : kind);
     yield {
       files: kind === 'file' ? [rawPath] : [],
@@ -129,8 +138,8 @@ function createFinder(
 ): (source: Source) => ReadonlySet<SearchedToken> {
   return ({ pid, files, listedPath }) => {
     const found = new Set<SearchedToken>();
-    // Hashes count only in the plain text of a file, which is its first piece.
-    let mayHaveHashes = pid === undefined;
+    // Hashes count only in the plain text of a stored file, which is its first piece.
+    let mayHaveHashes = !`${files[0]}`.startsWith('/proc/');
     let isRead = files.length > 0;
     for (const file of files) {
       const outcome = readPieces(file, { maxBytes: limits.scanFileBytes }, (piece) => {

@@ -8,11 +8,9 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { limits } from '@rollcall/core/limits';
 import { attempt } from '@rollcall/run/internal/run-files';
-import { attributeCopies, findUnconnected, withoutConnected } from '../../scan/attribute-copies.ts';
-import { createFindings, type Findings } from '../../scan/findings.ts';
+import { createFindings } from '../../scan/findings.ts';
 import type { TokenCopy } from '../../scan/search.ts';
-import { startedBeforeChange } from '../system/read-proc.ts';
-import { listPrograms } from './list-programs.ts';
+import { withReaders } from './find-readers.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
 
@@ -51,14 +49,5 @@ async function search(): Promise<void> {
   };
   write(searchHost(request, options, write, findings));
   // After the totals, so that a failure here loses only what is inferred.
-  if (copies.length + findings.inManagedFiles.length > 0) attempt(() => write(withReaders(copies, findings)));
-}
-
-function withReaders(copies: readonly TokenCopy[], findings: Findings): TokenCopy[] {
-  const all = [...copies, ...findings.inManagedFiles];
-  const programs = listPrograms(findings, all);
-  return [
-    ...attributeCopies(withoutConnected(copies, findings.inManagedFiles, programs, request), programs, request.tokens),
-    ...findUnconnected(findings.inManagedFiles, programs, request, startedBeforeChange),
-  ];
+  if (copies.length + findings.inManagedFiles.length > 0) attempt(() => write(withReaders(copies, findings, request)));
 }

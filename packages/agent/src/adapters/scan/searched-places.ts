@@ -15,6 +15,7 @@ export async function searchedPlaces(
     scanProcesses,
     scanNamespaces: namespaces = [],
     tokenFiles = [],
+    units = [],
   }: Omit<LiveOptions, 'logLevel'>,
 ): Promise<SearchedPlaces> {
   const written = tokenFiles.map(async ({ path }) => join(await resolveDirectory(parentOf(path)), prefixOf(path)));
@@ -29,6 +30,7 @@ export async function searchedPlaces(
     processes: scanProcesses,
     excluded: [`${stateDirectory}/`, ...(await Promise.all(written))],
     ...(managed.length > 0 && { managed }),
+    ...(units.length > 0 && { units: units.map(({ unit, files }) => ({ unit, files })) }),
     ...(namespaces.length > 0 && { cluster: { namespaces, ownSecrets: await listOwnKeys(records, tokenFiles) } }),
     ...(stores.length > 0 && { stores }),
   };

@@ -50,6 +50,7 @@ export function readProcess(pid: number): RunningProcess {
     name: processName(pid),
     unit: unitOfCgroup(read(`/proc/${pid}/cgroup`)),
     args,
+    uid: Number(/^Uid:\s*(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0),
   };
 }
 

@@ -53,11 +53,9 @@ describe('rollcall secret scan', () => {
       'On web-1:',
       '  rollcall run --secret fleet --listen ADDRESS --to NEW_PORT -- PROGRAM',
       '',
-      'Connect each file, and leave the token in it: Rollcall cannot tell which program',
-      'reads it. That is enough for a job, or for PHP, which reads it at each request.',
-      'For a daemon, add its unit to the command. If it has no unit, also start it with',
-      '`rollcall run` and --file. If it reads the file again by itself, only add',
-      '`--reload-command /bin/true`.',
+      'Connect each file, and leave the token in it. Rollcall found no daemon that',
+      'reads it. A job, a stopped unit or a PHP application needs nothing more. If a',
+      'daemon does read it, add its unit to the command.',
       'On web-1:',
       '  rollcall service connect /etc/cron.d/quarterly-report',
       '',
@@ -78,7 +76,7 @@ describe('rollcall secret scan', () => {
     ['/etc/systemd/system/nginx.service.d/token.conf', false],
   ])('takes a copy in %s for the old check of a proxy: %s', async (place, isCheck) => {
     const { stdout } = await scan(answer([{ copies: [{ ...cron, place }] }]));
-    expect([stdout.includes('remove that old check'), stdout.includes('service connect')]).toEqual([isCheck, !isCheck]);
+    expect([stdout.includes('remove that old check'), stdout.includes('service connect')]).toEqual([isCheck, true]);
   });
 
   it.each([
@@ -108,7 +106,7 @@ describe('rollcall secret scan', () => {
 
   it('lists a hash, and exits 0', async () => {
     const { exit, stdout } = await scan(answer([{ hashes: [{ ...cron, hash: 'bcrypt' }] }]));
-    expect([exit, stdout]).toEqual([0, expect.stringMatching(/\(bcrypt hash\).*--template/s)]);
+    expect([exit, stdout]).toEqual([0, expect.stringMatching(/\(bcrypt hash\).*service connect \/etc\/cron/s)]);
   });
 
   it('never offers to dismiss a running process', async () => {

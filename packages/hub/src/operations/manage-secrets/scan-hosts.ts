@@ -102,7 +102,7 @@ function describeHost(
     isOnline,
     isPending: scans.due(entry) !== undefined,
     searchedAt: toTimeOrNull(searchedMs),
-    copies: show(copies),
+    copies: show([...copies, ...(report?.suspects ?? [])]),
     ...(hashes.length > 0 && { hashes }),
     more: report?.moreOf?.every((cut) => cut.secret !== secret) ? 0 : more,
     unread,

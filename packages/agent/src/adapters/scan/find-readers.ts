@@ -1,0 +1,45 @@
+/** Names the programs that read files: for the copies of a search, and for `service connect`. */
+import { attributeCopies, findUnconnected, withoutConnected } from '../../scan/attribute-copies.ts';
+import type { Findings } from '../../scan/findings.ts';
+import type { SearchRequest, TokenCopy } from '../../scan/search.ts';
+import { listProcesses, startedBeforeChange } from '../system/read-proc.ts';
+import { listPrograms } from './list-programs.ts';
+import { createNamedFiles } from './named-files.ts';
+import { type System, thisSystem } from './system.ts';
+
+/** Leaves out what follows a managed file, and adds the daemons that do not follow theirs. */
+export function withReaders(
+  copies: readonly TokenCopy[],
+  findings: Findings,
+  request: SearchRequest,
+  system: System = thisSystem,
+): TokenCopy[] {
+  const { inManagedFiles } = findings;
+  const programs = listPrograms(findings, [...copies, ...inManagedFiles], system);
+  const setup = { ...request, hasSystemd: system.hasSystemd() };
+  return [
+    ...attributeCopies(withoutConnected(copies, inManagedFiles, programs, setup), programs, setup),
+    ...findUnconnected(inManagedFiles, programs, setup, startedBeforeChange),
+  ];
+}
+
+/** For the real path of each file, the running units that probably read it, connected or not. Call it as root. */
+export async function findReaders(paths: readonly string[]): Promise<ReadonlyMap<string, readonly string[]>> {
+  return findReadersAmong(paths, thisSystem.hasSystemd() ? listProcesses() : [], thisSystem);
+}
+
+export function findReadersAmong(
+  paths: readonly string[],
+  pids: readonly number[],
+  system: System,
+): ReadonlyMap<string, readonly string[]> {
+  const { realPath } = createNamedFiles(paths);
+  const files = paths.map((path): TokenCopy => ({ secret: '', version: 1, place: realPath(path) ?? path }));
+  const visited = { pids: [...pids], launchers: new Set<string>() };
+  const units = listPrograms({ visited, match: () => false }, files, system).filter(
+    ({ pid, daemon }) => pid === undefined && daemon !== undefined,
+  );
+  return new Map(
+    files.map((file) => [file.place, units.filter(({ sourceOf }) => sourceOf(file)).map(({ name }) => name)]),
+  );
+}
