@@ -25,6 +25,8 @@ export interface RunPlan {
   readonly startTimeoutMs: number;
   /** Without --start-timeout, a restart may also take twice as long as the first start. */
   readonly adaptsStartTimeout: boolean;
+  /** Without --drain-timeout, the program has as long to stop as its systemd unit allows. */
+  readonly adaptsStopTimeout?: boolean | undefined;
   readonly isQuiet: boolean;
 }
 

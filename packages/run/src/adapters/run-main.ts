@@ -11,6 +11,7 @@ import { PLAN_VARIABLE, passOnFiles } from './launch.ts';
 import { takePassedSocket } from './process/passed-sockets.ts';
 import { adoptOrphans, exitAs, hasTerminal } from './process/process-tree.ts';
 import { StopWitness } from './process/stop-witness.ts';
+import { SystemdUnit } from './process/systemd-unit.ts';
 import { onSignalNumbers, unblockSignals } from './system/libc.ts';
 import { describeError, warn, warnAbout } from './system/log.ts';
 import { Wrapper } from './wrapper.ts';
@@ -43,9 +44,11 @@ async function main(): Promise<void> {
       ? undefined
       : await (await import('./files/process-template.ts')).readTemplate(plan.template);
   const [front, forwarded] = [await createFront(plan), listForwarded()];
-  const others = forwarded.filter((name) => !STOP_SIGNALS.includes(name)).map((name) => constants.signals[name]);
-  const witness = 'INVOCATION_ID' in process.env ? new StopWitness(STOP_SIGNALS, [...others, ...REAL_TIME]) : undefined;
-  const wrapper = new Wrapper(plan, front, witness, template);
+  const unit = new SystemdUnit();
+  const stops = forwarded.filter((name) => STOP_SIGNALS.includes(name) || unit.settings?.endings.includes(name));
+  const others = forwarded.filter((name) => !stops.includes(name)).map((name) => constants.signals[name]);
+  const witness = 'INVOCATION_ID' in process.env ? new StopWitness(stops, [...others, ...REAL_TIME]) : undefined;
+  const wrapper = new Wrapper(plan, front, witness, template, unit);
   for (const signal of forwarded) process.on(signal, () => wrapper.forward(signal));
   onSignalNumbers(REAL_TIME, (signal) => wrapper.forward(signal));
   // An error in one request must not end the program, or close its port.

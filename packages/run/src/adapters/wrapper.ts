@@ -54,7 +54,7 @@ export class Wrapper {
   /** For each stop signal, the processes that got its last instance directly, and must not get it twice. */
   readonly #reached = new Map<Signal, Promise<ReadonlySet<number>>>();
   readonly #clock = createSystemClock();
-  readonly #unit = new SystemdUnit();
+  readonly #unit: SystemdUnit;
   readonly #program: Program;
   /** For each secret, with --file. */
   readonly #files: readonly ProgramFiles[];
@@ -70,7 +70,14 @@ export class Wrapper {
   #state: SupervisorState;
   #hasBegun = false;
 
-  constructor(plan: RunPlan, front: Front | undefined, witness: StopWitness | undefined, template?: ProcessTemplate) {
+  constructor(
+    plan: RunPlan,
+    front: Front | undefined,
+    witness: StopWitness | undefined,
+    template?: ProcessTemplate,
+    unit: SystemdUnit = new SystemdUnit(),
+  ) {
+    this.#unit = unit;
     this.#plan = plan;
     this.#ports = (plan.proxy ?? plan.hold)?.ports ?? [];
     this.#front = front;
@@ -113,13 +120,19 @@ export class Wrapper {
   }
 
   #isStop(signal: Signal): boolean {
-    return (this.#podStop === undefined ? STOP_SIGNALS : POD_STOP_SIGNALS).includes(signal);
+    return (this.#podStop === undefined ? STOP_SIGNALS : POD_STOP_SIGNALS).includes(signal) || this.#isFinal(signal);
+  }
+
+  /** Whether the program is not expected to survive the signal. */
+  #isFinal(signal: Signal): boolean {
+    return signal === 'SIGTERM' || this.#unit.settings?.endings.includes(signal) === true;
   }
 
   #pass(signal: Signal): void {
-    if (STOP_SIGNALS.includes(signal)) this.#reached.set(signal, this.#findReached(signal));
-    this.#tell({ type: 'signaled', signal, isStop: this.#isStop(signal) });
-    if (signal === 'SIGTERM') this.#front?.followStop().catch(warnAbout);
+    const isFinal = this.#isFinal(signal);
+    if (isFinal || STOP_SIGNALS.includes(signal)) this.#reached.set(signal, this.#findReached(signal));
+    this.#tell({ type: 'signaled', signal, isStop: this.#isStop(signal), isFinal });
+    if (isFinal) this.#front?.followStop().catch(warnAbout);
   }
 
   async #findReached(signal: Signal): Promise<ReadonlySet<number>> {
@@ -309,8 +322,7 @@ export class Wrapper {
   }
 
   async #stop(run: number): Promise<void> {
-    const terminated = async (): Promise<ReadonlySet<number>> => (await this.#reached.get('SIGTERM')) ?? new Set();
-    const stopping = this.#stops.get(run) ?? this.#program.stop(run, this.#limitOf(run), terminated).catch(warnAbout);
+    const stopping = this.#stops.get(run) ?? this.#stopProgram(run).catch(warnAbout);
     this.#stops.set(run, stopping);
     await stopping;
     this.#stops.delete(run);
@@ -320,6 +332,17 @@ export class Wrapper {
     if (rendering !== undefined) closeSync(rendering.fd);
     // Its last messages must be judged while the supervisor still knows about this process.
     this.#relay();
+  }
+
+  async #stopProgram(run: number): Promise<void> {
+    if (this.#state.stop === undefined) this.#unit.readAgain();
+    const { settings } = this.#unit;
+    const terminated = async (): Promise<ReadonlySet<number>> => {
+      const finals = [...this.#reached].filter(([signal]) => this.#isFinal(signal));
+      return new Set((await Promise.all(finals.map(([, pids]) => pids))).flatMap((pids) => [...pids]));
+    };
+    const timeoutMs = this.#plan.adaptsStopTimeout ? settings?.stopTimeoutMs : undefined;
+    await this.#program.stop(run, this.#limitOf(run, timeoutMs), terminated, settings);
   }
 
   async #close(isOrderly: boolean): Promise<void> {
@@ -343,8 +366,8 @@ export class Wrapper {
       this.#program.signal(run, signal);
   }
 
-  #limitOf(run: number): () => number {
-    return () => waitLimitMs(this.#state, run);
+  #limitOf(run: number, usualMs?: number): () => number {
+    return () => waitLimitMs(this.#state, run, usualMs);
   }
 
   #describeVersions(): string {

@@ -169,11 +169,15 @@ function failureOf(state: SupervisorState, nowMs: number, cause: Cause): Failure
 }
 
 /** How long `drain`, `retire` and `stop` may each wait for this run. It can shrink meanwhile. */
-export function waitLimitMs(state: SupervisorState, id: number): number {
-  const { settings, step, purpose } = state;
+export function waitLimitMs(
+  state: SupervisorState,
+  id: number,
+  usualMs: number = state.settings.drainTimeoutMs,
+): number {
+  const { step, purpose } = state;
   const run = [state.run, state.standby, state.leaving].find((one) => one?.id === id);
   const delaysWayBack =
     step.name === 'draining' ? purpose === 'back' : id === state.leaving?.id && state.isWorse && canGoBack(state);
   const isUrgent = delaysWayBack || [run, state.run].some((one) => !areAccepted(state, one?.tokens ?? []));
-  return isUrgent ? Math.min(settings.drainTimeoutMs, URGENT_MS) : settings.drainTimeoutMs;
+  return isUrgent ? Math.min(usualMs, URGENT_MS) : usualMs;
 }

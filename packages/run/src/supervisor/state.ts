@@ -93,8 +93,8 @@ export interface SupervisorState {
   readonly isWorse: boolean;
   readonly restartMs: number | undefined;
   readonly startTimeoutMs: number;
-  /** Someone has asked the program to stop. */
-  readonly stop: { readonly signal: Signal; readonly atMs: number } | undefined;
+  /** Someone has asked the program to stop. It may survive a signal that is not final. */
+  readonly stop: { readonly isFinal: boolean; readonly atMs: number } | undefined;
   /** What `standby` got, and `run` gets when it takes over. */
   readonly missedSignals: readonly Signal[];
 }
@@ -113,8 +113,8 @@ export type SupervisorEvent =
   | { readonly type: 'exited'; readonly run: number; readonly ending: Ending }
   | { readonly type: 'drained' }
   | { readonly type: 'stopped'; readonly run: number }
-  /** `isStop` defaults to whether it is one of `STOP_SIGNALS`. */
-  | { readonly type: 'signaled'; readonly signal: Signal; readonly isStop?: boolean }
+  /** `isStop` defaults to whether it is one of `STOP_SIGNALS`, and `isFinal` to whether it is SIGTERM. */
+  | { readonly type: 'signaled'; readonly signal: Signal; readonly isStop?: boolean; readonly isFinal?: boolean }
   /** In place of `started`: there is nothing to start the program with. */
   | { readonly type: 'aborted'; readonly error: WrapperError }
   | { readonly type: 'closed' };

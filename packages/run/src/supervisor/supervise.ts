@@ -89,7 +89,7 @@ export function supervise(state: SupervisorState, nowMs: number, event: Supervis
     case 'exited':
       return onExited(state, nowMs, event.run, event.ending);
     case 'signaled':
-      return onSignaled(state, nowMs, event.signal, event.isStop ?? STOP_SIGNALS.includes(event.signal));
+      return onSignaled(state, nowMs, event);
     case 'aborted':
       return state.standby === undefined ? close(state, 'stopped', event.error) : keepStandby(state);
     case 'closed':
@@ -120,7 +120,7 @@ function noteLook(state: SupervisorState, nowMs: number, look: SupervisorEvent &
   const { settings, step, run, stop, failure } = state;
   const next = { ...state, files: look.files.map((file, at) => file ?? state.files[at]), isWorse: look.isWorse };
   // Some programs survive the other signals: Java prints its threads on SIGQUIT.
-  const hasSurvived = stop !== undefined && stop.signal !== 'SIGTERM' && nowMs - stop.atMs > settings.drainTimeoutMs;
+  const hasSurvived = stop !== undefined && !stop.isFinal && nowMs - stop.atMs > settings.drainTimeoutMs;
   const isRolledBack =
     step.name === 'running' && areWanted(next, versionsOf(run.tokens)) && !areWanted(next, failure?.versions ?? []);
   return { ...next, stop: hasSurvived ? undefined : stop, failure: isRolledBack ? undefined : failure };
@@ -183,11 +183,12 @@ function onExited(before: SupervisorState, nowMs: number, id: number, ending: En
   return goBack(state, nowMs, { kind: 'failed', detail: ending.status });
 }
 
-function onSignaled(state: SupervisorState, nowMs: number, signal: Signal, isStop: boolean): Transition {
+function onSignaled(state: SupervisorState, nowMs: number, event: SupervisorEvent & { type: 'signaled' }): Transition {
+  const { signal, isStop = STOP_SIGNALS.includes(signal), isFinal = signal === 'SIGTERM' } = event;
   const { run, standby, missedSignals, stop } = state;
   const forwardTo = ({ id }: Run): SupervisorAction => ({ type: 'signal', run: id, signal });
   if (isStop) {
-    const stopping = { ...state, stop: stop?.signal === 'SIGTERM' ? stop : { signal, atMs: nowMs } };
+    const stopping = { ...state, stop: stop?.isFinal ? stop : { isFinal, atMs: nowMs } };
     const next = hasTraffic(state) ? dropStandby(stopping, nowMs) : keepStandby(stopping);
     return to(next.state, forwardTo(next.state.run), ...next.actions);
   }
@@ -212,7 +213,8 @@ function superviseExit(
   const exit: SupervisorAction = { type: 'exit', exit: step.exit };
   if (event.type === 'signaled') {
     // systemd signals the program too, whose exit can be noticed first.
-    const outcome = STOP_SIGNALS.includes(event.signal) && step.outcome === 'crashed' ? 'stopped' : step.outcome;
+    const isStop = event.isFinal === true || STOP_SIGNALS.includes(event.signal);
+    const outcome = isStop && step.outcome === 'crashed' ? 'stopped' : step.outcome;
     return to({ ...state, step: { ...step, outcome } }, { type: 'signal', run: state.run.id, signal: event.signal });
   }
   if (event.type === 'closed') {

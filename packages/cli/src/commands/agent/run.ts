@@ -98,7 +98,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     { flags: '--tls-identity <identity>', description: 'or with this identity: listener or /service/NAME' },
     {
       flags: '--drain-timeout <duration>',
-      description: `time for requests to finish, and for the program to stop (default: ${DEFAULTS.timeout})`,
+      description: `time for requests to finish, and for the program to stop (default: ${DEFAULTS.timeout}, and to stop the TimeoutStopSec of its unit)`,
     },
     {
       flags: '--start-timeout <duration>',
@@ -152,6 +152,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
       drainTimeoutMs,
       startTimeoutMs,
       adaptsStartTimeout: options.startTimeout === undefined,
+      adaptsStopTimeout: options.drainTimeout === undefined,
       ...service,
       keyCommands,
       template: templatePath,

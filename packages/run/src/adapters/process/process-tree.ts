@@ -8,6 +8,7 @@ import { libc, SIG_DFL } from '../system/libc.ts';
 const [PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER] = [4, 36];
 const [P_ALL, P_PID] = [0, 1];
 const [WNOHANG, WEXITED, WNOWAIT] = [1, 4, 0x1000000];
+const PF_FORKNOEXEC = 0x40;
 
 /** Keeps the program's workers among the descendants when their parent ends. */
 export function adoptOrphans(): void {
@@ -30,20 +31,26 @@ export function reapOrphans(children: readonly (number | undefined)[]): void {
  * only the descendants that it chooses, and theirs.
  */
 export function listDescendants(isRoot: (pid: number) => boolean = () => true): number[] {
-  const own = readStat('self');
-  // This /proc belongs to another namespace, where the same numbers mean other processes.
-  if (own?.pid !== process.pid) return [];
-  const all = (attempt(() => readdirSync('/proc')) ?? []).flatMap(
-    (name) => (/^\d+$/.test(name) && readStat(Number(name))) || [],
-  );
-  const children = Map.groupBy(all, ({ parent }) => parent);
-  const withDescendants = (roots: readonly Stat[]): Set<Stat> => {
-    const tree = new Set(roots);
-    for (const { pid } of tree) for (const child of children.get(pid) ?? []) tree.add(child);
-    return tree;
-  };
-  const found = withDescendants([...withDescendants(children.get(process.pid) ?? [])].filter(({ pid }) => isRoot(pid)));
-  return [...found].filter(({ session, isZombie }) => session === own.session && !isZombie).map(({ pid }) => pid);
+  const tree = readTree();
+  if (tree === undefined) return [];
+  const found = tree.withDescendants(tree.withDescendants(tree.children).filter(({ pid }) => isRoot(pid)));
+  return found.filter(({ session, isZombie }) => session === tree.own.session && !isZombie).map(({ pid }) => pid);
+}
+
+/** The descendants in any session, apart from `programs` and theirs. `undefined` if /proc cannot tell. */
+export function listOrphans(programs: readonly number[]): number[] | undefined {
+  const tree = readTree();
+  const found = tree?.withDescendants(tree.children.filter(({ pid }) => !programs.includes(pid)));
+  return found?.filter(({ isZombie }) => !isZombie).map(({ pid }) => pid);
+}
+
+export function isRunning(pid: number): boolean {
+  return readStat(pid)?.isZombie === false;
+}
+
+/** Whether the process still runs the program of its parent. */
+export function isForkOnly(pid: number): boolean {
+  return readStat(pid)?.isForkOnly === true;
 }
 
 /** Whether the terminal sends Ctrl-C to this process too. */
@@ -71,19 +78,43 @@ interface Stat {
   readonly parent: number;
   readonly session: number;
   readonly isZombie: boolean;
+  readonly isForkOnly: boolean;
   readonly hasTerminal: boolean;
   readonly isInForeground: boolean;
+}
+
+interface Tree {
+  readonly own: Stat;
+  readonly children: readonly Stat[];
+  withDescendants(roots: readonly Stat[]): Stat[];
+}
+
+function readTree(): Tree | undefined {
+  const own = readStat('self');
+  // This /proc belongs to another namespace, where the same numbers mean other processes.
+  if (own?.pid !== process.pid) return undefined;
+  const all = (attempt(() => readdirSync('/proc')) ?? []).flatMap(
+    (name) => (/^\d+$/.test(name) && readStat(Number(name))) || [],
+  );
+  const children = Map.groupBy(all, ({ parent }) => parent);
+  const withDescendants = (roots: readonly Stat[]): Stat[] => {
+    const tree = new Set(roots);
+    for (const { pid } of tree) for (const child of children.get(pid) ?? []) tree.add(child);
+    return [...tree];
+  };
+  return { own, children: children.get(process.pid) ?? [], withDescendants };
 }
 
 function readStat(of: number | 'self'): Stat | undefined {
   const text = attempt(() => readFileSync(`/proc/${of}/stat`, 'latin1'));
   if (text === undefined) return undefined;
-  const [state, parent, group, session, terminal, foreground] = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  const [state, parent, group, session, terminal, foreground, flags] = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return {
     pid: Number.parseInt(text, 10),
     parent: Number(parent),
     session: Number(session),
     isZombie: state === 'Z',
+    isForkOnly: (Number(flags) & PF_FORKNOEXEC) !== 0,
     hasTerminal: terminal !== '0',
     isInForeground: group === foreground,
   };

@@ -10,15 +10,22 @@ import { withVersions } from '../../credentials/inherited.ts';
 import { MARK_VARIABLE, marksIn } from '../../credentials/marks.ts';
 import type { RunPlan, StandIn } from '../../plan.ts';
 import type { Ending, Signal } from '../../supervisor/state.ts';
+import { DEFAULT_STOP, type StopRules } from '../../supervisor/unit-settings.ts';
 import { keepListedKeys } from '../files/keep-listed-keys.ts';
 import type { HeldCredential } from '../files/take-credential.ts';
 import { attempt } from '../files/usable-files.ts';
+import { withOpenFiles } from './open-files.ts';
 import { listDescendants, reapOrphans } from './process-tree.ts';
+import { Survivors } from './survivors.ts';
 
 export interface Invocation {
   readonly command: RunPlan['command'];
   /** Besides those of the wrapper and of the credentials. */
   readonly variables: Readonly<Record<string, string>>;
+  /** Without it, that of the previous process. */
+  readonly directory?: string | undefined;
+  /** The soft limit. */
+  readonly openFiles?: number | undefined;
 }
 
 interface Started {
@@ -41,6 +48,8 @@ export class Program {
   /** Such as the logger of a start script that has replaced itself with `rollcall run`. */
   readonly #strangers = new Set(listDescendants());
   readonly #standIns: readonly StandIn[];
+  #survivors: Survivors | undefined;
+  #directory: string | undefined;
 
   constructor(standIns: readonly StandIn[] = []) {
     this.#standIns = standIns;
@@ -48,7 +57,7 @@ export class Program {
 
   start(
     run: number,
-    { command, variables }: Invocation,
+    { command, variables, directory, openFiles }: Invocation,
     credentials: readonly HeldCredential[],
     onEnd: (ending: Ending) => void,
   ): void {
@@ -59,7 +68,8 @@ export class Program {
     const env = { ...inherited, ...environmentOf(withListed, inherited[MARK_VARIABLE]) };
     const [file, ...args] = fillArguments(command, env);
     for (const { claims } of credentials) claims.setInherited(true);
-    const child = spawn(file, args, { env, stdio: 'inherit' });
+    this.#directory = directory ?? this.#directory;
+    const child = withOpenFiles(openFiles, () => spawn(file, args, { env, cwd: this.#directory, stdio: 'inherit' }));
     for (const { claims } of credentials) claims.setInherited(false);
     const started: Started = {
       atMs: performance.now(),
@@ -97,40 +107,60 @@ export class Program {
   }
 
   reapOrphans(): void {
-    reapOrphans([...this.#runs.values()].map(({ pid }) => pid));
+    reapOrphans(this.#listPids());
+    this.#survivors?.look(this.#listPids());
   }
 
   /**
-   * Asks the process to end, and then what it has left, such as the daemon below a shell. Kills both after the timeout.
+   * Asks the process to end, and then treats what it has left by `rules`. Kills both after the timeout.
    * `terminated` resolves to the processes that systemd has asked already.
    */
-  async stop(run: number, timeoutMs: () => number, terminated: () => Promise<ReadonlySet<number>>): Promise<void> {
+  async stop(
+    run: number,
+    timeoutMs: () => number,
+    terminated: () => Promise<ReadonlySet<number>>,
+    { signal, others }: StopRules = DEFAULT_STOP,
+  ): Promise<void> {
     const started = this.#runs.get(run);
     if (started === undefined) return;
     const startMs = performance.now();
     const asked = new Set<number>();
-    if (this.#runs.size > 1) this.#findFamily(started);
+    if (!this.#isAlone(started)) this.#findFamily(started);
     for (;;) {
       for (const pid of await terminated()) asked.add(pid);
+      if (started.pid === undefined && others === 'leave') break;
       const left = started.pid === undefined ? this.#findFamily(started) : [started.pid];
       if (left.length === 0) break;
-      const isOver = performance.now() - startMs >= timeoutMs();
+      const isOver = performance.now() - startMs >= timeoutMs() || (started.pid === undefined && others === 'kill');
       for (const pid of left.filter((one) => isOver || !asked.has(one))) {
         asked.add(pid);
         // A process of another user cannot be stopped, and keeps its claim.
-        if (attempt(() => process.kill(pid, isOver ? 'SIGKILL' : 'SIGTERM')) === undefined) this.#strangers.add(pid);
+        if (attempt(() => process.kill(pid, isOver ? 'SIGKILL' : signal)) === undefined) this.#strangers.add(pid);
       }
       await sleep(LOOK_MS);
     }
-    if (this.#runs.delete(run)) for (const { claims } of started.credentials) claims.close();
+    if (!this.#runs.delete(run)) return;
+    if (others === 'leave') {
+      this.#survivors ??= new Survivors();
+      this.#survivors.adopt(started.credentials, this.#listPids());
+    } else for (const { claims } of started.credentials) claims.close();
   }
 
-  /** Beside another run, a process must be known as a descendant, or have the marks of this run's tokens. */
+  #listPids(): number[] {
+    return [...this.#runs.values()].flatMap(({ pid }) => pid ?? []);
+  }
+
+  /** Whether every descendant of the wrapper belongs to this run. */
+  #isAlone(started: Started): boolean {
+    return this.#survivors === undefined && [...this.#runs.values()].every((other) => other === started);
+  }
+
+  /** Beside other processes, a process must be known as a descendant, or have the marks of this run's tokens. */
   #findFamily(started: Started): number[] {
     const others = [...this.#runs.values()].filter((other) => other !== started);
     const hasOwnMarks = others.every(({ marks }) => marks !== started.marks);
     const isOwn = (pid: number): boolean =>
-      others.length === 0 ||
+      this.#isAlone(started) ||
       pid === started.pid ||
       started.family.has(pid) ||
       (hasOwnMarks && readMarks(pid) === started.marks);

@@ -1,11 +1,13 @@
 /** Stands between systemd and the program, so that a unit's sockets, watchdog and notifications work through restarts. */
 import { randomUUID } from 'node:crypto';
-import { chmodSync, closeSync, rmSync } from 'node:fs';
+import { chmodSync, closeSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import type { RunPlan } from '../../plan.ts';
 import { filterNotification, withOwnPid } from '../../supervisor/unit-messages.ts';
+import type { UnitSettings } from '../../supervisor/unit-settings.ts';
 import { attempt } from '../files/usable-files.ts';
 import { bindDatagrams, type Datagram, receiveDatagram, sendDatagram } from './datagrams.ts';
+import { readOwnUnit } from './own-unit.ts';
 import { listDescendants } from './process-tree.ts';
 import type { Invocation } from './program.ts';
 
@@ -16,15 +18,39 @@ const MESSAGES_AT_ONCE = 100;
 export class SystemdUnit {
   readonly #systemd = process.env['NOTIFY_SOCKET'] ?? '';
   readonly #own = /^[/@]/.test(this.#systemd) ? bindOwnSocket() : undefined;
+  #settings = readOwnUnit();
+  /** False if a start script has changed to another directory. */
+  readonly #isInDirectory = this.#resolveDirectory() === attempt(() => process.cwd());
 
   constructor() {
     process.once('exit', () => this.close());
   }
 
+  /** `undefined` unless the wrapper is the unit's own command. */
+  get settings(): UnitSettings | undefined {
+    return this.#settings;
+  }
+
+  /** An operator may have edited the unit since its start. */
+  readAgain(): void {
+    this.#settings = readOwnUnit() ?? this.#settings;
+  }
+
   /** How to start `command`, so that it gets what systemd gave to the wrapper. */
   handOver(command: RunPlan['command']): Invocation {
     const ours = (['LISTEN_PID', 'WATCHDOG_PID'] as const).filter((name) => process.env[name] === `${process.pid}`);
-    return { command: withOwnPid(command, ours), variables: this.#own ? { NOTIFY_SOCKET: this.#own.path } : {} };
+    return {
+      command: withOwnPid(command, ours),
+      variables: this.#own ? { NOTIFY_SOCKET: this.#own.path } : {},
+      directory: this.#isInDirectory ? this.#resolveDirectory() : undefined,
+      openFiles: this.#settings?.openFiles,
+    };
+  }
+
+  /** A link such as `current` may name another release by now. */
+  #resolveDirectory(): string | undefined {
+    const directory = this.#settings?.directory;
+    return directory === undefined ? undefined : attempt(() => realpathSync(directory));
   }
 
   /** Passes on the messages that are waiting. */

@@ -14,6 +14,8 @@ interface Libc {
   getsockopt(fd: number, level: number, option: number, value: Buffer, length: Buffer): number;
   getsockname(fd: number, address: Buffer, length: Buffer): number;
   dup2(fd: number, to: number): number;
+  getrlimit(resource: number, limits: Buffer): number;
+  setrlimit(resource: number, limits: Buffer): number;
   memfd_create(name: string, flags: number): number;
   recvmsg(fd: number, message: Buffer, flags: number): bigint;
   sendmsg(fd: number, message: Buffer, flags: number): bigint;
@@ -46,6 +48,8 @@ export function libc(): Libc {
     getsockopt: { arguments: ['int32', 'int32', 'int32', 'pointer', 'pointer'], return: 'int32' },
     getsockname: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
     dup2: { arguments: ['int32', 'int32'], return: 'int32' },
+    getrlimit: { arguments: ['int32', 'pointer'], return: 'int32' },
+    setrlimit: { arguments: ['int32', 'pointer'], return: 'int32' },
     memfd_create: { arguments: ['string', 'uint32'], return: 'int32' },
     recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
     sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
