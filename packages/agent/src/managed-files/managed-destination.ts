@@ -1,10 +1,10 @@
 /** The destination for one secret in one managed file. */
 import { RollcallError } from '@rollcall/core/errors';
 import { conceal, fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
-import type { Claim } from '@rollcall/core/internal/run';
+import { type Claim, versionIn } from '@rollcall/core/internal/run';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
-import type { TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
+import type { InFile, TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
 import { failureOf } from '../token-files/attempt-token-file.ts';
 import type { Destination, Holding } from '../token-files/destination.ts';
 import { keepRecord } from '../token-files/keep-record.ts';
@@ -18,6 +18,7 @@ import {
   type FilePlan,
   planFile,
   RESTARTS_PER_HOUR,
+  type UnitNeeds,
   wantedOf,
 } from './plan-file.ts';
 
@@ -35,6 +36,7 @@ export interface ManagedPorts {
   readonly withFile: <Result>(path: string, use: (file: OpenFile) => Promise<Result>) => Promise<Result>;
   /** The claims of all processes of `rollcall run` that have this secret. */
   readonly claimsOf: (secret: string) => readonly Claim[];
+  readonly needsOfUnits?: (file: TokenFileConfig) => UnitNeeds;
 }
 
 interface FileRecord extends Learned {
@@ -42,6 +44,7 @@ interface FileRecord extends Learned {
   readonly holding?: number | undefined;
   readonly uid?: number | undefined;
   readonly isReloadDue: boolean;
+  readonly writes?: number | undefined;
   readonly repairsAtMs: readonly number[];
 }
 
@@ -59,6 +62,7 @@ const EMPTY: FileRecord = {
   repairsAtMs: [],
   holding: undefined,
   uid: undefined,
+  writes: undefined,
 };
 /** A wrapper holds requests while it waits for the file. */
 const CHECK_MS = { usually: 1_000, beforeRestart: 100 } as const;
@@ -104,6 +108,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
       ...read(config, file, held),
       ...{ content: file.content, held, left, isConfirmed: latest?.isConfirmed === true },
       claims: ports.claimsOf(config.secret).filter((claim) => claim.id === fileIdOf(config.path)),
+      units: ports.needsOfUnits?.(config),
       restart: config.reload?.restart === undefined ? 'never' : restart,
     };
     const plan = planFile(facts);
@@ -141,6 +146,20 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     return { path, places, left, salt: id, earlier: conceal(earlier, id) };
   }
 
+  function describeContent(held: Assignment | undefined): InFile | undefined {
+    const { holding, writes = 0 } = record.get();
+    if (cached === undefined || holding === undefined || held === undefined) return undefined;
+    const { byHolding, copies } = cached.editions;
+    const { list } = cached.held;
+    const hasList = list !== undefined && (list.variable === undefined || copies.some(({ isList }) => isList));
+    const shown = (one: number): number => (hasList ? one : versionIn(one));
+    return {
+      ...{ holding: shown(holding), wanted: shown(isDrop(held) ? holding : wantedOf(held)), writes, hasList },
+      isFought: repairsWithin(HOUR_MS) > RESTARTS_PER_HOUR,
+      contentWith: (version) => byHolding.get(version)?.content,
+    };
+  }
+
   function listGaps(path: string): TokenFileGap[] {
     const lines = [...new Set(cached?.editions.undecided.map(({ line }) => line))];
     return [
@@ -151,15 +170,15 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
 
   /** The record comes first, so that the agent recognizes the new value after a crash. */
   async function write(file: OpenFile, { learned, content }: FilePlan, reloads: boolean): Promise<boolean> {
-    const { holding, isReloadDue } = record.get();
-    await record.update({ ...learned, holding: undefined, isReloadDue: reloads });
+    const { holding, isReloadDue, writes = 0 } = record.get();
+    await record.update({ ...learned, holding: undefined, isReloadDue: reloads, writes: writes + 1 });
     let isReplaced = false;
     try {
       isReplaced = await file.replace(content);
     } finally {
       if (!isReplaced) {
         proven = undefined;
-        await record.update({ holding, isReloadDue });
+        await record.update({ holding, isReloadDue, writes });
       }
     }
     hasWritten ||= isReplaced;
@@ -184,13 +203,14 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
         .withFile(path, (file) => update(config, file, 'later'))
         .catch(failureOf);
       const { problem, cause = problem } = found;
-      const gaps = listGaps(path);
+      const [gaps, inFile] = [listGaps(path), describeContent(holding.assignments.get(secret))];
       const status: TokenFileState = {
         ...{ name, path, secret, inPlace: true, state: 'unwritten', version: null, live: null },
         revision: holding.assignments.get(secret)?.revision ?? null,
         shared: share(config),
         isStuck: problem !== undefined,
         ...found,
+        ...(inFile && { inFile }),
         ...(problem && { cause: cause === problem ? path : `${path}: ${cause}` }),
         ...(gaps.length > 0 && { gaps }),
       };

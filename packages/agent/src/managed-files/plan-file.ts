@@ -14,8 +14,17 @@ export interface FileFacts extends Editions {
   /** The holding that the agent last left in the file. */
   readonly left: number | undefined;
   readonly claims: readonly Claim[];
+  readonly units?: UnitNeeds | undefined;
   /** Whether the agent restarts the program, and whether that begins now. */
   readonly restart: 'never' | 'later' | 'now';
+}
+
+/** What the connected units that read a file need of it. */
+export interface UnitNeeds {
+  /** The holdings with which they are about to restart. */
+  readonly awaits: readonly number[];
+  /** A daemon runs, so the file changes only in a turn. */
+  readonly isRunning: boolean;
 }
 
 export interface FilePlan extends Edition {
@@ -28,7 +37,7 @@ export const RESTARTS_PER_HOUR = 3;
 
 /** Throws if the file cannot take the version that is due. */
 export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
-  const { byHolding, held, left, claims, restart } = facts;
+  const { byHolding, held, left, restart } = facts;
   const present = [...byHolding].filter(([, { content }]) => content.equals(facts.content)).map(([one]) => one);
   const accepted = held.accept.map(({ version }) => version);
   // A restored hub or state may have lost the version that the fleet uses.
@@ -36,6 +45,7 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   if (present.length === 0 && versionIn(left ?? 0) > highest) return 'token_file_newer';
 
   const last = left ?? present[0];
+  const claims = [...facts.claims, ...claimsOfUnits(facts.units, last)];
   const holding = chooseHolding({ accepted, wanted: wantedOf(held), last, claims, awaitsRestart: restart === 'later' });
   const edition = byHolding.get(holding);
   if (edition === undefined) throw facts.error as Error;
@@ -44,6 +54,13 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   if (facts.blocker && last !== undefined && holdsOnly(last, accepted)) throw facts.blocker;
   const isRepair = left !== undefined && byHolding.has(left) && !present.includes(left);
   return { ...edition, holding, action: isRepair ? 'repair' : 'write' };
+}
+
+function claimsOfUnits(needs: UnitNeeds | undefined, last: number | undefined): Claim[] {
+  return [
+    ...(needs?.awaits ?? []).map((version): Claim => ({ kind: 'awaits', version, id: 0 })),
+    ...(needs?.isRunning && last !== undefined ? [{ kind: 'reads', version: last, id: 0 } as const] : []),
+  ];
 }
 
 /** After the plan has been carried out. */

@@ -22,6 +22,19 @@ export const gapErrors = {
 
 export type TokenFileGap = CoverageGap & { readonly code: keyof typeof gapErrors };
 
+/** What a managed file has of its secret. It stays on the host. Without a place for a list, a holding is a version. */
+export interface InFile {
+  readonly holding: number;
+  readonly wanted: number;
+  /** How often the agent has written the secret there. */
+  readonly writes: number;
+  readonly hasList: boolean;
+  /** The agent has repaired it so often that its programs no longer restart for that. */
+  readonly isFought: boolean;
+  /** The file as it would be with only this version. */
+  readonly contentWith: (version: number) => Uint8Array | undefined;
+}
+
 /** The state of a token file, for heartbeats and for `rollcall agent status`. */
 export interface TokenFileState
   extends Pick<
@@ -57,6 +70,9 @@ export interface TokenFileState
   readonly earlier?: readonly Earlier[];
   /** For wrappers that read this managed file. It stays on the host. */
   readonly shared?: SharedFile;
+  readonly inFile?: InFile;
+  /** The connected units that read this managed file. */
+  readonly units?: string[];
   /** The agent cannot give this managed file another version now. */
   readonly isStuck?: boolean;
   readonly gaps?: TokenFileGap[];

@@ -59,6 +59,8 @@ export interface Processes {
   signal(pid: number, signal: string): void;
   /** Runs a program without a shell and with only the given environment. On timeout, kills it and its children. */
   run(command: readonly string[], options: RunOptions): Promise<RunOutcome>;
+  /** Like `run`, but outside the agent's sandbox if it has one. */
+  runAsUnit?(command: readonly string[], options: RunOptions): Promise<RunOutcome>;
   /** Writes text to a Unix socket and reads the response until the peer closes the connection. */
   ask(socket: string, text: string, options: Omit<RunOptions, 'environment'>): Promise<string>;
 }

@@ -34,7 +34,7 @@ export interface ReloadOptions {
   readonly timeouts?: number;
 }
 
-type ReloadedFile = Pick<TokenFileConfig, 'name' | 'path'> & { readonly reload: TokenFileReload };
+type ReloadedFile = Pick<TokenFileConfig, 'name' | 'path' | 'inPlace'> & { readonly reload: TokenFileReload };
 
 /** Rejects with a `RollcallError`. */
 export async function reloadProgram(
@@ -51,7 +51,9 @@ export async function reloadProgram(
   const command = reload.by === 'unit' ? [...SYSTEMCTL, verb, '--', reload.unit] : reload.command;
   const options = { environment: environmentOf(tokenFile), timeoutMs: extended(reload.timeoutMs, timeouts), signal };
   const finish = verb === 'restart' && { finishMs: FINISH_MS[reload.by] };
-  return run(ports, `${verb}_${reload.by}`, command, { ...options, ...finish });
+  // A command that builds a file from a managed one, such as postmap, needs more than the agent may do.
+  const isFree = tokenFile.inPlace === true && reload.by === 'command' && verb === 'reload';
+  return run(ports, `${verb}_${reload.by}`, command, { ...options, ...finish }, isFree);
 }
 
 /** Runs the `drain_command`, if there is one. Rejects with a `RollcallError`. */
@@ -90,8 +92,9 @@ async function run(
   key: string,
   command: readonly string[],
   options: RunOptions,
+  isFree = false,
 ): Promise<void> {
-  const outcome = await processes.run(command, options);
+  const outcome = await ((isFree && processes.runAsUnit?.(command, options)) || processes.run(command, options));
   if (outcome.kind === 'exited' && outcome.status === 0) return;
   if (outcome.kind === 'timed_out')
     throw new RollcallError('token_file_reload_timeout', { timeoutMs: options.timeoutMs, cause: key });

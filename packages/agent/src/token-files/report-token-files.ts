@@ -104,6 +104,7 @@ function statusOf(tokenFile: TokenFileState, agent: AgentState): TokenFileStatus
     problem,
     ...(tokenFile.storeVersion === undefined ? {} : { storeVersion: tokenFile.storeVersion }),
     ...(tokenFile.inPlace && { inPlace: true }),
+    ...(tokenFile.units && { units: tokenFile.units }),
     ...(hasCause ? { cause } : {}),
   };
 }

@@ -1,10 +1,10 @@
 /** One reload or restart from start to end: the drains, the command, and the proof that a unit has stayed up. */
 import type { Clock, Log } from '@rollcall/core/ports';
-import { isIdentity } from '@rollcall/protocol';
+import { isIdentity, type TokenFileReload } from '@rollcall/protocol';
 import { drainProgram, type Failure, failureOf, type ReloadPorts, reloadProgram } from './reload-program.ts';
 import type { DaemonRecord } from './stopped-daemons.ts';
 import type { Memory } from './token-file-memory.ts';
-import { explainFailedStart, runsDaemon, watchUnit } from './watch-unit.ts';
+import { explainFailedStart, findStopped, runsDaemon, watchUnit } from './watch-unit.ts';
 
 /** A reload signal returns before the program has read its files. Peers must not rely on the new files until then. */
 export const IDENTITY_RELOAD_SETTLE_MS = 2_000;
@@ -43,6 +43,8 @@ export async function runReload(
   const { config, loop } = file;
   const { reload } = config;
   if (reload === undefined) return { failure: undefined };
+  if (reload.by === 'unit' && files.every((one) => one.config.inPlace) && (await staysStopped(ports, reload)))
+    return { failure: await writeFiles(files).then(() => undefined, failureOf) };
   const unit = reload.by === 'unit' && reload.restart !== undefined ? reload.unit : undefined;
   // Before the drain, which may stop the program.
   const prove = unit === undefined ? undefined : await prepareProof(ports, unit, ports.daemonOf(unit));
@@ -68,6 +70,22 @@ export async function runReload(
   return { failure: await prove?.(), tookMs };
 }
 
+/** A stopped unit reads its managed files at its next start. One that the agent has stopped itself must come back. */
+async function staysStopped(
+  ports: RunReloadPorts & { readonly daemonOf: (unit: string) => DaemonRecord },
+  { unit, restart }: Extract<TokenFileReload, { by: 'unit' }>,
+): Promise<boolean> {
+  const stopped = await findStopped(ports, unit);
+  if (stopped === undefined || restart === undefined) return stopped !== undefined;
+  const record = ports.daemonOf(unit);
+  await record.refresh();
+  return !record.get().mustStayUp && (stopped === 'daemon' || record.get().isDaemon === true);
+}
+
+async function writeFiles(files: readonly Memory[]): Promise<void> {
+  for (const { loop, config } of files) await loop.destination.beforeReload?.(config);
+}
+
 /** Returns what to call after the restart. A unit may be a job only if the agent knows that it has stopped no daemon. */
 async function prepareProof(
   ports: RunReloadPorts,
@@ -76,7 +94,7 @@ async function prepareProof(
 ): Promise<() => Promise<Failure | undefined>> {
   await record.refresh();
   const isDaemon = record.get().mustStayUp || (await runsDaemon(ports, unit));
-  if (isDaemon === true) await record.update({ mustStayUp: true });
+  if (isDaemon === true) await record.update({ mustStayUp: true, isDaemon });
   return async () => {
     const mayBeJob = isDaemon === false;
     const failure = await watchUnit(ports, unit, mayBeJob);

@@ -6,7 +6,13 @@ import { hash } from 'node:crypto';
 import { type KeptRecord, keepRecord } from './keep-record.ts';
 import type { RecordPorts } from './token-file-record.ts';
 
-export type DaemonRecord = KeptRecord<{ readonly mustStayUp: boolean }>;
+interface Daemon {
+  readonly mustStayUp: boolean;
+  /** The agent has seen it stay up, so it is no job. */
+  readonly isDaemon?: boolean;
+}
+
+export type DaemonRecord = KeptRecord<Daemon>;
 
 /** Each unit has its own file, because units restart side by side. */
 export function keepStoppedDaemons(ports: RecordPorts): (unit: string) => DaemonRecord {
@@ -14,8 +20,7 @@ export function keepStoppedDaemons(ports: RecordPorts): (unit: string) => Daemon
   return (unit) => {
     const name = `unit-${hash('sha256', unit.replace(/\.service$/, '')).slice(0, 16)}.json`;
     const record =
-      records.get(name) ??
-      keepRecord<{ readonly mustStayUp: boolean }>(ports, name, { mustStayUp: false }, (_stored, changed) => changed);
+      records.get(name) ?? keepRecord<Daemon>(ports, name, { mustStayUp: false }, (_stored, changed) => changed);
     records.set(name, record);
     return record;
   };

@@ -19,7 +19,7 @@ interface UnitPorts {
 type Fields = Readonly<Record<string, string | undefined>>;
 
 const PROPERTIES =
-  'Type,TriggeredBy,ActiveState,ActiveEnterTimestamp,InvocationID,ConditionResult,ConditionTimestamp,Result,ExecMainCode,ExecMainStatus';
+  'Type,Restart,UnitFileState,TriggeredBy,ActiveState,ActiveEnterTimestamp,InvocationID,ConditionResult,ConditionTimestamp,Result,ExecMainCode,ExecMainStatus';
 const RUNNING: ReadonlySet<string | undefined> = new Set(['active', 'reloading', 'refreshing']);
 /** The values of `ExecMainCode`, with the journal's words for them. */
 const EXIT_CODES: Fields = { 1: 'exited', 2: 'killed', 3: 'dumped' };
@@ -36,6 +36,18 @@ export async function runsDaemon(ports: UnitPorts, unit: string): Promise<boolea
   const leftMs = Date.parse(first['ActiveEnterTimestamp'] ?? '') + 1_000 + UNIT_STAYS_UP_MS - ports.clock.now();
   const last = leftMs > 0 ? await showAfter(ports, unit, Math.min(leftMs, UNIT_STAYS_UP_MS)) : first;
   return last && hasStayedUp(first, last);
+}
+
+/**
+ * Whether the unit is a service without a process, and whether its settings show a daemon. A job in a plain unit that is
+ * not installed looks like a stopped daemon.
+ */
+export async function findStopped(ports: UnitPorts, unit: string): Promise<'daemon' | 'unclear' | undefined> {
+  const shown = await show(ports, unit);
+  if (shown?.['ActiveState'] !== 'inactive' || !hasProgram(shown) || hasTimer(shown)) return undefined;
+  const { Type, Restart = 'no', UnitFileState = '' } = shown;
+  const isPlain = (Type === 'simple' || Type === 'exec') && Restart === 'no' && !/abled|masked/.test(UnitFileState);
+  return isPlain ? 'unclear' : 'daemon';
 }
 
 /** Call this after `systemctl restart` has succeeded. A stopping agent waits too, or it would repeat the restart. */
@@ -86,7 +98,11 @@ function hasFinished({ ActiveState, ExecMainCode = '' }: Fields): boolean {
 }
 
 /** With `Restart=`, systemd forgets the exit status at the next start. The journal still has that of the `started` run. */
-async function findExit(ports: UnitPorts, now: Fields, started: Fields): Promise<string | undefined> {
+export async function findExit(
+  ports: Pick<UnitPorts, 'processes'>,
+  now: Fields,
+  started: Fields,
+): Promise<string | undefined> {
   const shown = describeExit(EXIT_CODES[now['ExecMainCode'] ?? ''], now['ExecMainStatus']);
   if (shown !== undefined || !started['InvocationID']) return shown;
   const format = ['--no-pager', '--lines=1', '--output=export', '--output-fields=EXIT_CODE,EXIT_STATUS'];
@@ -113,7 +129,10 @@ function show(ports: UnitPorts, unit: string): Promise<Fields | undefined> {
   return readFields(ports, [...SYSTEMCTL, 'show', `--property=${PROPERTIES}`, '--', unit]);
 }
 
-async function readFields({ processes }: UnitPorts, command: readonly string[]): Promise<Fields | undefined> {
+export async function readFields(
+  { processes }: Pick<UnitPorts, 'processes'>,
+  command: readonly string[],
+): Promise<Fields | undefined> {
   const options = { environment: { PATH: SYSTEM_PATH, TZ: 'UTC' }, timeoutMs: 30_000, maxBytes: 16_384 };
   const { output, failure: failed } = await readCommand((...given) => processes.run(...given), command, options);
   if (failed !== undefined) return undefined;

@@ -1,9 +1,10 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: systemd writes variables like this
+
+import { type Command, formatCommand, parseCommands } from '@rollcall/core/internal/units';
 import { encodeCredential } from '@rollcall/core/issuers';
 import { expect, it } from 'vitest';
 import { checkRewrite } from './check-rewrite.ts';
 import { findValues } from './find-secrets.ts';
-import { type Command, formatCommand, parseCommands } from './syntax.ts';
 import { rewriteCommand } from './wrap-command.ts';
 
 const TOKEN = 'token+of+the+whole+fleet';

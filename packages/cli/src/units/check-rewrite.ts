@@ -1,10 +1,10 @@
 /** Refuses a rewritten command that would leak a secret, or fail at the next rotation. */
 import { RollcallError } from '@rollcall/core/errors';
+import type { Command } from '@rollcall/core/internal/units';
 import { isSecret } from '../proposal/find-secrets.ts';
 import { type HeldSecret, secretsIn } from '../services/managed-files.ts';
 import { usersOf } from './find-secrets.ts';
 import type { Unit } from './read-unit.ts';
-import type { Command } from './syntax.ts';
 import { argumentsOf, hasPlaceholder } from './wrap-command.ts';
 
 const OWN_VARIABLE = `Give it a variable of its own in an EnvironmentFile, and write \${VARIABLE} in ExecStart.`;

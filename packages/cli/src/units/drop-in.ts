@@ -1,7 +1,7 @@
 /** The drop-in that wraps a unit. One of its comments records what the undo needs. */
 import { RollcallError } from '@rollcall/core/errors';
+import { type Command, formatCommand } from '@rollcall/core/internal/units';
 import type { Context } from '../verb.ts';
-import { type Command, formatCommand } from './syntax.ts';
 
 export interface UnitRecord {
   /** Of the service. */

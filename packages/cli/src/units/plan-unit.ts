@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
+import type { Command } from '@rollcall/core/internal/units';
 import { DEFAULT_STATE_DIR } from '../agent-state.ts';
 import {
   type Grant,
@@ -33,7 +34,6 @@ import type { KeyOptions } from './guard-keys.ts';
 import { assertWrappable, isJob } from './judge-unit.ts';
 import { planPorts } from './plan-ports.ts';
 import type { Unit } from './read-unit.ts';
-import type { Command } from './syntax.ts';
 import { placeholderOf, rewriteCommand, wrapCommand } from './wrap-command.ts';
 
 export interface UnitRequest {

@@ -1,8 +1,6 @@
 /** Reads a service from systemd, as it is without Rollcall's drop-in. */
 import { basename, dirname, join, matchesGlob } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
-import type { Context } from '../verb.ts';
-import { dropInPathOf } from './drop-in.ts';
 import {
   type Command,
   execStartsOf,
@@ -10,7 +8,9 @@ import {
   parseEnvironmentFile,
   splitWords,
   type Variables,
-} from './syntax.ts';
+} from '@rollcall/core/internal/units';
+import type { Context } from '../verb.ts';
+import { dropInPathOf } from './drop-in.ts';
 
 /** From `systemctl show`, without the empty ones. One with several values has a line for each. */
 export type Properties = Readonly<Record<string, string>>;

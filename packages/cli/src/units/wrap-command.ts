@@ -1,7 +1,8 @@
 /** Rewrites a unit's command for `rollcall run`. A word that needs no change keeps its variables and specifiers. */
+
+import { type Command, expandWord, toWord, type Variables } from '@rollcall/core/internal/units';
 import { type Invocation, type Move, movePort } from './move-port.ts';
 import type { Unit } from './read-unit.ts';
-import { type Command, expandWord, toWord, type Variables } from './syntax.ts';
 
 export interface Rewrite {
   readonly moves: readonly Move[];

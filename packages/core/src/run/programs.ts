@@ -48,6 +48,7 @@ export interface Program {
   readonly handover: Handover;
   readonly budget: string;
   readonly restartMs?: number | undefined;
+  readonly stopMs?: number | undefined;
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;

@@ -10,11 +10,12 @@ export interface PlannedRestart {
   readonly times: number;
   readonly handover: string;
   readonly restartMs?: number;
+  readonly stopMs?: number;
   readonly front?: string;
 }
 
 export function describeRestart(restart: PlannedRestart): string[] {
-  const { service, instances, atOnce, times, handover, restartMs, front } = restart;
+  const { service, instances, atOnce, times, handover, restartMs, stopMs, front } = restart;
   const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
   const often = times === 1 ? '' : `, ${times} times each`;
   const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
@@ -28,7 +29,14 @@ export function describeRestart(restart: PlannedRestart): string[] {
   return [
     `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
     ...(front === undefined ? [] : [`Its open ${open} end, and it loses what it keeps only in memory`]),
+    ...(stopMs === undefined ? [] : [describeStop(stopMs)]),
   ];
+}
+
+/** An agent reports no limit as a week. */
+function describeStop(stopMs: number): string {
+  const limit = stopMs >= 7 * 86_400_000 ? 'a week or longer' : `up to ${formatSpan(stopMs)}`;
+  return `Its unit may take ${limit} to stop, and the next instance waits for that`;
 }
 
 /**

@@ -19,6 +19,8 @@ const tokenFileStatus = Type.Object({
   storeVersion: Type.Optional(sentence()),
   /** `path` is a managed file. */
   inPlace: Type.Optional(Type.Boolean()),
+  /** The connected units that read it. */
+  units: Type.Optional(Type.Array(sentence(255))),
   state: tokenFileReport.properties.state,
   /** The agent has reached the hub since it started, and the file holds what the hub has assigned. */
   current: Type.Optional(Type.Boolean()),

@@ -121,6 +121,8 @@ export const programReport = Type.Object({
   budget: budget(),
   /** How long its last restart took, or before that its start. */
   restartMs: Type.Optional(count()),
+  /** How long systemd waits for it to stop, if that is long. */
+  stopMs: Type.Optional(count()),
   /** How it failed or ended, such as `exited with status 1`. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
   /** Present if it has the commands to re-encrypt: its last order, and `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`. */

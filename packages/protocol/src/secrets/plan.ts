@@ -67,6 +67,8 @@ export const planAnswer = Type.Object({
         front: Type.Optional(word()),
         /** The longest of the instances' last restarts or starts. */
         restartMs: Type.Optional(count()),
+        /** How long systemd lets an instance take to stop, if that is long. */
+        stopMs: Type.Optional(count()),
       }),
     ),
   ),

@@ -37,9 +37,13 @@ export const systemProcesses: Processes = {
 
 /** Refuses a program that another user can replace, because that user could run code as the agent. */
 export async function runSafeCommand(command: readonly string[], options: RunOptions): Promise<RunOutcome> {
-  const cause = await findUnsafePath(command[0] ?? '').then(
+  const cause = await findUnsafeProgram(command[0] ?? '');
+  return cause === undefined ? runCommand(command, options) : { kind: 'not_started', cause };
+}
+
+export function findUnsafeProgram(path: string): Promise<string | undefined> {
+  return findUnsafePath(path).then(
     (unsafe) => unsafe && `other users can change the program; run: ${unsafe.fix}`,
     causeOf,
   );
-  return cause === undefined ? runCommand(command, options) : { kind: 'not_started', cause };
 }

@@ -14,6 +14,7 @@ import { createStoreQuestions } from '../../stores/ask-hub.ts';
 import { createDestinations } from '../../stores/run-destinations.ts';
 import { openOnce } from '../../stores/store-ports.ts';
 import { isStateConfirmed } from '../../token-files/is-current.ts';
+import { runUnits, type Units } from '../../units/run-units.ts';
 import type { SystemAdoptions } from '../adoption/system-adoptions.ts';
 import { createLazyIssuers, type LazyIssuers } from '../issuers/lazy-issuers.ts';
 import { tryLoginInProcess } from '../logins/login-process.ts';
@@ -30,6 +31,8 @@ import { systemAccounts } from '../system/system-accounts.ts';
 import { systemProcesses } from '../system/system-processes.ts';
 import { openSystemStore } from '../token-files/system-stores.ts';
 import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
+import { runAsUnit } from '../units/run-side-unit.ts';
+import { systemd } from '../units/systemd.ts';
 import type { Context, Part } from './context.ts';
 
 /** The token files and services, which follow the configuration through a reload. Nothing runs yet. */
@@ -38,6 +41,7 @@ export interface Dependents {
   readonly live: () => LiveOptions;
   readonly reload: Reload;
   readonly tokenFiles: TokenFilesWithRuns;
+  readonly units: Units;
   readonly services: SystemServices;
   readonly adoptions: SystemAdoptions | undefined;
   readonly storeQuestions: ReturnType<typeof createStoreQuestions>;
@@ -56,7 +60,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     files: systemTokenFileStorage,
     accounts: systemAccounts,
     enableCompilers,
-    processes: systemProcesses,
+    processes: { ...systemProcesses, runAsUnit },
     directory: place.directory,
     host,
     hubRoot,
@@ -83,14 +87,20 @@ export async function openDependents({ options, place, lock, log, state }: Conte
   let configured = listTokenFiles();
   const openStore = openOnce((adoptions ?? storePorts).openStore);
   const claimsOf = (secret: string) => readAllClaims(configured.filter((file) => file.secret === secret));
-  const destinations = createDestinations({ ...storePorts, openStore, withFile, claimsOf }, configured, assignments);
+  const needsOfUnits = (file: TokenFileConfig) => units.needsOf(file);
+  const managedPorts = { withFile, claimsOf, needsOfUnits };
+  const destinations = createDestinations({ ...storePorts, ...managedPorts, openStore }, configured, assignments);
+  const units: Units = runUnits({ ...storePorts, systemd }, destinations, assignments);
+  units.configure(live.units ?? []);
   const runPorts = { ...createSystemRuns(() => live.scanProcesses), clock: createSystemClock() };
-  const tokenFiles = withRuns(runPorts, destinations, configured, assignments);
+  const tokenFiles = withRuns(runPorts, units.files, configured, assignments);
   const services = await createSystemServices({ log, place, lock, tokenFiles: tokenFiles.states }, configured, initial);
   const applyLive = (next: LiveOptions): void => {
     live = next;
     log.setLevel(next.logLevel ?? 'info');
     configured = listTokenFiles();
+    // First, or a new file could change before its unit holds it back.
+    units.configure(next.units ?? []);
     tokenFiles.configure(configured);
     services.configure(configured);
   };
@@ -106,6 +116,7 @@ export async function openDependents({ options, place, lock, log, state }: Conte
     live: () => live,
     reload,
     tokenFiles,
+    units,
     services,
     adoptions,
     storeQuestions,
@@ -121,7 +132,7 @@ export interface TokenPart extends Part, Required<Pick<StatusAgent, 'diagnose'>>
 
 export async function startTokenPart(context: Context, dependents: Dependents): Promise<TokenPart> {
   const { options, place, lock, clock, log, state, ending } = context;
-  const { configured, tokenFiles, services, adoptions, storeQuestions, openStore, issuers } = dependents;
+  const { configured, tokenFiles, units, services, adoptions, storeQuestions, openStore, issuers } = dependents;
   const { directory } = place;
   const running = Promise.all([tokenFiles.run(ending), services.run(ending), adoptions?.run(ending)]);
   const inner = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
@@ -156,6 +167,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       tokenFiles.hold(assignmentsInUse(next));
       tokenFiles.holdVariables(next.variables);
       tokenFiles.mayReencrypt(next.reencrypt);
+      units.mayReencrypt(next.reencrypt);
       if (isStateConfirmed(next)) tokenFiles.confirm();
       storeQuestions.update(next);
       issuers.running()?.update(next);

@@ -1,5 +1,6 @@
 /** Checks the flags in a pod's annotation as `rollcall run` will, and starts nothing. */
 import type { RunSyntax } from '@rollcall/agent/internal/webhook';
+import { splitWords } from '@rollcall/core/internal/units';
 import { Command } from 'commander';
 import {
   type RunOptions,
@@ -9,7 +10,6 @@ import {
   readTimeout,
 } from '../../run/read-options.ts';
 import { readProxy } from '../../run/read-ports.ts';
-import { splitWords } from '../../units/syntax.ts';
 import { usageError } from '../../usage-error.ts';
 import { addVerb } from '../../verb.ts';
 import { runVerb } from './run.ts';

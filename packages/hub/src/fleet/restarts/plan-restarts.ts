@@ -9,7 +9,7 @@ import { hasToken } from '../../secrets/assignments/assignment-entries.ts';
 import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 
 type PlannedRestart = NonNullable<PlanAnswer['restarts']>[number];
-type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs'> & {
+type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs' | 'stopMs'> & {
   readonly times: number;
   readonly front?: (typeof fronts)[number] | undefined;
 };
@@ -31,6 +31,7 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
     const times = instances.some((one) => one.times > 1) ? VERIFIER_RESTARTS : 1;
     const budgets = [...new Set(instances.map(({ budget }) => sizeOfBudget(budget, instances.length)))];
     const restartMs = instances.reduce((longest, one) => Math.max(longest, one.restartMs ?? 0), 0);
+    const stopMs = instances.reduce((longest, one) => Math.max(longest, one.stopMs ?? 0), 0);
     const front = fronts.find((worst) => instances.some((one) => one.front === worst));
     return {
       service,
@@ -40,6 +41,7 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
       handover: handovers.find((worst) => instances.some(({ handover }) => handover === worst)) ?? 'closes',
       ...(front && { front }),
       ...(restartMs > 0 && { restartMs }),
+      ...(stopMs > 0 && { stopMs }),
     };
   });
   return services.sort((a, b) => a.service.localeCompare(b.service));

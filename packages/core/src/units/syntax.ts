@@ -44,13 +44,18 @@ export function splitWords(text: string): string[] {
 
 /** The values of `ExecStart=` in one file. */
 export function execStartsOf(text: string): string[] {
+  return serviceSettingsOf(text).flatMap(([key, value]) => (key === 'ExecStart' ? value : []));
+}
+
+/** The lines of the section `[Service]` in one file. */
+export function serviceSettingsOf(text: string): (readonly [key: string, value: string])[] {
   const lines = text.split(/\r\n?|\n/).filter((line) => !/^\s*[#;]/.test(line));
   const joined = `${lines.join('\n')}\n`.replaceAll(/\\./gs, (pair) => (pair === '\\\n' ? ' ' : pair));
   return joined
     .split(/^\s*(?=\[)/m)
     .filter((section) => section.startsWith('[Service]'))
-    .flatMap((section) => [...section.matchAll(/^[ \t]*ExecStart[ \t]*=(.*)/gm)])
-    .map(([, value = '']) => value.trim());
+    .flatMap((section) => [...section.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)/gm)])
+    .map(([, key = '', value = '']) => [key, value.trim()]);
 }
 
 /** `texts` are the unit file and its drop-ins, in order. */

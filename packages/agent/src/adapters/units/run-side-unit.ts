@@ -1,0 +1,104 @@
+/**
+ * Lets systemd run a command in a unit of its own, which exists only for that run. `systemd-run` would need D-Bus to wait
+ * for it, and takes only some of a service's settings.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { chmod, chown, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { formatCommand, toWord, unitFilesOf } from '@rollcall/core/internal/units';
+import type { RunOptions, RunOutcome } from '../../token-files/ports.ts';
+import { SYSTEMCTL } from '../../token-files/reload-program.ts';
+import { formatSideUnit, type SideCommand, type Substitute } from '../../units/side-unit.ts';
+import type { KeyCommand } from '../../units/unit-ports.ts';
+import { findUnsafeProgram, runSafeCommand } from '../system/system-processes.ts';
+import { ENVIRONMENT, showUnit, systemctl } from './systemctl.ts';
+
+const UNITS = '/run/systemd/system';
+/** The longest time that a timer of Node can wait. */
+const NO_LIMIT_MS = 2 ** 31 - 1;
+
+/** Runs the command directly where the agent is no service of systemd. */
+export async function runAsUnit(command: readonly string[], options: RunOptions): Promise<RunOutcome> {
+  const isService = process.env['INVOCATION_ID'] !== undefined && process.getuid?.() === 0 && existsSync(UNITS);
+  return isService ? runAsRoot(command, options) : runSafeCommand(command, options);
+}
+
+/** Runs the command with all of root's rights, and with only the given variables beside those of systemd. */
+export async function runAsRoot(command: readonly string[], options: RunOptions): Promise<RunOutcome> {
+  const cause = await findUnsafeProgram(command[0] ?? '');
+  if (cause !== undefined) return { kind: 'not_started', cause };
+  const words = Object.entries(options.environment).map((pair) => toWord(pair.join('='), ':'));
+  // A daemon that the command starts must outlive it.
+  const settings = [`Environment=${formatCommand({ prefix: '', words })}`, 'KillMode=process'];
+  return runSideUnit(newName(), { command, settings }, options);
+}
+
+export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise<number | undefined> {
+  const { unit, script, contents, variables, isLogged } = given;
+  const properties = await showUnit(unit);
+  if (properties?.['LoadState'] !== 'loaded') return undefined;
+  const name = newName();
+  const directory = `/run/${name}`;
+  await mkdir(directory, 0o700);
+  try {
+    const substitutes: Substitute[] = [];
+    for (const [path, content] of contents)
+      substitutes.push({ path, copy: await writeLike(path, `${directory}/${substitutes.length}`, content) });
+    const lines = Object.entries(variables ?? {}).map(
+      ([key, text]) => `${key}="${text.replaceAll(/["\\`$]/g, '\\$&')}"\n`,
+    );
+    await writeFile(`${directory}/variables`, lines.join(''));
+    const settings = [`EnvironmentFile=${directory}/variables`];
+    const read = async (path: string): Promise<string> =>
+      Buffer.from(contents.get(path) ?? (await readFile(path))).toString();
+    const model = { properties, texts: await Promise.all(unitFilesOf(properties).map(read)) };
+    const side = { command: ['/bin/sh', '-c', script], model, substitutes, settings, isLogged };
+    const outcome = await runSideUnit(name, side, { timeoutMs: NO_LIMIT_MS, signal });
+    return outcome.kind === 'exited' ? outcome.status : undefined;
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+function newName(): string {
+  return `rollcall-command-${randomBytes(6).toString('hex')}`;
+}
+
+async function writeLike(model: string, path: string, content: Uint8Array): Promise<string> {
+  const { uid, gid, mode } = await stat(model);
+  await writeFile(path, content, { mode: 0o600 });
+  await chown(path, uid, gid);
+  await chmod(path, mode & 0o777);
+  return path;
+}
+
+async function runSideUnit(
+  name: string,
+  side: SideCommand,
+  { timeoutMs, signal }: Pick<RunOptions, 'timeoutMs' | 'signal'>,
+): Promise<RunOutcome> {
+  const unit = `${name}.service`;
+  await writeFile(`${UNITS}/${unit}`, formatSideUnit(side), { mode: 0o600 });
+  try {
+    const outcome = await runSafeCommand([...SYSTEMCTL, 'start', unit], {
+      environment: ENVIRONMENT,
+      timeoutMs,
+      signal,
+    });
+    if (outcome.kind !== 'exited') await systemctl(['stop'], unit);
+    if (outcome.kind !== 'exited' || outcome.status === 0) return outcome;
+    return outcomeOf((await showUnit(unit)) ?? {});
+  } finally {
+    await rm(`${UNITS}/${unit}`, { force: true });
+    await systemctl(['reset-failed'], unit);
+  }
+}
+
+/** systemd exits with 200 to 245 if it cannot set up the command's user, directory or sandbox. */
+function outcomeOf({ ExecMainCode, ExecMainStatus, Result = 'unknown' }: Readonly<Record<string, string>>): RunOutcome {
+  const status = Number(ExecMainStatus);
+  if (ExecMainCode === '2' || ExecMainCode === '3') return { kind: 'killed' };
+  return ExecMainCode === '1' && (status < 200 || status > 245)
+    ? { kind: 'exited', status }
+    : { kind: 'not_started', cause: `systemd could not start it (${Result}, status ${status})` };
+}

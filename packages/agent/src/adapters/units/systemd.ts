@@ -1,0 +1,58 @@
+/** Implements the `Systemd` port with systemctl, the journal and the kernel's tables. */
+import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import type { Properties } from '@rollcall/core/internal/units';
+import { findExit, readFields } from '../../token-files/watch-unit.ts';
+import type { Activity } from '../../units/unit-facts.ts';
+import type { Systemd } from '../../units/unit-ports.ts';
+import { listeningAddresses, readBootId } from '../system/read-proc.ts';
+import { systemProcesses as processes } from '../system/system-processes.ts';
+import { runBeside } from './run-side-unit.ts';
+import { showUnit, systemctl } from './systemctl.ts';
+
+const JOURNALCTL = '/usr/bin/journalctl';
+/** cgroup v2, and the two mounts of systemd's hierarchy beside v1. */
+const CGROUP_ROOTS = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified', '/sys/fs/cgroup/systemd'];
+/** By default, Linux picks a port from here on for a program that asks for any. */
+const FIRST_RANDOM_PORT = 32_768;
+
+export const systemd: Systemd = {
+  uptimeMs: () => Number(process.hrtime.bigint() / 1_000_000n),
+  bootId: readBootId,
+  // systemd keeps this link for the journal while a unit runs.
+  glance: (unit) => readlink(`/run/systemd/units/invocation:${unit}`).catch(() => ''),
+  show: showUnit,
+  readActivity,
+  async readEnding(properties, InvocationID) {
+    await readFields({ processes }, [JOURNALCTL, '--sync']);
+    const format = ['--no-pager', '--boot', '--lines=1', '--output=export', '--output-fields=JOB_TYPE'];
+    const matches = ['_PID=1', `UNIT=${properties['Id']}`, 'JOB_RESULT=done', 'JOB_RESULT=failed'];
+    const lastJob = await readFields({ processes }, [JOURNALCTL, ...format, ...matches]);
+    return {
+      wasStopped: lastJob?.['JOB_TYPE'] === 'stop',
+      exit: await findExit({ processes }, properties, { InvocationID }),
+    };
+  },
+  async request(verb, unit) {
+    // Failed starts count against the unit's limit, and its count of crashes must begin at zero.
+    await systemctl(['reset-failed'], unit);
+    await systemctl([verb, '--no-block'], unit);
+  },
+  modifiedAtMs: async (path) => (await stat(path).catch(() => undefined))?.mtimeMs,
+  runBeside,
+};
+
+async function readActivity({ ControlGroup }: Properties): Promise<Activity> {
+  const found = ControlGroup ? await Promise.all(CGROUP_ROOTS.map((root) => listMembers(root + ControlGroup))) : [];
+  const pids = [...new Set(found.flat())];
+  const isChosen = (address: string): boolean => Number(address.split(':').at(-1)) < FIRST_RANDOM_PORT;
+  return { addresses: listeningAddresses(pids).filter(isChosen), hasProcesses: pids.length > 0 };
+}
+
+/** A unit with `Delegate=` has groups below its own. Those may be containers, which are not its program. */
+async function listMembers(group: string): Promise<number[]> {
+  const own = (await readFile(`${group}/cgroup.procs`, 'latin1').catch(() => '')).match(/\d+/g)?.map(Number) ?? [];
+  if (own.length > 0) return own;
+  const entries = await readdir(group, { withFileTypes: true }).catch(() => []);
+  const below = entries.filter((entry) => entry.isDirectory()).map(({ name }) => listMembers(`${group}/${name}`));
+  return (await Promise.all(below)).flat();
+}

@@ -1,0 +1,169 @@
+/**
+ * Decides what happens next to a connected unit. A daemon has a file's version only if it has started since that file
+ * last changed. Otherwise its files change in its turn, and systemd restarts it. If it does not come back, the files
+ * return to the versions that worked, and it restarts with those.
+ */
+import { holdsOnly, versionIn } from '@rollcall/core/internal/run';
+import { judgeRestart, type RestartLook } from './judge-restart.ts';
+import { type FileStamp, hasProcess, type UnitFile } from './unit-facts.ts';
+import { type Before, type ByFile, type Failure, hasLoaded, isBehind, type UnitMemory } from './unit-memory.ts';
+
+export interface Look extends RestartLook {
+  /** Read before `facts`. */
+  readonly files: readonly UnitFile[];
+  readonly hasTurn: boolean;
+  /** The failures of the units that share a file with this one. */
+  readonly peers: readonly Pick<Failure, 'isReturning'>[];
+}
+
+export interface Step {
+  readonly memory: UnitMemory;
+  /** The holdings that its files must get before it can restart. */
+  readonly awaits?: ByFile<number>;
+  /** For `systemctl`. `try-restart` leaves a unit alone that someone has just stopped. */
+  readonly request?: 'try-restart' | 'restart';
+}
+
+/** Each retry interrupts a program that works. */
+export const RETRY_MS = 60_000;
+const MAX_RETRY_MS = 3_600_000;
+
+export function followUnit(last: UnitMemory, look: Look): Step {
+  const seen = byFile(look.files, ({ holding, writes }) => ({ holding, writes }));
+  if (look.facts.isJob) return { memory: { seen } };
+  const memory = { ...judge(last, noteRun(last, look), look), seen };
+  if (memory.restart !== undefined) return { memory };
+  if (memory.failure?.isReturning) return goBack(memory, memory.failure, look);
+  return mayRestart(memory, look) ? goForward(memory, look) : { memory };
+}
+
+function noteRun(memory: UnitMemory, { facts, files, startTimeoutMs }: Look): UnitMemory {
+  if (!hasProcess(facts)) return { ...memory, run: undefined };
+  const known = memory.run?.invocation === facts.invocation ? memory.run : undefined;
+  const atFirstSight = ({ holding, writes, modifiedAtMs = Number.POSITIVE_INFINITY }: UnitFile): FileStamp =>
+    modifiedAtMs < facts.startedAtMs ? { holding, writes } : { holding };
+  const loaded = byFile(files, (file) => (known?.loaded ?? memory.seen)[file.name] ?? atFirstSight(file));
+  const hasStayedUp = known?.hasStayedUp === true || facts.runningForMs >= startTimeoutMs;
+  return { ...memory, run: { invocation: facts.invocation, loaded, hasStayedUp }, isCrashed: undefined };
+}
+
+function judge(last: UnitMemory, memory: UnitMemory, look: Look): UnitMemory {
+  const { restart, failure, run } = memory;
+  if (restart === undefined) return run === undefined ? noteEnd(last, memory, look) : noteRepair(last, memory, look);
+  const verdict = judgeRestart(restart, look);
+  const ended = { ...memory, restart: undefined };
+  switch (verdict.is) {
+    case 'pending':
+      return { ...memory, restart: verdict.restart };
+    case 'stopped':
+      return { ...ended, failure: undefined };
+    case 'back':
+      return {
+        ...ended,
+        run: run && { ...run, hasStayedUp: true },
+        failure: restart.isWayBack && failure ? { ...failure, isDown: false } : undefined,
+        restartMs: verdict.tookMs,
+      };
+    case 'failed':
+      return {
+        ...ended,
+        failure:
+          restart.isWayBack && failure
+            ? { ...failure, cause: `${failure.cause}, and does not work with the previous one either`, isDown: true }
+            : toFailure(verdict.cause, restart.before, failure, look),
+      };
+  }
+}
+
+function toFailure(cause: string, before: Before, earlier: Failure | undefined, { files, nowMs }: Look): Failure {
+  const target = targetOf(files);
+  const count = earlier?.target === target ? earlier.count + 1 : 1;
+  const changed = files.filter(({ name, holding }) => holding !== before.holdings[name]);
+  return {
+    cause: `with version ${versionIn((changed[0] ?? files[0])?.holding ?? 0)}, it ${cause}`,
+    before,
+    target,
+    count,
+    retryAtMs: nowMs + Math.min(MAX_RETRY_MS, RETRY_MS * 4 ** (count - 1)),
+    isReturning: changed.some((file) => wayBackOf(before, file) !== file.holding),
+    isDown: true,
+  };
+}
+
+/** A unit without a process, outside a restart. */
+function noteEnd(last: UnitMemory, memory: UnitMemory, { facts, ending }: Look): UnitMemory {
+  if (facts.isQueued) return memory;
+  const { failure } = memory;
+  const hasFailed = facts.state === 'failed' && (ending ? !ending.wasStopped : (last.isCrashed ?? true));
+  const staysFailed = hasFailed || (failure?.isDown === true && ending?.wasStopped !== true);
+  return { ...memory, failure: staysFailed ? failure : undefined, isCrashed: hasFailed };
+}
+
+/** A rollback or a person can end a failure, without a further restart by the agent. */
+function noteRepair(last: UnitMemory, memory: UnitMemory, { files, activity, nowMs }: Look): UnitMemory {
+  const { failure, run } = memory;
+  if (failure === undefined || failure.isReturning || run?.hasStayedUp !== true) return memory;
+  const isNews = last.run?.invocation !== run.invocation || !last.run.hasStayedUp;
+  const isCurrent = files.every((file) => file.holding === file.wanted && hasLoaded(memory, file));
+  const listens = failure.before.activity.addresses.every((address) => activity?.addresses.includes(address));
+  if (isCurrent && (listens || isNews)) return { ...memory, failure: undefined };
+  if (!isNews) return memory;
+  // Someone has started it again, perhaps with a fix or on another port.
+  const before = { ...failure.before, activity: activity ?? failure.before.activity };
+  return { ...memory, failure: { ...failure, before, retryAtMs: nowMs, isDown: false } };
+}
+
+function mayRestart(memory: UnitMemory, { facts, files, hasTurn, peers, nowMs }: Look): boolean {
+  const { failure, run } = memory;
+  const due = files.filter((file) => failure !== undefined || isBehind(memory, file));
+  const isUrgent = due.some((file) => file.isUrgent);
+  if (due.length === 0 || !(hasTurn || isUrgent)) return false;
+  if (facts.isQueued || facts.state === 'stopping' || peers.some(({ isReturning }) => isReturning)) return false;
+  if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
+  // The same file has just broken another unit, and each retry of that one would restart this one again.
+  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true);
+}
+
+function goForward(memory: UnitMemory, look: Look): Step {
+  const { failure, run } = memory;
+  const before = failure?.before ?? {
+    activity: look.activity ?? { addresses: [], hasProcesses: false },
+    holdings: byFile(look.files, ({ name, holding }) => run?.loaded[name]?.holding ?? holding),
+  };
+  const awaits = byFile(look.files, ({ wanted }) => wanted);
+  return restartWith(awaits, memory, { before, isWayBack: false }, look);
+}
+
+function goBack(memory: UnitMemory, failure: Failure, look: Look): Step {
+  const awaits = byFile(look.files, (file) => wayBackOf(failure.before, file));
+  const step = restartWith(awaits, memory, { before: failure.before, isWayBack: true }, look);
+  return step.request ? { ...step, memory: { ...step.memory, failure: { ...failure, isReturning: false } } } : step;
+}
+
+function restartWith(
+  awaits: ByFile<number>,
+  memory: UnitMemory,
+  purpose: { readonly before: Before; readonly isWayBack: boolean },
+  { facts, files, nowMs }: Look,
+): Step {
+  const isReady = ({ name, holding, writes, isStuck }: UnitFile): boolean =>
+    isStuck || (holding === awaits[name] && writes !== undefined);
+  if (!files.every(isReady)) return { memory, awaits };
+  return {
+    memory: { ...memory, restart: { ...purpose, from: facts.invocation, askedAtMs: nowMs } },
+    request: memory.failure === undefined ? 'try-restart' : 'restart',
+  };
+}
+
+function wayBackOf({ holdings }: Before, { name, holding, accepted, isStuck }: UnitFile): number {
+  const former = holdings[name];
+  return former !== undefined && holdsOnly(former, accepted) && !isStuck ? former : holding;
+}
+
+function targetOf(files: readonly UnitFile[]): string {
+  return JSON.stringify(files.map(({ name, wanted, accepted }) => [name, wanted, accepted]));
+}
+
+function byFile<Value>(files: readonly UnitFile[], pick: (file: UnitFile) => Value): ByFile<Value> {
+  return Object.fromEntries(files.map((file) => [file.name, pick(file)]));
+}

@@ -1,0 +1,93 @@
+/** Adds the connected units of a managed file to its state. The file is loaded once none of them is behind it. */
+import { hash } from 'node:crypto';
+import { DEFAULT_BUDGET, type ProgramState, type Reencryption } from '@rollcall/core/internal/run';
+import { limits } from '@rollcall/core/limits';
+import type { ProgramReport } from '@rollcall/protocol';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import type { TokenFileState } from '../state/token-file-state.ts';
+import { WAITING } from '../token-files/token-file-memory.ts';
+import type { UnitFacts, UnitFile } from './unit-facts.ts';
+import { hasLoaded, isBehind, type UnitMemory } from './unit-memory.ts';
+
+export interface Reader {
+  readonly config: UnitConfig;
+  readonly memory: UnitMemory;
+  /** Absent until the first look, and while systemd does not answer. */
+  readonly facts: UnitFacts | undefined;
+  readonly problem?: string | undefined;
+  /** Its turn has begun, and its files are changing. */
+  readonly isWriting: boolean;
+  readonly reencryption?: Reencryption | undefined;
+}
+
+/** systemd's default is 90 seconds. */
+const LONG_STOP_MS = 120_000;
+
+export function programIdOf({ unit }: UnitConfig): string {
+  return `unit-${hash('sha256', unit).slice(0, 16)}`;
+}
+
+/** `file` is absent while the agent does not know what the managed file has. */
+export function withUnits(state: TokenFileState, file: UnitFile | undefined, all: readonly Reader[]): TokenFileState {
+  const hasList = state.inFile?.hasList === true;
+  const known = {
+    ...state,
+    units: all.map(({ config }) => config.unit),
+    // A wrapper that reads the same file gives the list only to its own program.
+    ...(state.hasList !== undefined && state.inFile && { hasList }),
+  };
+  if (file === undefined) return known;
+  const unseen = all.find(({ facts }) => facts === undefined);
+  if (unseen !== undefined) {
+    const cause = unseen.problem && `${unseen.config.unit}: ${unseen.problem}`;
+    return unloaded(known, cause ? { problem: 'unit_state_unknown', cause } : {});
+  }
+  const daemons = all.filter(({ facts }) => facts?.isJob === false);
+  const programs = daemons.map((one) => reportProgram(one, file));
+  const reported = {
+    ...known,
+    restartsAtSwitch: state.restartsAtSwitch === true || (!hasList && programs.some((one) => one.state !== 'stopped')),
+    programs: [...(state.programs ?? []), ...programs].slice(0, limits.programsPerTokenFile),
+  };
+  const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
+  if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
+  // A stopped unit may have started between the last look and a write.
+  const isPending = ({ memory }: Reader): boolean =>
+    memory.restart !== undefined ||
+    memory.seen[file.name]?.writes !== file.writes ||
+    (memory.run !== undefined && (file.holding !== file.wanted || !hasLoaded(memory, file)));
+  if (!daemons.some(isPending)) return reported;
+  if (file.isFought) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
+  const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
+  return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+/** The file's own problem comes first, because no restart can help before that is fixed. */
+function unloaded(state: TokenFileState, reason: Pick<TokenFileState, 'problem' | 'cause'>): TokenFileState {
+  if (state.problem === undefined) return { ...state, state: 'unreloaded', ...reason };
+  return state.state === 'reloaded' ? { ...state, state: 'unreloaded' } : state;
+}
+
+function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
+  const { config, memory, facts, reencryption } = reader;
+  const { failure, restartMs } = memory;
+  return {
+    id: programIdOf(config),
+    service: config.name ?? file.name,
+    state: stateOf(reader),
+    isBehind: failure !== undefined || isBehind(memory, file),
+    handover: 'closes',
+    budget: config.maxUnavailable ?? DEFAULT_BUDGET,
+    ...(restartMs !== undefined && { restartMs }),
+    ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),
+    ...(failure && { cause: failure.cause.replace(/^with version \d+, it /, '') }),
+    ...(reencryption && { reencryption }),
+  };
+}
+
+function stateOf({ memory: { failure, restart, run, isCrashed }, isWriting }: Reader): ProgramState {
+  if (failure !== undefined) return 'failed';
+  if (restart !== undefined || isWriting) return 'restarting';
+  if (run !== undefined) return run.hasStayedUp ? 'up' : 'starting';
+  return isCrashed ? 'crashed' : 'stopped';
+}

@@ -1,0 +1,133 @@
+/** Joins the connected units with their managed files: a file changes in the turn of a unit, and is loaded after its restart. */
+import type { TokenFileConfig } from '@rollcall/protocol';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import type { UnitNeeds } from '../managed-files/plan-file.ts';
+import { createWakeup, joinReports, wakingReport } from '../reports/reports.ts';
+import type { AgentState } from '../state/agent-state.ts';
+import { causeOf } from '../state/files-on-disk.ts';
+import type { TokenFileState } from '../state/token-file-state.ts';
+import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
+import { programIdOf, withUnits } from './report-units.ts';
+import type { UnitFile } from './unit-facts.ts';
+import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
+
+export interface Units {
+  /** The token files with their units. */
+  readonly files: TokenFiles;
+  readonly configure: (units: readonly UnitConfig[]) => void;
+  readonly mayReencrypt: (orders: AgentState['reencrypt']) => void;
+  readonly needsOf: (file: Pick<TokenFileConfig, 'name' | 'path'>) => UnitNeeds;
+}
+
+const LOOK_MS = 500;
+const IDLE_MS = 3_600_000;
+
+export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments): Units {
+  const { clock, log } = ports;
+  const [changed, reconfigured] = [createWakeup(), createWakeup()];
+  let units: readonly WatchedUnit[] = [];
+  let held = initial;
+  let grants: { readonly turns: AgentState['turns']; readonly urgent: readonly string[] } = { turns: [], urgent: [] };
+  let orders: AgentState['reencrypt'];
+  let announced: string | undefined;
+
+  const readersOf = (path: string): WatchedUnit[] => units.filter(({ config }) => config.files.includes(path));
+  const listManaged = (): TokenFileState[] =>
+    files.states().filter(({ path, inPlace }) => inPlace && readersOf(path).length > 0);
+  const acceptedOf = (secret: string): number[] => held.get(secret)?.accept.map(({ version }) => version) ?? [];
+
+  function toUnitFile({ name, path, secret, inFile, problem, state }: TokenFileState): UnitFile | undefined {
+    if (inFile === undefined) return undefined;
+    const { holding, wanted, isFought } = inFile;
+    // systemd or a command has yet to take the file in, as with `daemon-reload` for a unit file.
+    const writes = state === 'unreloaded' ? undefined : inFile.writes;
+    const isStuck = problem !== undefined && problem !== 'store_record_unusable';
+    const [accepted, isUrgent] = [acceptedOf(secret), grants.urgent.includes(name)];
+    return { name, path, holding, writes, wanted, accepted, isStuck, isFought, isUrgent };
+  }
+
+  async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
+    const { config } = unit;
+    const own = listManaged().filter(({ path }) => config.files.includes(path));
+    // News must reach every file first, or the unit would restart twice.
+    const isOutdated = ({ secret, revision }: TokenFileState) => revision !== (held.get(secret)?.revision ?? null);
+    if (own.length === 0 || own.some(isOutdated)) return;
+    const peers = [...new Set(config.files.flatMap(readersOf))].filter((other) => other !== unit);
+    await unit.look({
+      files: own.flatMap((state) => toUnitFile(state) ?? []),
+      hasTurn: grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true,
+      peers: peers.flatMap(({ memory: { failure } }) => (failure ? { isReturning: failure.isReturning } : [])),
+    });
+    if (config.verify === undefined) return;
+    for (const [secret, same] of Map.groupBy(own, (state) => state.secret)) {
+      const other = held.get(secret)?.list && acceptedOf(secret).find((one) => one !== held.get(secret)?.send);
+      const order = orders?.find((one) => one.secret === secret && one.program === programIdOf(config))?.order;
+      unit.keys.follow(secret, { config, files: same, other, order }, signal);
+    }
+  }
+
+  function decorate(state: TokenFileState): TokenFileState {
+    const readers = state.inPlace ? readersOf(state.path) : [];
+    if (readers.length === 0) return state;
+    return withUnits(
+      state,
+      toUnitFile(state),
+      readers.map(({ config, memory, facts, problem, awaits, keys }) => ({
+        ...{ config, memory, facts, problem },
+        isWriting: awaits !== undefined,
+        reencryption: config.verify === undefined ? undefined : keys.reportOf(state.secret),
+      })),
+    );
+  }
+
+  async function watch(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', reconfigured.notify, { once: true });
+    while (!signal.aborted) {
+      for (const unit of units)
+        await look(unit, signal).catch((error: unknown) => {
+          log.error('the agent failed unexpectedly to follow a unit; report this bug', { cause: causeOf(error) });
+        });
+      const shown = listManaged().map(decorate);
+      const news = JSON.stringify(shown.map(({ state, problem, programs }) => [state, problem, programs]));
+      if (news !== (announced ?? '[]')) changed.notify();
+      announced = news;
+      await clock.sleep(units.length === 0 ? IDLE_MS : LOOK_MS, reconfigured.wait());
+      reconfigured.wake();
+    }
+  }
+
+  return {
+    configure(configs) {
+      for (const unit of units) if (configs.every((one) => one.unit !== unit.config.unit)) void unit.forget();
+      units = configs.map((config) =>
+        Object.assign(units.find((one) => one.config.unit === config.unit) ?? new WatchedUnit(ports, config), {
+          config,
+        }),
+      );
+      reconfigured.notify();
+    },
+    mayReencrypt(next) {
+      orders = next;
+    },
+    needsOf: ({ name, path }) => ({
+      awaits: readersOf(path).flatMap(({ awaits }) => awaits?.[name] ?? []),
+      isRunning: readersOf(path).some(({ facts, memory }) => !facts || (memory.run ?? memory.restart) !== undefined),
+    }),
+    files: {
+      ...files,
+      hold(next) {
+        held = next;
+        files.hold(next);
+      },
+      mayRestart(names, urgent = [], turns) {
+        grants = { turns, urgent };
+        files.mayRestart(names, urgent, turns);
+      },
+      states: (name) => (units.length === 0 ? files.states(name) : files.states(name).map(decorate)),
+      reports: joinReports(files.reports, wakingReport(changed)),
+      async run(signal) {
+        await Promise.all([files.run(signal), watch(signal)]);
+      },
+    },
+  };
+}

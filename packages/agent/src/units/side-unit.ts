@@ -1,0 +1,84 @@
+/** Writes a unit that runs one command, either with the user, variables and sandbox of a service, or as plain root. */
+import { formatCommand, type Properties, serviceSettingsOf, toWord } from '@rollcall/core/internal/units';
+
+export interface Model {
+  readonly properties: Properties;
+  /** Of its unit file, and then its drop-ins. */
+  readonly texts: readonly string[];
+}
+
+/** The command sees `copy` at `path`, and so does systemd when it loads variables and credentials. */
+export interface Substitute {
+  readonly path: string;
+  readonly copy: string;
+}
+
+export interface SideCommand {
+  readonly command: readonly string[];
+  readonly model?: Model | undefined;
+  readonly substitutes?: readonly Substitute[] | undefined;
+  /** Further lines for the section `[Service]`. */
+  readonly settings?: readonly string[] | undefined;
+  /** The journal gets its output. */
+  readonly isLogged?: boolean | undefined;
+}
+
+/** What starts, stops and watches the service's own program, or would decide the result of the command. */
+const OF_ITS_PROGRAM =
+  /^(?:Exec(?!Paths|SearchPath)|Restart|Timeout|Watchdog|Kill|FinalKill|SendSIG|Standard|TTY|FileDescriptorStore|RuntimeMaxSec|RuntimeRandomized|StartLimit|Success|Failure|Reboot|ReloadSignal|USBFunction|OpenFile|(?:Type|ExitType|PIDFile|GuessMainPID|BusName|RemainAfterExit|NotifyAccess|Sockets|PermissionsStartOnly|RootDirectoryStartOnly)$)/;
+
+export function formatSideUnit({ command, model, substitutes = [], settings = [], isLogged }: SideCommand): string {
+  const words = command.map((text) => toWord(text, ':'));
+  const quote = (path: string): string => formatCommand({ prefix: '', words: [toWord(path, ':')] });
+  return [
+    '[Unit]',
+    'Description=Command of the Rollcall agent',
+    // Otherwise it would wait for the boot, and be refused during a shutdown.
+    'DefaultDependencies=no',
+    ...(model ? [`JoinsNamespaceOf=${model.properties['Id']}`] : []),
+    '[Service]',
+    ...(model ? copySettings(model, substitutes) : []),
+    ...substitutes.map(({ path, copy }) => `BindReadOnlyPaths=${quote(copy)}:${quote(path)}`),
+    ...settings,
+    'Type=oneshot',
+    `StandardOutput=${isLogged ? 'journal' : 'null'}`,
+    `ExecStart=${formatCommand({ prefix: ':', words })}`,
+    '',
+  ].join('\n');
+}
+
+function copySettings({ properties, texts }: Model, substitutes: readonly Substitute[]): string[] {
+  const { Id = '', User, Group, EnvironmentFiles = '' } = properties;
+  const copyOf = (path: string): string => substitutes.find((one) => one.path === path)?.copy ?? path;
+  const own = texts
+    .flatMap(serviceSettingsOf)
+    .filter(([key]) => !OF_ITS_PROGRAM.test(key) && key !== 'EnvironmentFile')
+    .map(([key, value]) => [key, expandNames(value, Id)] as const)
+    .map(([key, value]) => `${key}=${key === 'LoadCredential' ? value.replace(/(?<=:).*/, copyOf) : value}`);
+  const environment = [...EnvironmentFiles.matchAll(/^(.+) \(ignore_errors=(\w+)\)$/gm)].map(
+    ([, path = '', isOptional]) => `EnvironmentFile=${isOptional === 'yes' ? '-' : ''}${toWord(copyOf(path), ':')}`,
+  );
+  return [
+    ...own,
+    ...environment,
+    // A dynamic user is named after its unit, and units with the same name share it.
+    ...(User ? [`User=${User}`] : []),
+    ...(Group ? [`Group=${Group}`] : []),
+    // The service still uses that directory.
+    'RuntimeDirectoryPreserve=yes',
+  ];
+}
+
+/** Expands the specifiers that depend on the name of the unit. */
+function expandNames(value: string, unit: string): string {
+  const N = unit.replace(/\.service$/, '');
+  const [p = '', i = ''] = N.split('@');
+  const toPath = (text: string): string =>
+    text.replaceAll('-', '/').replaceAll(/\\x(\w\w)/g, (_all, hex: string) => String.fromCodePoint(Number(`0x${hex}`)));
+  const j = p.slice(p.lastIndexOf('-') + 1);
+  const names: Record<string, string | undefined> = {
+    ...{ n: unit, N, p, i, j },
+    ...{ P: toPath(p), I: toPath(i), J: toPath(j), f: `/${toPath(i || p)}` },
+  };
+  return value.replaceAll(/%(.)/g, (all, letter: string) => names[letter]?.replaceAll('%', '%%') ?? all);
+}

@@ -1,0 +1,87 @@
+/** What the agent knows about a connected unit and its files at one look. */
+import { isJob, type Properties, parseTimeSpan, startOf } from '@rollcall/core/internal/units';
+
+export interface UnitFacts {
+  /** `failed` includes the pause before systemd starts a crashed program again. */
+  readonly state: 'starting' | 'running' | 'stopping' | 'inactive' | 'failed';
+  /** systemd's id of the present or last run. Empty for a unit that it has unloaded. */
+  readonly invocation: string;
+  readonly isJob: boolean;
+  /** A socket or path starts it, so it may end when it is idle. */
+  readonly isOnDemand: boolean;
+  /** systemd has yet to finish a start, stop or restart. */
+  readonly isQueued: boolean;
+  /** systemd has started it again after a crash, since the last start by anyone else. */
+  readonly hasCrashed: boolean;
+  readonly startedAtMs: number;
+  readonly runningForMs: number;
+  /** How long systemd waits for it to stop. */
+  readonly stopMs: number;
+}
+
+/** What shows that a program works, beyond the state of its unit. */
+export interface Activity {
+  readonly addresses: readonly string[];
+  readonly hasProcesses: boolean;
+}
+
+/** How a run has ended. */
+export interface Ending {
+  /** Someone has asked systemd to stop the unit. */
+  readonly wasStopped: boolean;
+  /** Such as `exited with status 1`. */
+  readonly exit: string | undefined;
+}
+
+/** Equal at two moments only if the file has had the same version of its secret in between. */
+export interface FileStamp {
+  readonly holding: number;
+  /** How often the agent has written the secret. Absent if a program that starts now may get something else. */
+  readonly writes?: number | undefined;
+}
+
+/** One secret in one file of the unit. */
+export interface UnitFile extends FileStamp {
+  /** Of its entry in `token_files`. */
+  readonly name: string;
+  readonly path: string;
+  readonly wanted: number;
+  readonly accepted: readonly number[];
+  /** The file cannot take another version now. */
+  readonly isStuck: boolean;
+  /** Another tool keeps writing an old version, and each repair would cost a restart. */
+  readonly isFought: boolean;
+  /** A deadline has passed, so the restart needs no turn. */
+  readonly isUrgent: boolean;
+  /** Known only for a file that the agent has not seen with this unit before. */
+  readonly modifiedAtMs?: number | undefined;
+}
+
+const STATES: Readonly<Record<string, UnitFacts['state']>> = {
+  active: 'running',
+  reloading: 'running',
+  refreshing: 'running',
+  activating: 'starting',
+  deactivating: 'stopping',
+  inactive: 'inactive',
+};
+
+export function factsOf(properties: Properties, nowMs: number, uptimeMs: number): UnitFacts {
+  const { ActiveState = '', SubState = '', InvocationID = '', TriggeredBy = '', NRestarts = '0' } = properties;
+  const state = SubState.includes('auto-restart') ? 'failed' : (STATES[ActiveState] ?? 'failed');
+  return {
+    state,
+    invocation: InvocationID,
+    isJob: isJob(properties),
+    isOnDemand: /\.(?:socket|path)\b/.test(TriggeredBy),
+    isQueued: properties['Job'] !== undefined,
+    hasCrashed: NRestarts !== '0',
+    startedAtMs: startOf(properties, nowMs, uptimeMs),
+    runningForMs: state === 'running' ? uptimeMs - Number(properties['ActiveEnterTimestampMonotonic']) / 1_000 : 0,
+    stopMs: parseTimeSpan(properties['TimeoutStopUSec'] ?? '0'),
+  };
+}
+
+export function hasProcess({ state }: UnitFacts): boolean {
+  return state !== 'inactive' && state !== 'failed';
+}

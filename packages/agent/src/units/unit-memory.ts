@@ -1,0 +1,84 @@
+/** What the agent remembers about a connected unit, also through its own restart. */
+import type { Activity, FileStamp, UnitFile } from './unit-facts.ts';
+
+/** By the name of the managed file. */
+export type ByFile<Value> = Readonly<Record<string, Value>>;
+
+export interface UnitMemory {
+  /** The files just before the last look at the unit. A run that has begun since then has read at least these. */
+  readonly seen: ByFile<FileStamp>;
+  /** The daemon that runs now. A job has none. */
+  readonly run?: Run | undefined;
+  readonly restart?: Restart | undefined;
+  readonly failure?: Failure | undefined;
+  /** It has ended by itself, outside a restart. */
+  readonly isCrashed?: boolean | undefined;
+  readonly restartMs?: number | undefined;
+}
+
+export interface Run {
+  readonly invocation: string;
+  readonly loaded: ByFile<FileStamp>;
+  readonly hasStayedUp: boolean;
+}
+
+/** What worked before a restart: what the program did, and the holdings that it had. */
+export interface Before {
+  readonly activity: Activity;
+  readonly holdings: ByFile<number>;
+}
+
+/** From the request to systemd until the new run has stayed up or failed. */
+export interface Restart {
+  readonly from: string;
+  /** The new run, once it has been seen. */
+  readonly to?: string | undefined;
+  readonly before: Before;
+  readonly isWayBack: boolean;
+  readonly askedAtMs: number;
+  readonly readyAtMs?: number | undefined;
+}
+
+/** Lasts until the unit has stayed up with the wanted versions, or someone stops it. */
+export interface Failure {
+  readonly cause: string;
+  readonly before: Before;
+  /** Changes when there is something else to try. */
+  readonly target: string;
+  readonly count: number;
+  readonly retryAtMs: number;
+  /** The files are returning to `before`, and the restart with them has not begun. */
+  readonly isReturning: boolean;
+  /** The failed restart has left it down, so an inactive unit is not one that a person has stopped. */
+  readonly isDown: boolean;
+}
+
+export const NEW_UNIT: UnitMemory = { seen: {} };
+
+/** Whether the daemon has started since the file last changed. */
+export function hasLoaded({ run }: UnitMemory, { name, holding, writes }: UnitFile): boolean {
+  const loaded = run?.loaded[name];
+  return writes !== undefined && loaded?.writes === writes && loaded.holding === holding;
+}
+
+/** Whether only a restart can give the unit the wanted version of this file, and a restart would help. */
+export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
+  if (memory.run === undefined) return memory.failure !== undefined;
+  if (file.holding !== file.wanted && !file.isStuck) return true;
+  return !hasLoaded(memory, file) && !file.isFought && !(file.isStuck && file.writes === undefined);
+}
+
+/** Monotonic times do not outlast the agent, and a restart does not outlast the machine's boot. */
+export function resume(
+  { restart, failure, ...rest }: UnitMemory,
+  isSameBoot: boolean,
+  nowMs: number,
+  retryMs: number,
+): UnitMemory {
+  const afterBoot = isSameBoot ? {} : { isReturning: false, isDown: false };
+  return {
+    ...rest,
+    restart: restart && isSameBoot ? { ...restart, askedAtMs: nowMs, readyAtMs: undefined } : undefined,
+    failure: failure && { ...failure, retryAtMs: nowMs + retryMs, ...afterBoot },
+  };
+}

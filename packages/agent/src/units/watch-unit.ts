@@ -1,0 +1,123 @@
+/** Looks at one connected unit, and does what `followUnit` decides. */
+import { hash } from 'node:crypto';
+import type { Clock, Log } from '@rollcall/core/ports';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
+import type { RecordPorts } from '../token-files/token-file-record.ts';
+import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
+import { KeyCommands } from './key-commands.ts';
+import { factsOf, hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
+import { type ByFile, NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
+import type { Systemd } from './unit-ports.ts';
+
+export interface UnitPorts extends RecordPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly systemd: Systemd;
+}
+
+interface Stored {
+  readonly boot?: string | undefined;
+  readonly memory: UnitMemory;
+}
+
+export const DEFAULT_START_TIMEOUT_MS = 30_000;
+/** A glance misses what changes without a start or an end, such as a unit's new timer. */
+const SHOW_EVERY_MS = 60_000;
+/** How often the agent asks systemd about a unit that is on its way somewhere. */
+const BUSY_MS = { restarting: 500, otherwise: 2_000 } as const;
+
+export class WatchedUnit {
+  config: UnitConfig;
+  memory: UnitMemory = NEW_UNIT;
+  facts: UnitFacts | undefined;
+  problem: string | undefined;
+  awaits: ByFile<number> | undefined;
+  readonly keys: KeyCommands;
+  readonly #ports: UnitPorts;
+  readonly #record: KeptRecord<Stored>;
+  #isResumed = false;
+  #last: { readonly input: string; readonly atMs: number } | undefined;
+
+  constructor(ports: UnitPorts, config: UnitConfig) {
+    this.#ports = ports;
+    this.config = config;
+    this.keys = new KeyCommands(ports);
+    const name = `connected-${hash('sha256', config.unit).slice(0, 16)}.json`;
+    this.#record = keepRecord<Stored>(ports, name, { memory: NEW_UNIT }, (_stored, changed) => changed);
+  }
+
+  /** A unit that is connected again must not continue from what was true before. */
+  forget(): Promise<void> {
+    return this.#record.update({ boot: undefined, memory: NEW_UNIT });
+  }
+
+  async look(given: Pick<Look, 'files' | 'hasTurn' | 'peers'>): Promise<void> {
+    const { clock, systemd } = this.#ports;
+    const { unit, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = this.config;
+    await this.#resume();
+    const input = JSON.stringify([given, await systemd.glance(unit)]);
+    if (input === this.#last?.input && clock.monotonic() - this.#last.atMs < this.#pauseMs()) return;
+    this.#last = { input, atMs: clock.monotonic() };
+
+    const { run, restart, failure, isCrashed } = this.memory;
+    const properties = await systemd.show(unit);
+    this.problem = properties === undefined ? 'systemctl does not answer' : undefined;
+    if (properties === undefined) {
+      [this.facts, this.awaits] = [undefined, undefined];
+      return;
+    }
+    const facts = factsOf(properties, clock.now(), systemd.uptimeMs());
+    const mayRestart = given.hasTurn || given.files.some(({ isUrgent }) => isUrgent);
+    const needsActivity = hasProcess(facts) && (mayRestart || (restart ?? failure) !== undefined);
+    const hasEnded = hasProcess(facts)
+      ? restart !== undefined && facts.hasCrashed
+      : !facts.isJob && ((restart ?? run) !== undefined || isCrashed === undefined);
+    const step = followUnit(this.memory, {
+      ...given,
+      files: await Promise.all(given.files.map((file) => this.#withAge(file))),
+      facts,
+      activity: needsActivity ? await systemd.readActivity(properties) : undefined,
+      ending: hasEnded ? await systemd.readEnding(properties, restart?.to ?? run?.invocation) : undefined,
+      startTimeoutMs,
+      nowMs: clock.monotonic(),
+    });
+    this.#log(step.memory);
+    [this.memory, this.facts, this.awaits] = [step.memory, facts, step.awaits];
+    // Recorded first, so that the next start of the agent still proves this restart.
+    await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
+    if (step.request !== undefined) await systemd.request(step.request, unit);
+  }
+
+  async #resume(): Promise<void> {
+    if (this.#isResumed) return;
+    this.#isResumed = true;
+    await this.#record.refresh();
+    const [{ boot, memory }, { clock, systemd }] = [this.#record.get(), this.#ports];
+    this.memory = resume(memory, boot === systemd.bootId(), clock.monotonic(), RETRY_MS);
+  }
+
+  #pauseMs(): number {
+    const { restart, failure, run } = this.memory;
+    if (restart !== undefined) return BUSY_MS.restarting;
+    const isSettled = this.facts?.isQueued === false && this.facts.state !== 'stopping' && run?.hasStayedUp !== false;
+    const isRetryDue = failure !== undefined && this.#ports.clock.monotonic() >= failure.retryAtMs;
+    return isSettled && !isRetryDue ? SHOW_EVERY_MS : BUSY_MS.otherwise;
+  }
+
+  async #withAge(file: UnitFile): Promise<UnitFile> {
+    if (file.name in this.memory.seen) return file;
+    return { ...file, modifiedAtMs: await this.#ports.systemd.modifiedAtMs(file.path) };
+  }
+
+  #log({ restart, failure }: UnitMemory): void {
+    const [{ log }, { unit }, last] = [this.#ports, this.config, this.memory];
+    if (failure !== undefined && failure.cause !== last.failure?.cause) {
+      const fields = { unit, code: 'run_restart_failed', cause: failure.cause };
+      log.warn('a unit did not come back from its restart; see its journal', fields);
+    } else if (restart === undefined && last.restart !== undefined && failure === undefined)
+      log.info('the restart of a unit has ended', { unit });
+    if (restart !== undefined && restart.askedAtMs !== last.restart?.askedAtMs)
+      log.info(`restarting a unit with ${restart.isWayBack ? 'its previous' : 'the current'} versions`, { unit });
+  }
+}

@@ -1,0 +1,2 @@
+export * from '../units/syntax.ts';
+export * from '../units/unit-kind.ts';
