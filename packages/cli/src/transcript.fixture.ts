@@ -138,6 +138,8 @@ const readOnlyMachine: Io['machine'] = {
   ownCommand: () => ['/usr/bin/rollcall'],
   listenersAt: refuse,
   runAs: refuse,
+  holdInterrupts: () => new DisposableStack(),
+  watchOpeners: refuse,
   startInBackground: refuse,
   stopInBackground: refuse,
 };

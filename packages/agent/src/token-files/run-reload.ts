@@ -43,9 +43,10 @@ export async function runReload(
   const { config, loop } = file;
   const { reload } = config;
   if (reload === undefined) return { failure: undefined };
-  if (reload.by === 'unit' && files.every((one) => one.config.inPlace) && (await staysStopped(ports, reload)))
+  const isManaged = files.every((one) => one.config.inPlace);
+  if (reload.by === 'unit' && isManaged && (await staysStopped(ports, reload)))
     return { failure: await writeFiles(files).then(() => undefined, failureOf) };
-  const unit = reload.by === 'unit' && reload.restart !== undefined ? reload.unit : undefined;
+  const unit = reload.by === 'unit' && (reload.restart !== undefined || isManaged) ? reload.unit : undefined;
   // Before the drain, which may stop the program.
   const prove = unit === undefined ? undefined : await prepareProof(ports, unit, ports.daemonOf(unit));
   const startedMs = clock.monotonic();
@@ -76,10 +77,10 @@ async function staysStopped(
   { unit, restart }: Extract<TokenFileReload, { by: 'unit' }>,
 ): Promise<boolean> {
   const stopped = await findStopped(ports, unit);
-  if (stopped === undefined || restart === undefined) return stopped !== undefined;
   const record = ports.daemonOf(unit);
   await record.refresh();
-  return !record.get().mustStayUp && (stopped === 'daemon' || record.get().isDaemon === true);
+  const { mustStayUp, isDaemon = false } = record.get();
+  return stopped !== undefined && !mustStayUp && (stopped === 'daemon' || isDaemon || restart === undefined);
 }
 
 async function writeFiles(files: readonly Memory[]): Promise<void> {

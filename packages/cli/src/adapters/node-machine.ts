@@ -12,6 +12,8 @@ import { RollcallError } from '@rollcall/core/errors';
 import { storeProviders } from '@rollcall/platforms/internal/stores';
 import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
 import type { BackgroundCommand, BackgroundProcess, Machine, UnitCommand } from '../setup/machine.ts';
+import { holdInterrupts } from './interrupts.ts';
+import { watchOpeners } from './watch-openers.ts';
 
 const run = promisify(execFile);
 const SHOWN_LOG_LINES = 10;
@@ -32,6 +34,8 @@ export const nodeMachine: Machine = {
   },
   systemctl,
   runAs,
+  holdInterrupts,
+  watchOpeners,
   ownCommand: () => [process.execPath, ...ownScript()],
   listenersAt: async (port) => (await readTcpSockets(port)).filter((one) => one.isListening).map((one) => one.address),
   startInBackground,

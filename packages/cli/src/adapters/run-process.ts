@@ -1,5 +1,6 @@
 /** How the process reacts to signals and to its output. Commands end with their reader, and daemons outlive it. */
 import { setLoginScope } from '@rollcall/platforms/internal/login-scope';
+import { areInterruptsHeld } from './interrupts.ts';
 
 const LAST_OUTPUT_MS = 1_000;
 
@@ -14,7 +15,7 @@ export async function runProcess(process: NodeJS.Process, run: (args: string[]) 
   if (isDaemon) process.on('SIGHUP', () => undefined);
   for (const stream of streams) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (isDaemon) return;
+      if (isDaemon || areInterruptsHeld()) return;
       // `rollcall host list | head` closes the pipe early. That is not a failure of the command.
       if (error.code !== 'EPIPE' && error.code !== 'EIO') throw error;
       process.exit();

@@ -26,7 +26,17 @@ export interface UnitCommand {
   readonly variables: Readonly<Record<string, string>>;
 }
 
+/** The units that have opened each file. `undefined` stands for a process that had already ended, or is in no service. */
+export type Openers = ReadonlyMap<string, ReadonlySet<string | undefined>>;
+
 export interface Machine {
+  /** Until the result is disposed, neither a signal nor a closed terminal ends the command. */
+  holdInterrupts(): Disposable;
+  /** `openers` is absent if the kernel does not tell, as in most containers. */
+  watchOpeners<Result>(
+    paths: readonly string[],
+    during: () => Promise<Result>,
+  ): Promise<{ readonly result: Result; readonly openers?: Openers }>;
   /** Resolves to its exit status, or to `null` if it could not start or was killed. Discards its output. */
   runAs(command: UnitCommand): Promise<number | null>;
   /** Whether systemd runs and knows the unit. */

@@ -1,6 +1,7 @@
-/** Connects a unit with its grants and files, and undoes that. */
+/** Connects a unit with its wrapper, grants and files, and disconnects any unit. */
 
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
+import { needsRestart } from '@rollcall/core/internal/units';
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
 import type { Credential } from '@rollcall/run/internal/credentials';
 import { loadAgent } from '../optional-package.ts';
@@ -10,22 +11,27 @@ import { removeService } from '../services/change-service.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
 import { manageFile, readHeldSecrets, releaseFile, reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
-import { type Connection, readConnections, unneeded } from './drop-in.ts';
+import { type Connection, readConnections, unneeded, withoutFile } from './drop-in.ts';
 import { guardUnitKey } from './guard-keys.ts';
 import { guardList } from './guard-list.ts';
-import { needsRestart } from './judge-unit.ts';
 import type { UnitPlan } from './plan-unit.ts';
 import { checksToken, readRunClaims, readWrapperStates } from './prove-unit.ts';
 import { isUnitFile, readIfFile, readProperties } from './read-unit.ts';
-import { switchUnit } from './switch-unit.ts';
+import { isUnproven, switchUnit } from './switch-unit.ts';
 
 /** systemd's own default. */
 const PLAIN_START_MS = 90_000;
 
 /** An equal drop-in is not enough, because an earlier command may have been interrupted. */
-export async function isApplied(setup: AgentSetup, { from, to }: UnitPlan, restarts: boolean): Promise<boolean> {
+export async function isApplied(
+  context: Context,
+  setup: AgentSetup,
+  { from, to }: UnitPlan,
+  restarts: boolean,
+): Promise<boolean> {
   const existing = tokenFilesOf(setup).flatMap(({ name, path }) => [name, path]);
   if (from?.text !== to.text || !to.needs.every((one) => existing.includes(one))) return false;
+  if (await isUnproven(context, to.unit)) return false;
   return !restarts || (await readWrapperStates(setup, to.name)).length > 0;
 }
 
@@ -44,10 +50,12 @@ export async function connectUnit(
     await guardKeys(context, before, plan);
     for (const file of plan.files) if (await manageFile(context, before, file)) added.push(file.path);
     await assertOwnVariables(context, before, plan);
+    // The wrapper restarts the program from now on.
+    if (from?.isWrapped === false) await replacePlain(context, before, from, undefined);
     await switchUnit(context, {
       setup: await reread(context, before),
       unit: to.unit,
-      from,
+      from: from?.isWrapped ? from : undefined,
       to,
       ports,
       restarts,
@@ -55,6 +63,7 @@ export async function connectUnit(
     });
   } catch (error) {
     for (const path of added) await releaseFile(context, before, path).catch(() => undefined);
+    if (from?.isWrapped === false) await context.io.configFiles.put(from);
     await restoreAgent(context, before, to.needs);
     await deleteTokenFiles(context, before, to.needs);
     throw error;
@@ -65,8 +74,7 @@ export async function connectUnit(
 /** Call before the agent manages the unit's files, because it replaces an old key there at once. */
 async function guardKeys(context: Context, setup: AgentSetup, plan: UnitPlan): Promise<void> {
   const { DEFAULT_VARIABLE } = await import('@rollcall/run/internal/credentials');
-  const { request, wanted, files } = plan;
-  const { unit, options } = request;
+  const { unit, options, wanted, files } = plan;
   const connected = files.map(({ path }) => path);
   // Many programs load this file by themselves.
   const dotenv = `${unit.properties['WorkingDirectory']?.replace(/^[!-]/, '') ?? ''}/.env`;
@@ -87,7 +95,7 @@ async function guardKeys(context: Context, setup: AgentSetup, plan: UnitPlan): P
 
 /** Whether a wrapper already gives the unit this secret, in the same variable and at the same places. */
 function keepsKeys({ from, to, files }: UnitPlan, secret: string): boolean {
-  if (!from?.secrets.includes(secret)) return false;
+  if (!from?.isWrapped || !from.secrets.includes(secret)) return false;
   const variableIn = ({ text }: Connection): string | undefined =>
     new RegExp(`--secret "?(\\w+)=${secret}"? `).exec(text)?.[1];
   return (
@@ -119,7 +127,7 @@ async function readCredentials(context: Context, setup: AgentSetup, { wanted }: 
 }
 
 /** Gives these grants and files the settings of `before`. */
-async function restoreAgent(context: Context, before: AgentSetup, needs: readonly string[]): Promise<void> {
+export async function restoreAgent(context: Context, before: AgentSetup, needs: readonly string[]): Promise<void> {
   const { configFiles } = context.io;
   const isNeeded = (source: ConfigSource): boolean =>
     readAgentConfig(source, {}).tokenFiles?.some(({ name, path }) => needs.includes(name) || needs.includes(path)) ===
@@ -145,25 +153,65 @@ export async function disconnectUnit(
   from: Connection,
   isForced: boolean,
 ): Promise<Disconnected> {
-  const { unit, ports, secrets } = from;
-  const restarts = needsRestart(await readProperties(context, unit));
+  const { unit, ports, isWrapped } = from;
+  const restarts = isWrapped && needsRestart(await readProperties(context, unit));
+  if (restarts) await assertNotRotating(context, setup, from, isForced);
+  using _held = context.io.machine.holdInterrupts();
+  await (isWrapped
+    ? switchUnit(context, { setup, unit, from, to: undefined, ports, restarts, startTimeoutMs: PLAIN_START_MS })
+    : replacePlain(context, setup, from, undefined));
+  return { restarted: restarts, released: await release(context, setup, from) };
+}
+
+/** Throws `unit_rotating` if the program would lose a version together with its wrapper. */
+export async function assertNotRotating(
+  context: Context,
+  setup: AgentSetup,
+  from: Connection,
+  isForced: boolean,
+): Promise<void> {
+  const { secrets } = from;
   const { tokens = [] } = (await readStatus(context, setup.stateDir).catch(() => undefined)) ?? {};
   const rotating = tokens.find(
     ({ secret, isKey, accepts }) =>
       accepts.length > 1 && (isKey ? secrets.includes(secret) : checksToken(from) && secret === secrets[0]),
   );
-  if (rotating && restarts && !isForced) throw new RollcallError('unit_rotating', { secret: rotating.secret });
-  await switchUnit(context, { setup, unit, from, to: undefined, ports, restarts, startTimeoutMs: PLAIN_START_MS });
-  return { restarted: restarts, released: await release(context, setup, from) };
+  if (rotating && !isForced) throw new RollcallError('unit_rotating', { secret: rotating.secret });
 }
 
-async function release(context: Context, setup: AgentSetup, ended: Connection): Promise<string[]> {
+/** Takes a file from the chosen units without a wrapper. A unit without another file is no longer connected. */
+export async function detachFile(
+  context: Context,
+  setup: AgentSetup,
+  path: string,
+  isChosen: (connection: Connection) => boolean | undefined,
+): Promise<void> {
+  for (const one of await readConnections(context, await reread(context, setup)))
+    if (!one.isWrapped && one.needs.includes(path) && isChosen(one))
+      await replacePlain(context, setup, one, withoutFile(setup, one, path));
+}
+
+async function replacePlain(
+  { io }: Context,
+  setup: AgentSetup,
+  from: Connection,
+  to: Connection | undefined,
+): Promise<void> {
+  await (to ? io.configFiles.put(to) : io.configFiles.remove(from.path));
+  await (await loadAgent(io)).reloadAgent(setup.stateDir).catch((error: unknown) => {
+    // A stopped agent reads the files when it starts.
+    if (!isRollcallError(error, 'agent_not_running')) throw error;
+  });
+}
+
+/** Ends the grants and files that no unit needs any more, and returns them. */
+export async function release(context: Context, setup: AgentSetup, ended: Connection): Promise<string[]> {
   const claims = await readRunClaims(setup);
   // Other programs of the same user share a grant.
   const isHeld = (name: string): boolean => claims.get(name)?.some(({ kind }) => kind === 'holds') === true;
   const reloadsAnother = (file: string): boolean =>
     !isUnitFile(file) && tokenFilesOf(setup).some(({ path, reload }) => path === file && reload !== undefined);
-  const released = unneeded(ended, await readConnections(context)).filter(
+  const released = unneeded(ended, await readConnections(context, await reread(context, setup))).filter(
     (one) => !isHeld(one) && !reloadsAnother(one),
   );
   for (const one of released)

@@ -1,19 +1,23 @@
 /** Finds the secrets of this host in a unit's files, variables and arguments. */
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { kindOfFile, valueIn } from '@rollcall/core/internal/managed-files';
+import { expandWord } from '@rollcall/core/internal/units';
 import { variablesOf } from '@rollcall/platforms/internal/field-formats';
 import type { WantedSecret } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { type HeldSecret, secretsIn } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
+import type { UnitFile } from './plan-files.ts';
 import { readIfFile, type Unit } from './read-unit.ts';
 import { argumentsOf, type Rewrite } from './wrap-command.ts';
 
-export interface FoundFile {
+export interface FoundFile extends Pick<UnitFile, 'isUnitFile' | 'isLoaded' | 'isCurrent'> {
   readonly path: string;
   readonly content: Buffer;
   readonly secrets: readonly string[];
 }
+
+const CREDENTIAL_STORES = ['/etc/credstore', '/run/credstore', '/usr/lib/credstore'];
 
 /** Returns each file once. One that the user has not `given` must have a secret, and be no database or log. */
 export async function findFiles(
@@ -27,15 +31,46 @@ export async function findFiles(
   const named = unit.commands
     .flatMap((command) => argumentsOf(unit, command))
     .map((text) => resolve(directory, text.replace(/^[\w.-]+=/, '')));
+  const realPath = (path: string): Promise<string> => context.io.configFiles.realPath(path).catch(() => path);
+  const credentials = await listCredentials(context, unit);
+  const unitFiles = await Promise.all(unit.unitFiles.map(realPath));
+  const loaded = [...unitFiles, ...(await Promise.all([...unit.environmentFiles, ...credentials].map(realPath)))];
   const files = new Map<string, FoundFile>();
-  for (const path of [...earlier, ...given, ...unit.environmentFiles, ...named, ...unit.unitFiles]) {
+  for (const path of [...earlier, ...given, ...unit.environmentFiles, ...credentials, ...named, ...unit.unitFiles]) {
     const content = await readIfFile(context, path);
     if (![...earlier, ...given, ...unit.environmentFiles].includes(path) && kindOfFile(path, content)) continue;
     const secrets = secretsIn(content, held);
-    if (given.includes(path) || (secrets.length > 0 && !path.startsWith(`${home}/tokens/`)))
-      files.set(await context.io.configFiles.realPath(path).catch(() => path), { path, content, secrets });
+    if (!given.includes(path) && (secrets.length === 0 || path.startsWith(`${home}/tokens/`))) continue;
+    const real = await realPath(path);
+    const isCurrent = secretsIn(content, held.map(withSentVersion)).length === secrets.length;
+    files.set(real, {
+      path,
+      content,
+      secrets,
+      isUnitFile: unitFiles.includes(real),
+      isLoaded: loaded.includes(real),
+      isCurrent,
+    });
   }
   return [...files.values()];
+}
+
+function withSentVersion({ secret, versions, assignment }: HeldSecret): Pick<HeldSecret, 'secret' | 'versions'> {
+  return { secret, versions: versions.filter(({ version }) => version === assignment.send) };
+}
+
+/** The files of `LoadCredential=`, which can also name a folder, or a file in one of systemd's stores. */
+async function listCredentials({ io }: Context, { id, settings }: Unit): Promise<string[]> {
+  const values = settings.flatMap(([key, value]) => (key === 'LoadCredential' ? value : []));
+  const sources = values.slice(values.lastIndexOf('') + 1).flatMap((value) => {
+    const [source = ''] = expandWord(value.slice(value.indexOf(':') + 1), ':', id, new Map());
+    return source.startsWith('/') ? source : CREDENTIAL_STORES.map((store) => join(store, source));
+  });
+  const withEntries = async (path: string): Promise<string[]> => [
+    path,
+    ...(await io.configFiles.list(path).catch(() => [])).map((name) => join(path, name)),
+  ];
+  return (await Promise.all(sources.filter((path) => !path.includes('\0')).map(withEntries))).flat();
 }
 
 /** The variable that passes a secret to an argument, if the unit has none. */

@@ -1,11 +1,11 @@
 /** Keeps `service connect` from taking an encryption key away, as from a host that has missed a rotation. */
 import { RollcallError } from '@rollcall/core/errors';
 import { generateLike } from '@rollcall/core/internal/declaring';
+import { needsRestart } from '@rollcall/core/internal/units';
 import { keyVariables, mayLoseKey, type ProgramLoss, splitKeys } from '@rollcall/core/internal/uses';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { type HeldSecret, type ManagedFilePlan, readHeldSecrets, secretsIn } from '../services/managed-files.ts';
 import type { Context, VerbOptions } from '../verb.ts';
-import { needsRestart } from './judge-unit.ts';
 import { readIfFile, type Unit } from './read-unit.ts';
 
 export interface KeyOptions {

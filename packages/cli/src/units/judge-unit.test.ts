@@ -1,11 +1,11 @@
+import { needsRestart, type Properties } from '@rollcall/core/internal/units';
 import { expect, it } from 'vitest';
-import { assertWrappable, needsRestart } from './judge-unit.ts';
-import type { Properties } from './read-unit.ts';
+import { assertWrappable } from './judge-unit.ts';
 
 const running: Properties = { LoadState: 'loaded', ActiveState: 'active', Type: 'simple' };
 
 function judge(properties: Properties, prefix = '-'): void {
-  const files = { unitFiles: [], environmentFiles: [], overriddenBy: undefined };
+  const files = { unitFiles: [], environmentFiles: [], settings: [], overriddenBy: undefined };
   const unit = { ...files, id: 'a.service', variables: new Map(), commands: [{ prefix, words: ['/a'] }] };
   assertWrappable({ ...unit, properties: { ...running, ...properties } }, ['/etc/a b'], '');
 }
@@ -17,7 +17,7 @@ it.each<[Properties, string?]>([
   [{ RootImage: '/a.raw' }],
   [{}, '+'],
 ])('refuses %j, and names the command that fits', (properties, prefix) => {
-  const hint = expect.stringContaining("connect '/etc/a b' --restart-unit a.service");
+  const hint = expect.stringContaining("connect a.service '/etc/a b'");
   expect(() => judge(properties, prefix)).toThrow(
     expect.objectContaining({ details: expect.objectContaining({ hint }) }),
   );

@@ -1,10 +1,11 @@
 /** Restarts a unit, and watches until it has stayed up. */
 import { type Claim, fromProgramClaims, type ProgramState } from '@rollcall/core/internal/run';
+import type { Properties } from '@rollcall/core/internal/units';
 import { type Checked, checkServices } from '../services/check-services.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import type { UnitRecord } from './drop-in.ts';
-import { type Properties, readProperties } from './read-unit.ts';
+import { readProperties } from './read-unit.ts';
 
 export interface Proof {
   readonly setup: AgentSetup;

@@ -4,22 +4,26 @@ import { RollcallError } from '@rollcall/core/errors';
 import {
   type Command,
   execStartsOf,
+  type Properties,
   parseCommands,
   parseEnvironmentFile,
+  parseProperties,
+  serviceSettingsOf,
   splitWords,
+  unitFilesOf,
   type Variables,
+  wrapperDropInOf,
 } from '@rollcall/core/internal/units';
+import { toServiceName } from '../run/read-options.ts';
 import type { Context } from '../verb.ts';
-import { dropInPathOf } from './drop-in.ts';
-
-/** From `systemctl show`, without the empty ones. One with several values has a line for each. */
-export type Properties = Readonly<Record<string, string>>;
 
 export interface Unit {
   readonly id: string;
   readonly properties: Properties;
   readonly commands: readonly Command[];
   readonly variables: Variables;
+  /** The lines of `[Service]` in its own files. */
+  readonly settings: readonly (readonly [key: string, value: string])[];
   readonly unitFiles: readonly string[];
   readonly environmentFiles: readonly string[];
   /** A drop-in whose ExecStart would replace Rollcall's. */
@@ -37,11 +41,12 @@ export function unitIdOf(name: string): string {
   return name.endsWith('.service') ? name : `${name}.service`;
 }
 
+export function serviceNameOf({ id }: Pick<Unit, 'id'>): string {
+  return toServiceName(id.replace(/\.service$/, ''));
+}
+
 export async function readProperties({ io }: Context, id: string): Promise<Properties> {
-  const properties: Record<string, string> = {};
-  for (const [, key = '', value = ''] of (await io.machine.systemctl(['show'], id)).matchAll(/^(\w+)=(.+)/gm))
-    properties[key] = key in properties ? `${properties[key]}\n${value}` : value;
-  return properties;
+  return parseProperties(await io.machine.systemctl(['show'], id));
 }
 
 /** Empty for anything but a small, regular file. Any argument of a program may be passed as `path`. */
@@ -58,12 +63,12 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
   if (!/^\w[\w:.@\\-]{0,254}$/.test(given) || !(await context.io.machine.hasUnit(given)))
     throw new RollcallError('unit_unknown');
   const properties = await readProperties(context, given);
-  const { Id: id = given, FragmentPath = '', DropInPaths = '', Environment = '', EnvironmentFiles = '' } = properties;
+  const { Id: id = given, Environment = '', EnvironmentFiles = '' } = properties;
   const read = (paths: readonly string[]): Promise<string[]> =>
     Promise.all(paths.map(async (path) => (await readIfFile(context, path)).toString()));
-  const own = dropInPathOf(id);
+  const own = wrapperDropInOf(id);
   // `systemctl show` drops the quotes of ExecStart, and knows only the wrapped command of a connected unit.
-  const unitFiles = [FragmentPath, ...splitWords(DropInPaths)].filter((path) => path !== own);
+  const unitFiles = unitFilesOf(properties).filter((path) => path !== own);
   const texts = await read(unitFiles);
   const patterns = EnvironmentFiles.match(/^.+(?= \(ignore_errors=)/gm) ?? [];
   const environmentFiles = (await Promise.all(patterns.map((pattern) => listMatches(context, pattern)))).flat();
@@ -75,7 +80,8 @@ export async function readUnit(context: Context, name: string): Promise<Unit> {
   const overriddenBy = unitFiles.find(
     (path, at) => at > 0 && basename(path) > basename(own) && execStartsOf(texts[at] ?? '').length > 0,
   );
-  return { id, properties, commands, variables, unitFiles, environmentFiles, overriddenBy };
+  const settings = texts.flatMap(serviceSettingsOf);
+  return { id, properties, commands, variables, settings, unitFiles, environmentFiles, overriddenBy };
 }
 
 async function listMatches({ io }: Context, pattern: string): Promise<string[]> {

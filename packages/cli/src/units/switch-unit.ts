@@ -1,10 +1,11 @@
 /** Gives a unit another drop-in or none, and proves that it works. Otherwise the previous state returns, also with a proof. */
 import { dirname } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
+import { wrapperDropInOf } from '@rollcall/core/internal/units';
 import { shellWord } from '@rollcall/protocol';
 import { describeFailure } from '../failure.ts';
 import type { Context } from '../verb.ts';
-import { type Connection, dropInPathOf } from './drop-in.ts';
+import { type Connection, parseRecord, type UnitRecord } from './drop-in.ts';
 import { type Proof, restartAndProve } from './prove-unit.ts';
 
 export interface Switch extends Proof {
@@ -16,7 +17,7 @@ export interface Switch extends Proof {
 /** Throws `unit_change_undone` or `unit_down`. */
 export async function switchUnit(context: Context, change: Switch): Promise<void> {
   const { unit, from, to, restarts } = change;
-  const attempt = async (connection: Connection | undefined): Promise<string | undefined> => {
+  const attempt = async (connection: UnitRecord | undefined): Promise<string | undefined> => {
     try {
       await context.io.machine.systemctl(['daemon-reload']);
       return restarts ? await restartAndProve(context, change, connection) : undefined;
@@ -24,22 +25,39 @@ export async function switchUnit(context: Context, change: Switch): Promise<void
       return describeFailure(error).message;
     }
   };
-  await writeDropIn(context, unit, to);
+  const { configFiles } = context.io;
+  // After a killed command, the present drop-in is not one to return to.
+  const proven = (await configFiles.read(provenPathOf(unit)))?.text ?? from?.text ?? '';
+  await configFiles.put({ path: provenPathOf(unit), text: proven });
+  const finish = async (): Promise<void> => {
+    await configFiles.remove(provenPathOf(unit));
+    await configFiles.removeIfEmpty(dirname(provenPathOf(unit)));
+  };
+  await writeDropIn(context, unit, to?.text ?? '');
   if (restarts) context.progress(`Restarting ${unit}, and checking that it stays up.`);
   const cause = await attempt(to);
-  if (cause === undefined) return;
+  if (cause === undefined) return finish();
   context.progress(`That failed. Restoring ${unit}.`);
-  await writeDropIn(context, unit, from);
-  const now = await attempt(from);
+  await writeDropIn(context, unit, proven);
+  await finish();
+  const now = await attempt(proven === '' ? undefined : parseRecord(provenPathOf(unit), proven));
   const log = `journalctl -u ${shellWord(unit)}`;
   throw now === undefined
     ? new RollcallError('unit_change_undone', { cause, log })
     : new RollcallError('unit_down', { cause, now, log });
 }
 
-async function writeDropIn({ io }: Context, unit: string, connection: Connection | undefined): Promise<void> {
-  const path = dropInPathOf(unit);
-  if (connection !== undefined) return void (await io.configFiles.put({ path, text: connection.text }));
-  await io.configFiles.remove(path);
-  await io.configFiles.removeIfEmpty(dirname(path));
+/** Whether a command was killed before it had proven or undone its drop-in. */
+export async function isUnproven({ io }: Context, unit: string): Promise<boolean> {
+  return (await io.configFiles.read(provenPathOf(unit))) !== undefined;
+}
+
+/** During a change, it has the drop-in to return to. It is empty for none, and systemd ignores it. */
+function provenPathOf(unit: string): string {
+  return `${wrapperDropInOf(unit)}.former`;
+}
+
+async function writeDropIn({ io }: Context, unit: string, text: string): Promise<void> {
+  const path = wrapperDropInOf(unit);
+  await (text === '' ? io.configFiles.remove(path) : io.configFiles.put({ path, text }));
 }

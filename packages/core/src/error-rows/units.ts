@@ -3,7 +3,8 @@
 export const unitRows = {
   // --- systemd units
   unit_unknown: [404, 2, 'systemd has no such service.', 'See `systemctl list-units --all --type=service`. Write a file with a slash, as in ./app.env. Without systemd, start the program with `rollcall run`.'],
-  unit_unsupported: [409, 2, 'Rollcall cannot wrap this unit.', 'Connect the file that has its secret instead: `rollcall service connect FILE --restart-unit UNIT`.'],
+  unit_unsupported: [409, 2, 'Rollcall cannot connect this unit in that way.', 'Keep its secret in a file, and connect both without further flags: `rollcall service connect UNIT FILE`.'],
+  unit_needs_wrapper: [409, 2, 'The unit needs `rollcall run` for this.', 'Repeat the command without --unwrap.'],
   unit_secret_missing: [409, 2, 'The unit and its files have no secret of this host.', 'Add the path of the file that the program reads. `rollcall secret scan NAME` on the hub finds it. To pass a secret in a variable, add --secret NAME.'],
   unit_port_unclear: [409, 2, 'Rollcall cannot move the program to another port.', 'Set a loopback address such as 127.0.0.1:8081 in its configuration, and do not restart it. Then repeat the command with --to and that address.'],
   unit_change_undone: [409, 1, 'The change failed, and the unit is as it was before.', 'Fix the cause, and repeat the command. Its log has the details.'],

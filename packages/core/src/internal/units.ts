@@ -1,2 +1,3 @@
 export * from '../units/syntax.ts';
 export * from '../units/unit-kind.ts';
+export * from '../units/wrapped-unit.ts';

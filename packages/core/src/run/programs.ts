@@ -49,6 +49,7 @@ export interface Program {
   readonly budget: string;
   readonly restartMs?: number | undefined;
   readonly stopMs?: number | undefined;
+  readonly unhonored?: { readonly unit: string; readonly settings: string[] } | undefined;
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;

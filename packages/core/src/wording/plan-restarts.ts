@@ -1,4 +1,5 @@
 /** What the restarts of a rotation mean for callers, in words. */
+import { describeUnhonored } from '../units/wrapped-unit.ts';
 import { formatSpan } from './age.ts';
 import { countOf } from './phrases.ts';
 import { printable } from './printable.ts';
@@ -11,11 +12,12 @@ export interface PlannedRestart {
   readonly handover: string;
   readonly restartMs?: number;
   readonly stopMs?: number;
+  readonly unhonored?: { readonly unit: string; readonly settings: readonly string[] };
   readonly front?: string;
 }
 
 export function describeRestart(restart: PlannedRestart): string[] {
-  const { service, instances, atOnce, times, handover, restartMs, stopMs, front } = restart;
+  const { service, instances, atOnce, times, handover, restartMs, stopMs, unhonored, front } = restart;
   const pace = instances === 1 ? '' : `, ${Math.min(atOnce, instances)} at a time`;
   const often = times === 1 ? '' : `, ${times} times each`;
   const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
@@ -30,6 +32,7 @@ export function describeRestart(restart: PlannedRestart): string[] {
     `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
     ...(front === undefined ? [] : [`Its open ${open} end, and it loses what it keeps only in memory`]),
     ...(stopMs === undefined ? [] : [describeStop(stopMs)]),
+    ...(unhonored === undefined ? [] : [describeUnhonored(unhonored.unit, unhonored.settings)]),
   ];
 }
 

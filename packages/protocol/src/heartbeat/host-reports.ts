@@ -106,6 +106,12 @@ export const scanCovered = Type.Object({
   uncheckedHashes: Type.Optional(count(1)),
 });
 
+/** The settings of a wrapped unit that its wrapper leaves out when it restarts the program. */
+export const unhonoredSettings = Type.Object({
+  unit: Type.String({ pattern: '^\\w[\\w:.@\\\\-]*$', maxLength: 255 }),
+  settings: Type.Array(Type.String({ pattern: '^\\w+$', maxLength: 64 }), { maxItems: 16 }),
+});
+
 /** A program that reads a token file, and restarts only in its turn. It appears under each of its token files. */
 export const programReport = Type.Object({
   /** Unique on its host. */
@@ -123,6 +129,7 @@ export const programReport = Type.Object({
   restartMs: Type.Optional(count()),
   /** How long systemd waits for it to stop, if that is long. */
   stopMs: Type.Optional(count()),
+  unhonored: Type.Optional(unhonoredSettings),
   /** How it failed or ended, such as `exited with status 1`. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
   /** Present if it has the commands to re-encrypt: its last order, and `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`. */

@@ -2,7 +2,7 @@
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
-import { wrapperNotes } from '../heartbeat/host-reports.ts';
+import { unhonoredSettings, wrapperNotes } from '../heartbeat/host-reports.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
 import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
 import { likelyUse } from './declaration.ts';
@@ -69,6 +69,7 @@ export const planAnswer = Type.Object({
         restartMs: Type.Optional(count()),
         /** How long systemd lets an instance take to stop, if that is long. */
         stopMs: Type.Optional(count()),
+        unhonored: Type.Optional(unhonoredSettings),
       }),
     ),
   ),

@@ -2,3 +2,4 @@
 export { Claims, readClaims } from '../adapters/files/claim-locks.ts';
 export { attempt } from '../adapters/files/usable-files.ts';
 export { copyAttributes, isUnwritten } from '../adapters/system/file-calls.ts';
+export { watchOpens } from '../adapters/system/watch-opens.ts';

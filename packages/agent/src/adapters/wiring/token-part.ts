@@ -15,6 +15,7 @@ import { createDestinations } from '../../stores/run-destinations.ts';
 import { openOnce } from '../../stores/store-ports.ts';
 import { isStateConfirmed } from '../../token-files/is-current.ts';
 import { runUnits, type Units } from '../../units/run-units.ts';
+import { withUnhonored } from '../../units/wrapped-units.ts';
 import type { SystemAdoptions } from '../adoption/system-adoptions.ts';
 import { createLazyIssuers, type LazyIssuers } from '../issuers/lazy-issuers.ts';
 import { tryLoginInProcess } from '../logins/login-process.ts';
@@ -31,6 +32,7 @@ import { systemAccounts } from '../system/system-accounts.ts';
 import { systemProcesses } from '../system/system-processes.ts';
 import { openSystemStore } from '../token-files/system-stores.ts';
 import { systemTokenFileStorage } from '../token-files/token-file-storage.ts';
+import { listWrappedUnits } from '../units/list-unhonored.ts';
 import { runAsUnit } from '../units/run-side-unit.ts';
 import { systemd } from '../units/systemd.ts';
 import type { Context, Part } from './context.ts';
@@ -93,7 +95,12 @@ export async function openDependents({ options, place, lock, log, state }: Conte
   const units: Units = runUnits({ ...storePorts, systemd }, destinations, assignments);
   units.configure(live.units ?? []);
   const runPorts = { ...createSystemRuns(() => live.scanProcesses), clock: createSystemClock() };
-  const tokenFiles = withRuns(runPorts, units.files, configured, assignments);
+  const runs = withRuns(runPorts, units.files, configured, assignments);
+  const explain = withUnhonored(listWrappedUnits);
+  const tokenFiles: TokenFilesWithRuns = {
+    ...runs,
+    states: (name) => (name === undefined ? explain(runs.states()) : runs.states(name)),
+  };
   const services = await createSystemServices({ log, place, lock, tokenFiles: tokenFiles.states }, configured, initial);
   const applyLive = (next: LiveOptions): void => {
     live = next;

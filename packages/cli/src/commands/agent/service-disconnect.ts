@@ -6,7 +6,7 @@ import { readAgentConfig, shellWord } from '@rollcall/protocol';
 import { wrap } from '../../output/page.ts';
 import { type AgentChoice, type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { releaseFile } from '../../services/managed-files.ts';
-import { disconnectUnit } from '../../units/change-unit.ts';
+import { detachFile, disconnectUnit } from '../../units/change-unit.ts';
 import { type Connection, readConnections } from '../../units/drop-in.ts';
 import { unitIdOf } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
@@ -25,10 +25,10 @@ export async function disconnect(
   // A service from `service add` may have the name of a unit.
   const added = setup.dropIns.find(({ file }) => file.endsWith(`/${name}.yaml`));
   if (readAgentConfig(added, {}).tokenFiles?.some(({ run }) => run === undefined)) return undefined;
-  const connections = await readConnections(context);
+  const connections = await readConnections(context, setup);
   const isFile = name.includes('/');
   const need = isFile ? await context.io.configFiles.realPath(name).catch(() => resolve(name)) : name;
-  const user = connections.find(({ needs }) => needs.includes(need));
+  const user = connections.find(({ needs, isByFile }) => !isByFile && needs.includes(need));
   if (user === undefined && added !== undefined) return undefined;
   const connection = connections.find(({ unit }) => unit === unitIdOf(name));
   if (connection !== undefined) return removeUnit(context, setup, connection, options);
@@ -37,6 +37,7 @@ export async function disconnect(
     throw new RollcallError('unit_depends', { hint });
   }
   if (!isFile && !/\.service$|@/.test(name)) return undefined;
+  if (isFile) await detachFile(context, setup, need, () => true);
   const changed = isFile && (await releaseFile(context, setup, name));
   return { json: { name, changed }, text: [changed ? formatReleased(need) : `${printable(name)} is not connected.`] };
 }
@@ -47,10 +48,12 @@ async function removeUnit(
   connection: Connection,
   { force }: RemoveOptions,
 ): Promise<Result> {
-  const { name, unit, needs } = connection;
+  const { name, unit, needs, isWrapped } = connection;
   const { restarted, released } = await disconnectUnit(context, setup, connection, force === true);
   const text = [
-    `Removed the drop-in of ${unit}.${restarted ? ' It has restarted, and stays up.' : ''}`,
+    isWrapped
+      ? `Removed the drop-in of ${unit}.${restarted ? ' It has restarted, and stays up.' : ''}`
+      : `Disconnected ${unit}.`,
     ...needs.map((one) =>
       released.includes(one) ? formatReleased(one) : `${printable(one)} stays connected for other programs.`,
     ),

@@ -159,7 +159,7 @@ const list = defineVerb<AgentChoice>({
   options: agentOptions,
   run: async (context, _args, options) => {
     const status = await readStatus(context, await findStateDir(context, options));
-    const services = sharedTokenFiles(status).map(({ name, secret, path, state, problem }) => {
+    const services = sharedTokenFiles(status).map(({ name, secret, path, state, problem, units }) => {
       const service = status.services?.find((one) => one.name === name);
       const isProven = service === undefined || (service.passed === true && service.reports === true);
       const ok = isProven && state === 'reloaded' && (problem ?? service?.problem ?? null) === null;
@@ -167,6 +167,7 @@ const list = defineVerb<AgentChoice>({
         name,
         secret,
         path,
+        units,
         url: service?.url ?? null,
         ok,
         problem: problem ?? service?.problem ?? null,
@@ -174,8 +175,8 @@ const list = defineVerb<AgentChoice>({
       };
     });
     const columns = ['NAME', 'SECRET', 'URL OR TOKEN FILE', 'STATUS'].map((title) => ({ title }));
-    const rows = services.map(({ name, secret, path, url, ok, problem }) => ({
-      cells: [name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
+    const rows = services.map(({ name, secret, path, units, url, ok, problem }) => ({
+      cells: [units?.join(', ') ?? name, secret, url ?? path, problem ?? (ok ? 'ok' : 'unverified')],
     }));
     const none = ['This agent has no services. See `rollcall service --help`.'];
     return {
@@ -224,7 +225,7 @@ const remove = defineVerb<RemoveOptions>({
   usage: 'remove <name>',
   summary: 'Stop updating a service, a unit or a file',
   details:
-    'A unit restarts without its drop-in, and a file keeps its current secret. For a service, the token file and the files for the proxy stay, because a proxy cannot start without the files that it includes.',
+    'A unit with a wrapper restarts without it, and a file keeps its current secret. For a service, the token file and the files for the proxy stay, because a proxy cannot start without the files that it includes.',
   examples: [
     'rollcall service remove api',
     'rollcall service remove web.service',

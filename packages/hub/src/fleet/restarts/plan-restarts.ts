@@ -9,7 +9,7 @@ import { hasToken } from '../../secrets/assignments/assignment-entries.ts';
 import type { TokenFileReport } from '../../secrets/evidence/token-file-report.ts';
 
 type PlannedRestart = NonNullable<PlanAnswer['restarts']>[number];
-type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs' | 'stopMs'> & {
+type Restarted = Pick<Program, 'service' | 'handover' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored'> & {
   readonly times: number;
   readonly front?: (typeof fronts)[number] | undefined;
 };
@@ -32,6 +32,7 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
     const budgets = [...new Set(instances.map(({ budget }) => sizeOfBudget(budget, instances.length)))];
     const restartMs = instances.reduce((longest, one) => Math.max(longest, one.restartMs ?? 0), 0);
     const stopMs = instances.reduce((longest, one) => Math.max(longest, one.stopMs ?? 0), 0);
+    const unhonored = instances.find((one) => one.unhonored)?.unhonored;
     const front = fronts.find((worst) => instances.some((one) => one.front === worst));
     return {
       service,
@@ -42,6 +43,7 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
       ...(front && { front }),
       ...(restartMs > 0 && { restartMs }),
       ...(stopMs > 0 && { stopMs }),
+      ...(unhonored && { unhonored }),
     };
   });
   return services.sort((a, b) => a.service.localeCompare(b.service));

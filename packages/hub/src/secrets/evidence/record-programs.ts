@@ -77,10 +77,14 @@ function listForgotten({ secrets }: Using<'evidence'>, host: string, file: Token
 
 /** Words of a later release get the meaning that restarts least. */
 function toRecord(program: ProgramReport, revision: number | null): ProgramRecord {
-  const { id, service, isBehind, budget, restartMs, stopMs, cause } = program;
+  const { id, service, isBehind, budget, restartMs, stopMs, unhonored, cause } = program;
   const state = programStates.find((known) => known === program.state) ?? 'restarting';
   const handover = handovers.find((known) => known === program.handover) ?? 'closes';
-  return { id, service, state, isBehind, handover, budget, restartMs, cause, revision, ...(stopMs && { stopMs }) };
+  const ofUnit = {
+    ...(stopMs && { stopMs }),
+    ...(unhonored && { unhonored: { unit: unhonored.unit, settings: unhonored.settings } }),
+  };
+  return { id, service, state, isBehind, handover, budget, restartMs, cause, revision, ...ofUnit };
 }
 
 /** A token file is not in force while one of its programs has not come back from a restart. */

@@ -19,6 +19,8 @@ interface Libc {
   memfd_create(name: string, flags: number): number;
   recvmsg(fd: number, message: Buffer, flags: number): bigint;
   sendmsg(fd: number, message: Buffer, flags: number): bigint;
+  fanotify_init(flags: number, openFlags: number): number;
+  fanotify_mark(group: number, flags: number, mask: bigint, directory: number, path: string): number;
   flistxattr(fd: number, names: Buffer, size: bigint): bigint;
   fgetxattr(fd: number, name: string, value: Buffer, size: bigint): bigint;
   fsetxattr(fd: number, name: string, value: Buffer, size: bigint, flags: number): number;
@@ -53,6 +55,8 @@ export function libc(): Libc {
     memfd_create: { arguments: ['string', 'uint32'], return: 'int32' },
     recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
     sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int64' },
+    fanotify_init: { arguments: ['uint32', 'uint32'], return: 'int32' },
+    fanotify_mark: { arguments: ['int32', 'uint32', 'uint64', 'int32', 'string'], return: 'int32' },
     flistxattr: { arguments: ['int32', 'pointer', 'uint64'], return: 'int64' },
     fgetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64'], return: 'int64' },
     fsetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64', 'int32'], return: 'int32' },

@@ -1,0 +1,21 @@
+/** Lets a change finish, or undo itself, although its terminal has closed or someone has pressed Ctrl-C. */
+
+const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const;
+
+let isHeld = false;
+
+export function areInterruptsHeld(): boolean {
+  return isHeld;
+}
+
+export function holdInterrupts(): Disposable {
+  const notice = (): void => void process.stderr.write('The command ends once its change is complete or undone.\n');
+  for (const signal of SIGNALS) process.on(signal, notice);
+  isHeld = true;
+  return {
+    [Symbol.dispose]() {
+      for (const signal of SIGNALS) process.off(signal, notice);
+      isHeld = false;
+    },
+  };
+}

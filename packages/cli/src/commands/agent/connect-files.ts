@@ -1,0 +1,95 @@
+/** The part of `rollcall service connect` that has only files. It asks nothing, because nothing stops. */
+import { needsRestart } from '@rollcall/core/internal/units';
+import { printable } from '@rollcall/core/wording';
+import { readAgentConfig } from '@rollcall/protocol';
+import { withoutApproval } from '@rollcall/protocol/internal/managed-files';
+import { wrap } from '../../output/page.ts';
+import { type AgentSetup, tokenFilesOf } from '../../services/local-agent.ts';
+import { assertChoicesUsed, type ManagedFilePlan, manageFile, planManagedFile } from '../../services/managed-files.ts';
+import { readSettingFlags, type Settings } from '../../services/settings.ts';
+import { tryReload } from '../../services/try-reload.ts';
+import { detachFile } from '../../units/change-unit.ts';
+import { putConnection } from '../../units/connect-plain.ts';
+import { type Connection, readConnections, withFiles as withMoreFiles } from '../../units/drop-in.ts';
+import { guardFileKeys } from '../../units/guard-keys.ts';
+import type { UnitRequest } from '../../units/plan-files.ts';
+import { assertValid } from '../../units/plan-plain.ts';
+import { isUnitFile, readProperties, unitIdOf } from '../../units/read-unit.ts';
+import { usageError } from '../../usage-error.ts';
+import type { Context, Result } from '../../verb.ts';
+import { fileJson, formatUndo } from './connect-unit.ts';
+
+export async function withFiles(
+  context: Context,
+  setup: AgentSetup,
+  paths: readonly string[],
+  options: UnitRequest['options'],
+): Promise<Result> {
+  const { secret: secrets, force, dropOldKey, place, skip, ...rest } = options;
+  const given = readSettingFlags(rest, []);
+  if (paths.some(isUnitFile) && given['reload_command'] === undefined)
+    throw usageError(
+      'systemd would keep the old secret of a unit file',
+      "Connect the unit by its name. For a job, you can add --reload-command '/bin/systemctl daemon-reload' instead.",
+    );
+  const connections = await readConnections(context, setup);
+  const daemon = await findDaemon(context, setup, given, paths, connections);
+  const settings = daemon === undefined ? given : {};
+  const plans: ManagedFilePlan[] = [];
+  for (const path of paths)
+    plans.push(await planManagedFile(context, setup, { path, secrets, force, settings, place, skip }));
+  assertChoicesUsed(options, plans);
+  if (plans.some((plan) => plan.secrets.length === 0))
+    throw usageError('--skip leaves a file without a place', 'Leave that file out.');
+  const dropIns = plans.flatMap((plan) => plan.dropIns);
+  const formerOf = (path: string) => setup.dropIns.find(({ file }) => file === path);
+  const changes = dropIns.filter(
+    ({ path, text }) => withoutApproval(formerOf(path)?.text ?? '') !== withoutApproval(text),
+  );
+  if (!force && changes.some(({ path }) => readAgentConfig(formerOf(path), {}).tokenFiles?.[0]?.reload))
+    throw usageError(
+      'the file already reloads or restarts a program, and can have only one such setting',
+      'To replace it, add --force. For several programs, use one --reload-command.',
+    );
+  const from = connections.find(({ unit }) => unit === daemon);
+  const to = daemon === undefined ? undefined : withMoreFiles(setup, daemon, from, plans);
+  if (to !== undefined) assertValid(setup, to);
+  await guardFileKeys(context, setup, plans, { dropOldKey });
+  const reloaded = plans.filter((plan) => plan.dropIns.some((one) => changes.includes(one)));
+  const warnings = await tryReload(context, setup, settings, reloaded);
+
+  using _held = context.io.machine.holdInterrupts();
+  const text: string[] = [];
+  for (const plan of plans) {
+    await manageFile(context, setup, plan);
+    if (force && Object.keys(settings).length > 0)
+      await detachFile(context, setup, plan.path, ({ isByFile }) => isByFile);
+    text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
+  }
+  if (to !== undefined) await putConnection(context, setup, to);
+  return {
+    json: { changed: dropIns.length > 0 || to?.text !== from?.text, files: plans.map(fileJson) },
+    notes: warnings.flatMap((line) => wrap(line, context.view.width)),
+    text,
+  };
+}
+
+/**
+ * The daemon of --restart-unit, which is then connected like any other unit. For a target, a job or a stopped unit, and for
+ * a file that already has a setting, --restart-unit stays a setting of the file.
+ */
+async function findDaemon(
+  context: Context,
+  setup: AgentSetup,
+  { restart_unit: name, ...others }: Settings,
+  paths: readonly string[],
+  connections: readonly Connection[],
+): Promise<string | undefined> {
+  if (typeof name !== 'string' || Object.keys(others).length > 0 || !setup.hasSystemd) return undefined;
+  const real = await Promise.all(paths.map((path) => context.io.configFiles.realPath(path).catch(() => path)));
+  if (tokenFilesOf(setup).some(({ path, reload }) => real.includes(path) && reload !== undefined)) return undefined;
+  const properties = await readProperties(context, unitIdOf(name));
+  const connection = connections.find(({ unit }) => unit === properties['Id']);
+  if (connection !== undefined) return connection.isWrapped ? undefined : connection.unit;
+  return needsRestart(properties) && properties['Type'] !== 'oneshot' ? properties['Id'] : undefined;
+}

@@ -1,0 +1,88 @@
+/** Works out what connecting a unit without a wrapper changes, and changes nothing. */
+import { RollcallError } from '@rollcall/core/errors';
+import { isJob, needsRestart, parseCommands } from '@rollcall/core/internal/units';
+import { readAgentConfig } from '@rollcall/protocol';
+import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import { type RunOptions, readKeyCommands, readSecrets, readService, readTimeout } from '../run/read-options.ts';
+import type { AgentSetup } from '../services/local-agent.ts';
+import { usageError } from '../usage-error.ts';
+import { type Connection, findKept, plainConnection } from './drop-in.ts';
+import type { UnitSurvey } from './plan-files.ts';
+import { serviceNameOf } from './read-unit.ts';
+
+export interface PlainPlan extends UnitSurvey {
+  readonly to: Connection;
+  readonly startTimeoutMs: number;
+  /** The files that the program must be seen to open. */
+  readonly watched: readonly string[];
+  /** Why the unit restarts now, if it does. */
+  readonly restart: string | undefined;
+}
+
+/** `changed` are the files that have changed since the unit started. */
+export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readonly string[]): PlainPlan {
+  const { unit, from, files, connections } = survey;
+  const options = { ...(from?.isWrapped && readWrapperOptions(from)), ...survey.options };
+  const secrets = [...new Set(files.flatMap((file) => file.secrets))].sort();
+  if (secrets.length === 0) throw new RollcallError('unit_secret_missing');
+  const lost = from?.isWrapped ? from.secrets.find((secret) => !secrets.includes(secret)) : undefined;
+  if (lost !== undefined) {
+    const hint =
+      'Put the secret into an EnvironmentFile of the unit, or name the file from which its program reads it.';
+    throw new RollcallError('unit_needs_wrapper', { reason: `no file of the unit has ${lost}`, hint });
+  }
+  const { name = serviceNameOf(unit), maxUnavailable, startTimeout, reencrypt, verify } = options;
+  if (isJob(unit.properties) && options.restart) throw usageError(`${unit.id} is a job`, 'Leave out --restart.');
+  const checked = { ...options, secret: secrets, ...(!isJob(unit.properties) && { name, restart: true }) };
+  readSecrets(checked);
+  readService(checked, '');
+  readKeyCommands(checked);
+  const startTimeoutMs = readTimeout('--start-timeout', startTimeout);
+  const paths = files.map(({ path }) => path).sort();
+  const config: UnitConfig = {
+    ...{ unit: unit.id, name, files: paths },
+    ...(maxUnavailable && { maxUnavailable }),
+    ...(startTimeout && { startTimeoutMs }),
+    ...(reencrypt && verify && { reencrypt, verify }),
+  };
+  const to = plainConnection(setup, config, { secrets, keeps: findKept(setup, paths, connections) });
+  assertValid(setup, to);
+  const added = files.filter(({ path }) => !from?.needs.includes(path));
+  const watched = added.flatMap(({ path, isLoaded }) => (isLoaded ? [] : path));
+  const stale = added.find(({ path, isCurrent }) => !isCurrent || changed.includes(path));
+  const reasons = [
+    from?.isWrapped && 'to start without its wrapper',
+    stale && `to load ${stale.path}`,
+    watched.length > 0 && `to see that it reads ${watched.join(' and ')}`,
+  ];
+  const restart = needsRestart(unit.properties) ? reasons.find(Boolean) || undefined : undefined;
+  return { ...survey, options, to, startTimeoutMs, watched, restart };
+}
+
+/** Throws `config_invalid`, as the agent would. */
+export function assertValid({ main, stateDir, dropIns }: AgentSetup, { path, text }: Connection): void {
+  readAgentConfig(main, {}, { state: stateDir }, [
+    ...dropIns.filter(({ file }) => file !== path),
+    { file: path, text },
+  ]);
+}
+
+const CARRIED = {
+  '--name': 'name',
+  '--max-unavailable': 'maxUnavailable',
+  '--start-timeout': 'startTimeout',
+  '--reencrypt': 'reencrypt',
+  '--verify': 'verify',
+} as const;
+
+/** The flags of a wrapper that also apply without it. */
+function readWrapperOptions({ text }: Connection): RunOptions {
+  const [{ prefix = '', words = [] } = {}] = parseCommands([text]);
+  const flags = words.slice(0, words.indexOf('--', words.indexOf('--secret')));
+  const toText = (word: string): string => word.replaceAll(prefix.includes(':') ? /(%)%/g : /([%$])\1/g, '$1');
+  return Object.fromEntries(
+    Object.entries(CARRIED).flatMap(([flag, key]) =>
+      flags.includes(flag) ? [[key, toText(flags[flags.indexOf(flag) + 1] ?? '')]] : [],
+    ),
+  );
+}
