@@ -1,0 +1,224 @@
+/** The decisions about a connected unit, against a small model of systemd and of the unit's one file. */
+import { describe, expect, it } from 'vitest';
+import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
+import { withUnits } from './report-units.ts';
+import type { UnitFacts, UnitFile } from './unit-facts.ts';
+import { NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
+
+const START_TIMEOUT_MS = 30_000;
+
+class Host {
+  nowMs = 1_000_000;
+  memory: UnitMemory = NEW_UNIT;
+  file: UnitFile = {
+    ...{ name: 'file', path: '/etc/app.env', holding: 1, wanted: 1, accepted: [1, 2], writes: 0, modifiedAtMs: 0 },
+    ...{ isStuck: false, isFought: false, isUrgent: false },
+  };
+  hasTurn = false;
+  peers: Look['peers'] = [];
+  state: UnitFacts['state'] = 'running';
+  isJob = false;
+  wasStopped = false;
+  startedAtMs = 1;
+  /** The version that each run has read. */
+  runs = [1];
+  /** What the program does with a version. */
+  behave: (version: number) => 'listens' | 'exits' | 'is deaf' = () => 'listens';
+  #awaits: number | undefined;
+
+  start(): void {
+    this.runs.push(this.file.holding);
+    [this.state, this.startedAtMs, this.wasStopped] = ['running', this.nowMs, false];
+  }
+
+  stop(): void {
+    [this.state, this.wasStopped] = ['inactive', true];
+  }
+
+  write(holding: number): void {
+    this.file = { ...this.file, holding, writes: (this.file.writes ?? 0) + 1 };
+  }
+
+  switchTo(wanted: number, changes: Partial<UnitFile> = {}): this {
+    this.file = { ...this.file, wanted, ...changes };
+    return this;
+  }
+
+  get facts(): UnitFacts {
+    const { state, isJob, startedAtMs } = this;
+    return {
+      ...{ state, isJob, startedAtMs, invocation: `run-${this.runs.length}`, stopMs: 90_000 },
+      ...{ isOnDemand: false, isQueued: false, hasCrashed: false },
+      runningForMs: state === 'running' ? this.nowMs - startedAtMs : 0,
+    };
+  }
+
+  pass(seconds: number): this {
+    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) {
+      const behavior = this.behave(this.runs.at(-1) ?? 0);
+      if (behavior === 'exits' && this.state === 'running' && this.nowMs > this.startedAtMs + 1_000)
+        this.state = 'inactive';
+      const { memory, awaits, request } = followUnit(this.memory, {
+        ...{ files: [this.file], facts: this.facts, hasTurn: this.hasTurn, peers: this.peers, nowMs: this.nowMs },
+        activity: { addresses: behavior === 'is deaf' ? [] : [':80'], hasProcesses: true },
+        ending: this.state === 'running' ? undefined : { wasStopped: this.wasStopped, exit: 'exited with status 0' },
+        startTimeoutMs: START_TIMEOUT_MS,
+      });
+      [this.memory, this.#awaits] = [memory, awaits?.['file']];
+      if (request === 'restart' || (request && this.state === 'running')) this.start();
+      const { holding, wanted, accepted, isStuck } = this.file;
+      const isKept = (memory.run ?? memory.restart) !== undefined && accepted.includes(holding);
+      const next = this.#awaits ?? (isKept ? holding : wanted);
+      if (next !== holding && !isStuck) this.write(next);
+    }
+    return this;
+  }
+
+  get report() {
+    const { holding, wanted } = this.file;
+    const state = { name: 'file', state: holding === wanted ? 'reloaded' : 'unwritten' };
+    const config = { unit: 'app.service', name: 'app', files: [] };
+    const reader = { config, memory: this.memory, facts: this.facts, isWriting: this.#awaits !== undefined };
+    const { state: shown, problem, cause, programs } = withUnits(state as never, this.file, [reader]);
+    return { state: shown, problem, cause, program: programs?.[0]?.state };
+  }
+}
+
+const settled = (): Host => new Host().pass(1);
+const inTurn = (changes: Partial<Host> = {}): Host => Object.assign(settled().switchTo(2), { hasTurn: true }, changes);
+
+describe('a connected daemon', () => {
+  it('keeps its file until its turn, and has switched only once it has stayed up', () => {
+    const host = settled().switchTo(2).pass(60);
+    expect([host.file.holding, host.runs]).toEqual([1, [1]]);
+    expect(host.report).toMatchObject({ state: 'unreloaded', problem: 'token_file_restart_waiting', program: 'up' });
+    host.hasTurn = true;
+    expect(host.pass(10).report).toMatchObject({ state: 'unreloaded', problem: undefined, program: 'restarting' });
+    expect(host.pass(5).report).toMatchObject({ state: 'reloaded', program: 'up' });
+    expect(host.pass(600).runs).toEqual([1, 2]);
+  });
+
+  it('needs no turn after a deadline', () => {
+    expect(
+      settled()
+        .switchTo(2, { accepted: [2], isUrgent: true })
+        .pass(20).runs,
+    ).toEqual([1, 2]);
+  });
+
+  it('counts a start by someone else only if the file had changed before', () => {
+    const [after, unclear] = [settled().switchTo(2), settled().switchTo(2)];
+    after.write(2);
+    after.pass(1).start();
+    unclear.start();
+    unclear.write(2);
+    expect([after.pass(40).report.state, unclear.pass(40).report.state]).toEqual(['reloaded', 'unreloaded']);
+  });
+
+  it.each([
+    [0, 'reloaded'],
+    [2, 'unreloaded'],
+    [undefined, 'unreloaded'],
+  ])('is judged at first sight by the age of its file: %s', (modifiedAtMs, state) => {
+    expect(new Host().switchTo(1, { modifiedAtMs }).pass(1).report.state).toBe(state);
+  });
+
+  it('restarts after a repair of its file, unless another tool keeps reverting that', () => {
+    const runsAfterRepair = (isFought: boolean) => {
+      const host = inTurn().switchTo(1, { isFought });
+      host.write(1);
+      return [host.pass(20).runs, host.report.state];
+    };
+    expect([runsAfterRepair(false), runsAfterRepair(true)]).toEqual([
+      [[1, 1], 'reloaded'],
+      [[1], 'drifted'],
+    ]);
+  });
+
+  it('keeps running while its file cannot be written', () => {
+    const host = inTurn().switchTo(2, { isStuck: true }).pass(60);
+    expect([host.runs, host.report.state]).toEqual([[1], 'unreloaded']);
+    expect(host.switchTo(2, { isStuck: false }).pass(20).runs).toEqual([1, 2]);
+  });
+
+  it('waits while another unit has failed with the same file', () => {
+    const host = inTurn({ peers: [{ isReturning: false }] }).pass(60);
+    expect(host.runs).toEqual([1]);
+    expect(Object.assign(host, { peers: [] }).pass(20).runs).toEqual([1, 2]);
+  });
+
+  it('still proves a restart that the previous agent has begun', () => {
+    const host = inTurn({ behave: (version) => (version === 2 ? 'exits' : 'listens') }).pass(2);
+    host.memory = resume(JSON.parse(JSON.stringify(host.memory)), true, host.nowMs, RETRY_MS);
+    expect(host.pass(20).runs).toEqual([1, 2, 1]);
+  });
+});
+
+describe('a unit that does not run', () => {
+  it.each<Partial<Host>>([{ state: 'inactive' }, { state: 'failed' }, { isJob: true }])(
+    'has switched once its file is written, and is not started: %j',
+    (changes) => {
+      const host = inTurn(changes).pass(60);
+      expect([host.file.holding, host.runs, host.report.state]).toEqual([2, [1], 'reloaded']);
+    },
+  );
+
+  it('uses the budget after a crash, but not after a stop that it has answered with an error', () => {
+    const stateAfter = (wasStopped: boolean) =>
+      Object.assign(settled(), { state: 'failed', wasStopped }).pass(5).report;
+    expect([stateAfter(false).program, stateAfter(true).program]).toEqual(['crashed', 'stopped']);
+  });
+
+  it('stays stopped if someone stops it during its restart', () => {
+    const host = inTurn().pass(4);
+    host.stop();
+    expect([host.pass(600).runs, host.report.program]).toEqual([[1, 2], 'stopped']);
+  });
+});
+
+describe('a daemon that does not come back', () => {
+  const failing = (how: 'exits' | 'is deaf'): Host =>
+    inTurn({ behave: (version) => (version === 2 ? how : 'listens') });
+
+  it.each([
+    ['exits', 30, 'with version 2, it exited with status 0'],
+    ['is deaf', 120, 'with version 2, it no longer listens at :80'],
+  ] as const)('gets its previous version again if it %s', (how, seconds, cause) => {
+    const host = failing(how).pass(seconds);
+    expect([host.runs, host.file.holding]).toEqual([[1, 2, 1], 1]);
+    expect(host.report).toEqual({ state: 'unreloaded', problem: 'run_restart_failed', cause, program: 'failed' });
+  });
+
+  it('is tried again less and less often, and at once after someone has restarted it', () => {
+    const host = failing('exits').pass(300);
+    expect(host.runs).toEqual([1, 2, 1, 2, 1]);
+    host.pass(30).behave = () => 'listens';
+    host.start();
+    expect(host.pass(50).report).toMatchObject({ state: 'reloaded', program: 'up' });
+    expect(host.runs.at(-1)).toBe(2);
+  });
+
+  it('needs no further restart for a rollback', () => {
+    const host = failing('exits').pass(30).switchTo(1).pass(600);
+    expect([host.runs, host.report.state]).toEqual([[1, 2, 1], 'reloaded']);
+  });
+
+  it('never returns to a version that has ended, and never counts as stopped', () => {
+    const host = failing('exits')
+      .switchTo(2, { accepted: [2] })
+      .pass(100);
+    expect([host.runs, host.report.program]).toEqual([[1, 2, 2], 'failed']);
+  });
+
+  it('stays failed if the previous version does not work either', () => {
+    const host = inTurn().pass(2);
+    host.behave = () => 'exits';
+    expect(host.pass(40).report).toMatchObject({ state: 'unreloaded', cause: expect.stringContaining('either') });
+  });
+
+  it('stays stopped once someone has stopped it', () => {
+    const host = failing('exits').pass(30);
+    host.stop();
+    expect([host.pass(600).runs, host.report.state]).toEqual([[1, 2, 1], 'reloaded']);
+  });
+});

@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest';
+import { formatSideUnit } from './side-unit.ts';
+
+const model = {
+  properties: {
+    Id: 'web@blue.service',
+    User: 'web',
+    EnvironmentFiles: '/etc/a.env (ignore_errors=no)\n/etc/b.env (ignore_errors=yes)',
+  },
+  texts: [
+    '[Unit]\nOnFailure=page.service\n[Service]\nType=notify\nExecStartPre=/bin/migrate\nExecStart=/bin/web\nProtectSystem=strict',
+    '[Service]\nPIDFile=/run/web.pid\nSuccessExitStatus=1\nStateDirectory=%p/%i\nLoadCredential=key:/etc/a.env\nExecPaths=/usr',
+  ],
+};
+
+it('has the user, variables and sandbox of its model, and nothing that runs or judges the program', () => {
+  const substitutes = [{ path: '/etc/a.env', copy: '/run/copy' }];
+  const text = formatSideUnit({ command: ['/bin/sh', '-c', 'echo "$KEY" 100%\nUser=root'], model, substitutes });
+  expect(text.split('[Service]\n')[1]?.trim().split('\n')).toEqual([
+    'ProtectSystem=strict',
+    'StateDirectory=web/blue',
+    'LoadCredential=key:/run/copy',
+    'ExecPaths=/usr',
+    'EnvironmentFile=/run/copy',
+    'EnvironmentFile=-/etc/b.env',
+    'User=web',
+    'RuntimeDirectoryPreserve=yes',
+    'BindReadOnlyPaths=/run/copy:/etc/a.env',
+    'Type=oneshot',
+    'StandardOutput=null',
+    String.raw`ExecStart=:/bin/sh -c "echo \"$KEY\" 100%%\u000aUser=root"`,
+  ]);
+  expect(text).not.toContain('OnFailure');
+});

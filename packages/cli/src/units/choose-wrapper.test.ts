@@ -1,0 +1,54 @@
+import { expect, it } from 'vitest';
+import { chooseWrapper } from './choose-wrapper.ts';
+
+interface Case {
+  readonly options?: object;
+  readonly from?: { readonly isWrapped: boolean };
+  readonly Type?: string;
+  readonly list?: 'missing' | 'present';
+  readonly variables?: readonly string[];
+}
+
+/** The unit's one file has the secret `app` as `KEY`. */
+function choose({ options = {}, from, Type = 'simple', list, variables = ['KEY'] }: Case): string | undefined {
+  const commands = [{ prefix: '', words: ['/a'] }];
+  const copies = [{ secret: 'app', name: 'KEY', verdict: 'place' }];
+  return chooseWrapper({
+    ...{ options, from },
+    unit: { properties: { Type }, commands, variables: new Map(variables.map((name) => [name, ''])) },
+    held: [{ secret: 'app', assignment: list ? { isKey: true, list: { variable: 'OLD_KEYS' } } : {} }],
+    files: [{ path: '/etc/a.env', secrets: ['app'], copies, withList: list === 'present' ? ['app'] : [] }],
+  } as never);
+}
+
+it.each<Case>([
+  {},
+  { options: { secret: ['app'], name: 'web', maxUnavailable: '2' }, variables: [] },
+  { options: { secret: ['KEY=app'] } },
+  { list: 'present', options: { verify: 'true' } },
+  { list: 'missing', Type: 'forking' },
+  { list: 'missing', from: { isWrapped: false } },
+  { from: { isWrapped: true }, options: { unwrap: true } },
+  { list: 'present', options: { verify: 'true', unwrap: true }, variables: [] },
+])('leaves the unit as it is: %j', (given) => {
+  expect(choose(given)).toBeUndefined();
+});
+
+it.each<[Case, string]>([
+  [{ options: { hold: [':80'] } }, '--hold'],
+  [{ options: { listen: [':80'] }, from: { isWrapped: false } }, '--listen'],
+  [{ options: { secret: ['other'] } }, 'no file of the unit has other'],
+  [{ options: { secret: ['TOKEN=app'] } }, 'no variable TOKEN'],
+  [{ list: 'missing' }, 'add the line OLD_KEYS= to /etc/a.env'],
+  [{ list: 'present', options: { verify: 'true' }, variables: [] }, '--verify'],
+  [{ from: { isWrapped: true } }, 'already'],
+])('keeps what only a wrapper gives: %j', (given, reason) => {
+  expect(choose(given)).toContain(reason);
+});
+
+it.each<Case>([
+  { options: { unwrap: true, hold: [':80'] } },
+  { options: { unwrap: true }, from: { isWrapped: true }, list: 'missing' },
+])('refuses --unwrap if the program would lose something: %j', (given) => {
+  expect(() => choose(given)).toThrow(expect.objectContaining({ code: 'unit_needs_wrapper' }));
+});

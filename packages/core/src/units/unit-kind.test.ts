@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { isJob, parseTimeSpan, startOf } from './unit-kind.ts';
+
+it.each([
+  ['0', 0],
+  ['500ms', 500],
+  ['1min 30s', 90_000],
+  ['2h 1.500000s', 7_201_500],
+  ['infinity', 604_800_000],
+])('reads the time span %s', (text, ms) => {
+  expect(parseTimeSpan(text)).toBe(ms);
+});
+
+it('takes a oneshot unit that stays active for a daemon', () => {
+  expect([isJob({ Type: 'oneshot' }), isJob({ Type: 'oneshot', RemainAfterExit: 'yes' })]).toEqual([true, false]);
+});
+
+it('dates the start of a unit no later than it was, also after the machine was suspended', () => {
+  const second = Date.UTC(2027, 0, 2, 12);
+  const shown = { InactiveExitTimestamp: 'Sat 2027-01-02 12:00:00 UTC', InactiveExitTimestampMonotonic: '5250000' };
+  expect(startOf(shown, second + 10_000, 15_000)).toBe(second + 250);
+  expect(startOf(shown, second + 3_600_000, 15_000)).toBe(second + 1_000);
+  expect(startOf({}, second, 15_000)).toBe(0);
+});
