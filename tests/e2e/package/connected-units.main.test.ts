@@ -84,7 +84,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     const daemons = ['server', 'dynamic', 'credential', 'inline'];
     const units = `systemctl cat nginx ${[...daemons, 'standby', 'job'].filter((name) => name !== 'inline').join(' ')}`;
     const before = await machine.run(units);
-    await machine.run(`for unit in ${daemons.join(' ')} standby job; do ${CONNECT} $unit; done`);
+    await machine.run(`for unit in ${daemons.join(' ')} standby; do ${CONNECT} $unit; done; rollcall service connect job`);
     expect(await machine.run(`${CONNECT} nginx /etc/nginx/conf.d/app.conf 2>&1`)).toContain(
       'It opened /etc/nginx/conf.d',
     );
