@@ -84,7 +84,9 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     const daemons = ['server', 'dynamic', 'credential', 'inline'];
     const units = `systemctl cat nginx ${[...daemons, 'standby', 'job'].filter((name) => name !== 'inline').join(' ')}`;
     const before = await machine.run(units);
-    await machine.run(`for unit in ${daemons.join(' ')} standby; do ${CONNECT} $unit; done; rollcall service connect job`);
+    await machine.run(
+      `for unit in ${daemons.join(' ')} standby; do ${CONNECT} $unit; done; rollcall service connect job`,
+    );
     expect(await machine.run(`${CONNECT} nginx /etc/nginx/conf.d/app.conf 2>&1`)).toContain(
       'It opened /etc/nginx/conf.d',
     );
@@ -146,7 +148,9 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     const key = await machine.run('cat /var/lib/data/key');
     expect([key === first('data'), await valueIn('/etc/data.env')]).toEqual([false, key]);
     expect(await machine.run('cat /etc/data.env')).not.toContain(first('data'));
-    expect(await machine.run('sort -u /var/lib/data/commands')).toBe('reencrypt data /srv data\nverify data /srv data');
+    const user = await machine.run('stat -c %u /proc/$(systemctl show data -P MainPID)');
+    const commands = await machine.run('sort -u /var/lib/data/commands');
+    expect(commands).toBe(`reencrypt ${user} /srv data\nverify ${user} /srv data`);
     await machine.run('test -d /run/data; test ! -e /etc/outside-sandbox');
   });
 

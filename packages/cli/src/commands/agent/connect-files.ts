@@ -1,11 +1,17 @@
 /** The part of `rollcall service connect` that has only files. It asks nothing, because nothing stops. */
 import { needsRestart } from '@rollcall/core/internal/units';
 import { printable } from '@rollcall/core/wording';
-import { readAgentConfig } from '@rollcall/protocol';
+import { readAgentConfig, shellWord } from '@rollcall/protocol';
 import { withoutApproval } from '@rollcall/protocol/internal/managed-files';
 import { wrap } from '../../output/page.ts';
-import { type AgentSetup, tokenFilesOf } from '../../services/local-agent.ts';
-import { assertChoicesUsed, type ManagedFilePlan, manageFile, planManagedFile } from '../../services/managed-files.ts';
+import { type AgentSetup, choiceFlags, tokenFilesOf } from '../../services/local-agent.ts';
+import {
+  assertChoicesUsed,
+  type ManagedFilePlan,
+  manageFile,
+  planManagedFile,
+  reread,
+} from '../../services/managed-files.ts';
 import { readSettingFlags, type Settings } from '../../services/settings.ts';
 import { tryReload } from '../../services/try-reload.ts';
 import { detachFile } from '../../units/change-unit.ts';
@@ -67,11 +73,35 @@ export async function withFiles(
     text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
   }
   if (to !== undefined) await putConnection(context, setup, to);
+  const readers = await nameUnconnected(context, await reread(context, setup), plans, choiceFlags(options));
   return {
     json: { changed: dropIns.length > 0 || to?.text !== from?.text, files: plans.map(fileJson) },
     notes: warnings.flatMap((line) => wrap(line, context.view.width)),
-    text,
+    text: [...text, ...readers],
   };
+}
+
+/** The daemons that would keep the old version, each with its command. A file's own reload counts for all of them. */
+async function nameUnconnected(
+  context: Context,
+  setup: AgentSetup,
+  plans: readonly ManagedFilePlan[],
+  agentFlags: string,
+): Promise<string[]> {
+  const paths = plans
+    .map(({ path }) => path)
+    .filter((path) => !tokenFilesOf(setup).some((file) => file.path === path && file.reload !== undefined));
+  if (!setup.hasSystemd || paths.length === 0) return [];
+  const { findReaders } = await import('@rollcall/agent/internal/readers');
+  const connections = await readConnections(context, setup);
+  return [...(await findReaders(paths))].flatMap(([path, units]) =>
+    units
+      .filter((unit) => !connections.some((one) => one.unit === unit && one.needs.includes(path)))
+      .flatMap((unit) => [
+        printable(`${unit} probably reads ${path}, and would keep the old version. Connect it too:`),
+        printable(`  rollcall service connect ${shellWord(unit)} ${shellWord(path)}${agentFlags}`),
+      ]),
+  );
 }
 
 /**
