@@ -44,7 +44,17 @@ async function rotateToken(): Promise<void> {
   );
   await type('hub', 'init', '--dir', 'hub', '--listen', fleet.hubAddress);
   await fleet.startHub();
-  await type('secret', 'import', 'fleet-token', '--env-file', 'node.env', '--variable', 'NODE_TOKEN');
+  await type(
+    'secret',
+    'import',
+    'fleet-token',
+    '--env-file',
+    'node.env',
+    '--variable',
+    'NODE_TOKEN',
+    '--format',
+    'keep',
+  );
   await type('host', 'join-token', '--hosts', 'control,web-[1-3]', '>', 'join-token');
   await fleet.startAgents();
   say('The scan shows where the token is:');

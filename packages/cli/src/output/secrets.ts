@@ -144,7 +144,7 @@ function describeDetour({ login, waitsFor }: NonNullable<SecretRow['detour']>, u
 
 export function formatSecrets(secrets: readonly SecretRow[], view: View): string[] {
   if (secrets.length === 0)
-    return ['No secrets yet. Import your fleet’s token:', '  rollcall secret import NAME --file FILE'];
+    return ['No secrets yet. Import your fleet’s token:', '  rollcall secret import NAME --file FILE --format keep'];
   const rows = secrets.flatMap(({ name, versions }) =>
     versions.map((row) => ({ cells: versionCells(name, row, view) })),
   );

@@ -6,3 +6,4 @@ export * from '../uses/likely-key.ts';
 export * from '../uses/next-value.ts';
 export * from '../wording/declaration.ts';
 export * from '../wording/expiry.ts';
+export * from '../wording/format-change.ts';

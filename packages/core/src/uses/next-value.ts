@@ -45,3 +45,16 @@ export function findFormatChange(declared: Declaration, present: string): string
   const isAlike = format === 'keep' || (format === 'rcf' ? isOwnToken(present) : hasFormat(present, format));
   return isAlike ? undefined : formatOf(declared);
 }
+
+export const formatRisks = ['hex', 'short'] as const;
+export type FormatRisk = (typeof formatRisks)[number];
+
+/** Why a program may fail with the default format. An operator who has named a format gets no warning. */
+export function findFormatRisk(declared: Declaration, present: string): FormatRisk | undefined {
+  if (declared.format !== undefined || formatOf(declared) !== 'rcf' || isOwnToken(present)) return undefined;
+  if (!canKeepFormat(present)) return present.length < SHORT_CHARACTERS ? 'short' : undefined;
+  return /^(?:[\da-f]+|[\dA-F]+)$/.test(present) ? 'hex' : undefined;
+}
+
+/** Hex of this length has the 120 bits that a format needs. */
+const SHORT_CHARACTERS = 30;

@@ -3,7 +3,9 @@
 import { runRows } from '../error-rows/run.ts';
 import type { WrapperNotes } from '../run/port-claims.ts';
 import { judgePlan } from '../summary/summary.ts';
+import type { FormatRisk } from '../uses/next-value.ts';
 import { formatSpan } from './age.ts';
+import { adviseFormat } from './format-change.ts';
 import { countOf } from './phrases.ts';
 import { describeRefusals, describeRestart, type PlannedRestart } from './plan-restarts.ts';
 import { printable } from './printable.ts';
@@ -15,6 +17,7 @@ export interface Plan {
   readonly secret: string;
   readonly kind?: string;
   readonly formatChange?: { readonly to: string; readonly canKeep: boolean };
+  readonly formatRisk?: FormatRisk;
   readonly hasExpiry?: boolean;
   readonly refusal?: object;
   readonly destroys?: readonly number[];
@@ -99,13 +102,14 @@ export function describePlan(
       'destroys',
       destroys.length === 0 ? '' : `the disabled version ${destroys.join(', ')}, to make room for the new one`,
     ],
-    ['next value', describeFormatChange(plan)],
+    [plan.formatRisk ? 'warning' : 'next value', describeFormatChange(plan)],
     ['to start', describeStart(plan)],
   ] as const;
   return fields.filter(([, text]) => text !== '');
 }
 
-function describeFormatChange({ secret, formatChange }: Plan): string {
+function describeFormatChange({ secret, formatChange, formatRisk }: Plan): string {
+  if (formatRisk !== undefined) return adviseFormat(secret, formatRisk);
   if (formatChange === undefined) return '';
   const { to, canKeep } = formatChange;
   const command = `rollcall secret declare ${secret} --format ${canKeep ? 'keep' : 'FORMAT'}`;

@@ -78,7 +78,7 @@ function describeTotals(summaries: readonly SecretSummary[]): string {
 
 const firstSteps = [
   'Add a host that uses a token: `rollcall host add web-1`',
-  'Import the token: `rollcall secret import NAME --file FILE --used-by web-1`',
+  'Import the token: `rollcall secret import NAME --file FILE --format keep --used-by web-1`',
   'Find its copies: `rollcall secret scan NAME`',
 ];
 

@@ -1,5 +1,5 @@
 /** What a secret is for, and what its values look like. */
-import { likelyUses, uses } from '@rollcall/core/internal/declaring';
+import { formatRisks, likelyUses, uses } from '@rollcall/core/internal/declaring';
 import { type Static, Type } from 'typebox';
 import { sentence } from '../schema/text-kinds.ts';
 
@@ -25,3 +25,6 @@ export type DeclareBody = Static<typeof declareBody>;
 
 /** The secret has no declared use, and its name or shape suggests a key. */
 export const likelyUse = Type.Optional(Type.Enum(likelyUses));
+
+/** The present value is hex or short, and generated versions have the default format. */
+export const formatRisk = Type.Optional(Type.Enum(formatRisks));

@@ -5,7 +5,7 @@ import { count } from '../heartbeat/heartbeat.ts';
 import { unhonoredSettings, wrapperNotes } from '../heartbeat/host-reports.ts';
 import { issuerRow } from '../heartbeat/issuer-messages.ts';
 import { digits, name, rotated, sentence, word } from '../schema/text-kinds.ts';
-import { likelyUse } from './declaration.ts';
+import { formatRisk, likelyUse } from './declaration.ts';
 import { acceptance, blocker, unverifiedRow } from './rotations.ts';
 
 const names = () => Type.Array(sentence(200));
@@ -18,6 +18,7 @@ export const planAnswer = Type.Object({
   /** `shared_token`, `signing_key`, `encryption_key`, `fixed`, `issued`, `issued_by_hand`, `master_key`, `authority` or `auth_method`. */
   kind: Type.Optional(word()),
   likelyUse,
+  formatRisk,
   /** The next value will not look like the present one. Without `canKeep`, the present format is guessable. */
   formatChange: Type.Optional(Type.Object({ to: sentence(200), canKeep: Type.Boolean() })),
   /** Each version needs an expiry date. */

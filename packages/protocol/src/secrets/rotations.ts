@@ -19,7 +19,7 @@ import {
   time,
   word,
 } from '../schema/text-kinds.ts';
-import { declaration, likelyUse } from './declaration.ts';
+import { declaration, formatRisk, likelyUse } from './declaration.ts';
 import { innerTokens, refusedCaller, unconfirmedRow } from './secrets.ts';
 
 export const phase = Type.Union([
@@ -266,6 +266,7 @@ export const rotationStatus = Type.Object({
   wouldCutOff: Type.Array(participant()),
   use: declaration.properties.use,
   likelyUse,
+  formatRisk,
   expires: declaration.properties.expires,
 });
 export type RotationStatus = Static<typeof rotationStatus>;

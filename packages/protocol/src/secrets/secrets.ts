@@ -21,7 +21,7 @@ import {
   time,
   word,
 } from '../schema/text-kinds.ts';
-import { declaration, likelyUse } from './declaration.ts';
+import { declaration, formatRisk, likelyUse } from './declaration.ts';
 
 const versionRow = Type.Object({
   version: count(1),
@@ -97,6 +97,7 @@ export const secretRow = Type.Object({
   weak: Type.Optional(Type.Boolean()),
   ...declaration.properties,
   likelyUse,
+  formatRisk,
   /** Hosts get no new version until the use is declared again. */
   isDeclarationDamaged: Type.Optional(Type.Boolean()),
   /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */

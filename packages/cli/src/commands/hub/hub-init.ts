@@ -116,7 +116,7 @@ export const init: Verb = defineVerb<InitOptions>({
       ...(storage.dir === DEFAULT_HUB_DIR
         ? []
         : [`export ROLLCALL_HUB=${shellWord(`unix:${created.operatorSocket}`)}`]),
-      'rollcall secret import NAME --file FILE',
+      'rollcall secret import NAME --file FILE --format keep',
       "rollcall host join-token --hosts 'web-[1-3]' --token-out join-token",
     ];
     const text = [...formatCreated(created, config, started, view), 'Next:', ...next.map((line) => `  ${line}`)];

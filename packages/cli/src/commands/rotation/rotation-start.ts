@@ -1,6 +1,6 @@
 /** `rollcall rotation start`, and what it shares with `rollcall disable`. */
 
-import { adviseDeclaring, adviseExpiry } from '@rollcall/core/internal/declaring';
+import { adviseDeclaring, adviseExpiry, adviseFormat } from '@rollcall/core/internal/declaring';
 import { parseExcluded, parseSecretName } from '@rollcall/core/keys';
 import { secretKind } from '@rollcall/core/rotation';
 import { judgePhase } from '@rollcall/core/wording';
@@ -26,6 +26,7 @@ export interface StartOptions {
   readonly auto?: string | true;
   readonly batch?: string;
   readonly overwrite?: boolean;
+  readonly valueFile?: string;
 }
 
 export const reasonOption: VerbOptions = {
@@ -46,7 +47,7 @@ export const autoOption: VerbOptions = {
 };
 
 export const start: Verb = defineVerb<
-  StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly valueFile?: string; readonly expires?: string }
+  StartOptions & ScheduleOptions & { readonly yes?: boolean; readonly expires?: string }
 >({
   usage: 'start <secret>',
   summary: 'Create and roll out a new version of a secret',
@@ -108,7 +109,7 @@ async function confirmVerifiers(context: Context, secret: string, options: { rea
 export async function startRotation(
   context: Context,
   secret: string,
-  { reason, exclude, deadline, auto, batch, overwrite }: StartOptions,
+  { reason, exclude, deadline, auto, batch, overwrite, valueFile }: StartOptions,
   send = (body: StartRotationBody): Promise<StartRotationAnswer> => context.hub().call(routes.startRotation, { body }),
 ): Promise<Result> {
   if (deadline !== undefined && reason !== 'leak')
@@ -124,7 +125,7 @@ export async function startRotation(
   };
   const status = await withRotationHints(secret, () => send(body));
   const { view } = context;
-  warnOfUndeclared(context, status);
+  warnOfUndeclared(context, status, valueFile === undefined);
   // On standard error, so that it also reaches the log of a script that parses or drops the output.
   for (const line of [...formatOpenAccess(status.openAccess, view), ...formatStop(status, view)])
     context.progress(line);
@@ -137,11 +138,15 @@ export async function startRotation(
 
 function warnOfUndeclared(
   context: Context,
-  { rotation: { secret, reason }, likelyUse, expires }: StartRotationAnswer,
+  { rotation: { secret, reason }, likelyUse, formatRisk, expires }: StartRotationAnswer,
+  isGenerated: boolean,
 ): void {
+  const back = `first run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
+  if (formatRisk !== undefined && isGenerated)
+    warn(context, adviseFormat(secret, formatRisk) + (reason === 'leak' ? '' : ` For this rotation, ${back}`));
   if (expires === 'unknown') warn(context, `the new version has no expiry date. ${adviseExpiry(secret)}`);
   if (likelyUse === undefined) return;
-  const stop = ` If it is a key, first run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
+  const stop = ` If it is a key, ${back}`;
   warn(context, adviseDeclaring(secret, likelyUse) + (reason === 'leak' ? '' : stop));
 }
 

@@ -25,7 +25,10 @@ export const list: Verb = defineVerb<VerboseOptions>({
       !versions.every(({ version }) => isUntouchedMaster(name, version)) || summaries.some((one) => one.name === name);
     const secrets = answer.secrets.filter((one) => verbose || isShown(one));
     if (secrets.length === 0)
-      return { json, text: ['No shared tokens yet. Import one: rollcall secret import NAME --file FILE'] };
+      return {
+        json,
+        text: ['No shared tokens yet. Import one: rollcall secret import NAME --file FILE --format keep'],
+      };
     if (summaries.length === 0) return { json, text: formatSecrets(secrets, view) };
     if (!io.stdout.isTerminal) return { json, text: formatExtendedVersions(secrets, summaries, view) };
     return { json, text: [...formatSecrets(secrets, view), '', ...formatSummaries(summaries, view)] };

@@ -12,7 +12,7 @@ import type { Context, Result } from '../../verb.ts';
 
 const MOST_VARIABLES = 1_000;
 const ONE_BY_ONE =
-  'Check the file, or import one variable: `rollcall secret import NAME --env-file FILE --variable VARIABLE`.';
+  'Check the file, or import one variable: `rollcall secret import NAME --env-file FILE --variable VARIABLE --format keep`.';
 
 export async function proposeFleetFile(context: Context, envFile: string, options: IssuedImport): Promise<Result> {
   const usedBy = options.usedBy?.map(parseParticipant) ?? ['all'];

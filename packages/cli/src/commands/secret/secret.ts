@@ -3,12 +3,12 @@
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import type { Answers } from '@rollcall/core/internal/credentials';
-import { type Declaration, pickDeclaration } from '@rollcall/core/internal/declaring';
+import { adviseFormat, type Declaration, pickDeclaration } from '@rollcall/core/internal/declaring';
 import { nameDependent } from '@rollcall/core/internal/dependents';
 import { parseParticipant, parsePurpose, parseSecretName } from '@rollcall/core/keys';
 import { countOf, printable } from '@rollcall/core/wording';
 import { type CreateSecretBody, type ParticipantsBody, routes, type SecretRow } from '@rollcall/protocol';
-import { confirmChange, type YesOptions } from '../../confirm-change.ts';
+import { confirmChange, warn, type YesOptions } from '../../confirm-change.ts';
 import { answerOptions } from '../../credential-questions.ts';
 import { type ImportSource, readImportedValue, storeOptions } from '../../imported-value.ts';
 import { askForUse, warnOfLikelyKey } from '../../likely-key.ts';
@@ -87,10 +87,10 @@ const importSecret = defineVerb<ImportOptions>({
     'rollcall secret import master --file - < /root/fleet-secret',
     'rollcall secret import master --file /root/fleet-secret --scheme hmac-sha256 \\',
     '    --info heartbeat=node-heartbeat --info command=node-command',
-    'rollcall secret import fleet-token --file /etc/fleet/token',
+    'rollcall secret import fleet-token --file /etc/fleet/token --format keep',
     'rollcall secret import fleet-token --env-file /etc/app/node.env \\',
-    '    --variable NODE_TOKEN',
-    'rollcall secret import fleet-token --store vault://secret/ci/fleet',
+    '    --variable NODE_TOKEN --format keep',
+    'rollcall secret import fleet --store vault://secret/ci/fleet --format keep',
   ],
   options: [
     { flags: '--file <file>', description: 'file that contains only the value, or - for standard input' },
@@ -239,6 +239,7 @@ async function sendSecret(context: Context, body: CreateSecretBody): Promise<Sec
     throw new RollcallError('declaration_ignored', { hint });
   }
   warnOfLikelyKey(context, body.name, secret);
+  if (secret.formatRisk !== undefined) warn(context, adviseFormat(body.name, secret.formatRisk));
   return secret;
 }
 

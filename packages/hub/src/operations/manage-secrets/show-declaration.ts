@@ -1,7 +1,7 @@
 /** Shows what is declared about a secret, and what probably should be. */
 
 import type { CredentialKind } from '@rollcall/core/internal/capabilities';
-import { canKeepFormat, findFormatChange, findLikelyUse } from '@rollcall/core/internal/declaring';
+import { canKeepFormat, findFormatChange, findFormatRisk, findLikelyUse } from '@rollcall/core/internal/declaring';
 import type { PlanAnswer, SecretRow } from '@rollcall/protocol';
 import { findMeta } from '../../database/meta.ts';
 import type { Db } from '../../database/schema.ts';
@@ -16,7 +16,20 @@ type Deps = Pick<Hub, 'secrets' | 'vault'>;
 export async function showDeclaration(hub: Deps, db: Db, secret: string): Promise<Partial<SecretRow>> {
   const declared = hub.secrets.declaration(secret);
   if (declared.isUnreadable) return { isDeclarationDamaged: true };
-  return { ...toDeclaration(declared, hub.secrets.versions(secret)), ...(await showLikelyUse(hub, db, secret)) };
+  return {
+    ...toDeclaration(declared, hub.secrets.versions(secret)),
+    ...(await showLikelyUse(hub, db, secret)),
+    ...showFormatRisk(hub, secret),
+  };
+}
+
+export function showFormatRisk({ secrets }: Deps, secret: string): Pick<SecretRow, 'formatRisk'> {
+  const declared = secrets.declaration(secret);
+  const current = secrets.versions(secret).find(({ state }) => state === 'current');
+  const isGenerated = secret !== MASTER && declared.use !== 'fixed' && !declared.expiries && !secrets.isIssued(secret);
+  const value = isGenerated && current !== undefined && !hasFields(current) ? textOf(current) : undefined;
+  const formatRisk = value === undefined ? undefined : findFormatRisk(declared, value);
+  return formatRisk === undefined ? {} : { formatRisk };
 }
 
 export async function showLikelyUse(

@@ -41,7 +41,7 @@ import { predictIssuerBlockers } from '../../secrets/shared-tokens/issuer-eviden
 import { readEvidence } from '../../secrets/shared-tokens/view-token.ts';
 import { MASTER } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
-import { showFormatChange, showLikelyUse } from '../manage-secrets/show-declaration.ts';
+import { showFormatChange, showFormatRisk, showLikelyUse } from '../manage-secrets/show-declaration.ts';
 import { predictDisabling } from './auth-method-kind.ts';
 import { predictAuthority } from './authority-kind.ts';
 import { checkStart } from './rotation.ts';
@@ -65,6 +65,7 @@ export async function planRotation(hub: Deps, secret: string, batch: number = GR
     ...plan,
     ...(await showLikelyUse(hub, hub.db, secret)),
     ...showFormatChange(hub, secret, plan.kind),
+    ...showFormatRisk(hub, secret),
     ...(hub.secrets.declaration(secret).expiries && { hasExpiry: true }),
     ...(plan.kind === 'issued' && disabled.length > 0 && { destroys: disabled.map((one) => one.version) }),
   };

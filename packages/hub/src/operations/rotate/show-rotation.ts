@@ -43,11 +43,12 @@ export async function showRotation(
   const view = await kind.view(hub, hub.db, rotation);
   const { refusedCallers, assumedSenders, ...progress } = kind.describeProgress(view, hub);
   const toRow = (one: Blocker): BlockerRow => toJudgedRow(withStores(hub, rotation.secret, one));
-  const { use, likelyUse, expires } = await showDeclaration(hub, hub.db, rotation.secret);
+  const { use, likelyUse, formatRisk, expires } = await showDeclaration(hub, hub.db, rotation.secret);
   const status: RotationStatus = {
     rotation: toRotationRow(view.rotation),
     ...(use && { use }),
     ...(likelyUse && { likelyUse }),
+    ...(formatRisk && { formatRisk }),
     ...(expires && { expires }),
     blockers: await listRows(hub, view.blockers, perKind, toRow),
     unverified: await listRows(hub, view.unverified ?? [], perKind, toUnverifiedRow),
