@@ -186,12 +186,13 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
 
     expect(await control.run(step('rotation plan'))).toContain('api');
     await control.run(step('rotation start'));
-    await control.run(`${step('rotation watch')} --until switch`);
-    const status = step('rotation status');
-    await untilRotation('sleep');
-    await eventually(control, `${status} | grep 'process sleep'`);
+    await untilRotation('reader_unconnected');
+    expect(await control.run(step('rotation status'))).toMatch(/: accept.*forgotten\.service/s);
+    await web3.run('systemctl stop forgotten');
     await expect(control.run('rollcall secret scan fleet-token')).rejects.toThrow('/home/alice/quarterly-audit');
-    await web3.run('systemctl stop forgotten; rm /home/alice/quarterly-audit');
+    await control.run(`${step('rotation watch')} --until switch`);
+    await untilRotation('quarterly-audit');
+    await web3.run('rm /home/alice/quarterly-audit');
     await control.run(step('secret scan'));
     // The caller of the earlier check call stays unverified until it has sent the new token.
     expect(await control.run(request(CURRENT_TOKEN, CHECK_CALL))).toBe('200');

@@ -240,6 +240,7 @@ export type HeartbeatReports = Pick<
   | 'probes'
   | 'tokenFiles'
   | 'services'
+  | 'seesUnits'
   | 'served'
   | 'logins'
   | 'upgrade'

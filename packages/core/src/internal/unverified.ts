@@ -1,6 +1,8 @@
 /** Forecasts about unverified items. */
 export type { PoolRule } from '../rotation/evidence/orphan-items.ts';
+export { awaitsReaders } from '../rotation/evidence/reader-items.ts';
 export { isVanishingAccepted, predictStop } from '../rotation/evidence/unverified.ts';
+export type { UnconnectedReader } from '../rotation/model/participant.ts';
 export {
   BUNDLE_REFRESH_MS,
   findRecentJwtKey,

@@ -18,8 +18,12 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'Add `probe_url` or `probe_command` to its entry in `token_files`, and run `rollcall agent reload` on its host. Or check it yourself before each phase ends. For an adopted Kubernetes Secret, set `rollcall/probe`, or `rollcall/send` if the unprobed pods only send the token.',
   ],
   no_program: [
-    'No program gets this key from Rollcall, so none would learn its new version.',
-    'Connect each program that uses the key: `rollcall service connect UNIT`. Without a unit, use `rollcall run --secret SECRET --restart -- PROGRAM`.',
+    'No program gets this secret from Rollcall, so none would learn its new version.',
+    'Find its programs with `rollcall secret scan SECRET`, and connect each: `rollcall service connect UNIT`. Without a unit, use `rollcall run --secret SECRET --restart -- PROGRAM`.',
+  ],
+  reader_unconnected: [
+    'At the last search, these running programs were not connected, and would probably keep the old version: {place}.',
+    'Run `rollcall secret scan SECRET`, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.',
   ],
   list_missing: [
     'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',

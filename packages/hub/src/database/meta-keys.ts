@@ -44,6 +44,8 @@ export const kindsOfSecret = [
   'schedule',
   /** The last rotation that its schedule started. */
   'scheduled_run',
+  /** See `legacy/old-setups.ts`. */
+  'strict_readers',
   /** The environment variable that it was imported from. */
   'variable',
   /** Its verifiers without an agent. */

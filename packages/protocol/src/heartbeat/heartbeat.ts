@@ -132,6 +132,8 @@ export const heartbeatBody = Type.Object({
   /** Asks for the environment variables that these secrets were imported from. */
   wantsVariables: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
   services: Type.Optional(Type.Array(serviceReport, { maxItems: limits.tokenFilesPerHost })),
+  /** The host has systemd, and its searches name the running units that read a copy. */
+  seesUnits: Type.Optional(Type.Boolean()),
   stores: Type.Optional(storeQuestions),
   issuers: Type.Optional(issuerReports),
   /** The new database logins that the host tests. `result` is `pending`, `accepted`, `refused` or `untestable`. */

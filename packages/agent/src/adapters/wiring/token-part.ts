@@ -1,4 +1,5 @@
 /** Everything that an agent does with the secrets of its host: token files, stores, services, scans, logins and issuers. */
+
 import type { TokenFileConfig } from '@rollcall/protocol';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import { systemRandom } from '@rollcall/protocol/adapters/random';
@@ -24,6 +25,7 @@ import { createSystemRuns, readAllClaims } from '../run/system-runs.ts';
 import { InnerTokens } from '../scan/inner-tokens.ts';
 import { searchInProcess } from '../scan/search-process.ts';
 import { searchedPlaces } from '../scan/searched-places.ts';
+import { thisSystem } from '../scan/system.ts';
 import { createPodReports } from '../services/pod-reports.ts';
 import { createSystemServices, type SystemServices } from '../services/system-services.ts';
 import type { StatusAgent } from '../status/status-socket.ts';
@@ -145,6 +147,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
   const inner = new InnerTokens({ clock, log, directory, configured }, () => state().durable.assignments);
   const places = () => searchedPlaces(directory, { ...dependents.live(), tokenFiles: configured() });
   const scans = createScans({ clock, log, search: inner.inSearch(searchInProcess), places }, ending);
+  const hasSystemd = thisSystem.hasSystemd();
   const assignments = () =>
     (state().issued ?? state().durable.issued ?? [])
       .filter((secret) => configured().some((file) => file.secret === secret))
@@ -164,6 +167,7 @@ export async function startTokenPart(context: Context, dependents: Dependents): 
       adoptions?.reports ?? plainReport(),
       issuers.reports,
       scans.reports,
+      plainReport(() => (hasSystemd && dependents.live().scanProcesses !== 'none' ? { seesUnits: true } : {})),
       logins.reports,
       createPodReports(clock, () => ({ ...options, tokenFiles: configured() }), state, ending),
     ),

@@ -77,6 +77,7 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['log_lost', 'service'],
   ['log_truncated', 'service'],
   ['pods_lost', 'service'],
+  ['reader_unconnected', 'host'],
   ['coverage_unknown', 'host'],
   ['path_unreadable', 'host'],
   ['path_missing', 'host'],

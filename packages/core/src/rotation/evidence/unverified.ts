@@ -25,6 +25,7 @@ import {
   type OrphanItem,
   type PoolRule,
 } from './orphan-items.ts';
+import { findReaderItems, predictReaderItems, type ReaderEvidence } from './reader-items.ts';
 import { type Acceptance, type AcceptedItem, findRiskIn, type RiskEvidence } from './risks.ts';
 import { hostOfParticipant, type Turnover } from './turnover.ts';
 
@@ -40,7 +41,7 @@ export interface Unverified extends Omit<Blocker, 'code'> {
 
 export type { Acceptance, AcceptedItem };
 
-export interface TokenEvidence extends OrphanEvidence, RiskEvidence {
+export interface TokenEvidence extends OrphanEvidence, ReaderEvidence, RiskEvidence {
   readonly participants: readonly Participant[];
   readonly callersBehind: readonly Caller[];
   /** The list of callers was full or damaged. */
@@ -99,7 +100,10 @@ export function findUnverified(rotation: Rotation, evidence: TokenEvidence): rea
   );
   const judged = { ...evidence, acceptances };
   return markAccepted(
-    [...byPool([...drops, ...items], judged), ...findOrphanItems(evidence, rotation)],
+    [
+      ...byPool([...drops, ...findReaderItems(rotation, evidence), ...items], judged),
+      ...findOrphanItems(evidence, rotation),
+    ],
     judged,
     rotation.phaseStartedAtMs,
   );
@@ -110,7 +114,7 @@ export function predictUnverified(secret: string, evidence: TokenEvidence, nowMs
   const found = findItems('unused', { secret, excluded: [] }, evidence).filter(
     ({ code }) => code !== 'sessions_unseen',
   );
-  const items = byPool(found, evidence);
+  const items = byPool([...predictReaderItems(secret, evidence), ...found], evidence);
   return markAccepted([...items, ...findOrphanItems(evidence)], evidence, nowMs);
 }
 
@@ -163,7 +167,7 @@ export function predictStop(rotation: Rotation, evidence: TokenEvidence): Stop |
 
 /** Leaves out what differs between rotations: process ids, addresses of connections, and the service that a caller reached last. */
 export function toAcceptedItem({ who, code, place = '', address, userAgent }: Item): AcceptedItem {
-  if (code === 'store_orphaned') return { who, detail: place };
+  if (code === 'store_orphaned' || code === 'reader_unconnected') return { who, detail: place };
   const path = place.startsWith('/') ? place.replace(/ in process \d+ .*$/, '') : '';
   return address === undefined ? { who, detail: path } : { who: address, detail: userAgent ?? '' };
 }

@@ -60,6 +60,8 @@ export interface Participant extends RegisteredHost {
   readonly tokenFiles: readonly TokenFileState[] | null;
   /** Present while the host's test of a new database login has not passed. `untested`: the old login fails too. */
   readonly loginTest?: { readonly refusal?: string; readonly untested?: string } | undefined;
+  /** Its agent can tell which of the running units read a file. */
+  readonly seesUnits?: boolean | undefined;
   /** The latest search of the host for copies of the token; `null`: none, or the hub does not know of it. */
   readonly scan: HostScan | null;
 }
@@ -163,8 +165,21 @@ export interface HostScan extends ScanCoverage {
     readonly reason: string;
     readonly by?: string;
   })[];
+  /** The running programs that keep an accepted version, because nothing gives them another. */
+  readonly unconnected?: readonly UnconnectedReader[];
   /** Copies that only an earlier search has found. */
   readonly gone?: readonly (TokenCopy & { readonly askedAtMs: number })[] | undefined;
+}
+
+export interface UnconnectedReader {
+  readonly name: string;
+  readonly version: number;
+  /** Absent if the process has the token in its environment or arguments. */
+  readonly file?: string | undefined;
+  /** The program does not name the file, or the file has only a hash. */
+  readonly isGuess: boolean;
+  /** Its copy is in `copies`. */
+  readonly isListed: boolean;
 }
 
 export interface TokenCopy {

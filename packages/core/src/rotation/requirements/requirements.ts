@@ -16,6 +16,7 @@ import {
   everyHostAdmitted,
   everyHostHasBoth,
   everyHostSearched,
+  everyReaderKnown,
   everyTokenFileCurrent,
   everyTokenFileReloaded,
   everyVerifierAcceptsBoth,
@@ -39,7 +40,7 @@ const ofMaster: Table<RegisteredHost> = {
 /** Verifiers are the replicas of the hub and the listeners of hosts. Callers are hosts and declared callers. */
 const ofToken: Table<Participant> = {
   planned: [everyCallerReturned, everyTokenFileReloaded],
-  accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded, everyHostAdmitted],
+  accept: [everyVerifierAcceptsBoth, everyTokenFileReloaded, everyHostAdmitted, everyReaderKnown],
   switch: [everyCallerSwitched],
   observe: [
     everyCallerSwitched,

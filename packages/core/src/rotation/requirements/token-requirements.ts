@@ -4,6 +4,7 @@ import { isStartFailure } from '../../run/judge-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
 import { findCopy, findScanGap, scanDueMs, withoutLists } from '../evidence/host-scan.ts';
+import { awaitsReaders } from '../evidence/reader-items.ts';
 import type { Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
@@ -283,6 +284,17 @@ export function everyHostSearched(
       const found = keepsOld ? { ...scan, copies: scan.copies.filter(({ pid }) => pid === undefined) } : scan;
       return findCopy(rotation, isKey ? withoutLists(rotation, found) : found) ?? findScanGap(scan);
     },
+    ifNoneApplies: null,
+  };
+}
+
+/** Every host with systemd was searched in this phase, so its unconnected daemons are known before a caller switches. */
+export function everyReaderKnown(rotation: Rotation): Requirement<Participant> {
+  return {
+    appliesTo: ({ kind, seesUnits, isReleased }) =>
+      kind === 'host' && seesUnits === true && !isReleased && awaitsReaders(rotation),
+    findMissing: (host) =>
+      (host.scan?.askedAtMs ?? -1) < rotation.phaseStartedAtMs ? reasonOf(host, { code: 'scan_pending' }) : null,
     ifNoneApplies: null,
   };
 }

@@ -6,7 +6,7 @@ import type { Caches } from '../../hub.ts';
 import { readHubDefaults } from '../../legacy/old-hub.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { listIssuers } from '../../secrets/issuers/issuer-record.ts';
-import { decideStrictness, knownFacts } from '../../secrets/shared-tokens/strictness.ts';
+import { decideStrictness, hasOldSetup, knownFacts } from '../../secrets/shared-tokens/strictness.ts';
 
 const OPT_IN = 'To make them stop rotations, set `unverified: stop` on the hub.';
 
@@ -23,6 +23,8 @@ export async function showLenience(hub: Caches): Promise<Pick<HubStatusAnswer, '
   const issued = [...(await listIssuers(db, vault))].flatMap(([name, issuer]) =>
     issuer !== 'unreadable' && decideStrictness({ ...knownFacts(hub, name), issuer }).hasOldIssuer ? name : [],
   );
+  const unasked: string[] = [];
+  for (const name of hub.secrets.tokens()) if (await hasOldSetup(hub, db, name)) unasked.push(name);
   const pools = readablePools(registry.pools).flatMap(({ name, expireAfterMs, vanishedHosts }) =>
     expireAfterMs !== null && vanishedHosts === undefined ? name : [],
   );
@@ -31,6 +33,9 @@ export async function showLenience(hub: Caches): Promise<Pick<HubStatusAnswer, '
     secrets.length > 0 &&
       `Unverified items only warn for the secrets from before 0.3.0: ${listNames(secrets)}. ${OPT_IN}`,
     issued.length > 0 && `The newer checks of logins only warn for ${listNames(issued)}. ${OPT_IN}`,
+    warnsBecause === undefined &&
+      unasked.length > 0 &&
+      `Suspected readers and missing programs only warn for the secrets from before 0.6.0: ${listNames(unasked)}. ${OPT_IN}`,
     storesOnlyWarn && `Stores without an agent only warn. ${OPT_IN}`,
     pools.length > 0 &&
       `Services on vanished hosts only warn in the pools ${listNames(pools)}. To stop rotations: \`rollcall pool set NAME --vanished-hosts stop\`.`,

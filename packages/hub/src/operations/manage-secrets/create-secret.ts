@@ -17,6 +17,7 @@ import { writeMeta } from '../../database/meta.ts';
 import type { Tx } from '../../database/schema.ts';
 import type { Basics, Using } from '../../hub.ts';
 import { wouldMisread } from '../../legacy/old-readers.ts';
+import { newSetupRecord } from '../../legacy/old-setups.ts';
 import { assertTokenLimit } from '../../secrets/assignments/host-capacity.ts';
 import { issueAssignments, withdrawToken } from '../../secrets/assignments/issue-assignments.ts';
 import {
@@ -87,6 +88,7 @@ export async function storeSecret(
   await releaseName(hub, tx, name, actor);
   await writeSecret(tx, hub.vault, { name, weak, createdAtMs: now });
   await writeVersion(tx, hub.vault, version);
+  if (name !== MASTER) await newSetupRecord.write(tx, hub.vault, name, true);
   if (body.variable !== undefined) await writeMeta(tx, hub.vault, `variable ${name}`, body.variable);
   const declared = await declareNewSecret(hub, tx, version, body);
   const participants = await addParticipants(hub, tx, name, body.usedBy ?? []);

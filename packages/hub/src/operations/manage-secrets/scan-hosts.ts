@@ -23,9 +23,11 @@ import {
   gapsOf,
   listDismissed,
   markDismissed,
+  suspicionOf,
 } from '../../secrets/scans/dismissed-copies.ts';
 import { reloadScanRequests } from '../../secrets/scans/request-scans.ts';
 import { observeParticipants } from '../../secrets/shared-tokens/observe-participants.ts';
+import { hasOldSetup } from '../../secrets/shared-tokens/strictness.ts';
 import { showInnerTokens } from '../../secrets/versions/inner-tokens.ts';
 import { listVersions, readSecret } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
@@ -51,6 +53,7 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
     const { kind, isReleased, status } = participant;
     if (kind === 'host' && !isReleased && status === 'active') hosts.push(participant);
   });
+  const isLenient = await hasOldSetup(hub, hub.db, secret);
   const { use = 'sent', expiries } = hub.secrets.declaration(secret);
   return {
     secret,
@@ -58,7 +61,7 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
     stayingVersion: rotation !== null && isRunning(rotation) ? stayingVersion(rotation) : null,
     hosts: hosts.flatMap(({ id, fresh }) => {
       const entry = hub.registry.get(id);
-      return entry === undefined ? [] : [describeHost(hub, entry, fresh, secret, dismissed)];
+      return entry === undefined ? [] : [describeHost(hub, entry, { isOnline: fresh, isLenient }, secret, dismissed)];
     }),
     ...(await showInnerTokens(hub, secret)),
     ...(await showUnassigned(hub, secret)),
@@ -80,7 +83,7 @@ export async function showUnassigned(hub: Caches, secret: string): Promise<{ una
 function describeHost(
   { scans, secrets }: Using<'evidence'>,
   entry: HostEntry,
-  isOnline: boolean,
+  { isOnline, isLenient }: Readonly<Record<'isOnline' | 'isLenient', boolean>>,
   secret: string,
   dismissed: readonly DismissedCopy[],
 ): ScanAnswer['hosts'][number] {
@@ -97,12 +100,14 @@ function describeHost(
       }));
   // The system that checks an issued credential must have its hash. Agents cannot tell that of a single word.
   const hashes = secrets.isIssued(secret) ? [] : show(report?.hashes ?? []);
+  const suspects = show(report?.suspects ?? []);
   return {
     host: entry.id,
     isOnline,
     isPending: scans.due(entry) !== undefined,
     searchedAt: toTimeOrNull(searchedMs),
-    copies: show([...copies, ...(report?.suspects ?? [])]),
+    copies: [...show(copies), ...(isLenient ? [] : suspects)],
+    ...(isLenient && suspects.length > 0 && { suspects }),
     ...(hashes.length > 0 && { hashes }),
     more: report?.moreOf?.every((cut) => cut.secret !== secret) ? 0 : more,
     unread,
@@ -123,16 +128,15 @@ export async function dismissCopy(
 ): Promise<ScanAnswer> {
   const entry = hub.registry.get(host);
   if (entry === undefined) throw new RollcallError('host_unknown', { host });
-  const { copies: found = [], hashes = [], skipped = [] } = hub.scans.of(entry) ?? {};
-  const copies = [...found, ...hashes].filter(
+  const { copies: found = [], hashes = [], suspects = [], skipped = [] } = hub.scans.of(entry) ?? {};
+  const copies = [...found, ...hashes, ...suspects].filter(
     (copy) => copy.secret === secret && (copy.pid === undefined ? copy.place : String(copy.pid)) === place,
   );
-  const dismissed: DismissedCopy[] = copies.map(({ secret: _secret, ports: _ports, readers: _readers, ...copy }) => ({
-    ...copy,
-    host,
-    reason,
-    by: actor.id,
-  }));
+  const dismissed: DismissedCopy[] = copies.map((one) => {
+    const { secret: _secret, ports: _ports, readers: _readers, ...copy } = one;
+    const suspectedOf = suspicionOf(one);
+    return { ...copy, ...(suspectedOf && { suspectedOf }), host, reason, by: actor.id };
+  });
   if (skipped.some((one) => one.place === place)) dismissed.push({ host, place, reason, by: actor.id });
   if (dismissed.length === 0) throw new RollcallError('copy_unknown', { host, secret });
   await transact(hub.db, async (tx) => {

@@ -37,6 +37,8 @@ export interface HostReport {
   /** For each shared token that the host verifies: the versions that its listener or its programs may accept. */
   readonly mayAccept?: readonly { readonly secret: string; readonly versions: readonly number[] }[];
   readonly pods?: PodDirectory;
+  /** Its searches name the running units that read a copy. */
+  readonly seesUnits?: true;
   /** The tests of new database logins that have not passed. */
   readonly logins?: readonly {
     readonly secret: string;

@@ -38,12 +38,18 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   const ahead = keepReturned(findAhead(sender, body), last);
   // Fast path: most hosts have nothing to report.
   const hadNothing = (hub.reports.last(id)?.report ?? emptyReport) === emptyReport;
-  if (hadNothing && isEmpty(body) && ahead === undefined && !hub.reports.isDamaged(id)) return;
+  if (hadNothing && isEmpty(body) && !body.seesUnits && ahead === undefined && !hub.reports.isDamaged(id)) return;
   const services = followServices(hub, entry, last.services, heartbeat);
   // The witness, or a replica that has crashed, did not store the time of every heartbeat.
   const previousAt =
     entry.witness === null && entry.seenMonotonic !== null ? nullIfNever(entry.lastSeenAt) : heartbeat.time.nowMs;
-  const before = { ...withoutListener(last, previousAt), services, ...(ahead && { ahead }), ...keptPods(last, body) };
+  const before = {
+    ...withoutListener(last, previousAt),
+    services,
+    ...(ahead && { ahead }),
+    ...keptPods(last, body),
+    ...(body.seesUnits && { seesUnits: true as const }),
+  };
   if (isEmpty(body)) {
     await hub.reports.write(id, incarnation, before);
     return;

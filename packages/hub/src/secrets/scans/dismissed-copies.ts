@@ -12,9 +12,12 @@ interface FoundCopy {
   readonly pid?: number;
   /** Absent for a path that the agent could not read. */
   readonly version?: number;
+  readonly readers?: readonly { readonly file?: string; readonly clue?: string }[];
 }
 
-export interface DismissedCopy extends FoundCopy {
+export interface DismissedCopy extends Omit<FoundCopy, 'readers'> {
+  /** The managed file that this program was wrongly suspected to read. */
+  readonly suspectedOf?: string;
   readonly host: string;
   readonly reason: string;
   /** The operator. Absent before 0.4.0. */
@@ -39,14 +42,25 @@ export async function addDismissed(
   await dismissedCopies.write(tx, vault, secret, [...kept, ...copies]);
 }
 
-/** A restarted process has a new pid, so it counts as a new copy. */
+/** The managed file to which only a clue ties this program. */
+export function suspicionOf({ readers: [reader] = [] }: FoundCopy): string | undefined {
+  return reader?.clue === undefined ? undefined : reader.file;
+}
+
+/** A restarted process has a new pid, so it counts as a new copy. A wrong suspicion stays wrong. */
 export function findDismissed(
   dismissed: readonly DismissedCopy[],
   host: string,
-  { version, place, pid }: FoundCopy,
+  copy: FoundCopy | DismissedCopy,
 ): DismissedCopy | undefined {
+  const { version, place, pid } = copy;
+  const file = 'suspectedOf' in copy ? copy.suspectedOf : suspicionOf(copy);
   return dismissed.find(
-    (one) => one.host === host && one.version === version && one.place === place && one.pid === pid,
+    (one) =>
+      one.host === host &&
+      one.place === place &&
+      one.suspectedOf === file &&
+      (file !== undefined || (one.version === version && one.pid === pid)),
   );
 }
 

@@ -1,5 +1,6 @@
 /** Asks hosts for the scans that are due, and records their results. */
 
+import { awaitsReaders } from '@rollcall/core/internal/unverified';
 import { isKey } from '@rollcall/core/internal/uses';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
@@ -13,6 +14,7 @@ import type { HostEntry } from '../../fleet/registry/host-entry.ts';
 import type { Using } from '../../hub.ts';
 import { assignmentOf } from '../assignments/assignment-entries.ts';
 import { policyOf } from '../policy/policy.ts';
+import { listUnconnected } from './unconnected-readers.ts';
 
 /** Whether the phase ends only after every host that has the token was searched. */
 function needsSearch({ secrets }: Using<'evidence'>, { secret, phase }: Rotation): boolean {
@@ -62,26 +64,59 @@ function findRecheck(
   assignments: HostEntry['assignments'],
 ): number | undefined {
   const last = hub.scans.of(host);
-  if (last === undefined) return undefined;
-  const files = last.copies.length === 0 ? [] : hub.reports.of(host.id, host.incarnation).tokenFiles;
+  const forReaders = findReaderScan(hub, host, assignments, last);
+  if (last === undefined || forReaders !== undefined) return forReaders;
+  const files = (last.copies[0] ?? last.hashes?.[0]) ? hub.reports.of(host.id, host.incarnation).tokenFiles : [];
   const managedFiles = files.filter(({ inPlace }) => inPlace).length;
   if (managedFiles > (last.managedFiles ?? 0)) return last.id + 1;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || !needsSearch(hub, rotation)) continue;
     if (!policyOf(hub, secret).unattended && managedFiles === 0) continue;
-    const hasCopy = last.copies.some((copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret));
+    const hasCopy = [...last.copies, ...(last.suspects ?? [])].some(
+      (copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret),
+    );
     const hasFailed = !last.isComplete || last.skipped.some(({ reason }) => reason === 'unreadable');
     const lackedToken = last.covered?.secrets?.includes(secret) === false;
     if (!hasCopy && !hasFailed && !lackedToken) continue;
     const receivedAtMs = Math.floor(wanted?.ackedAt ?? 0);
     if (lackedToken && receivedAtMs > last.id) return receivedAtMs;
-    const pauseMs = pauseAfter(last, rotation, hub.settings.heartbeatMs, { hasCopy, lackedToken });
-    // The id stays the same while the host searches.
-    const pauses = Math.floor((hub.clock.now() - last.id) / pauseMs);
-    if (pauses > 0) return last.id + Math.floor(pauses * pauseMs);
+    const id = idAfterPause(hub, last, rotation, { hasCopy, lackedToken });
+    if (id !== undefined) return id;
   }
   return undefined;
+}
+
+/** In accept, a host with systemd searches once, and again while a daemon is not connected or the token was missing. */
+function findReaderScan(
+  hub: Using<'evidence'>,
+  host: HostEntry,
+  assignments: HostEntry['assignments'],
+  last: ScanReport | undefined,
+): number | undefined {
+  for (const { secret } of assignments) {
+    const rotation = hub.secrets.rotation(secret);
+    if (rotation === undefined || !awaitsReaders(rotation) || needsSearch(hub, rotation)) continue;
+    if (!hub.reports.of(host.id, host.incarnation).seesUnits) return undefined;
+    if (last === undefined || last.id < rotation.phaseStartedAtMs) return rotation.phaseStartedAtMs;
+    const hasCopy = listUnconnected(last, secret).some(({ copy }) => copy.version === rotation.from);
+    const lackedToken = last.covered?.secrets?.includes(secret) === false;
+    const id = hasCopy || lackedToken ? idAfterPause(hub, last, rotation, { hasCopy, lackedToken }) : undefined;
+    if (id !== undefined) return id;
+  }
+  return undefined;
+}
+
+/** The id stays the same while the host searches. */
+function idAfterPause(
+  hub: Using<'evidence'>,
+  last: ScanReport,
+  rotation: Rotation,
+  cause: Readonly<Record<'hasCopy' | 'lackedToken', boolean>>,
+): number | undefined {
+  const pauseMs = pauseAfter(last, rotation, hub.settings.heartbeatMs, cause);
+  const pauses = Math.floor((hub.clock.now() - last.id) / pauseMs);
+  return pauses > 0 ? last.id + Math.floor(pauses * pauseMs) : undefined;
 }
 
 function pauseAfter(

@@ -2,6 +2,7 @@
  * Collects the state of a shared token's participants: registered hosts, their services, declared callers and the hub
  * itself. Nothing is filtered by status or age here (the whole registry guarantee).
  */
+
 import type { Instance } from '@rollcall/core/internal/restarts';
 import { verifierId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -29,6 +30,7 @@ import { observeRegistry, refusalOf } from '../master-key/observe-registry.ts';
 import { probedPhaseOf, probedRevisionOf, probeOf, probeOfReplica } from '../probes/probe-verifiers.ts';
 import { listVerifiers } from '../probes/verifiers.ts';
 import { type DismissedCopy, listDismissed, withoutDismissed } from '../scans/dismissed-copies.ts';
+import { showUnconnected } from '../scans/unconnected-readers.ts';
 import { withLiveEvidence } from './live-evidence.ts';
 import { changesOfStore } from './store-changes.ts';
 
@@ -150,7 +152,14 @@ function toParticipant(
           )
       : null,
     loginTest: report.logins?.find((test) => test.secret === secret && test.version === running?.to),
-    scan: scan === undefined ? null : withoutDismissed(scan, host.id, secret, dismissed),
+    ...(report.seesUnits && { seesUnits: true }),
+    scan:
+      scan === undefined
+        ? null
+        : {
+            ...withoutDismissed(scan, host.id, secret, dismissed),
+            ...showUnconnected(hub, scan, host.id, secret, dismissed),
+          },
   });
 }
 

@@ -2,11 +2,13 @@
  * Whether unverified items stop a rotation, or only warn. A new hub stops for all of them, except those of the authority.
  * What is older than a check only warns, because its scripts expect no question, until an operator opts in.
  */
+
 import { isKey } from '@rollcall/core/internal/uses';
 import type { TokenEvidence } from '@rollcall/core/rotation';
 import type { Db } from '../../database/schema.ts';
 import type { Caches } from '../../hub.ts';
 import { readHubDefaults } from '../../legacy/old-hub.ts';
+import { isOldSetup } from '../../legacy/old-setups.ts';
 import { listUpgradedSecrets } from '../../legacy/upgraded-secrets.ts';
 import { policyOf } from '../policy/policy.ts';
 
@@ -74,4 +76,9 @@ export async function readStrictness(
   const isOldHub = hasOrphans && facts.setting !== 'stop' && !(await readHubDefaults(db, hub.vault)).stopsForOrphans;
   const isOldSecret = facts.setting === undefined && (await listUpgradedSecrets(db, hub.vault, secret)).length > 0;
   return decideStrictness({ ...facts, isOldHub, isOldSecret, issuer });
+}
+
+/** Whether a suspected reader, or a rotation without any program, only warns. That also holds for unattended secrets and keys. */
+export async function hasOldSetup(hub: Caches, db: Db, secret: string): Promise<boolean> {
+  return hub.settings.unverified !== 'stop' && (await isOldSetup(db, hub.vault, secret));
 }

@@ -29,7 +29,7 @@ import { callersAtIssuer, issuerBlockers, observeIssuer } from './issuer-evidenc
 import { callersOfVersion, type JudgedCallers, judgeCallers } from './judge-callers.ts';
 import { withNamedLogins, withNamedSources } from './name-workloads.ts';
 import { observeParticipants } from './observe-participants.ts';
-import { readStrictness } from './strictness.ts';
+import { hasOldSetup, readStrictness } from './strictness.ts';
 
 export interface TokenView {
   readonly rotation: Rotation;
@@ -97,6 +97,7 @@ export async function readEvidence(
     acceptances,
     dependents,
     ...(await readStrictness(hub, db, secret, { issuer, hasOrphans })),
+    hasOldSetup: participants.some(({ seesUnits }) => seesUnits) && (await hasOldSetup(hub, db, secret)),
     ruleOf: (pool) => ruleOfPool(hub, pool),
     ...describeTurnover(hub, secret),
   };

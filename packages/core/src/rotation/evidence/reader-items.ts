@@ -1,0 +1,91 @@
+/** Items about programs that would keep the old version, because nothing gives them the new one. */
+import { type HostScan, isExcluded, type Participant, retiringVersion } from '../model/participant.ts';
+import type { Rotation } from '../model/phases.ts';
+import { isEvicted } from '../model/registry.ts';
+
+export interface ReaderEvidence {
+  readonly participants: readonly Participant[];
+  readonly isKey?: boolean;
+  /** The secret is from before 0.6, and its operator has not opted in. */
+  readonly hasOldSetup?: boolean;
+}
+
+interface ReaderItem {
+  readonly who: string;
+  readonly code: string;
+  readonly place?: string;
+  readonly warning?: string | undefined;
+}
+
+type Reader = NonNullable<HostScan['unconnected']>[number];
+
+const OLD_SETUP =
+  'The secret is older than Rollcall 0.6.0. To make this item stop rotations, set `unverified: stop` on the hub.';
+const NAMED_READERS = 5;
+const URGENT = 'A rotation with a deadline does not wait for this.';
+
+/** Whether accept ends only after the hosts with systemd were searched. A deadline must leave hosts time to switch. */
+export function awaitsReaders({ phase, reason, terms }: Rotation): boolean {
+  return phase === 'accept' && reason !== 'leak' && terms.deadlineMs === null;
+}
+
+/** After accept, and for a key, a listed copy is a blocker, so only the other readers are items. */
+export function findReaderItems(rotation: Rotation, evidence: ReaderEvidence): ReaderItem[] {
+  const { phase, secret, excluded, phaseStartedAtMs } = rotation;
+  if (!['accept', 'observe', 'reverting'].includes(phase)) return [];
+  const left = new Set(excluded);
+  const hosts = evidence.participants.filter(
+    ({ id, scan }) => !isExcluded(id, left) && scan !== null && scan.askedAtMs >= phaseStartedAtMs,
+  );
+  const counts = ({ version, isListed }: Reader): boolean =>
+    version === retiringVersion(rotation) && (!isListed || (phase === 'accept' && evidence.isKey !== true));
+  const items = [...findNothingConnected(secret, evidence), ...hosts.flatMap((one) => ofHost(one, counts, evidence))];
+  return phase === 'accept' && !awaitsReaders(rotation) ? items.map((item) => ({ ...item, warning: URGENT })) : items;
+}
+
+/** From the last search. A unit whose name is now that of a service was probably connected since. */
+export function predictReaderItems(secret: string, evidence: ReaderEvidence): ReaderItem[] {
+  const ofHosts = evidence.participants.flatMap((host) => {
+    const services = (host.tokenFiles ?? []).flatMap(({ programs = [] }) => programs.map(({ service }) => service));
+    const isOpen = ({ name }: Reader): boolean => !services.includes(name.replace(/\.service$/, ''));
+    return ofHost(host, isOpen, evidence);
+  });
+  return [...findNothingConnected(secret, evidence), ...ofHosts];
+}
+
+function ofHost(host: Participant, counts: (reader: Reader) => boolean, { hasOldSetup }: ReaderEvidence): ReaderItem[] {
+  if (host.kind !== 'host' || host.isReleased || isEvicted(host)) return [];
+  const readers = host.scan?.unconnected?.filter(counts) ?? [];
+  const stopping = new Set(readers.flatMap(({ name, isGuess }) => (isGuess && hasOldSetup ? [] : name)));
+  return [...Map.groupBy(readers, ({ name }) => stopping.has(name))].map(([stops, same]) => ({
+    who: host.id,
+    code: 'reader_unconnected',
+    place: describeReaders(same),
+    warning: stops ? undefined : OLD_SETUP,
+  }));
+}
+
+/** It has no process ids, so an acceptance also fits the next rotation. */
+function describeReaders(readers: readonly Reader[]): string {
+  const names = [...new Set(readers.map(({ name }) => name))].sort();
+  const [file] = readers.flatMap((reader) => reader.file ?? []).sort();
+  if (names.length === 1 && file !== undefined) return `${names[0]}, from ${file}`;
+  const more = names.length - NAMED_READERS;
+  return `${names.slice(0, NAMED_READERS).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+/**
+ * A key has its own rule. Without systemd, a host may have the agent as a library, which needs no token file.
+ * A listener checks a token, but no login.
+ */
+function findNothingConnected(secret: string, { participants, isKey, hasOldSetup }: ReaderEvidence): ReaderItem[] {
+  const present = participants.filter((one) => !isEvicted(one) && !one.isReleased);
+  const isIssuer = ({ id }: Participant): boolean => id.startsWith('issuer:');
+  const isIssued = present.some(isIssuer);
+  const isConnected = (one: Participant): boolean =>
+    one.kind === 'host'
+      ? one.tokenFiles?.length !== 0 || (one.verifies === true && !isIssued)
+      : one.kind === 'service' && !isIssuer(one);
+  if (isKey || present.some(isConnected) || !present.some(({ seesUnits }) => seesUnits)) return [];
+  return [{ who: secret, code: 'no_program', warning: hasOldSetup ? OLD_SETUP : undefined }];
+}

@@ -1,0 +1,127 @@
+import type { ScanReport } from '@rollcall/protocol';
+import { expect, it } from 'vitest';
+import { deleteMeta } from '../../database/meta.ts';
+import { transact } from '../../database/transaction.ts';
+import { joinNew } from '../../host.fixture.ts';
+import { createTestHub, operator } from '../../hub.fixture.ts';
+import { dismissCopy, showScan } from '../../operations/manage-secrets/scan-hosts.ts';
+import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
+import { planRotation } from '../../operations/rotate/plan.ts';
+import { importToken, probeHub, rotateSecret } from '../../operations/rotate/rotation.fixture.ts';
+import { stepRotations } from '../../operations/rotate/rotation.ts';
+import { showRotation } from '../../operations/rotate/show-rotation.ts';
+
+const daemon = { kind: 'unit', name: 'web.service', source: 'file', isUnconnected: true };
+const inFile = { secret: 'fleet', version: 1, place: '/etc/web.conf' };
+const known = { copies: [{ ...inFile, readers: [daemon] }] };
+const guessed = { copies: [{ ...inFile, readers: [{ ...daemon, clue: 'package' }] }] };
+const ofJob = { copies: [{ ...inFile, readers: [{ kind: 'cron', name: '/etc/crontab:1', source: 'file' }] }] };
+const suspected = (pid: number, version = 1): Partial<ScanReport> => ({
+  suspects: [{ ...inFile, version, place: daemon.name, pid, readers: [{ ...daemon, clue: 'package', file: '/a' }] }],
+});
+
+interface Setup {
+  readonly isOld?: boolean;
+  readonly unverified?: 'stop';
+  readonly seesUnits?: boolean;
+}
+
+/** The host has no token file, so `no_program` is an item too. */
+async function start(found: Partial<ScanReport>, { isOld, unverified, seesUnits = true }: Setup = {}) {
+  const hub = await createTestHub({
+    settings: { quietWindowMs: 1_000, ...(unverified && { unverified }) },
+    ask: { replica: (token) => probeHub(hub, token), host: async () => 'refused' },
+  });
+  const host = await joinNew(hub, 'a');
+  host.scan = undefined;
+  await importToken(hub);
+  if (isOld) await transact(hub.db, (tx) => deleteMeta(tx, 'strict_readers fleet'));
+  const fleet = {
+    hub,
+    found,
+    answers: true,
+    async beat(times = 8): Promise<void> {
+      for (let n = 0; n < times; n += 1) {
+        if (!fleet.answers) host.scan = undefined;
+        const empty = { copies: [], more: 0, unread: 0, skipped: [], isComplete: true, gaps: [] };
+        const scan = typeof host.scan === 'number' && { scan: { ...empty, id: host.scan, ...fleet.found } };
+        await host.heartbeat(hub, { body: { seesUnits, ...scan } });
+        await observeRotations(hub, new AbortController().signal);
+        while (await stepRotations(hub));
+      }
+    },
+    async rotate(changes: Parameters<typeof rotateSecret>[1] = {}): Promise<void> {
+      await hub.wall.advance(1_000);
+      await rotateSecret(hub, { secret: 'fleet', auto: 'to_disable', ...changes });
+      await fleet.beat();
+    },
+    async status(): Promise<string[]> {
+      const { rotation, blockers, unverified: items = [] } = await showRotation(hub, 'fleet');
+      const open = items.map(({ code, accepted }) => (accepted ? `(${code})` : code));
+      return [rotation.phase, ...(rotation.phase === 'accept' ? blockers.map(({ code }) => code) : []), ...open.sort()];
+    },
+  };
+  await fleet.beat(2);
+  return fleet;
+}
+
+it.each<[string, Partial<ScanReport>, Setup, string[]]>([
+  ['a daemon', known, {}, ['accept', 'no_program', 'reader_unconnected']],
+  ['a suspect', suspected(7), {}, ['accept', 'no_program', 'reader_unconnected']],
+  ['a cron job', ofJob, {}, ['accept', 'no_program']],
+  ['a daemon of an old secret', known, { isOld: true }, ['accept', '(no_program)', 'reader_unconnected']],
+  ['a guess of an old secret', guessed, { isOld: true }, ['observe', '(no_program)']],
+  ['a suspect of an old secret', suspected(7), { isOld: true }, ['observe', '(no_program)', '(reader_unconnected)']],
+  [
+    'a guess after the opt-in',
+    guessed,
+    { isOld: true, unverified: 'stop' },
+    ['accept', 'no_program', 'reader_unconnected'],
+  ],
+  ['nothing, without systemd', {}, { seesUnits: false }, ['observe']],
+])('a rotation whose search finds %s', async (_what, found, setup, expected) => {
+  const fleet = await start(found, setup);
+  await fleet.rotate();
+  expect(await fleet.status()).toEqual(expected);
+});
+
+it('waits in accept for the search of a host with systemd, except after a leak', async () => {
+  const [planned, leaked] = [await start({}, { isOld: true }), await start(known)];
+  planned.answers = false;
+  await planned.rotate();
+  expect(await planned.status()).toEqual(['accept', 'scan_pending', '(no_program)']);
+  planned.answers = true;
+  await planned.beat();
+  expect(await planned.status()).toContain('observe');
+
+  leaked.answers = false;
+  await leaked.rotate({ reason: 'leak', deadlineMs: leaked.hub.clock.now() + 3_600_000 });
+  expect(await leaked.status()).toContain('observe');
+});
+
+it('goes on by itself once a later search finds the daemon connected', async () => {
+  const fleet = await start(known, { isOld: true });
+  await fleet.rotate();
+  expect((await planRotation(fleet.hub, 'fleet')).unverified).toContainEqual(
+    expect.objectContaining({ code: 'reader_unconnected', place: 'web.service, from /etc/web.conf' }),
+  );
+  fleet.found = {};
+  await fleet.beat();
+  expect(await fleet.status()).toContain('accept');
+  await fleet.hub.wall.advance(300_000);
+  await fleet.beat();
+  expect(await fleet.status()).toContain('observe');
+});
+
+it('keeps a wrong suspicion dismissed after the daemon has restarted', async () => {
+  const fleet = await start(suspected(7));
+  await fleet.rotate();
+  await dismissCopy(fleet.hub, 'fleet', { host: 'a', place: '7', reason: 'a job reads it' }, operator);
+  fleet.found = suspected(8);
+  await fleet.hub.wall.advance(300_000);
+  await fleet.beat();
+  expect(await fleet.status()).toEqual(['accept', 'no_program']);
+  expect((await showScan(fleet.hub, 'fleet')).hosts[0]?.copies).toMatchObject([
+    { pid: 8, dismissed: 'a job reads it' },
+  ]);
+});

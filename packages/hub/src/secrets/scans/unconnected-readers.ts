@@ -1,0 +1,39 @@
+/** The running programs of a host that would keep a version, as its last search has found them. */
+import type { UnconnectedReader } from '@rollcall/core/internal/unverified';
+import type { HostScan } from '@rollcall/core/rotation';
+import type { ScanReport } from '@rollcall/protocol';
+import type { Hub } from '../../hub.ts';
+import { type DismissedCopy, findDismissed } from './dismissed-copies.ts';
+
+interface Found {
+  readonly copy: ScanReport['copies'][number];
+  readonly reader: UnconnectedReader;
+}
+
+export function listUnconnected({ copies, hashes = [], suspects = [] }: ScanReport, secret: string): Found[] {
+  return [...copies, ...hashes, ...suspects].flatMap((copy, at) => {
+    if (copy.secret !== secret || copy.innerOf !== undefined) return [];
+    const { version, pid, place, hash, readers = [] } = copy;
+    return readers
+      .filter(({ isUnconnected }) => isUnconnected)
+      .map(({ name, clue, file = pid === undefined ? place : undefined }) => ({
+        copy,
+        reader: { name, version, file, isGuess: (clue ?? hash) !== undefined, isListed: at < copies.length },
+      }));
+  });
+}
+
+export function showUnconnected(
+  { secrets }: Pick<Hub, 'secrets'>,
+  report: ScanReport,
+  host: string,
+  secret: string,
+  dismissed: readonly DismissedCopy[],
+): Pick<HostScan, 'unconnected'> {
+  const unconnected = listUnconnected(report, secret)
+    .filter(({ copy }) => secrets.accepts(secret).includes(copy.version) && !findDismissed(dismissed, host, copy))
+    // The system that checks an issued credential must have its hash.
+    .filter(({ copy }) => copy.hash === undefined || !secrets.isIssued(secret))
+    .map(({ reader }) => reader);
+  return unconnected.length === 0 ? {} : { unconnected };
+}
