@@ -293,8 +293,11 @@ export function everyReaderKnown(rotation: Rotation): Requirement<Participant> {
   return {
     appliesTo: ({ kind, seesUnits, isReleased }) =>
       kind === 'host' && seesUnits === true && !isReleased && awaitsReaders(rotation),
-    findMissing: (host) =>
-      (host.scan?.askedAtMs ?? -1) < rotation.phaseStartedAtMs ? reasonOf(host, { code: 'scan_pending' }) : null,
+    findMissing: (host) => {
+      const { scan } = host;
+      if (scan === null || scan.askedAtMs < rotation.phaseStartedAtMs) return reasonOf(host, { code: 'scan_pending' });
+      return scan.isComplete ? null : { code: 'scan_timed_out' };
+    },
     ifNoneApplies: null,
   };
 }

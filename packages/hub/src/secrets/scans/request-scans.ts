@@ -87,7 +87,7 @@ function findRecheck(
   return undefined;
 }
 
-/** In accept, a host with systemd searches once, and again while a daemon is not connected or the token was missing. */
+/** In accept, a host with systemd searches once, and again if it found an unconnected daemon or missed something. */
 function findReaderScan(
   hub: Using<'evidence'>,
   host: HostEntry,
@@ -101,7 +101,8 @@ function findReaderScan(
     if (last === undefined || last.id < rotation.phaseStartedAtMs) return rotation.phaseStartedAtMs;
     const hasCopy = listUnconnected(last, secret).some(({ copy }) => copy.version === rotation.from);
     const lackedToken = last.covered?.secrets?.includes(secret) === false;
-    const id = hasCopy || lackedToken ? idAfterPause(hub, last, rotation, { hasCopy, lackedToken }) : undefined;
+    const isOpen = hasCopy || lackedToken || !last.isComplete;
+    const id = isOpen ? idAfterPause(hub, last, rotation, { hasCopy, lackedToken }) : undefined;
     if (id !== undefined) return id;
   }
   return undefined;

@@ -78,6 +78,7 @@ it.each<[string, Partial<ScanReport>, Setup, string[]]>([
     { isOld: true, unverified: 'stop' },
     ['accept', 'no_program', 'reader_unconnected'],
   ],
+  ['nothing in time', { isComplete: false }, { isOld: true }, ['accept', 'scan_timed_out', '(no_program)']],
   ['nothing, without systemd', {}, { seesUnits: false }, ['observe']],
 ])('a rotation whose search finds %s', async (_what, found, setup, expected) => {
   const fleet = await start(found, setup);
