@@ -67,7 +67,7 @@ class Host {
       [this.memory, this.#awaits] = [memory, awaits?.['file']];
       if (request === 'restart' || (request && this.state === 'running')) this.start();
       const { holding, wanted, accepted, isStuck } = this.file;
-      const isKept = (memory.run ?? memory.restart) !== undefined && accepted.includes(holding);
+      const isKept = !this.isJob && (memory.run ?? memory.restart) !== undefined && accepted.includes(holding);
       const next = this.#awaits ?? (isKept ? holding : wanted);
       if (next !== holding && !isStuck) this.write(next);
     }
@@ -154,14 +154,21 @@ describe('a connected daemon', () => {
   });
 });
 
-describe('a unit that does not run', () => {
-  it.each<Partial<Host>>([{ state: 'inactive' }, { state: 'failed' }, { isJob: true }])(
+describe('a unit without a daemon', () => {
+  it.each<Partial<Host>>([{ state: 'inactive' }, { state: 'failed' }, { isJob: true, state: 'inactive' }])(
     'has switched once its file is written, and is not started: %j',
     (changes) => {
       const host = inTurn(changes).pass(60);
       expect([host.file.holding, host.runs, host.report.state]).toEqual([2, [1], 'reloaded']);
     },
   );
+
+  it('is awaited but not interrupted while it is a job that began before the change', () => {
+    const host = inTurn({ isJob: true }).pass(60);
+    expect([host.file.holding, host.runs, host.report.problem]).toEqual([2, [1], 'run_process_running']);
+    host.start();
+    expect(host.pass(1).report.state).toBe('reloaded');
+  });
 
   it('uses the budget after a crash, but not after a stop that it has answered with an error', () => {
     const stateAfter = (wasStopped: boolean) =>

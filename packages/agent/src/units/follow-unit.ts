@@ -30,7 +30,7 @@ const MAX_RETRY_MS = 3_600_000;
 
 export function followUnit(last: UnitMemory, look: Look): Step {
   const seen = byFile(look.files, ({ holding, writes }) => ({ holding, writes }));
-  if (look.facts.isJob) return { memory: { seen } };
+  if (look.facts.isJob) return { memory: { seen, run: noteRun(last, look).run } };
   const memory = { ...judge(last, noteRun(last, look), look), seen };
   if (memory.restart !== undefined) return { memory };
   if (memory.failure?.isReturning) return goBack(memory, memory.failure, look);

@@ -56,10 +56,18 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
     memory.restart !== undefined ||
     memory.seen[file.name]?.writes !== file.writes ||
     (memory.run !== undefined && (file.holding !== file.wanted || !hasLoaded(memory, file)));
-  if (!daemons.some(isPending)) return reported;
+  if (!daemons.some(isPending)) return withJobs(reported, file, all.filter(isPending));
   if (file.isFought) return { ...reported, state: 'drifted', problem: 'managed_file_reverted' };
   const isWaiting = programs.some((one) => one.isBehind && one.state !== 'restarting');
   return unloaded(reported, isWaiting ? WAITING : {});
+}
+
+/** A job is never interrupted. One that began before the change may still use the old version, or encrypt with it. */
+function withJobs(state: TokenFileState, file: UnitFile, pending: readonly Reader[]): TokenFileState {
+  const running = pending.find(({ memory }) => memory.run !== undefined && !hasLoaded(memory, file));
+  if (running !== undefined)
+    return unloaded(state, { problem: 'run_process_running', cause: `${running.config.unit} is still running` });
+  return pending.length > 0 ? unloaded(state, {}) : state;
 }
 
 /** The file's own problem comes first, because no restart can help before that is fixed. */

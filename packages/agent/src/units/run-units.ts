@@ -111,7 +111,9 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     },
     needsOf: ({ name, path }) => ({
       awaits: readersOf(path).flatMap(({ awaits }) => awaits?.[name] ?? []),
-      isRunning: readersOf(path).some(({ facts, memory }) => !facts || (memory.run ?? memory.restart) !== undefined),
+      isRunning: readersOf(path).some(
+        ({ facts, memory }) => !facts || (!facts.isJob && (memory.run ?? memory.restart) !== undefined),
+      ),
     }),
     files: {
       ...files,

@@ -7,7 +7,7 @@ export type ByFile<Value> = Readonly<Record<string, Value>>;
 export interface UnitMemory {
   /** The files just before the last look at the unit. A run that has begun since then has read at least these. */
   readonly seen: ByFile<FileStamp>;
-  /** The daemon that runs now. A job has none. */
+  /** The daemon or job that runs now. */
   readonly run?: Run | undefined;
   readonly restart?: Restart | undefined;
   readonly failure?: Failure | undefined;

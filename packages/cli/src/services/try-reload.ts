@@ -8,35 +8,61 @@ import type { Settings } from './settings.ts';
 
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 const COMPILED = ['.db', '.lmdb', '.cdb'];
+/** A reload by signal returns before the program has read its files. */
+const READ_WITHIN_MS = 2_000;
 
-/** Resolves to warnings, because the program may not have started yet. A file that is compiled from it has no such excuse. */
+/** Resolves to warnings, because the program may not have started yet. Throws if a compiled map would stay old. */
 export async function tryReload(
-  { io }: Context,
+  context: Context,
   { hasSystemd }: AgentSetup,
-  { reload_command: given, reload_unit: unit }: Settings,
-  files: readonly { readonly path: string }[],
+  { reload_command: command, reload_unit: unit }: Settings,
+  paths: readonly string[],
 ): Promise<string[]> {
-  if (!hasSystemd || (given ?? unit) === undefined) return [];
-  const { runAsRoot, systemd } = await import('@rollcall/agent/internal/units');
-  if (typeof unit === 'string' && (await systemd.show(unit))?.['ActiveState'] !== 'active') return [];
-  const command = typeof unit === 'string' ? ['/usr/bin/systemctl', 'reload', '--', unit] : (given as string[]);
-  const flag = unit === undefined ? '--reload-command' : '--reload-unit';
+  if (!hasSystemd || paths.length === 0) return [];
+  if (typeof unit === 'string') return tryUnit(context, unit, paths);
   const warnings: string[] = [];
-  for (const { path } of unit === undefined ? files : files.slice(0, 1)) {
-    const outcome = await runAsRoot(command, {
-      environment: { PATH, ROLLCALL_TOKEN_FILE_NAME: basename(path), ROLLCALL_TOKEN_FILE_PATH: path },
-      timeoutMs: limits.tokenFileReloadTimeoutMs,
-      signal: new AbortController().signal,
-    });
-    if (outcome.kind === 'exited' && outcome.status === 0) continue;
-    const how =
-      outcome.kind === 'exited' ? `status ${outcome.status}` : 'cause' in outcome ? outcome.cause : outcome.kind;
-    const names = await io.configFiles.list(dirname(path));
+  for (const path of Array.isArray(command) ? paths : []) {
+    const failure = await run(command as string[], path);
+    if (failure === undefined) continue;
+    const names = await context.io.configFiles.list(dirname(path));
     if (COMPILED.some((suffix) => names.includes(basename(path) + suffix))) {
       const hint = 'Run the command yourself to see its error, and then connect the file again.';
-      throw new RollcallError('token_file_reload_failed', { cause: `${flag}: ${how}`, hint });
+      throw new RollcallError('token_file_reload_failed', { cause: `--reload-command: ${failure}`, hint });
     }
-    warnings.push(`Warning: a test of ${flag} has failed (${how}). Fix that first, or the next rotation stops here.`);
+    warnings.push(warn('--reload-command', failure));
   }
   return warnings;
+}
+
+async function tryUnit({ io }: Context, unit: string, paths: readonly string[]): Promise<string[]> {
+  const { systemd } = await import('@rollcall/agent/internal/units');
+  if ((await systemd.show(unit))?.['ActiveState'] !== 'active') return [];
+  const { result: failure, openers } = await io.machine.watchOpeners(paths, async () => {
+    const found = await run(['/usr/bin/systemctl', 'reload', '--', unit], '');
+    await io.clock.sleep(READ_WITHIN_MS);
+    return found;
+  });
+  if (failure !== undefined) return [warn('--reload-unit', failure)];
+  return paths
+    .filter((path) => openers && [...(openers.get(path) ?? [])].every((one) => one === 'rollcall-agent.service'))
+    .map(
+      (path) =>
+        `Warning: ${unit} did not open ${path} when it reloaded. If it reads that only at its start, use --restart-unit.`,
+    );
+}
+
+/** Resolves to how the command has failed, if it has. */
+async function run(command: readonly string[], path: string): Promise<string | undefined> {
+  const { runAsRoot } = await import('@rollcall/agent/internal/units');
+  const outcome = await runAsRoot(command, {
+    environment: { PATH, ROLLCALL_TOKEN_FILE_NAME: basename(path), ROLLCALL_TOKEN_FILE_PATH: path },
+    timeoutMs: limits.tokenFileReloadTimeoutMs,
+    signal: new AbortController().signal,
+  });
+  if (outcome.kind === 'exited') return outcome.status === 0 ? undefined : `status ${outcome.status}`;
+  return outcome.kind === 'not_started' ? outcome.cause : outcome.kind;
+}
+
+function warn(flag: string, failure: string): string {
+  return `Warning: a test of ${flag} has failed (${failure}). Fix that first, or the next rotation stops here.`;
 }

@@ -31,6 +31,11 @@ export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readon
       'Put the secret into an EnvironmentFile of the unit, or name the file from which its program reads it.';
     throw new RollcallError('unit_needs_wrapper', { reason: `no file of the unit has ${lost}`, hint });
   }
+  const refusal = ['RefuseManualStart', 'RefuseManualStop'].find((key) => unit.properties[key] === 'yes');
+  if (refusal !== undefined && !isJob(unit.properties)) {
+    const hint = 'Connect its file with --reload-unit, or with the --restart-unit that may restart it.';
+    throw new RollcallError('unit_unsupported', { reason: `it has ${refusal}=yes`, hint });
+  }
   const { name = serviceNameOf(unit), maxUnavailable, startTimeout, reencrypt, verify } = options;
   if (isJob(unit.properties) && options.restart) throw usageError(`${unit.id} is a job`, 'Leave out --restart.');
   const checked = { ...options, secret: secrets, ...(!isJob(unit.properties) && { name, restart: true }) };

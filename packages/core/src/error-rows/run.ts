@@ -14,7 +14,7 @@ export const runRows = {
   run_backend_taken: [409, 2, 'Another process listens at the address of --to.', 'Find it with `ss -ltnp`, and stop it. It may be an earlier run of the program.'],
   run_tls_unusable: [400, 2, 'Rollcall cannot load the certificate and key.', 'Check that both files are readable PEM, and that they belong together.'],
   run_response_malformed: [502, 1, 'A program has answered with something that is not HTTP.', 'Check that --to names its port for HTTP, without TLS. For another protocol, use --hold instead of --listen.'],
-  run_process_running: [409, 3, 'A process of `rollcall run` still has the previous version.', 'Wait until the job ends. Restart a daemon, and add --restart to its command so that Rollcall does that next time.', 'retry'],
+  run_process_running: [409, 3, 'A connected job, or a process of `rollcall run`, still has the previous version.', 'Wait until the job ends. Restart a daemon, and add --restart to its command so that Rollcall does that next time.', 'retry'],
   run_version_retired: [409, 3, 'A process of `rollcall run` has a version that is no longer accepted.', 'Stop or restart that process.'],
   run_version_missing: [409, 3, 'This host does not accept that version of the secret.', 'Enable it on the hub, and try again: `rollcall secret enable SECRET --version N --for 1h`.'],
   run_restart_failed: [409, 3, 'A program did not start with the current version.', 'See the program\'s log, and fix the cause, or raise --start-timeout. If the previous version still works, Rollcall uses it and retries later. Restart the service to retry now.'],

@@ -41,11 +41,13 @@ export const systemd: Systemd = {
   runBeside,
 };
 
-async function readActivity({ ControlGroup }: Properties): Promise<Activity> {
+async function readActivity({ ControlGroup, KillMode, MainPID = '0' }: Properties): Promise<Activity> {
   const found = ControlGroup ? await Promise.all(CGROUP_ROOTS.map((root) => listMembers(root + ControlGroup))) : [];
   const pids = [...new Set(found.flat())];
+  // Children that outlive a restart, such as virtual machines, open and close their ports as they like.
+  const own = KillMode === 'process' && MainPID !== '0' ? [Number(MainPID)] : pids;
   const isChosen = (address: string): boolean => Number(address.split(':').at(-1)) < FIRST_RANDOM_PORT;
-  return { addresses: listeningAddresses(pids).filter(isChosen), hasProcesses: pids.length > 0 };
+  return { addresses: listeningAddresses(own).filter(isChosen), hasProcesses: pids.length > 0 };
 }
 
 /** A unit with `Delegate=` has groups below its own. Those may be containers, which are not its program. */

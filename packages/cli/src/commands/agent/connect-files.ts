@@ -62,14 +62,21 @@ export async function withFiles(
   if (to !== undefined) assertValid(setup, to);
   await guardFileKeys(context, setup, plans, { dropOldKey });
   const reloaded = plans.filter((plan) => plan.dropIns.some((one) => changes.includes(one)));
-  const warnings = await tryReload(context, setup, settings, reloaded);
+  const warnings = await tryReload(
+    context,
+    setup,
+    settings,
+    reloaded.map(({ path }) => path),
+  );
 
+  // The reload takes the place of that unit's restart.
+  const isReplaced = ({ unit, isByFile }: Connection): boolean | undefined =>
+    Object.keys(settings).length > 0 && (unit === unitIdOf(String(settings['reload_unit'])) || (force && isByFile));
   using _held = context.io.machine.holdInterrupts();
   const text: string[] = [];
   for (const plan of plans) {
     await manageFile(context, setup, plan);
-    if (force && Object.keys(settings).length > 0)
-      await detachFile(context, setup, plan.path, ({ isByFile }) => isByFile);
+    await detachFile(context, setup, plan.path, isReplaced);
     text.push(...plan.lines, `Connected ${printable(plan.path)}.`, formatUndo(plan.path, options));
   }
   if (to !== undefined) await putConnection(context, setup, to);

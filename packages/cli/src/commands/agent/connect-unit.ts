@@ -75,7 +75,10 @@ async function listChangedSinceStart({ io }: Context, unit: Unit, paths: readonl
   return paths.filter((_, at) => (times[at] ?? startedAtMs) >= startedAtMs);
 }
 
-function formatPlainPlan({ unit, from, files, restart }: PlainPlan): string[] {
+function formatPlainPlan({ unit, from, files, restart, options }: PlainPlan): string[] {
+  const mayReload = unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
+  const paths = files.map(({ path }) => shellWord(path)).join(' ');
+  const reload = `rollcall service connect ${paths} --reload-unit ${shellWord(unit.id)}${choiceFlags(options)}`;
   const ports = from?.ports.join(' and ');
   return [
     ...files.flatMap(({ lines }) => lines),
@@ -83,6 +86,7 @@ function formatPlainPlan({ unit, from, files, restart }: PlainPlan): string[] {
     ...(ports ? [`Rollcall then no longer holds port ${ports}, and checks no tokens there.`] : []),
     ...(isJob(unit.properties) ? [] : [`At each rotation, systemd restarts ${unit.id} in its turn.`]),
     ...(restart === undefined ? [] : [`It also restarts once now, ${printable(restart)}.`]),
+    ...(mayReload ? [`If you know that a reload loads the secret, choose that with: ${printable(reload)}`] : []),
   ];
 }
 
