@@ -128,13 +128,23 @@ export interface Token {
   readonly other?: Token;
 }
 
+/** A grant has `salt`, and `tag` only for a value that cannot be guessed. Other token files, and agents up to 0.5.0, have `sha256`. */
+export interface DisabledVersion {
+  readonly version: number;
+  readonly sha256?: string;
+  readonly salt?: string;
+  readonly tag?: string;
+}
+
 /** The content of `tokens.json`. */
 export interface Tokens {
   readonly secret?: string;
   /** Absent after a withdrawal. */
   readonly send?: number;
   readonly accept: readonly Token[];
-  readonly disabled: readonly { readonly version: number; readonly sha256: string }[];
+  readonly disabled: readonly DisabledVersion[];
+  /** Stored data may need this secret. */
+  readonly mayEncrypt?: boolean;
   readonly list?: KeyList;
   readonly socket?: string;
 }

@@ -24,7 +24,7 @@ export class Relay {
   }
 
   hold({ accept, disabled, send }: Tokens): void {
-    for (const { version, sha256 } of disabled) this.#numbers.set(version, numberOf(sha256));
+    for (const { version, sha256 } of disabled) if (sha256) this.#numbers.set(version, numberOf(sha256));
     for (const { version, token } of accept) this.#numbers.set(version, numberOf(hash('sha256', token)));
     this.#accept = accept.map(({ token }) => ({ token, version: numberOf(hash('sha256', token)) }));
     this.#send = accept.find(({ version }) => version === send)?.token;

@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { utf8 } from '@rollcall/core/bytes';
 import { quoteForShell, sentTextOf } from '@rollcall/core/internal/credentials';
+import { concealDigest } from '@rollcall/core/internal/managed-files';
 import { type KeyList, keyVariables } from '@rollcall/core/internal/uses';
 import { basicCredential, variablesOf } from '@rollcall/platforms/internal/field-formats';
 import type { ServiceConfig } from '@rollcall/protocol';
@@ -20,8 +21,9 @@ export interface DirectoryContent {
   readonly accept: readonly [VersionedToken, ...VersionedToken[]];
   /** Refused, but recognized, so that refused callers can be named. */
   readonly disabled: readonly VersionedToken[];
-  /** `rollcall run` reads no map, so the maps must not show disabled tokens to its user. */
+  /** A user with a grant must not learn disabled tokens from the maps, or guess them from a digest. */
   readonly isForWrapper?: boolean;
+  readonly mayEncrypt?: boolean | undefined;
   /** The variable in `env`. */
   readonly variable: string;
   readonly list?: KeyList | undefined;
@@ -96,13 +98,17 @@ function nginxEntry(expression: string, value: string): string {
   return `# The token of version ${value} is too long for nginx.`;
 }
 
-function tokensJson({ secret, accept, disabled, list, service }: DirectoryContent): string {
+function tokensJson({ secret, accept, disabled, isForWrapper, mayEncrypt, list, service }: DirectoryContent): string {
+  // A wrapper of 0.5.0 counts the callers of a version that it remembers only while this list has its number.
+  const describe = (token: string): object =>
+    isForWrapper ? { salt: secret, ...concealDigest(sha256(token), token.length, secret) } : { sha256: sha256(token) };
   return JSON.stringify({
     secret,
     send: accept[0].version,
     accept: accept.map(({ version, token }) => ({ version, token })),
-    disabled: disabled.map(({ version, token }) => ({ version, sha256: sha256(token) })),
+    disabled: disabled.map(({ version, token }) => ({ version, ...describe(token) })),
     list,
+    ...(isForWrapper && mayEncrypt && { mayEncrypt }),
     ...(service === undefined ? {} : serviceFields(service)),
   });
 }

@@ -1,8 +1,10 @@
 /** The bytes of each file for an assignment, and the tokens that no file can hold. */
+import { hash } from 'node:crypto';
 import { decodeUtf8, encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
 import type { AcceptedVersion, Assignment, MasterValue } from '@rollcall/core/seal';
 import type { ServiceConfig } from '@rollcall/protocol';
+import { findDisabled, type Tokens } from '@rollcall/run/internal/credentials';
 import { describe, expect, it } from 'vitest';
 import { assignment as masterAssignment } from '../fleet.fixture.ts';
 import { contentDigest, projectAssignment } from './project-assignment.ts';
@@ -12,6 +14,8 @@ const plain = { variable: 'NODE_TOKEN' };
 const texts = (of: Assignment, formats: Parameters<typeof projectAssignment>[1] = plain) =>
   Object.fromEntries([...projectAssignment(of, formats).content].map(([name, bytes]) => [name, decodeUtf8(bytes)]));
 const refuse = [{ version: 2, value: new SecretBytes('token', utf8('two')) }];
+const LONG = 'a-disabled-token-that-nobody-can-guess';
+const long = { version: 1, value: new SecretBytes('token', utf8(LONG)) };
 /** `printf two | sha256sum` */
 const SHA256_OF_TWO = '3fc4ccfe745870e2c0d99f71f30ff0656c8dedd41cc1d7d3d376b0dbe685e2f3';
 
@@ -40,15 +44,34 @@ describe('the content of a token directory', () => {
     });
   });
 
-  it('shows a grantee no disabled version, and its digest only to check tokens or a list', () => {
-    const held = { ...tokenAssignment({ versions: [3] }), refuse };
-    const telling = (of: Assignment, run: 'environment' | 'proxy'): string[] =>
-      Object.entries(texts(of, { ...plain, run }))
-        .filter(([, text]) => new RegExp(`two|${SHA256_OF_TWO}`, 'i').test(text ?? ''))
-        .map(([name]) => name);
-    expect(telling(held, 'environment')).toEqual([]);
-    expect(telling(held, 'proxy')).toEqual(['tokens.json']);
-    expect(telling({ ...held, list: { format: 'comma' } }, 'environment')).toEqual(['tokens.json']);
+  it.each<[string, 'environment' | 'proxy', Partial<Assignment>]>([
+    ['sends it', 'environment', {}],
+    ['checks it', 'proxy', {}],
+    ['has a list', 'environment', { list: { format: 'comma' } }],
+  ])('shows neither a disabled version nor its SHA-256 to a grantee who %s', (_what, run, terms) => {
+    const files = texts(
+      { ...tokenAssignment({ versions: [3] }), refuse: [...refuse, long], ...terms },
+      { ...plain, run },
+    );
+    const telling = new RegExp(['two', SHA256_OF_TWO, LONG, hash('sha256', LONG)].join('|'), 'i');
+    expect(Object.values(files).join()).not.toMatch(telling);
+  });
+
+  it('lets a wrapper recognize only the disabled versions that nobody can guess', () => {
+    const files = texts(
+      { ...tokenAssignment({ versions: [3] }), refuse: [...refuse, long] },
+      { ...plain, run: 'proxy' },
+    );
+    const { disabled } = JSON.parse(files['tokens.json'] ?? '') as Tokens;
+    expect(disabled[0]).toEqual({ version: 2, salt: 'fleet' });
+    const presented = [LONG, 'two', tokenText(4)];
+    expect(presented.map((text) => findDisabled(disabled, hash('sha256', text)))).toEqual([1, undefined, undefined]);
+  });
+
+  it('tells only a wrapper that data may need the secret', () => {
+    const held = { ...tokenAssignment({ versions: [3] }), mayEncrypt: true };
+    expect(texts(held, { ...plain, run: 'environment' })['tokens.json']).toContain('"mayEncrypt":true');
+    expect(texts(held)['tokens.json']).not.toContain('mayEncrypt');
   });
 
   it('tells a service its socket and header', () => {

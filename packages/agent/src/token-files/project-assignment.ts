@@ -41,7 +41,7 @@ export interface FilledTemplate {
 
 /** Throws `token_file_value_unusable` if a token is not one word of printable ASCII, or `token_file_template_unusable`. */
 export function projectAssignment(
-  { secret, epoch, revision, accept, refuse = [], send, list }: Assignment,
+  { secret, epoch, revision, accept, refuse = [], send, list, isKey, mayEncrypt = isKey }: Assignment,
   {
     purpose,
     variable,
@@ -62,6 +62,7 @@ export function projectAssignment(
     // A wrapper needs them only to check tokens, or to keep them out of a list of keys.
     disabled: run === 'environment' && !service && !list ? [] : refuse.map(read),
     isForWrapper: run !== undefined,
+    mayEncrypt,
     variable,
     list: sendOnly ? undefined : list,
     ...(service === undefined ? {} : { service }),

@@ -1,9 +1,11 @@
 /** Replaces a secret in a text that belongs to someone else: a managed file, or the variables of a program. */
 export * from '../managed-files/choose-holding.ts';
+export { concealDigest, tagOf } from '../managed-files/conceal-digest.ts';
 export * from '../managed-files/copies.ts';
 export * from '../managed-files/doubts.ts';
 export * from '../managed-files/file-kind.ts';
 export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';
+export * from '../managed-files/lost-keys.ts';
 export * from '../managed-files/places.ts';
 export * from '../managed-files/rewrite.ts';
 export * from '../managed-files/shared-file.ts';

@@ -1,6 +1,6 @@
 /** What the agent tells `rollcall run` about a managed file. Each user with a grant can read it. */
-import { createHmac } from 'node:crypto';
 import { wordsOfLength } from '../search/words.ts';
+import { concealDigest, tagOf, UNGUESSABLE_BYTES } from './conceal-digest.ts';
 import { digestOf, type Earlier, isPassword } from './find-words.ts';
 import { settingAt } from './names.ts';
 import type { Place } from './places.ts';
@@ -15,14 +15,11 @@ export interface SharedFile {
   readonly earlier: readonly { readonly bytes: number; readonly user: string; readonly tag?: string }[];
 }
 
-/** A shorter value may be guessed, so nothing that could confirm a guess is shared. */
-const UNGUESSABLE_BYTES = 32;
-
 export function conceal(earlier: readonly Earlier[], salt: string): SharedFile['earlier'] {
   return earlier.map(({ bytes, user, digest }) => ({
     bytes,
     user,
-    ...(bytes >= UNGUESSABLE_BYTES && { tag: tagOf(digest, salt) }),
+    ...concealDigest(digest, bytes, salt),
   }));
 }
 
@@ -46,8 +43,4 @@ export function recognizeEarlier(name: string, value: string, { places, salt, ea
         .map(({ user }) => ({ bytes, digest, user }));
     }),
   );
-}
-
-function tagOf(digest: string, salt: string): string {
-  return createHmac('sha256', salt).update(digest).digest('base64url');
 }

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { splitKeys } from '@rollcall/core/internal/uses';
 import type { ListedKeys, RunSecret, Tokens } from '../plan.ts';
+import { findDisabled } from './disabled-versions.ts';
 import { DEFAULT_VARIABLE } from './environment.ts';
 import type { Variables } from './inherited.ts';
 import { MARK_VARIABLE, verifyMark } from './marks.ts';
@@ -22,7 +23,7 @@ export function findListedKeys(
   const isVersion = (key: string): boolean =>
     key === replaced ||
     accept.some(({ token }) => token === key) ||
-    disabled.some(({ sha256 }) => sha256 === hash('sha256', key)) ||
+    findDisabled(disabled, hash('sha256', key)) !== undefined ||
     marks.some((mark) => verifyMark(mark, key) !== undefined);
   return { variable, keys: [...new Set(keys)].filter((key) => !isVersion(key.trim())) };
 }
