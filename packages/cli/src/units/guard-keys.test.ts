@@ -9,6 +9,9 @@ import type { Unit } from './read-unit.ts';
 const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];
 const context = { io: { machine: nodeMachine, random: randomBytes }, progress: () => undefined } as unknown as Context;
 const needs = (key: string): string => `env | grep -qF ${key}`;
+const unseen = { APP_KEY: '' };
+/** As a program whose variable hides the key in a file of its own. */
+const needsOwnKey = 'test -z "$APP_KEY"';
 const both = [{ version: 2 }, { version: 1 }];
 
 interface Case extends KeyOptions {
@@ -19,7 +22,11 @@ interface Case extends KeyOptions {
 
 function connect({ variables, assignment, state = 'inactive', ...options }: Case): Promise<void> {
   const properties = { User: 'nobody', WorkingDirectory: '/usr', Type: 'simple', ActiveState: state };
-  const unit = { id: 'app.service', properties, variables: new Map(Object.entries({ APP_KEY: OLD, ...variables })) };
+  const unit = {
+    id: 'app.service',
+    properties,
+    variables: new Map(Object.entries({ APP_KEY: OLD, ...variables }).filter(([, value]) => value !== '')),
+  };
   const list = { variable: 'OLD_KEYS', format: 'comma' };
   const key = {
     secret: 'app',
@@ -47,6 +54,7 @@ describe.skipIf(process.getuid?.() !== 0)('connecting a unit', () => {
     ['for a key that the host does not know', { variables: { APP_KEY: 'another-key' } }],
     ['for a retired key in the list', { variables: { APP_KEY: NEW, OLD_KEYS: OLD } }],
     ['for an accepted key without a list', { assignment: { accept: both, list: undefined } }],
+    ['for a key in an unknown file', { variables: unseen, verify: needsOwnKey }],
     ['for any key of an earlier hub', { assignment: { mayEncrypt: undefined } }],
   ])('is refused %s', async (_when, given) => {
     await expect(connect(given)).rejects.toMatchObject({ code: 'key_still_needed' });
@@ -55,6 +63,9 @@ describe.skipIf(process.getuid?.() !== 0)('connecting a unit', () => {
 
   it.each<[string, Case]>([
     ['with the current key', { variables: { APP_KEY: NEW, OLD_KEYS: 'by-hand' }, state: 'active' }],
+    ['for a new host', { variables: unseen }],
+    ['for a new host whose data needs the current key', { variables: unseen, verify: needs(NEW) }],
+    ['for a new host whose --verify cannot pass yet', { variables: unseen, verify: 'false' }],
     ['while the old key is enabled', { assignment: { accept: both } }],
     ['for a key that only signs', { assignment: { mayEncrypt: false } }],
     [

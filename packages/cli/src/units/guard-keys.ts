@@ -1,12 +1,15 @@
 /** Keeps `service connect` from taking an encryption key away, as from a host that has missed a rotation. */
 import { RollcallError } from '@rollcall/core/errors';
 import { generateLike } from '@rollcall/core/internal/declaring';
+import { findLost, findLostInFile, listKept, listPresent } from '@rollcall/core/internal/managed-files';
 import { needsRestart } from '@rollcall/core/internal/units';
 import { keyVariables, mayLoseKey, type ProgramLoss, splitKeys } from '@rollcall/core/internal/uses';
 import type { AgentSetup } from '../services/local-agent.ts';
-import { type HeldSecret, type ManagedFilePlan, readHeldSecrets, secretsIn } from '../services/managed-files.ts';
+import { type HeldSecret, type ManagedFilePlan, readHeldSecrets } from '../services/managed-files.ts';
 import type { Context, VerbOptions } from '../verb.ts';
 import { readIfFile, type Unit } from './read-unit.ts';
+
+export { findLostInFile };
 
 export interface KeyOptions {
   readonly verify?: string | undefined;
@@ -63,79 +66,67 @@ export async function guardUnitKey(
   const own = list && (list.variable ?? key.variable) === key.variable ? listed.shift() : variables[key.variable];
   const isForeign = (text: string): boolean => key.versions.every(({ token }) => token !== text.trim());
   // A file may spell a version in a way that dotenv reads differently.
-  const isCertain = unit.variables.has(key.variable) || files.every((file) => secretsIn(file, [key]).length === 0);
+  const isCertain = unit.variables.has(key.variable) || listPresent(key, files).length === 0;
+  const contents = [...files, ...[...unit.variables].map((pair) => Buffer.from(pair.join('=')))];
   const lost = [
     ...(own && isCertain && isForeign(own) ? [{ token: own }] : []),
-    ...findLost(key, [...files, ...[...unit.variables].map((pair) => Buffer.from(pair.join('=')))], list !== undefined),
+    ...findLost(key, contents, list !== undefined),
   ];
-  const [first] = lost;
-  if (first === undefined) return;
-  if (verify === undefined) throw refusal(key, first, 'the command has no --verify');
-
-  context.progress(`Running --verify without ${nameOf(key, first)}.`);
   const kept = listKept(key, list !== undefined).map(({ token }) => token);
-  const run = ([token = '', ...others]: readonly string[]): Promise<number | null> => {
+  const staying = [...kept, ...listed.filter((one) => isForeign(one) && one !== own)];
+  const run = (script: string, [token = '', ...others]: readonly string[]): Promise<number | null> => {
     const set = list ? keyVariables(list, key.variable, token, others) : [[key.variable, token] as const];
     const hide = (text: string): string => lost.reduce((rest, old) => rest.replaceAll(old.token, () => token), text);
-    return runInUnit(context, unit, verify, [
+    return runInUnit(context, unit, script, [
       ...[...unit.variables].map(([name, text]) => [name, hide(text)] as const),
       ...set,
     ]);
   };
-  const status = await run([...kept, ...listed.filter((one) => isForeign(one) && one !== own)]);
+  const [first] = lost;
+  const isSeen = Boolean(own) || listPresent(key, contents).length > 0;
+  if (!isSeen && verify !== undefined) return guardUnseenKey(context, unit, key, verify, () => run(verify, staying));
+  if (first === undefined) return;
+  if (verify === undefined) throw refusal(key, first, 'the command has no --verify');
+
+  context.progress(`Running --verify without ${nameOf(key, first)}.`);
+  const status = await run(verify, staying);
   // The control. A command that passes with a random key reads no data, or gets its keys from somewhere else.
   const proof =
-    status !== 0 ? 'incomplete' : (await run([generateLike(kept[0] ?? '', context.io.random)])) ? 'passed' : 'unproven';
-  if (!mayLose(key, { proof }))
-    throw refusal(
-      key,
-      first,
-      status === 0
-        ? '--verify also passes with a random key'
-        : `--verify fails without it (status ${status ?? 'unknown'})`,
-    );
+    status !== 0
+      ? 'incomplete'
+      : (await run(verify, [generateLike(kept[0] ?? '', context.io.random)]))
+        ? 'passed'
+        : 'unproven';
+  if (!mayLose(key, { proof })) throw refusal(key, first, describeVerify(status));
   if (needsRestart(unit.properties) && !kept.includes(own ?? '')) {
     const hint = `--verify passes now. Run \`systemctl stop ${unit.id}\`, repeat this command, and start the unit.`;
     throw refusal(key, first, 'the running program may still encrypt with it', hint);
   }
 }
 
+/** The program may get a key from a file that Rollcall does not know, and the wrapper's variable would hide it. */
+async function guardUnseenKey(
+  context: Context,
+  unit: Unit,
+  key: UnitKey,
+  verify: string,
+  runConnected: () => Promise<number | null>,
+): Promise<void> {
+  context.progress(`Running --verify, because Rollcall finds no version of ${key.secret} in the unit.`);
+  if (mayLose(key, { proof: (await runConnected()) === 0 ? 'passed' : 'incomplete' })) return;
+  // A new host has no data yet, and its command may need another secret that only the wrapper supplies.
+  if ((await runInUnit(context, unit, verify, [...unit.variables])) !== 0) {
+    context.progress(
+      `warning: --verify fails with and without ${key.secret}, so check that the program reads its data`,
+    );
+    return;
+  }
+  const hint = 'Add the file that has its key to the command.';
+  throw refusal(key, { token: '' }, `--verify passes only without Rollcall's ${key.variable}`, hint);
+}
+
 function mayLose({ assignment }: HeldSecret, grounds: Omit<ProgramLoss, 'by'>): boolean {
   return mayLoseKey((assignment.mayEncrypt ?? assignment.isKey) ? 'likely' : 'none', { by: 'connect', ...grounds });
-}
-
-/** A line that has no place keeps its key. */
-export function findLostInFile(
-  held: HeldSecret,
-  plan: Pick<ManagedFilePlan, 'copies' | 'withList'>,
-  content: Buffer,
-): OldKey[] {
-  const { list } = held.assignment;
-  const byLine = Map.groupBy(
-    plan.copies.filter(({ secret }) => secret === held.secret),
-    ({ line }) => line,
-  );
-  const stays = (line: number): boolean => byLine.get(line)?.every(({ verdict }) => verdict !== 'place') === true;
-  const lines = content
-    .toString('latin1')
-    .split('\n')
-    .map((text, at) => (stays(at + 1) ? text.replaceAll(/\w/g, ' ') : text));
-  const hasList = list !== undefined && (list.variable === undefined || plan.withList.includes(held.secret));
-  return findLost(held, [Buffer.from(lines.join('\n'), 'latin1')], hasList);
-}
-
-/** The versions that a connected program has, beginning with the one that it encrypts with. */
-function listKept({ versions, assignment: { send, accept } }: HeldSecret, withList: boolean): OldKey[] {
-  const numbers = new Set([send, ...(withList ? accept.map(({ version }) => version) : [])]);
-  return [...numbers].flatMap((number) => versions.filter(({ version }) => version === number));
-}
-
-function findLost(held: HeldSecret, contents: readonly Buffer[], withList: boolean): OldKey[] {
-  const kept = listKept(held, withList);
-  return held.versions.filter(
-    (one) =>
-      !kept.includes(one) && contents.some((content) => secretsIn(content, [{ ...held, versions: [one] }]).length > 0),
-  );
 }
 
 function runInUnit(
@@ -147,6 +138,12 @@ function runInUnit(
   const { User: user = 'root', Group: group, WorkingDirectory = '/' } = properties;
   const directory = WorkingDirectory.replace(/^[!-]/, '');
   return io.machine.runAs({ script, user, group, directory, variables: Object.fromEntries(variables) });
+}
+
+function describeVerify(status: number | null): string {
+  return status === 0
+    ? '--verify also passes with a random key'
+    : `--verify fails without it (status ${status ?? 'unknown'})`;
 }
 
 function nameOf({ secret }: HeldSecret, { version }: OldKey): string {

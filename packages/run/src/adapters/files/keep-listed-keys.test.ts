@@ -44,3 +44,21 @@ it.each<[string, string, Variables, string, string]>([
   const credential = { ...keepListedKeys(launched, {}), ...v3, other: v2, list };
   expect(environmentOf([credential], undefined)[list?.variable ?? 'KEY']).toBe(expected);
 });
+
+it.each<[string, object, string, string[]]>([
+  ['an unknown key', { mayEncrypt: true }, 'v0', ['KEY']],
+  ['an accepted key, without a list', { mayEncrypt: true }, 'v2', ['KEY']],
+  ['the same key', { mayEncrypt: true }, 'v3', []],
+  ['a key that the list keeps', { mayEncrypt: true, list: parseKeyList('OLD_KEYS=comma') }, 'v2', []],
+  ['a token', {}, 'v0', []],
+])('judges the replacement of %s', (_what, terms, inherited, hidden) => {
+  const path = mkdtempSync(`${tmpdir()}/rollcall-listed-`);
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  writeFileSync(
+    `${path}/tokens.json`,
+    JSON.stringify({ secret: 'app', send: 3, accept: [v3, v2], disabled: [], ...terms }),
+  );
+  expect(listHiddenVariables({ secret: 'app', path, agentPath: path, variable: 'KEY' }, { KEY: inherited })).toEqual(
+    hidden,
+  );
+});

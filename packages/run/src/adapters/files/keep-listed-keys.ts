@@ -2,7 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
-import { splitKeys } from '@rollcall/core/internal/uses';
+import { mayLoseKey, splitKeys } from '@rollcall/core/internal/uses';
+import { chooseToken } from '../../credentials/choose-token.ts';
 import { DEFAULT_VARIABLE } from '../../credentials/environment.ts';
 import type { Variables } from '../../credentials/inherited.ts';
 import { findListedKeys } from '../../credentials/listed-keys.ts';
@@ -15,15 +16,19 @@ export function keepListedKeys<Secret extends RunSecret>(secret: Secret, inherit
   return { ...secret, listed: findListedKeys(secret, tokens, { ...readDotenv(readTexts(secret)), ...inherited }) };
 }
 
-/** The variables in which the program has a key without Rollcall, and does not get it from `rollcall run`. */
+/** The variables in which the program has an encryption key without Rollcall, and does not get it from `rollcall run`. */
 export function listHiddenVariables(secret: RunSecret, inherited: Variables = process.env): string[] {
-  const { list, accept = [] } = readTokens(secret) ?? {};
-  if (list === undefined) return [];
+  const tokens = readTokens(secret);
+  // An agent of 0.5.0 tells only of a list.
+  const { list, mayEncrypt = list !== undefined } = tokens ?? {};
+  if (mayLoseKey(mayEncrypt ? 'likely' : 'none', { by: 'connect' })) return [];
   const { variable: own = DEFAULT_VARIABLE } = secret;
-  const { variable = own } = list;
-  const key = variable === own ? splitKeys(list, inherited[own] ?? '')[0] : inherited[own];
-  const isUnread = !(variable in inherited) && readTexts(secret).some((text) => hasUnreadList(text, variable));
-  return [...(key && accept.every(({ token }) => token !== key) ? [own] : []), ...(isUnread ? [variable] : [])];
+  const variable = list?.variable ?? own;
+  const key = list && variable === own ? splitKeys(list, inherited[own] ?? '')[0] : inherited[own];
+  const given = chooseToken(tokens, secret.pinned);
+  const isReplaced = key && key !== given?.token && key !== given?.other?.token;
+  const isUnread = list && !(variable in inherited) && readTexts(secret).some((text) => hasUnreadList(text, variable));
+  return [...(isReplaced ? [own] : []), ...(isUnread ? [variable] : [])];
 }
 
 /** Whether the text gives the variable keys that `readDotenv` leaves out. Code that reads the variable itself has none. */
