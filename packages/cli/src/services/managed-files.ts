@@ -109,8 +109,11 @@ export async function planForSecrets(
 
   assertRestartable(setup, path, settings);
   const dropIns: ConfigFile[] = [];
-  for (const [secret, proposal] of placed)
-    dropIns.push(...(await planDropIn(context, setup, { ...wanted, path }, secret, proposal)));
+  for (const [secret, proposal] of placed) {
+    const changed = await planDropIn(context, setup, { ...wanted, path }, secret, proposal);
+    if (changed.length > 0) await assertWrappersLeave(setup, path, secret, proposal);
+    dropIns.push(...changed);
+  }
   const copies = [...found]
     .flatMap(([secret, proposal]) => proposal.copies.map((copy) => ({ ...copy, secret })))
     .sort((a, b) => a.line - b.line);
@@ -134,7 +137,7 @@ export async function planForSecrets(
       ...(!question && !wanted.skip && copies.length > found.size
         ? ['  To leave one out, repeat the command with --skip NAME.']
         : []),
-      ...(managed.length > 0 && dropIns.length > 0 && (wanted.skip ?? wanted.place) ? [RESTART_WRAPPERS] : []),
+      ...(managed.length > 0 && dropIns.length > 0 && wanted.place ? [RESTART_WRAPPERS] : []),
       ...link,
       ...sandbox,
     ],
@@ -147,6 +150,22 @@ function hasPlace({ copies }: Proposal): boolean {
 
 function leavesCopy({ copies, approval }: Proposal): boolean {
   return approval.skipped.length > 0 || copies.some(({ verdict }) => verdict !== 'place');
+}
+
+async function assertWrappersLeave(
+  setup: AgentSetup,
+  path: string,
+  secret: string,
+  { copies, approval: { places, skipped } }: Proposal,
+): Promise<void> {
+  const undecided = copies.filter(({ verdict, isComment }) => verdict === 'undecided' && !isComment);
+  const left = [...skipped, ...undecided.map(({ name }) => name)];
+  if (left.length === 0) return;
+  const grants = tokenFilesOf(setup).flatMap((one) => (one.run !== undefined && one.secret === secret ? one.path : []));
+  const pids = (await import('@rollcall/run/internal/launch')).findStaleWrappers(grants, { path, places, left });
+  if (pids.length === 0) return;
+  const hint = `Stop it, repeat the command, and start it again. To find its unit: \`systemctl status ${pids.join(' ')}\`.`;
+  throw new RollcallError('managed_file_in_use', { file: path, hint });
 }
 
 /** Two secrets can have one value, and the rotation of either would overwrite the other. */

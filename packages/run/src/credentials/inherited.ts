@@ -15,7 +15,7 @@ import {
   valueIn,
 } from '@rollcall/core/internal/managed-files';
 import { fieldsOf } from '@rollcall/core/issuers';
-import type { StandIn } from '../plan.ts';
+import type { RunPlan, StandIn } from '../plan.ts';
 import { type Credential, environmentOf } from './environment.ts';
 import { MARK_VARIABLE } from './marks.ts';
 
@@ -79,6 +79,24 @@ export function withVersions(
   return fromText(text);
 }
 
+/**
+ * Whether a running wrapper would keep changing what the managed file is about to leave alone. It chose its stand-ins when
+ * it started. One of 0.5.0, whose secrets name no files, also waits until each copy in the file has changed.
+ */
+export function ignoresLeft(
+  { secrets, standIns = [] }: Pick<RunPlan, 'secrets' | 'standIns'>,
+  variables: Variables,
+  { places, left }: Pick<SharedFile, 'places' | 'left'>,
+): boolean {
+  if (secrets.some(({ files }) => files === undefined)) return true;
+  const names = places.map(({ name }) => name);
+  return findCopies(toText(variables), { values: standIns }).some(({ setting }) => isLeft(setting, names, left));
+}
+
+function isLeft(setting: string, places: readonly string[], left: readonly string[]): boolean {
+  return namesSetting(left, setting) && (!places.includes(setting) || left.includes(setting));
+}
+
 /** `paths` are the program's own files. What is a place there follows, whatever another file leaves out. */
 export function seenBy(paths: readonly string[], managed: readonly SharedFile[]): SharedFile[] {
   const own = managed.filter(({ path }) => paths.includes(path));
@@ -97,7 +115,7 @@ function findFollowing(text: Buffer, { values, managed = [] }: KnownSecret): Cop
   const left = managed.flatMap((file) => file.left);
   return findCopies(text, { values, earlier }).filter((copy) => {
     if (managed.length === 0) return true;
-    if (namesSetting(left, copy.setting)) return places.includes(copy.setting) && !left.includes(copy.setting);
+    if (namesSetting(left, copy.setting)) return !isLeft(copy.setting, places, left);
     return namesSetting(places, copy.setting) || !isNamedAsKey(copy);
   });
 }
