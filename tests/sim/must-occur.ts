@@ -386,4 +386,16 @@ export const mustOccur: Readonly<Record<string, MustOccur>> = {
       'restarts, planned: done',
     ],
   },
+  'key-absences': {
+    minSeeds: 30,
+    events: [
+      'a restored hub adopted keys',
+      'a vanished pool host stopped a rotation',
+      ...['host evict', 'host rejoin', 'secret unassign', 'secret enable', 'service connect', 'service remove'].map(
+        (name) => `operator: ${name}`,
+      ),
+      'operator was refused: key_still_needed',
+      'operator was refused: key_not_overwritten',
+    ],
+  },
 };

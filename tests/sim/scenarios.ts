@@ -7,7 +7,7 @@ import { runHiddenCallers } from './hidden-callers/scenario.ts';
 import { runUnattended } from './hidden-callers/unattended.ts';
 import type { InitialHub } from './init-hub.ts';
 import { runIssued } from './issuers/scenario.ts';
-import { runKeyCommands } from './keys/commands-scenario.ts';
+import { runKeyAbsences, runKeyCommands } from './keys/commands-scenario.ts';
 import { runKeys } from './keys/scenario.ts';
 import { runLeases } from './leases/scenario.ts';
 import { runRehearsals } from './rehearsals/scenario.ts';
@@ -43,6 +43,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   restarts: { run: runRestarts },
   keys: { run: runKeys },
   'key-commands': { run: runKeyCommands },
+  'key-absences': { run: runKeyAbsences },
   dependents: { run: runDependents },
   issuers: { run: runIssued },
   // A control that must fail: a quiet window cannot find callers that pause for longer than the window.

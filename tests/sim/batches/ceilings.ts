@@ -35,6 +35,7 @@ export const ceilings: Readonly<Record<string, Ceilings>> = {
   unattended: withoutExemptions,
   wakeups: withoutExemptions,
   rehearsals: withoutExemptions,
+  'key-absences': { containment: 5 },
   'key-commands': {
     containment: 2,
     'end of a version': 15,

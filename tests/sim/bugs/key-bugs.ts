@@ -3,6 +3,7 @@ import type { Bug } from './bug.ts';
 
 const inKeys = { scenario: 'keys', breaks: 'readable keys' };
 const inCommands = { ...inKeys, scenario: 'key-commands' };
+const inAbsences = { ...inKeys, scenario: 'key-absences' };
 
 export const keyBugs: readonly Bug[] = [
   {
@@ -58,9 +59,34 @@ export const keyBugs: readonly Bug[] = [
     name: 'one-proof-for-all-hosts',
     description: 'the proof of one instance counts for the data on other hosts',
     file: 'core/dist/uses/end-of-key.js',
-    from: '!isEvicted(participant)',
-    to: '!isEvicted(participant) && !(participant.id.endsWith(2) && BUG())',
-    ...inCommands,
+    // A name without the host would do no harm in `dataOf`, because a group passes only if each member has.
+    from: 'ending?.passed?.includes(dataOf(one))',
+    to: 'ending?.passed?.some((data) => data === dataOf(one) || (data.endsWith(one.service) && BUG()))',
+    ...inAbsences,
+  },
+  {
+    name: 'connect-takes-an-old-key',
+    description: 'a host that has missed a rotation is connected without its key',
+    file: 'core/dist/uses/key-gate.js',
+    from: "case 'connect':",
+    to: "case 'connect': if (loss.by === 'connect') return BUG();",
+    ...inAbsences,
+  },
+  {
+    name: 'restore-overwrites-a-key',
+    description: 'a restored hub overwrites the key that only the hosts have',
+    file: 'core/dist/uses/key-gate.js',
+    from: "case 'overwrite':",
+    to: "case 'overwrite': return loss.by === 'overwrite' && BUG();",
+    ...inAbsences,
+  },
+  {
+    name: 'vanished-host-needs-no-key',
+    description: 'a rotation ends without the proof of a pool host that has vanished',
+    file: 'core/dist/rotation/evidence/orphan-items.js',
+    from: '{ encrypts, ruleOf }, isLeftOut, rotation) {',
+    to: '{ encrypts, ruleOf }, isLeftOut, rotation) { if (encrypts && BUG()) return false;',
+    ...inAbsences,
   },
   {
     name: 'list-loses-earlier-keys',

@@ -1,19 +1,19 @@
 /**
  * The scenario `keys` with data on each host, managed files and a key without a declared use. All data must stay readable
- * through the commands of `commands.ts`.
+ * through the commands of `commands.ts`, and in `key-absences` through those of `absences.ts`.
  */
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { createSecret, type Hub } from '@rollcall/hub/parts';
 import { addNew, operator } from '../acts/operator.ts';
 import { createDice } from '../engine/dice.ts';
 import type { InitialHub } from '../init-hub.ts';
-import type { ManagedFile } from '../restarts/managed-files.ts';
 import { settle, setUp } from '../restarts/scenario.ts';
 import type { Site } from '../restarts/site.ts';
 import { type RunResult, runIn } from '../run.ts';
+import { rotateAroundGuest } from './absences.ts';
 import { readBackup, SPARE, startCommands } from './commands.ts';
 import { createKeySite, rotateWithFaults } from './scenario.ts';
-import { ENCRYPTS, firstKeysOf, formatFile, imported, LIFETIME_MS, LIKELY, SIGNS } from './secrets.ts';
+import { createFile, ENCRYPTS, imported, LIFETIME_MS, LIKELY, SIGNS } from './secrets.ts';
 
 const FAULTY_MS = 300_000;
 
@@ -25,7 +25,7 @@ export function runKeyCommands(seed: string, initialHub: InitialHub): Promise<Ru
   const { world, hosts } = site;
   world.coverage.note(`data is ${writings.isLocal ? 'on each host' : 'shared'}`);
   world.tokens?.kinds.set(SPARE, 'neither');
-  for (const { managed } of hosts) managed.push(...[ENCRYPTS, LIKELY].map(createFile));
+  for (const { managed } of hosts) managed.push(...[ENCRYPTS, LIKELY].map((secret) => createFile(secret)));
   return runIn(world, seed, async () => {
     await setUp(site, (hub, name) => (name === SIGNS ? createSigningKey : importEncryptionKeys)(site, hub));
     startCommands(site, writings, variant === 'given up');
@@ -35,16 +35,16 @@ export function runKeyCommands(seed: string, initialHub: InitialHub): Promise<Ru
   });
 }
 
-function createFile(secret: string): ManagedFile {
-  const config = {
-    name: `file-${secret}`,
-    secret,
-    path: `/etc/${secret}.env`,
-    mode: 0o400,
-    variable: 'APP_KEY',
-    inPlace: true,
-  } as const;
-  return { config, text: formatFile(firstKeysOf(secret)) };
+export function runKeyAbsences(seed: string, initialHub: InitialHub): Promise<RunResult> {
+  const dice = createDice(`${seed} key absences`);
+  // Late timers would look like outages of the hub, during which no pool host expires.
+  const { site, writings } = createKeySite(dice, initialHub, dice.chance(0.7), 1_000);
+  site.world.tokens?.kinds.set(SPARE, 'neither');
+  for (const { managed } of site.hosts) managed.push(createFile(ENCRYPTS));
+  return runIn(site.world, seed, async () => {
+    await setUp(site, (hub, name) => (name === SIGNS ? createSigningKey : importEncryptionKeys)(site, hub));
+    await rotateAroundGuest(site, writings, Number(seed));
+  });
 }
 
 async function createSigningKey({ hosts }: Site, hub: Hub): Promise<void> {

@@ -8,3 +8,7 @@ it('signs and encrypts only with versions that every reader has', TIMEOUT, () =>
 it('keeps all data readable through the commands of an operator', TIMEOUT, () => {
   expectScenarioToPass('key-commands', { sweep: 30 });
 });
+
+it('keeps all data readable while a host is away, and through a restore', TIMEOUT, () => {
+  expectScenarioToPass('key-absences', { sweep: 30 });
+});

@@ -23,11 +23,13 @@ export function createKeySite(
   dice: Dice,
   initialHub: InitialHub,
   isLocal: boolean,
+  hubTimerLateMs?: number,
 ): { site: Site; writings: Writings } {
   const site = createSite(dice, initialHub, {
     secrets: [SIGNS, ENCRYPTS],
     hosts: 2,
     services: 1,
+    hubTimerLateMs,
   });
   const { world, instances } = site;
   const writings = new Writings(site, isLocal);

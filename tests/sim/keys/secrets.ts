@@ -1,4 +1,6 @@
 /** The keys of the scenario, and the files that have them before Rollcall. */
+import type { ManagedFile } from '../restarts/managed-files.ts';
+
 export const SIGNS = 'session';
 export const ENCRYPTS = 'data';
 /** It encrypts too, but nobody has declared that. */
@@ -24,4 +26,16 @@ export function formatFile(keys: readonly string[]): string {
 
 export function parseFile(text: string): string[] {
   return /^APP_KEY=(.*)/m.exec(text)?.[1]?.split(',') ?? [];
+}
+
+export function createFile(secret: string, keys: readonly string[] = firstKeysOf(secret)): ManagedFile {
+  const config = {
+    name: `file-${secret}`,
+    secret,
+    path: `/etc/${secret}.env`,
+    mode: 0o400,
+    variable: 'APP_KEY',
+    inPlace: true,
+  } as const;
+  return { config, text: formatFile(keys) };
 }

@@ -5,6 +5,7 @@
 import { environmentOf, findListedKeys, type Token, type Tokens } from '@rollcall/run/internal/credentials';
 import { Violation } from '../engine/scheduler.ts';
 import type { Host } from '../restarts/host.ts';
+import type { Instance } from '../restarts/services.ts';
 import type { Site } from '../restarts/site.ts';
 import { EARLIER_KEY, ENCRYPTS, firstKeysOf, formatFile, LIFETIME_MS, parseFile, SIGNS } from './secrets.ts';
 
@@ -26,6 +27,8 @@ export class Writings {
   readonly isLocal: boolean;
   /** `SECRET VERSION` of those that an operator has asked the hub to destroy. */
   readonly condemned: Set<string> = new Set();
+  /** A program on a further host, whose data is always its own. */
+  guest: Instance | undefined;
   readonly #site: Site;
   readonly #data = new Map<string, Data>();
   /** `SECRET HOST` of the data that an operator has given up. */
@@ -42,8 +45,7 @@ export class Writings {
 
   /** Call after each step. */
   check(): void {
-    const { world, hosts } = this.#site;
-    const { nowMs } = world.scheduler;
+    const { nowMs } = this.#site.world.scheduler;
     // A process that has ended in this step wrote until now.
     const before = this.#holders;
     this.#holders = [...this.#listDaemons(), ...this.others, ...this.#readFiles()];
@@ -58,7 +60,7 @@ export class Writings {
         this.#fail(`${holder.name} lacks the key from before Rollcall`);
     }
     // A job can start on any host at any time.
-    for (const host of hosts)
+    for (const host of this.#listHosts())
       for (const [secret, { accept }] of host.files)
         this.#expectReader({
           name: `the token file on ${host.name}`,
@@ -72,6 +74,14 @@ export class Writings {
   /** A person's word. From now on, this host may lose data of the secret, but the hub must still keep the keys. */
   giveUp(secret: string, host: Host): void {
     this.#givenUp.add(`${secret} ${host.name}`);
+  }
+
+  /** Call right after a restore. Returns the keys that the hub has lost and must take back, because a host has used them. */
+  noteRestore(): string[] {
+    const { tokenVersions } = this.#site.world.snapshot;
+    const lost = [...this.#archived].filter(([id]) => !tokenVersions.has(id));
+    for (const [id] of lost) this.#archived.delete(id);
+    return lost.map(([, key]) => key).filter((key) => [...this.#data.values()].some((data) => data.has(key)));
   }
 
   /** Rewrites what was there when the command began. */
@@ -105,7 +115,7 @@ export class Writings {
   }
 
   #listDaemons(): Holder[] {
-    return this.#site.instances.flatMap(({ name, host, service, wrapper }) =>
+    return [...this.#site.instances, ...(this.guest ? [this.guest] : [])].flatMap(({ name, host, service, wrapper }) =>
       (wrapper?.processes ?? []).flatMap(({ tokens }) =>
         tokens.map((token, at) => {
           const secret = service.secrets[at] ?? '';
@@ -118,7 +128,7 @@ export class Writings {
   }
 
   #readFiles(): Holder[] {
-    return this.#site.hosts.flatMap((host) =>
+    return this.#listHosts().flatMap((host) =>
       host.managed.map(({ config: { path, secret }, text }) => {
         const [name, keys] = [`${path} on ${host.name}`, parseFile(text)];
         if (text !== formatFile(keys)) this.#fail(`${name} has changed outside its keys`);
@@ -127,8 +137,13 @@ export class Writings {
     );
   }
 
+  #listHosts(): Host[] {
+    return [...this.#site.hosts, ...(this.guest ? [this.guest.host] : [])];
+  }
+
   #of(secret: string, host?: Host): Data {
-    const id = this.isLocal && secret !== SIGNS ? `${secret} ${host?.name}` : secret;
+    const id =
+      (this.isLocal || (host && host === this.guest?.host)) && secret !== SIGNS ? `${secret} ${host?.name}` : secret;
     const data = this.#data.get(id) ?? new Map<string, number>();
     this.#data.set(id, data);
     return data;

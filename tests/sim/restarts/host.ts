@@ -40,6 +40,8 @@ export class Host {
   /** Add them before the agent starts. */
   readonly managed: ManagedFile[] = [];
   readonly wrappers: Set<Claimant> = new Set();
+  /** Whether the agent has the settings of the token files and managed files. It reads them when it starts. */
+  isConnected = true;
   /** When the agent sent the heartbeat whose response it now follows. */
   toldAsOfMs = 0;
   readonly #world: World;
@@ -100,7 +102,7 @@ export class Host {
       processes: { self: { pid: 1, uid: place.uid } },
     } as unknown as TokenFilePorts;
     const ports = { ...system, ...rest };
-    const configs = [...this.#configs, ...this.managed.map(({ config }) => config)];
+    const configs = this.isConnected ? [...this.#configs, ...this.managed.map(({ config }) => config)] : [];
     const destination = withManagedFiles(this.#world, ports, this.managed, this.#destination());
     const written = createTokenFiles(ports, configs, durable.assignments, { destination });
     const tokenFiles = withRuns(this.#runPorts(), written, configs, durable.assignments);

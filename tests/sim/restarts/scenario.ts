@@ -36,12 +36,18 @@ interface Size {
   readonly secrets: readonly string[];
   readonly hosts: number;
   readonly services: number;
+  readonly hubTimerLateMs?: number | undefined;
 }
 
 /** Without `size`, the seed chooses one. */
 export function createSite(dice: Dice, initialHub: InitialHub, size?: Size): Site {
   const network = { lost: dice.pick([0, 0.03, 0.1]), late: dice.pick([0, 0.03]), doubled: 0 };
-  const timing = { heartbeatMs: 10_000, hubTimerLateMs: 25_000, gracePeriodMs: 600_000, slowMs: 100 };
+  const timing = {
+    heartbeatMs: 10_000,
+    hubTimerLateMs: size?.hubTimerLateMs ?? 25_000,
+    gracePeriodMs: 600_000,
+    slowMs: 100,
+  };
   const knobs = {
     ...drawKnobs(dice),
     ...network,

@@ -2,6 +2,7 @@
 export { assignmentsInUse } from '../deliveries/assignments-in-use.ts';
 export type { Issuer } from '../issuers/issuer.ts';
 export { runIssuers } from '../issuers/run-issuers.ts';
+export { approvePlaces } from '../managed-files/approve-places.ts';
 export { createManagedDestination, type OpenFile } from '../managed-files/managed-destination.ts';
 export { type RunPorts, withRuns } from '../run/watch-runs.ts';
 export { createStoreQuestions } from '../stores/ask-hub.ts';
