@@ -151,7 +151,22 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     const user = await machine.run('stat -c %u /proc/$(systemctl show data -P MainPID)');
     const commands = await machine.run('sort -u /var/lib/data/commands');
     expect(commands).toBe(`reencrypt ${user} /srv data\nverify ${user} /srv data`);
-    await machine.run('test -d /run/data; test ! -e /etc/outside-sandbox');
+    await machine.run('test -d /run/data');
+
+    // Like a host that has missed the rotation.
+    machine.write('/etc/late.env', `DATA_KEY=${first('data')}\nOLD_KEYS=\nGREETING="it's \\$x"\n`);
+    const late = UNITS['data']
+      ?.join('\n')
+      .replace('data.env', 'late.env')
+      .replaceAll('Directory=data', 'Directory=late');
+    machine.write('/etc/systemd/system/late.service', `[Service]\n${late}\nUser=www-data\n`);
+    const connect = (needed: string): Promise<string> =>
+      machine.run(`install -d -o www-data /var/lib/private/late; echo ${needed} > /var/lib/private/late/key
+        ${CONNECT} late --reencrypt false --verify 'sh data-keys.sh verify'`);
+    await expect(connect(first('data'))).rejects.toThrow('key_still_needed');
+    await connect(key);
+    expect(await machine.run('sort -u /var/lib/late/commands')).toBe("verify 33 /srv it's $x");
+    await machine.run('test ! -e /etc/outside-sandbox');
   });
 
   it('undoes a failing wrapper after a hangup, and loses a working one only with --unwrap', async () => {

@@ -59,22 +59,10 @@ async function systemctl(action: readonly string[], unit?: string): Promise<stri
   }
 }
 
-/** The variables travel on standard input, so they are in no argument, and cannot affect `runuser`, which runs as root. */
-function runAs({ script, user, group, directory, variables }: UnitCommand): Promise<number | null> {
-  const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
-  const lines = [
-    `cd ${directory === '~' ? directory : quote(directory)}`,
-    ...Object.entries(variables).map(([name, value]) => `export ${quote(`${name}=${value}`)}`),
-    `exec /bin/sh -c ${quote(script)} </dev/null`,
-  ];
-  const child = spawn('runuser', ['-u', user, ...(group ? ['-g', group] : []), '--', '/bin/sh', '-e'], {
-    env: { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' },
-    stdio: ['pipe', 'ignore', 'ignore'],
-    // Without root's terminal.
-    detached: true,
-  });
-  child.stdin.on('error', () => undefined).end(`${lines.join('\n')}\n`);
-  return new Promise((resolve) => child.once('error', () => resolve(null)).once('exit', resolve));
+async function runAs(command: UnitCommand): Promise<number | null> {
+  const { systemd } = await import('@rollcall/agent/internal/units');
+  const beside = { ...command, contents: new Map(), isLogged: false };
+  return (await systemd.runBeside(beside, new AbortController().signal)) ?? null;
 }
 
 async function startInBackground({

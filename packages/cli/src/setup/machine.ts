@@ -17,12 +17,11 @@ export interface BackgroundProcess {
   outputIfExited(): Promise<readonly string[] | undefined>;
 }
 
-/** A line for the shell, with the identity and the variables of a unit. */
+/** A line for the shell, with the user, directory, variables and sandbox of a unit. */
 export interface UnitCommand {
+  readonly unit: string;
   readonly script: string;
-  readonly user: string;
-  readonly group: string | undefined;
-  readonly directory: string;
+  /** They override those of the unit. */
   readonly variables: Readonly<Record<string, string>>;
 }
 

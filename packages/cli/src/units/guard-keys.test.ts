@@ -1,13 +1,16 @@
-/** Runs `--verify` for real, which takes root. The host has missed the rotation from `OLD` to `NEW`. */
+/** The host has missed the rotation from `OLD` to `NEW`. A shell runs `--verify` here, and systemd in the package's tests. */
+import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { nodeMachine } from '../adapters/node-machine.ts';
+import type { UnitCommand } from '../setup/machine.ts';
 import type { Context } from '../verb.ts';
 import { findLostInFile, guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
 import type { Unit } from './read-unit.ts';
 
 const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];
-const context = { io: { machine: nodeMachine, random: randomBytes }, progress: () => undefined } as unknown as Context;
+const runAs = async ({ script, variables }: UnitCommand) =>
+  spawnSync('/bin/sh', ['-c', script], { env: { PATH: '/usr/bin:/bin', ...variables } }).status;
+const context = { io: { machine: { runAs }, random: randomBytes }, progress: () => undefined } as unknown as Context;
 const needs = (key: string): string => `env | grep -qF ${key}`;
 const unseen = { APP_KEY: '' };
 /** As a program whose variable hides the key in a file of its own. */
@@ -21,7 +24,7 @@ interface Case extends KeyOptions {
 }
 
 function connect({ variables, assignment, state = 'inactive', ...options }: Case): Promise<void> {
-  const properties = { User: 'nobody', WorkingDirectory: '/usr', Type: 'simple', ActiveState: state };
+  const properties = { Type: 'simple', ActiveState: state };
   const unit = {
     id: 'app.service',
     properties,
@@ -40,8 +43,7 @@ function connect({ variables, assignment, state = 'inactive', ...options }: Case
   return guardUnitKey(context, unit as unknown as Unit, [], key as unknown as UnitKey, options);
 }
 
-// Skipped without root: only root can run a command as another user.
-describe.skipIf(process.getuid?.() !== 0)('connecting a unit', () => {
+describe('connecting a unit', () => {
   it.each<[string, Case]>([
     ['without --verify', {}],
     ['if data needs the old key', { verify: needs(OLD) }],
@@ -73,9 +75,9 @@ describe.skipIf(process.getuid?.() !== 0)('connecting a unit', () => {
       { verify: `${needs(NEW)} && ${needs('by-hand')}`, variables: { OLD_KEYS: 'by-hand' } },
     ],
     [
-      'with its user, directory and variables for --verify',
+      'with its variables for --verify',
       {
-        verify: `${needs(NEW)} && test "$(id -un) $PWD $NOTE" = "nobody /usr it's \\$x"`,
+        verify: `${needs(NEW)} && test "$NOTE" = "it's \\$x"`,
         variables: { NOTE: "it's $x" },
       },
     ],

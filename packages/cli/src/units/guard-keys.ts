@@ -131,13 +131,11 @@ function mayLose({ assignment }: HeldSecret, grounds: Omit<ProgramLoss, 'by'>): 
 
 function runInUnit(
   { io }: Context,
-  { properties }: Unit,
+  { id: unit }: Unit,
   script: string,
   variables: readonly (readonly [name: string, value: string])[],
 ): Promise<number | null> {
-  const { User: user = 'root', Group: group, WorkingDirectory = '/' } = properties;
-  const directory = WorkingDirectory.replace(/^[!-]/, '');
-  return io.machine.runAs({ script, user, group, directory, variables: Object.fromEntries(variables) });
+  return io.machine.runAs({ unit, script, variables: Object.fromEntries(variables) });
 }
 
 function describeVerify(status: number | null): string {
