@@ -23,7 +23,7 @@ const UNITS: Readonly<Record<string, readonly string[]>> = {
   fragile: ['EnvironmentFile=/etc/fragile.env', reader('fragile')],
   moved: ['EnvironmentFile=/etc/moved.env', 'ExecStartPre=/bin/true', reader('moved - 8002')],
   data: [
-    'EnvironmentFile=/etc/data.env',
+    'EnvironmentFile=/srv/data.env',
     'Environment=GREETING=%N',
     'DynamicUser=yes',
     'StateDirectory=data',
@@ -62,7 +62,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     machine.write('/etc/map', `relay ${first('mail')}\n`);
     machine.write('/etc/data.env', `DATA_KEY=${first('data')}\nOLD_KEYS=\n`);
     machine.write('/etc/nginx/conf.d/app.conf', `server { listen 127.0.0.1:8003; return 200 ${first('app')}; }\n`);
-    await machine.run(`apt-get install -y ./rollcall_*.deb; mkdir -m 777 /srv/notes
+    await machine.run(`apt-get install -y ./rollcall_*.deb; mkdir -m 777 /srv/notes; ln -s /etc/data.env /srv
       printf 'heartbeat: 1s\\nquiet_window: 4s\\n' >> /etc/rollcall/hub.yaml
       rollcall hub init --listen 127.0.0.1:7443 --start
       rollcall host add web --token-out join-token; rollcall agent join < join-token
@@ -143,6 +143,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
 
   it('re-encrypts with the user, variables and sandbox of its unit', async () => {
     await machine.run(`${CONNECT} data --reencrypt 'sh data-keys.sh reencrypt' --verify 'sh data-keys.sh verify'`);
+    await machine.run('rollcall service connect data /etc/data.env');
     await start('data');
     await finished('data');
     const key = await machine.run('cat /var/lib/data/key');
@@ -157,7 +158,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     machine.write('/etc/late.env', `DATA_KEY=${first('data')}\nOLD_KEYS=\nGREETING="it's \\$x"\n`);
     const late = UNITS['data']
       ?.join('\n')
-      .replace('data.env', 'late.env')
+      .replace('/srv/data.env', '/etc/late.env')
       .replaceAll('Directory=data', 'Directory=late');
     machine.write('/etc/systemd/system/late.service', `[Service]\n${late}\nUser=www-data\n`);
     const connect = (needed: string): Promise<string> =>

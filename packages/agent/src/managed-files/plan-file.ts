@@ -45,7 +45,7 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   if (present.length === 0 && versionIn(left ?? 0) > highest) return 'token_file_newer';
 
   const last = left ?? present[0];
-  const claims = [...facts.claims, ...claimsOfUnits(facts.units, last)];
+  const claims = [...facts.claims, ...claimsOfUnits(facts.units, restart === 'now' ? undefined : last)];
   const holding = chooseHolding({ accepted, wanted: wantedOf(held), last, claims, awaitsRestart: restart === 'later' });
   const edition = byHolding.get(holding);
   if (edition === undefined) throw facts.error as Error;
@@ -56,6 +56,7 @@ export function planFile(facts: FileFacts): FilePlan | 'token_file_newer' {
   return { ...edition, holding, action: isRepair ? 'repair' : 'write' };
 }
 
+/** `last` is absent in the turn of the file's own program, for which the units must not hold the file back. */
 function claimsOfUnits(needs: UnitNeeds | undefined, last: number | undefined): Claim[] {
   return [
     ...(needs?.awaits ?? []).map((version): Claim => ({ kind: 'awaits', version, id: 0 })),

@@ -49,6 +49,7 @@ class Host {
     return {
       ...{ state, isJob, startedAtMs, invocation: `run-${this.runs.length}`, stopMs: 90_000 },
       ...{ isOnDemand: false, isQueued: false, hasCrashed: false },
+      hangsForMs: state === 'starting' ? this.nowMs - startedAtMs : 0,
       runningForMs: state === 'running' ? this.nowMs - startedAtMs : 0,
     };
   }
@@ -221,6 +222,33 @@ describe('a daemon that does not come back', () => {
     const host = inTurn().pass(2);
     host.behave = () => 'exits';
     expect(host.pass(40).report).toMatchObject({ state: 'unreloaded', cause: expect.stringContaining('either') });
+  });
+
+  it('gets its previous version again if its start never ends', () => {
+    const host = inTurn().pass(2);
+    host.state = 'starting';
+    expect(host.pass(290).runs).toEqual([1, 2]);
+    expect(host.pass(30).runs).toEqual([1, 2, 1]);
+  });
+
+  it.each([
+    ['failed', [1, 2, 1]],
+    ['inactive', [1, 2]],
+  ] as const)('is judged after a boot in mid-restart: %s', (state, runs) => {
+    const host = inTurn().pass(4);
+    [host.memory, host.state] = [resume(host.memory, false, host.nowMs, RETRY_MS), state];
+    expect(host.pass(30).runs).toEqual(runs);
+  });
+
+  it('is no longer started once someone has reset its failure', () => {
+    const runsAfter = (state: Host['state']): number => {
+      const host = inTurn()
+        .switchTo(2, { accepted: [2] })
+        .pass(4);
+      Object.assign(host, { state: 'failed' }).pass(5).state = state;
+      return host.pass(80).runs.length;
+    };
+    expect([runsAfter('inactive'), runsAfter('failed')]).toEqual([2, 3]);
   });
 
   it('stays stopped once someone has stopped it', () => {

@@ -95,7 +95,8 @@ function noteEnd(last: UnitMemory, memory: UnitMemory, { facts, ending }: Look):
   if (facts.isQueued) return memory;
   const { failure } = memory;
   const hasFailed = facts.state === 'failed' && (ending ? !ending.wasStopped : (last.isCrashed ?? true));
-  const staysFailed = hasFailed || (failure?.isDown === true && ending?.wasStopped !== true);
+  // Only a person takes a unit from failed to inactive.
+  const staysFailed = hasFailed || (failure?.isDown === true && ending?.wasStopped !== true && !last.isCrashed);
   return { ...memory, failure: staysFailed ? failure : undefined, isCrashed: hasFailed };
 }
 
@@ -118,7 +119,9 @@ function mayRestart(memory: UnitMemory, { facts, files, hasTurn, peers, nowMs }:
   const due = files.filter((file) => failure !== undefined || isBehind(memory, file));
   const isUrgent = due.some((file) => file.isUrgent);
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
-  if (facts.isQueued || facts.state === 'stopping' || peers.some(({ isReturning }) => isReturning)) return false;
+  const mayInterrupt = facts.state === 'starting' && (isUrgent || failure !== undefined);
+  if ((facts.isQueued && !mayInterrupt) || facts.state === 'stopping' || peers.some(({ isReturning }) => isReturning))
+    return false;
   if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
   // The same file has just broken another unit, and each retry of that one would restart this one again.
   return isUrgent || (peers.length === 0 && run?.hasStayedUp === true);

@@ -22,21 +22,27 @@ export type RestartVerdict =
 const LISTENING_MS = 11_000;
 /** systemd's own limit for a start, which it cannot apply to a `Type=simple` server that is slow to listen. */
 const READY_WITHIN_MS = 90_000;
+/** For a unit that sets no limit itself. */
+const STARTED_WITHIN_MS = 300_000;
 
 export function judgeRestart(restart: Restart, look: RestartLook): RestartVerdict {
-  const { facts, activity, ending, startTimeoutMs, nowMs } = look;
+  const { facts, ending, startTimeoutMs } = look;
   const isNew = facts.invocation !== '' && facts.invocation !== restart.from;
   const failed = (otherwise: string): RestartVerdict => ({ is: 'failed', cause: ending?.exit ?? otherwise });
   if (isNew && facts.hasCrashed) return failed('did not stay up');
+  if (isNew && facts.hangsForMs > Math.max(startTimeoutMs, STARTED_WITHIN_MS))
+    return { is: 'failed', cause: 'did not finish its start' };
   // systemd applies the unit's own limits to its stop and its start.
   if (facts.isQueued || facts.state === 'starting' || facts.state === 'stopping')
     return { is: 'pending', restart: { ...restart, to: isNew ? facts.invocation : restart.to } };
   if (!hasProcess(facts)) {
-    const isIdle = facts.isOnDemand && facts.state === 'inactive';
+    const isIdle = facts.state === 'inactive' && (facts.isOnDemand || (restart.isAfterBoot && !restart.to));
     return ending?.wasStopped || isIdle ? { is: 'stopped' } : failed('did not stay up');
   }
-  if (!isNew) return { is: 'failed', cause: 'was not restarted by systemd' };
+  return isNew ? judgeRun(restart, look) : { is: 'failed', cause: 'was not restarted by systemd' };
+}
 
+function judgeRun(restart: Restart, { facts, activity, startTimeoutMs, nowMs }: RestartLook): RestartVerdict {
   const { addresses } = restart.before.activity;
   const lack = findLack(restart.before.activity, activity);
   if (lack !== undefined) {

@@ -5,8 +5,9 @@ const model = {
   properties: {
     Id: 'web@blue.service',
     User: 'web',
-    EnvironmentFiles: '/etc/a.env (ignore_errors=no)\n/etc/b.env (ignore_errors=yes)',
+    EnvironmentFiles: '/srv/link (ignore_errors=no)\n/etc/b.env (ignore_errors=yes)',
   },
+  resolve: (path: string) => [path === '/srv/link' ? '/etc/a.env' : path],
   texts: [
     '[Unit]\nOnFailure=page.service\n[Service]\nType=notify\nExecStartPre=/bin/migrate\nExecStart=/bin/web\nProtectSystem=strict',
     '[Service]\nPIDFile=/run/web.pid\nSuccessExitStatus=1\nStateDirectory=%p/%i\nLoadCredential=key:/etc/a.env\nExecPaths=/usr',

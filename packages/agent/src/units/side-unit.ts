@@ -5,6 +5,8 @@ export interface Model {
   readonly properties: Properties;
   /** Of its unit file, and then its drop-ins. */
   readonly texts: readonly string[];
+  /** The real paths of the files that a path or pattern names now. */
+  readonly resolve: (pattern: string) => readonly string[];
 }
 
 /** The command sees `copy` at `path`, and so does systemd when it loads variables and credentials. */
@@ -47,16 +49,18 @@ export function formatSideUnit({ command, model, substitutes = [], settings = []
   ].join('\n');
 }
 
-function copySettings({ properties, texts }: Model, substitutes: readonly Substitute[]): string[] {
+function copySettings({ properties, texts, resolve }: Model, substitutes: readonly Substitute[]): string[] {
   const { Id = '', User, Group, EnvironmentFiles = '' } = properties;
-  const copyOf = (path: string): string => substitutes.find((one) => one.path === path)?.copy ?? path;
+  const copyOf = (path: string): string =>
+    substitutes.find((one) => one.path === (resolve(path)[0] ?? path))?.copy ?? path;
   const own = texts
     .flatMap(serviceSettingsOf)
     .filter(([key]) => !OF_ITS_PROGRAM.test(key) && key !== 'EnvironmentFile')
     .map(([key, value]) => [key, expandNames(value, Id)] as const)
     .map(([key, value]) => `${key}=${key === 'LoadCredential' ? value.replace(/(?<=:).*/, copyOf) : value}`);
-  const environment = [...EnvironmentFiles.matchAll(/^(.+) \(ignore_errors=(\w+)\)$/gm)].map(
-    ([, path = '', isOptional]) => `EnvironmentFile=${isOptional === 'yes' ? '-' : ''}${toWord(copyOf(path), ':')}`,
+  const environment = [...EnvironmentFiles.matchAll(/^(.+) \(ignore_errors=(\w+)\)$/gm)].flatMap(
+    ([, pattern = '', isOptional]) =>
+      resolve(pattern).map((path) => `EnvironmentFile=${isOptional === 'yes' ? '-' : ''}${toWord(copyOf(path), ':')}`),
   );
   return [
     ...own,

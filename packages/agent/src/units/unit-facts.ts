@@ -15,6 +15,8 @@ export interface UnitFacts {
   readonly hasCrashed: boolean;
   readonly startedAtMs: number;
   readonly runningForMs: number;
+  /** How long it has been starting, if systemd sets no limit to that. Otherwise 0. */
+  readonly hangsForMs: number;
   /** How long systemd waits for it to stop. */
   readonly stopMs: number;
 }
@@ -69,6 +71,7 @@ const STATES: Readonly<Record<string, UnitFacts['state']>> = {
 export function factsOf(properties: Properties, nowMs: number, uptimeMs: number): UnitFacts {
   const { ActiveState = '', SubState = '', InvocationID = '', TriggeredBy = '', NRestarts = '0' } = properties;
   const state = SubState.includes('auto-restart') ? 'failed' : (STATES[ActiveState] ?? 'failed');
+  const ageOf = (key: string): number => uptimeMs - Number(properties[`${key}TimestampMonotonic`]) / 1_000;
   return {
     state,
     invocation: InvocationID,
@@ -77,7 +80,8 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     isQueued: properties['Job'] !== undefined,
     hasCrashed: NRestarts !== '0',
     startedAtMs: startOf(properties, nowMs, uptimeMs),
-    runningForMs: state === 'running' ? uptimeMs - Number(properties['ActiveEnterTimestampMonotonic']) / 1_000 : 0,
+    runningForMs: state === 'running' ? ageOf('ActiveEnter') : 0,
+    hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: parseTimeSpan(properties['TimeoutStopUSec'] ?? '0'),
   };
 }

@@ -35,6 +35,8 @@ export interface Restart {
   readonly to?: string | undefined;
   readonly before: Before;
   readonly isWayBack: boolean;
+  /** The machine has booted meanwhile, which starts only a unit that is enabled. */
+  readonly isAfterBoot?: boolean | undefined;
   readonly askedAtMs: number;
   readonly readyAtMs?: number | undefined;
 }
@@ -68,7 +70,7 @@ export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
   return !hasLoaded(memory, file) && !file.isFought && !(file.isStuck && file.writes === undefined);
 }
 
-/** Monotonic times do not outlast the agent, and a restart does not outlast the machine's boot. */
+/** Monotonic times do not outlast the agent. After a boot, the unit's first run stands for an unfinished restart. */
 export function resume(
   { restart, failure, ...rest }: UnitMemory,
   isSameBoot: boolean,
@@ -78,7 +80,12 @@ export function resume(
   const afterBoot = isSameBoot ? {} : { isReturning: false, isDown: false };
   return {
     ...rest,
-    restart: restart && isSameBoot ? { ...restart, askedAtMs: nowMs, readyAtMs: undefined } : undefined,
+    restart: restart && {
+      ...restart,
+      ...(!isSameBoot && { isAfterBoot: true, to: undefined }),
+      askedAtMs: nowMs,
+      readyAtMs: undefined,
+    },
     failure: failure && { ...failure, retryAtMs: nowMs + retryMs, ...afterBoot },
   };
 }

@@ -72,7 +72,7 @@ export class WatchedUnit {
     const needsActivity = hasProcess(facts) && (mayRestart || (restart ?? failure) !== undefined);
     const hasEnded = hasProcess(facts)
       ? restart !== undefined && facts.hasCrashed
-      : !facts.isJob && ((restart ?? run) !== undefined || isCrashed === undefined);
+      : !facts.isJob && ((restart ?? run ?? failure) !== undefined || isCrashed === undefined);
     const step = followUnit(this.memory, {
       ...given,
       files: await Promise.all(given.files.map((file) => this.#withAge(file))),

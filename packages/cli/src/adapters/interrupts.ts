@@ -9,7 +9,11 @@ export function areInterruptsHeld(): boolean {
 }
 
 export function holdInterrupts(): Disposable {
-  const notice = (): void => void process.stderr.write('The command ends once its change is complete or undone.\n');
+  const notice = (signal: NodeJS.Signals): void => {
+    process.stderr.write('The command ends once its change is complete or undone. A second Ctrl-C ends it now.\n');
+    // A unit may take any time to stop.
+    if (signal === 'SIGINT') process.off(signal, notice);
+  };
   for (const signal of SIGNALS) process.on(signal, notice);
   isHeld = true;
   return {

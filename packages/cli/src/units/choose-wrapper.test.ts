@@ -3,11 +3,16 @@ import { chooseWrapper } from './choose-wrapper.ts';
 
 interface Case {
   readonly options?: object;
-  readonly from?: { readonly isWrapped: boolean };
+  readonly from?: { readonly isWrapped: boolean; readonly text?: string };
   readonly Type?: string;
   readonly list?: 'missing' | 'present';
   readonly variables?: readonly string[];
 }
+
+const wrappedFor = (secret: string) => ({
+  isWrapped: true,
+  text: `[Service]\nExecStart=/usr/bin/rollcall run --secret ${secret} --restart -- /a --secret X=y`,
+});
 
 /** The unit's one file has the secret `app` as `KEY`. */
 function choose({ options = {}, from, Type = 'simple', list, variables = ['KEY'] }: Case): string | undefined {
@@ -28,7 +33,7 @@ it.each<Case>([
   { list: 'present', options: { verify: 'true' } },
   { list: 'missing', Type: 'forking' },
   { list: 'missing', from: { isWrapped: false } },
-  { from: { isWrapped: true }, options: { unwrap: true } },
+  ...['app', 'KEY=app', 'SECRET_APP=app'].map((secret) => ({ from: wrappedFor(secret), options: { unwrap: true } })),
   { list: 'present', options: { verify: 'true', unwrap: true }, variables: [] },
 ])('leaves the unit as it is: %j', (given) => {
   expect(choose(given)).toBeUndefined();
@@ -48,7 +53,8 @@ it.each<[Case, string]>([
 
 it.each<Case>([
   { options: { unwrap: true, hold: [':80'] } },
-  { options: { unwrap: true }, from: { isWrapped: true }, list: 'missing' },
+  { options: { unwrap: true }, from: wrappedFor('app'), list: 'missing' },
+  { options: { unwrap: true }, from: wrappedFor('TOKEN=app') },
 ])('refuses --unwrap if the program would lose something: %j', (given) => {
   expect(() => choose(given)).toThrow(expect.objectContaining({ code: 'unit_needs_wrapper' }));
 });

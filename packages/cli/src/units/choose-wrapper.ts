@@ -1,6 +1,9 @@
 /** Decides whether a unit must start through `rollcall run`. Otherwise connecting leaves its command alone. */
 import { RollcallError } from '@rollcall/core/errors';
 import { readSecrets } from '../run/read-options.ts';
+import type { Connection } from './drop-in.ts';
+import { readWrapperFlag } from './earlier-options.ts';
+import { variableFor } from './find-secrets.ts';
 import { findObstacle } from './judge-unit.ts';
 import type { UnitSurvey } from './plan-files.ts';
 
@@ -19,7 +22,7 @@ export function chooseWrapper(choice: Choice): string | undefined {
   const { unit, options, from } = choice;
   const need = findFlag(choice) ?? findMissingVariable(choice);
   if (options.unwrap) {
-    const lost = need ?? (from?.isWrapped ? findMissingList(choice) : undefined);
+    const lost = need ?? (from?.isWrapped ? (findLostVariable(choice, from) ?? findMissingList(choice)) : undefined);
     if (lost !== undefined) throw new RollcallError('unit_needs_wrapper', { reason: lost.reason, hint: lost.remedy });
     return undefined;
   }
@@ -45,6 +48,15 @@ function findMissingVariable({ unit, options, files }: Choice): Need | undefined
       return { reason: `the unit has no variable ${variable} with ${secret}`, remedy };
   }
   return undefined;
+}
+
+/** A variable that exists only for a placeholder in the arguments goes together with that. */
+function findLostVariable(choice: Choice, from: Connection): Need | undefined {
+  const secret = readWrapperFlag(from, '--secret').filter((text) => {
+    const [variable, name = ''] = text.split('=');
+    return variable !== variableFor({ secret: name, variable: undefined });
+  });
+  return findMissingVariable({ ...choice, options: { secret } });
 }
 
 function findMissingList({ held, files }: Choice): Need | undefined {

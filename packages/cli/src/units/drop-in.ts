@@ -106,7 +106,7 @@ export function withoutFile(setup: AgentSetup, from: Connection, path: string): 
   return files.length === 0 ? undefined : plainConnection(setup, { ...configOf(from), files }, { ...from, keeps });
 }
 
-function configOf({ path: file, text }: Connection): UnitConfig {
+export function configOf({ path: file, text }: Connection): UnitConfig {
   return readAgentConfig({ file, text }, {}).units?.[0] as UnitConfig;
 }
 

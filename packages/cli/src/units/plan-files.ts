@@ -12,6 +12,7 @@ import {
 } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
 import { type Connection, readConnections } from './drop-in.ts';
+import { readEarlierOptions } from './earlier-options.ts';
 import { findFiles } from './find-secrets.ts';
 import type { KeyOptions } from './guard-keys.ts';
 import type { Unit } from './read-unit.ts';
@@ -45,9 +46,12 @@ export interface UnitSurvey extends UnitRequest {
 const OF_UNIT_FILE = { settings: { reload_command: ['/bin/systemctl', 'daemon-reload'] } };
 
 export async function surveyUnit(context: Context, setup: AgentSetup, request: UnitRequest): Promise<UnitSurvey> {
-  const { unit, paths, options } = request;
+  const { unit, paths } = request;
   const connections = await readConnections(context, setup);
   const from = connections.find((one) => one.unit === unit.id);
+  // The flags of a wrapper are replaced as a whole, unless it is about to go.
+  const keepsFlags = from !== undefined && (!from.isWrapped || request.options.unwrap);
+  const options = { ...(keepsFlags && readEarlierOptions(from)), ...request.options };
   const chosen = options.secret && readSecrets({ ...options, restart: true }).map(({ secret }) => secret);
   for (const secret of chosen ?? []) await assertAssigned(context, setup, secret);
   const all = await readHeldSecrets(context, setup);
@@ -68,5 +72,13 @@ export async function surveyUnit(context: Context, setup: AgentSetup, request: U
     plans.push({ ...file, isUnitFile, isLoaded, isCurrent });
   }
   assertChoicesUsed(options, plans);
-  return { ...request, connections, from, all, held, files: plans.filter(({ secrets }) => secrets.length > 0) };
+  return {
+    ...request,
+    options,
+    connections,
+    from,
+    all,
+    held,
+    files: plans.filter(({ secrets }) => secrets.length > 0),
+  };
 }

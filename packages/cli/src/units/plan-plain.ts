@@ -1,9 +1,9 @@
 /** Works out what connecting a unit without a wrapper changes, and changes nothing. */
 import { RollcallError } from '@rollcall/core/errors';
-import { isJob, needsRestart, parseCommands } from '@rollcall/core/internal/units';
+import { isJob, needsRestart } from '@rollcall/core/internal/units';
 import { readAgentConfig } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
-import { type RunOptions, readKeyCommands, readSecrets, readService, readTimeout } from '../run/read-options.ts';
+import { readKeyCommands, readSecrets, readService, readTimeout } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';
 import { type Connection, findKept, plainConnection } from './drop-in.ts';
@@ -21,8 +21,7 @@ export interface PlainPlan extends UnitSurvey {
 
 /** `changed` are the files that have changed since the unit started. */
 export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readonly string[]): PlainPlan {
-  const { unit, from, files, connections } = survey;
-  const options = { ...(from?.isWrapped && readWrapperOptions(from)), ...survey.options };
+  const { unit, from, files, connections, options } = survey;
   const secrets = [...new Set(files.flatMap((file) => file.secrets))].sort();
   if (secrets.length === 0) throw new RollcallError('unit_secret_missing');
   const lost = from?.isWrapped ? from.secrets.find((secret) => !secrets.includes(secret)) : undefined;
@@ -61,7 +60,7 @@ export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readon
     watched.length > 0 && `to see that it reads ${watched.join(' and ')}`,
   ];
   const restart = needsRestart(unit.properties) ? reasons.find(Boolean) || undefined : undefined;
-  return { ...survey, options, to, startTimeoutMs, watched, restart };
+  return { ...survey, to, startTimeoutMs, watched, restart };
 }
 
 /** Throws `config_invalid`, as the agent would. */
@@ -70,24 +69,4 @@ export function assertValid({ main, stateDir, dropIns }: AgentSetup, { path, tex
     ...dropIns.filter(({ file }) => file !== path),
     { file: path, text },
   ]);
-}
-
-const CARRIED = {
-  '--name': 'name',
-  '--max-unavailable': 'maxUnavailable',
-  '--start-timeout': 'startTimeout',
-  '--reencrypt': 'reencrypt',
-  '--verify': 'verify',
-} as const;
-
-/** The flags of a wrapper that also apply without it. */
-function readWrapperOptions({ text }: Connection): RunOptions {
-  const [{ prefix = '', words = [] } = {}] = parseCommands([text]);
-  const flags = words.slice(0, words.indexOf('--', words.indexOf('--secret')));
-  const toText = (word: string): string => word.replaceAll(prefix.includes(':') ? /(%)%/g : /([%$])\1/g, '$1');
-  return Object.fromEntries(
-    Object.entries(CARRIED).flatMap(([flag, key]) =>
-      flags.includes(flag) ? [[key, toText(flags[flags.indexOf(flag) + 1] ?? '')]] : [],
-    ),
-  );
 }

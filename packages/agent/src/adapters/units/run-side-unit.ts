@@ -3,9 +3,10 @@
  * for it, and takes only some of a service's settings.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, globSync, realpathSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { formatCommand, toWord, unitFilesOf } from '@rollcall/core/internal/units';
+import { attempt } from '@rollcall/run/internal/run-files';
 import type { RunOptions, RunOutcome } from '../../token-files/ports.ts';
 import { SYSTEMCTL } from '../../token-files/reload-program.ts';
 import { formatSideUnit, type SideCommand, type Substitute } from '../../units/side-unit.ts';
@@ -51,13 +52,18 @@ export async function runBeside(given: KeyCommand, signal: AbortSignal): Promise
     const settings = [`EnvironmentFile=${directory}/variables`];
     const read = async (path: string): Promise<string> =>
       Buffer.from(contents.get(path) ?? (await readFile(path))).toString();
-    const model = { properties, texts: await Promise.all(unitFilesOf(properties).map(read)) };
+    const model = { properties, resolve, texts: await Promise.all(unitFilesOf(properties).map(read)) };
     const side = { command: ['/bin/sh', '-c', script], model, substitutes, settings, isLogged };
     const outcome = await runSideUnit(name, side, { timeoutMs: NO_LIMIT_MS, signal });
     return outcome.kind === 'exited' ? outcome.status : undefined;
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+function resolve(pattern: string): string[] {
+  const found = globSync(pattern).sort();
+  return found.length === 0 ? [pattern] : found.map((path) => attempt(() => realpathSync(path)) ?? path);
 }
 
 function newName(): string {

@@ -82,7 +82,7 @@ function formatPlainPlan({ unit, from, files, restart, options }: PlainPlan): st
   const ports = from?.ports.join(' and ');
   return [
     ...files.flatMap(({ lines }) => lines),
-    ...(from?.isWrapped ? [`Delete ${from.path}.`] : []),
+    ...(from?.isWrapped ? [`Delete ${from.path}. The program then has only the variables of its unit.`] : []),
     ...(ports ? [`Rollcall then no longer holds port ${ports}, and checks no tokens there.`] : []),
     ...(isJob(unit.properties) ? [] : [`At each rotation, systemd restarts ${unit.id} in its turn.`]),
     ...(restart === undefined ? [] : [`It also restarts once now, ${printable(restart)}.`]),
