@@ -16,6 +16,8 @@ it.each<[string, Partial<Program> & { reloads?: string; isStale?: boolean }, num
   ['restarts with it', { reloads: 'web' }, []],
   ['may get its signal', { reloads: 'any' }, []],
   ['runs under Rollcall', { kind: 'wrapped' }, []],
+  ['runs under Rollcall for another secret', { kind: 'wrapped', wraps: () => false }, [2]],
+  ['has got it as a variable, and has overwritten that', { sourceOf: () => 'environment' }, [2]],
   ['is a job', { daemon: undefined }, []],
 ])('judges a reader of a managed file that %s', (_what, { reloads, isStale = true, ...program }, versions) => {
   const request = { tokens, paths: [], excluded: [], managed: [{ path: '/a', secret: 'api', reloads }] };

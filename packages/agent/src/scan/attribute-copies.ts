@@ -13,6 +13,8 @@ export interface Program extends Omit<Reader, 'source' | 'secrets' | 'clue' | 'i
   readonly daemon?: number | undefined;
   /** `undefined` if nothing shows that the program uses this copy. */
   readonly sourceOf: (copy: TokenCopy) => Source | undefined;
+  /** For a wrapped unit: whether its wrapper has this secret. */
+  readonly wraps?: (secret: string) => boolean;
   readonly clueOf?: (copy: TokenCopy) => Clue | undefined;
 }
 
@@ -24,7 +26,7 @@ export interface Setup extends Pick<SearchRequest, 'tokens' | 'managed' | 'units
 export function attributeCopies(copies: readonly TokenCopy[], programs: readonly Program[], setup: Setup): TokenCopy[] {
   const readers = new Map<TokenCopy, Reader[]>(copies.map((copy) => [copy, []]));
   for (const program of programs) {
-    const { sourceOf, clueOf, daemon: _daemon, ...described } = program;
+    const { sourceOf, clueOf, daemon: _daemon, wraps: _wraps, ...described } = program;
     const used = copies.flatMap((copy) => {
       const source = sourceOf(copy);
       return source === undefined ? [] : { copy, source };
@@ -52,13 +54,14 @@ export function attributeCopies(copies: readonly TokenCopy[], programs: readonly
 }
 
 /** A wrapper replaces the variables and arguments of its program, and may give it a template with a hash. */
-function keepsCopy({ kind, daemon }: Program, { fileKind, hash }: TokenCopy, source: Source): boolean {
+function keepsCopy({ kind, daemon, wraps }: Program, { secret, fileKind, hash }: TokenCopy, source: Source): boolean {
   if (daemon === undefined || (fileKind ?? 'runtime') !== 'runtime') return false;
-  return kind !== 'wrapped' || (source === 'file' && hash === undefined);
+  return kind !== 'wrapped' || wraps?.(secret) === false || (source === 'file' && hash === undefined);
 }
 
 /**
  * A daemon that has read a managed file keeps that version, unless something restarts or reloads it. So it counts as a copy.
+ * So does one whose unit has loaded the file, unless `copies` has its process: a program can overwrite its environment.
  * `isStale`: the file has changed since the process started, which then probably has the oldest accepted version.
  */
 export function findUnconnected(
@@ -66,19 +69,22 @@ export function findUnconnected(
   programs: readonly Program[],
   setup: Setup,
   isStale: (pid: number, path: string) => boolean,
+  copies: readonly TokenCopy[] = [],
 ): TokenCopy[] {
   return programs.flatMap((program) => {
-    const { kind, name, daemon: pid } = program;
-    if (pid === undefined || kind === 'wrapped') return [];
-    return attributeCopies(inManagedFiles, [program], setup).flatMap(
-      ({ place: file, readers: [reader] = [], ...copy }) => {
-        const inFile = { ...copy, place: file };
-        if (reader?.source !== 'file' || reloadOf(inFile, setup) === 'any' || restarts(inFile, name, setup)) return [];
-        const accepted = setup.tokens.filter(({ secret, use }) => secret === copy.secret && use !== 'disabled');
-        const version = Math.min(copy.version, ...(isStale(pid, file) ? accepted.map((one) => one.version) : []));
-        return { ...copy, version, place: reader.name, pid, readers: [{ ...reader, file }] };
-      },
-    );
+    const { kind, name, daemon: pid, wraps, sourceOf } = program;
+    if (pid === undefined) return [];
+    const unwrapped = inManagedFiles.filter(({ secret }) => kind !== 'wrapped' || wraps?.(secret) === false);
+    const isListed = ({ secret }: TokenCopy): boolean =>
+      copies.some((one) => one.pid !== undefined && one.secret === secret && sourceOf(one));
+    return attributeCopies(unwrapped, [program], setup).flatMap(({ place: file, readers: [reader] = [], ...copy }) => {
+      const inFile = { ...copy, place: file };
+      if (reader === undefined || (reader.source !== 'file' && isListed(inFile))) return [];
+      if (reloadOf(inFile, setup) === 'any' || restarts(inFile, name, setup)) return [];
+      const accepted = setup.tokens.filter(({ secret, use }) => secret === copy.secret && use !== 'disabled');
+      const version = Math.min(copy.version, ...(isStale(pid, file) ? accepted.map((one) => one.version) : []));
+      return { ...copy, version, place: reader.name, pid, readers: [{ ...reader, file }] };
+    });
   });
 }
 

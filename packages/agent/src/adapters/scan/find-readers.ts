@@ -19,7 +19,7 @@ export function withReaders(
   const setup = { ...request, hasSystemd: system.hasSystemd() };
   return [
     ...attributeCopies(withoutConnected(copies, inManagedFiles, programs, setup), programs, setup),
-    ...findUnconnected(inManagedFiles, programs, setup, startedBeforeChange),
+    ...findUnconnected(inManagedFiles, programs, setup, startedBeforeChange, copies),
   ];
 }
 

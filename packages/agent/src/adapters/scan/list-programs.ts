@@ -130,14 +130,17 @@ function ofUnit(name: string, unit: InstalledUnit, members: readonly RunningProc
   };
   const [address = '', ...others] = running.addresses ?? [];
   const variables = [...unit.variables, ...loaded.map(files.readText).flatMap(parseVariables)];
+  // A start script may run the wrapper, or a variable may name its secret.
+  const wrapperWords = members.flatMap(({ args }) => (args[0] === 'rollcall-run' ? args.flatMap(wordsIn) : []));
   return {
-    kind: isWrapped(unit.words) ? 'wrapped' : unit.canBeWrapped ? 'unit' : 'unwrappable',
+    kind: isWrapped(unit.words) || wrapperWords.length > 0 ? 'wrapped' : unit.canBeWrapped ? 'unit' : 'unwrappable',
     name,
     ...running,
     canMovePort:
       unit.canBeWrapped && address !== '' && others.length === 0 && isPortMovable(address, unit.args, variables),
     daemon: unit.isJob ? undefined : members[0]?.pid,
     sourceOf: ownSourceOf,
+    wraps: (secret) => [...unit.words, ...wrapperWords].includes(secret),
     clueOf: ({ place }) => host.clueOf(name, place),
   };
 }

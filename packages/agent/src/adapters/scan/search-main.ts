@@ -1,6 +1,6 @@
 /**
  * Entry point of the search process. It reads its request from standard input and writes one JSON line per copy, then
- * one with the totals, and last a list of the copies with their readers.
+ * a list of the copies with their readers, and last the totals.
  * Its priority is low but not the lowest, or it would never finish on a busy host.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -13,6 +13,7 @@ import type { TokenCopy } from '../../scan/search.ts';
 import { withReaders } from './find-readers.ts';
 import { searchHost } from './search-host.ts';
 import type { SearchInput } from './search-process.ts';
+import { thisSystem } from './system.ts';
 
 // An agent with a high `Nice=` may not raise its priority.
 setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
@@ -47,7 +48,10 @@ async function search(): Promise<void> {
     maxMs: limits.scanMs - (request.spentMs ?? 0) - performance.now(),
     isAbandoned: () => process.ppid !== parent,
   };
-  write(searchHost(request, options, write, findings));
-  // After the totals, so that a failure here loses only what is inferred.
-  if (copies.length + findings.inManagedFiles.length > 0) attempt(() => write(withReaders(copies, findings, request)));
+  const totals = searchHost(request, options, write, findings);
+  const isFound = copies.length + findings.inManagedFiles.length > 0;
+  const attributed = isFound ? attempt(() => withReaders(copies, findings, request)) : [];
+  if (isFound && attributed !== undefined) write(attributed);
+  // With systemd, a rotation relies on the readers.
+  write({ ...totals, isComplete: totals.isComplete && (attributed !== undefined || !thisSystem.hasSystemd()) });
 }

@@ -98,7 +98,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     { flags: '--tls-identity <identity>', description: 'or with this identity: listener or /service/NAME' },
     {
       flags: '--drain-timeout <duration>',
-      description: `time for requests to finish, and for the program to stop (default: ${DEFAULTS.timeout}, and to stop the TimeoutStopSec of its unit)`,
+      description: `time for requests to finish, and for the program to stop; without it, a unit's own stop time applies (default: ${DEFAULTS.timeout})`,
     },
     {
       flags: '--start-timeout <duration>',
