@@ -4,6 +4,7 @@ import { type Approval, type Copy, findCopies, findDoubt, placeOf } from '@rollc
 import type { Assignment } from '@rollcall/core/seal';
 import { listEditions } from './edit-file.ts';
 import { valuesOf } from './find-places.ts';
+import { listHashPlaces, searchAll } from './hash-search.ts';
 import { coverCopies, findSurplus } from './skipped-copies.ts';
 
 export interface Choices {
@@ -35,11 +36,12 @@ export function approvePlaces(
 ): Proposal {
   const values = valuesOf(held);
   const sought = { values: [...values.values()], list: held.list };
+  const hashes = searchAll(path, held, [...place, ...skip, ...listHashPlaces(former)]);
   const accepted = findCopies(content, {
     ...sought,
     values: held.accept.flatMap(({ version }) => values.get(version) ?? []),
   });
-  const present = findCopies(content, sought);
+  const present = findCopies(content, { ...sought, hashes });
   // A disabled key in a list stays there, so it is no part of the place.
   const found = present.map(
     (copy) =>

@@ -53,7 +53,8 @@ export function listEditions(
   for (const [version, other] of listHoldings(held)) {
     const keys = [version, other].flatMap((one) => values.get(one ?? 0) ?? []);
     try {
-      byHolding.set(holdingOf(version, other), edit(content, found, { values: keys, earlier, path, list: held.list }));
+      const sought = { values: keys, earlier, path, list: held.list, hashes: found.hashes };
+      byHolding.set(holdingOf(version, other), edit(content, found, sought));
     } catch (thrown) {
       error ??= thrown as Error;
     }
@@ -73,7 +74,8 @@ function edit(content: Uint8Array, { places, copies, inferred }: FoundPlaces, so
   const after = findCopies(next, { ...sought, earlier: [...earlier, ...plain] }).filter(({ opening }) => !opening);
   const names = changing.map(({ name }) => name);
   const written = withEscapes(locate(after, places, () => true).copies, spellingOf(changing));
-  const countKeys = ({ isComment }: Copy): number => (isComment || sought.list?.variable ? 1 : values.length);
+  const countKeys = ({ isComment, hash }: Copy): number =>
+    isComment || hash || sought.list?.variable ? 1 : values.length;
   if (
     !outsideOf(next, written).equals(outsideOf(content, changing)) ||
     written.some((copy) => copy.words.length !== countKeys(copy))

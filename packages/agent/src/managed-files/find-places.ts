@@ -17,6 +17,7 @@ import {
 import type { Assignment } from '@rollcall/core/seal';
 import { createWordSearch, visitLayers } from '@rollcall/core/search';
 import { readTokens } from '../listener/acceptance.ts';
+import { searchApproved } from './hash-search.ts';
 import { inferPlaces } from './infer-places.ts';
 import type { Learned } from './learned.ts';
 import { findSurplus } from './skipped-copies.ts';
@@ -28,6 +29,7 @@ export interface FoundPlaces {
   /** The copies elsewhere that nobody has decided about. */
   readonly undecided: readonly Copy[];
   readonly inferred: Learned['inferred'];
+  readonly hashes: Sought['hashes'];
   /** Why a rewrite of `copies` would not be complete. */
   readonly blocker: RollcallError | undefined;
 }
@@ -52,8 +54,9 @@ export function findPlaces(content: Uint8Array, held: Assignment, learned: Learn
   const accepted = held.accept.flatMap(({ version }) => byVersion.get(version) ?? []);
   const isKnown = ({ digests }: Copy): boolean =>
     digests.every(({ digest }) => earlier.some((one) => one.digest === digest));
+  const hashes = searchApproved(held, approval);
   const attempt = (values: readonly Value[]) => {
-    const found = findCopies(content, { values, earlier, list });
+    const found = findCopies(content, { values, earlier, list, hashes });
     const { places, doubted } = approval
       ? { ...approval, doubted: [] }
       : inferPlaces(found, learned, isKnown, held.isKey);
@@ -77,7 +80,7 @@ export function findPlaces(content: Uint8Array, held: Assignment, learned: Learn
     problemWith('managed_file_no_copy', approval || isEmpty ? lost : []);
   if (isEmpty) throw blocker ?? new RollcallError('managed_file_no_copy');
   const decided = new Set([...places.map(({ name }) => name), ...(approval?.skipped ?? [])]);
-  const present = findCopies(content, { values: all, list });
+  const present = findCopies(content, { values: all, list, hashes: hashes && { ...hashes, names: [] } });
   const surplus = approval ? findSurplus(present, approval, byVersion) : [];
   return {
     places,
@@ -86,6 +89,7 @@ export function findPlaces(content: Uint8Array, held: Assignment, learned: Learn
       (copy) => surplus.includes(copy) || (!copy.isComment && !decided.has(copy.name) && (approval ?? !copy.opening)),
     ),
     inferred: approval || doubted.length > 0 ? learned.inferred : places,
+    hashes,
     blocker,
   };
 }

@@ -4,6 +4,7 @@ import { conceal, fileIdOf, type SharedFile } from '@rollcall/core/internal/mana
 import { type Claim, versionIn } from '@rollcall/core/internal/run';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
 import type { TokenFileConfig } from '@rollcall/protocol';
+import { loadBcrypt } from '@rollcall/run/internal/templates';
 import type { InFile, TokenFileGap, TokenFileState } from '../state/token-file-state.ts';
 import { failureOf } from '../token-files/attempt-token-file.ts';
 import type { Destination, Holding } from '../token-files/destination.ts';
@@ -11,6 +12,7 @@ import { keepRecord } from '../token-files/keep-record.ts';
 import type { TokenFilePorts } from '../token-files/run-token-files.ts';
 import { gapAt } from '../token-files/watch-readers.ts';
 import { type Editions, type Learned, listEditions } from './edit-file.ts';
+import { listHashPlaces } from './hash-search.ts';
 import {
   awaitsChange,
   describeFile,
@@ -37,6 +39,8 @@ export interface ManagedPorts {
   /** The claims of all processes of `rollcall run` that have this secret. */
   readonly claimsOf: (secret: string) => readonly Claim[];
   readonly needsOfUnits?: (file: TokenFileConfig) => UnitNeeds;
+  /** bcrypt is too slow without them. */
+  readonly enableCompilers?: () => void;
 }
 
 interface FileRecord extends Learned {
@@ -104,6 +108,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     if (isDrop(held)) return { problem: 'token_file_dropped', cause: 'the file keeps its last value' };
     const { holding: left, uid = file.uid } = record.get();
     const reloads = config.reload !== undefined;
+    if (listHashPlaces(config.approval).length > 0) await loadBcrypt(ports.enableCompilers);
     const facts: FileFacts = {
       ...read(config, file, held),
       ...{ content: file.content, held, left, isConfirmed: latest?.isConfirmed === true },
@@ -140,10 +145,11 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
   }
 
   function share({ path, approval }: TokenFileConfig): SharedFile {
-    const { earlier, inferred } = record.get();
+    const { earlier, inferred, holding } = record.get();
     const left = [...(approval?.skipped ?? []), ...(cached?.editions.undecided.map(({ name }) => name) ?? [])];
     const places = approval?.places ?? cached?.editions.places ?? inferred ?? [];
-    return { path, places, left, salt: id, earlier: conceal(earlier, id) };
+    const hasHash = listHashPlaces(approval).length > 0;
+    return { path, places, left, ...(hasHash && { holding }), salt: id, earlier: conceal(earlier, id) };
   }
 
   function describeContent(held: Assignment | undefined): InFile | undefined {

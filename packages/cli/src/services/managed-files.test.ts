@@ -1,9 +1,11 @@
 /** Plans for a real file. Only the agent's state and status are given. */
+import { hash } from 'node:crypto';
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { utf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
+import { withoutApproval } from '@rollcall/protocol/internal/managed-files';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Context } from '../verb.ts';
 import { type HeldSecret, type ManagedFilePlan, planForSecrets, type WantedFile } from './managed-files.ts';
@@ -14,7 +16,7 @@ const path = `${home}/app.env`;
 writeFileSync(path, `API_TOKEN=${TOKEN}\nENCRYPTION_KEY=${TOKEN}\n`, { mode: 0o600 });
 afterAll(() => rmSync(home, { recursive: true }));
 
-interface Case extends Omit<WantedFile, 'path'> {
+interface Case extends Partial<WantedFile> {
   readonly held?: readonly string[];
   readonly status?: object;
   readonly after?: ManagedFilePlan;
@@ -71,5 +73,21 @@ describe('two secrets with one value', () => {
       'skipped',
       'place',
     ]);
+  });
+});
+
+describe('a file with only a hash', () => {
+  const hashed = `${home}/users`;
+  writeFileSync(hashed, `prom:${hash('sha256', TOKEN)}\n`, { mode: 0o600 });
+
+  it('has a place, unless the agent is too old', async () => {
+    expect((await plan({ path: hashed })).lines).toContain('  line 1: prom (hash) = ****  gets a SHA-256 hash of api');
+    await expect(plan({ path: hashed, status: {} })).rejects.toMatchObject({ code: 'managed_file_agent_too_old' });
+  });
+
+  it('gets that place if 0.5.0 has connected it', async () => {
+    const first = await plan({ path: hashed });
+    const after = { ...first, dropIns: first.dropIns.map((one) => ({ ...one, text: withoutApproval(one.text) })) };
+    expect((await plan({ path: hashed, after })).dropIns).toEqual(first.dropIns);
   });
 });

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { basename, resolve } from 'node:path';
 import type { Choices, HeldSecret, JudgedCopy, Proposal } from '@rollcall/agent/internal/managed-files';
 import { type ErrorCode, isRollcallError, RollcallError } from '@rollcall/core/errors';
-import { findCopies, valueIn } from '@rollcall/core/internal/managed-files';
+import { findCopies, type HashSearch, mayBeKey, namesHash, valueIn } from '@rollcall/core/internal/managed-files';
 import { printable } from '@rollcall/core/wording';
 import { withApproval } from '@rollcall/protocol/internal/managed-files';
 import { readDropIns } from '../agent-config.ts';
@@ -48,14 +48,29 @@ const RESTART_WRAPPERS =
   '  A wrapped program that has this file in its variables must restart before the next rotation.';
 const WAIT_MS = 15_000;
 
+/** `readHeldSecrets` loads it, so that other commands start without it. */
+let hashes: HashSearch | undefined;
+
 export async function readHeldSecrets({ io }: Context, { stateDir }: AgentSetup): Promise<HeldSecret[]> {
   await loadAgent(io);
+  const { bcryptWithSalt, loadBcrypt } = await import('@rollcall/run/internal/templates');
+  await loadBcrypt();
+  hashes = { bcrypt: bcryptWithSalt, names: [], isOpen: true };
   return (await import('@rollcall/agent/internal/managed-files')).readHeldSecrets(stateDir);
 }
 
-export function secretsIn(content: Uint8Array, held: readonly Pick<HeldSecret, 'secret' | 'versions'>[]): string[] {
+/** A hash counts too, unless the secret may be a key. */
+export function secretsIn(
+  content: Uint8Array,
+  held: readonly (Pick<HeldSecret, 'secret' | 'versions'> & Partial<HeldSecret>)[],
+): string[] {
   return held
-    .filter(({ versions }) => findCopies(content, { values: versions.map(({ token }) => valueIn(token)) }).length > 0)
+    .filter(({ versions, assignment }) => {
+      const values = versions.map(({ token }) => valueIn(token));
+      return (
+        findCopies(content, { values, hashes: assignment && mayBeKey(assignment) ? undefined : hashes }).length > 0
+      );
+    })
     .map(({ secret }) => secret);
 }
 
@@ -95,13 +110,13 @@ export async function planForSecrets(
     if (!hasPlace(proposal)) assertLeftOut(path, proposal, entry !== undefined);
     found.set(one.secret, proposal);
   }
-  const hint = 'Check the path, and that `rollcall agent status` lists the secret. For a hash of it, use a template.';
+  const hint = 'Check the path, and that `rollcall agent status` lists the secret. A hash must be bcrypt or SHA-256.';
   if (found.size === 0) throw new RollcallError('managed_file_no_copy', { file: path, hint });
   const managed = entriesOf(setup, path).map(({ secret }) => secret);
   const placed = [...found].filter(([, proposal]) => hasPlace(proposal));
   assertOneSecretEach(setup, path, all, found);
   // After an upgrade of the package, the former agent may still run.
-  if ([...found.values()].some(leavesCopy) && !(await readStatus(context, setup.stateDir)).honorsPlaces)
+  if ([...found.values()].some(needsPlaces) && !(await readStatus(context, setup.stateDir)).honorsPlaces)
     throw new RollcallError('managed_file_agent_too_old', { file: path });
   const git = force || placed.length === 0 || managed.length > 0 ? 'untracked' : askGit(path);
   const cause = git === 'unknown' && { cause: 'it is in a repository, and git does not say whether it is tracked' };
@@ -148,8 +163,9 @@ function hasPlace({ copies }: Proposal): boolean {
   return copies.some(({ verdict, isComment, opening }) => verdict === 'place' && !isComment && !opening);
 }
 
-function leavesCopy({ copies, approval }: Proposal): boolean {
-  return approval.skipped.length > 0 || copies.some(({ verdict }) => verdict !== 'place');
+/** An agent of 0.5.0 replaces every copy, and no hash. */
+function needsPlaces({ copies, approval }: Proposal): boolean {
+  return approval.skipped.length > 0 || copies.some(({ verdict, hash }) => verdict !== 'place' || hash !== undefined);
 }
 
 async function assertWrappersLeave(
@@ -160,7 +176,7 @@ async function assertWrappersLeave(
 ): Promise<void> {
   const undecided = copies.filter(({ verdict, isComment }) => verdict === 'undecided' && !isComment);
   const left = [...skipped, ...undecided.map(({ name }) => name)];
-  if (left.length === 0) return;
+  if (left.length === 0 && !places.some(({ name }) => namesHash(name))) return;
   const grants = tokenFilesOf(setup).flatMap((one) => (one.run !== undefined && one.secret === secret ? one.path : []));
   const pids = (await import('@rollcall/run/internal/launch')).findStaleWrappers(grants, { path, places, left });
   if (pids.length === 0) return;
@@ -220,9 +236,12 @@ async function planDropIn(
 ): Promise<ConfigFile[]> {
   const entry = entriesOf(setup, path).find((one) => one.secret === secret);
   const keepsSettings = entry !== undefined && Object.keys(settings).length === 0;
-  // Repeating a command of 0.5.0 changes nothing, unless the agent needs a decision.
+  // Repeating a command of 0.5.0 changes nothing, unless the agent needs a decision, or the file has a hash.
   const staysInferred =
-    entry && (entry.approval ?? place ?? skip) === undefined && !(await needsDecision(context, setup, entry.name));
+    entry &&
+    !approval.places.some(({ name }) => namesHash(name)) &&
+    (entry.approval ?? place ?? skip) === undefined &&
+    !(await needsDecision(context, setup, entry.name));
   if (staysInferred && keepsSettings) return [];
   const name = entry?.name ?? nameOf(path, secret);
   const { file, existing, others } = findDropIn(setup, name);

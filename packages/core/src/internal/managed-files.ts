@@ -5,6 +5,14 @@ export * from '../managed-files/copies.ts';
 export * from '../managed-files/doubts.ts';
 export * from '../managed-files/file-kind.ts';
 export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';
+export {
+  type Bcrypt,
+  type HashSearch,
+  hasSystemPasswords,
+  mayBeKey,
+  nameOfHash,
+  namesHash,
+} from '../managed-files/hashes.ts';
 export * from '../managed-files/lost-keys.ts';
 export * from '../managed-files/places.ts';
 export * from '../managed-files/rewrite.ts';

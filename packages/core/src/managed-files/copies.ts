@@ -1,6 +1,7 @@
 /** Lists and names the copies of a secret in a text. */
 import { isInComment } from './find-user.ts';
 import { digestOf, type Earlier, leadOf } from './find-words.ts';
+import { earlierOfHash, type FoundHash, findHashes, type HashKind, nameOfHash } from './hashes.ts';
 import { findOpening, type Opening, quoteOf } from './key-lists.ts';
 import { decodeOuter, type Layer, lineAt, listInner } from './layers.ts';
 import { sectionsAt, settingAt } from './names.ts';
@@ -23,6 +24,8 @@ export interface Copy extends Slot {
   readonly isList: boolean;
   /** That variable has no version of the secret yet. */
   readonly opening?: Opening;
+  /** The text has only a hash of the value here. */
+  readonly hash?: HashKind;
 }
 
 /** Throws `managed_file_unsupported`. */
@@ -36,7 +39,10 @@ export function findCopies(content: Uint8Array, sought: Sought): Copy[] {
   const inner = listInner(outer.text).filter(({ within }) =>
     taken.every(({ from, to }) => to <= within.from || from >= within.to),
   );
-  const copies = [...plain, ...inner.flatMap(copiesIn)];
+  const hashed = (sought.hashes ? findHashes(outer.text, sought.values, sought.earlier ?? [], sought.hashes) : [])
+    .filter((found) => taken.every(({ from, to }) => to <= found.from || from >= found.to))
+    .map((found) => describeHash(outer, found));
+  const copies = [...plain, ...inner.flatMap(copiesIn), ...hashed];
 
   const key = plain.find(({ isComment }) => !isComment);
   if (key === undefined || sought.list?.variable === undefined || copies.some(({ isList }) => isList)) return copies;
@@ -44,6 +50,13 @@ export function findCopies(content: Uint8Array, sought: Sought): Copy[] {
   if (opening === undefined) return copies;
   const slot = { from: opening.from, to: opening.to, value: key.value, escapes: {}, words: [], user: undefined };
   return [...copies, { ...describe(outer.text, outer, slot, sought), opening }];
+}
+
+function describeHash(layer: Layer, { kind, ...found }: FoundHash): Copy {
+  const word = { ...found, escapes: {} };
+  const copy = describe(layer.text, layer, { ...word, words: [word], user: undefined }, { values: [] });
+  const [name, context] = [nameOfHash(copy.name), nameOfHash(copy.context)];
+  return { ...copy, name, context, hash: kind, digests: [earlierOfHash(layer.text.slice(word.from, word.to))] };
 }
 
 function describe(outer: string, layer: Layer, slot: Slot, { list }: Sought): Copy {

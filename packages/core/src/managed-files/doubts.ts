@@ -10,9 +10,11 @@ const BEFORE_LOGIN = /(?:\s-u|--user)[\s="']*[^\s:]+:$|^(?:[^\s:]+:)+$/;
 /** Returns the reason. `all` are the copies of the same program. `isKnown`: the agent has written this value. */
 export function findDoubt(copy: Copy, all: readonly Copy[], isKey = false, isKnown = false): string | undefined {
   if (copy.isList) return undefined;
+  // A program may use the SHA-256 of a secret as its encryption key, which it cannot do with bcrypt.
+  if (copy.hash) return copy.hash === 'sha256' && isKeyFromHash(copy) ? 'it may be a key' : undefined;
   if (mayBeWord(copy)) return 'it may be an ordinary word';
   const others = all.filter(
-    ({ name, isComment, isList }) => !isComment && !isList && name !== copy.name.replace(/^#/, ''),
+    ({ name, isComment, isList, hash }) => !isComment && !isList && !hash && name !== copy.name.replace(/^#/, ''),
   );
   if (others.length > 0 && (isKey || isNamedAsKey(copy))) return 'it may have another purpose';
   const differs = others.some(({ value }) => value.secret !== copy.value.secret);
@@ -22,6 +24,10 @@ export function findDoubt(copy: Copy, all: readonly Copy[], isKey = false, isKno
 /** Data may depend on a key, so overwriting one by mistake cannot be undone. */
 export function isNamedAsKey({ name }: Copy): boolean {
   return OF_KEY.test(name.replaceAll(OF_CREDENTIAL, ''));
+}
+
+function isKeyFromHash(copy: Copy): boolean {
+  return isNamedAsKey(copy) && !/hash|sha-?2|digest/i.test(copy.setting);
 }
 
 export function isNamedAsCredential(copy: Copy): boolean {

@@ -10,6 +10,8 @@ export interface Earlier {
   readonly bytes: number;
   readonly digest: string;
   readonly user: string;
+  /** It stands for a hash of a value: see `hashes.ts`. */
+  readonly isHash?: true;
 }
 
 export interface Word extends Spelled {
@@ -44,7 +46,10 @@ export function findWords(text: string, values: readonly Value[], earlier: reado
 
 /** `bytes` is the text between two newlines. */
 export function* findEarlier(bytes: Buffer, earlier: readonly Earlier[]): Generator<Word> {
-  for (const [length, alike] of Map.groupBy(earlier, (one) => one.bytes)) {
+  for (const [length, alike] of Map.groupBy(
+    earlier.filter(({ isHash }) => !isHash),
+    (one) => one.bytes,
+  )) {
     const users = new Map(alike.map(({ digest, user }) => [digest, user]));
     for (const word of wordsOfLength(bytes, length)) {
       const [secret, from] = [word.toString('latin1'), word.byteOffset - bytes.byteOffset - 1];

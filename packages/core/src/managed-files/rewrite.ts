@@ -3,6 +3,7 @@ import { RollcallError } from '../errors.ts';
 import type { Copy } from './copies.ts';
 import { findHarm } from './find-harm.ts';
 import { digestOf, leadOf } from './find-words.ts';
+import { isHashable, renewHash } from './hashes.ts';
 import { quoteOf, separatorAfter } from './key-lists.ts';
 import { applyEdits, type Edit } from './layers.ts';
 import type { Sought } from './slots.ts';
@@ -30,7 +31,7 @@ export function outsideOf(content: Uint8Array, copies: readonly Copy[]): Buffer 
 export function rewrite(
   content: Uint8Array,
   copies: readonly Copy[],
-  { list, earlier = [], path }: Omit<Sought, 'values'>,
+  { list, earlier = [], path, hashes }: Omit<Sought, 'values'>,
   next: Value,
   other?: Value,
 ): Buffer {
@@ -60,7 +61,19 @@ export function rewrite(
       { ...user, layer, text: write(next.user, user.escapes, leadOf(layer.text, user.from)) },
     ];
   };
-  return applyEdits(content, copies.filter(({ opening }) => other ?? !opening).flatMap(edit));
+  return applyEdits(
+    content,
+    copies
+      .filter(({ opening }) => other ?? !opening)
+      .flatMap((copy) => (copy.hash ? editHash(copy, next, hashes) : edit(copy))),
+  );
+}
+
+function editHash(copy: Copy, next: Value, hashes: Sought['hashes']): Edit {
+  if (hashes !== undefined && isHashable(next))
+    return editOf(copy, renewHash(copy.layer.text.slice(copy.from, copy.to), next.secret, hashes.bcrypt));
+  const cause = `line ${copy.line}: a hash needs a value without a user, and with 22 characters or more`;
+  throw new RollcallError('managed_file_unsupported', { cause });
 }
 
 function editOf({ layer, from, to, opening }: Copy, text: string): Edit {

@@ -10,17 +10,21 @@ export interface SharedFile {
   readonly places: readonly Place[];
   /** The names of the copies that are no places. */
   readonly left: readonly string[];
+  /** What the agent has written. Only for a file with a hash, which a wrapper cannot read back. */
+  readonly holding?: number | undefined;
   readonly salt: string;
   /** For a variable that systemd has loaded before the agent repaired the file. */
   readonly earlier: readonly { readonly bytes: number; readonly user: string; readonly tag?: string }[];
 }
 
 export function conceal(earlier: readonly Earlier[], salt: string): SharedFile['earlier'] {
-  return earlier.map(({ bytes, user, digest }) => ({
-    bytes,
-    user,
-    ...concealDigest(digest, bytes, salt),
-  }));
+  return earlier
+    .filter(({ isHash }) => !isHash)
+    .map(({ bytes, user, digest }) => ({
+      bytes,
+      user,
+      ...concealDigest(digest, bytes, salt),
+    }));
 }
 
 /** Whether one of these names is this setting, in any section. */

@@ -3,6 +3,7 @@ import { RollcallError } from '../errors.ts';
 import type { KeyList } from '../uses/key-list.ts';
 import { findUser } from './find-user.ts';
 import { type Earlier, findWords, type Word } from './find-words.ts';
+import type { HashSearch } from './hashes.ts';
 import type { Spelled } from './spelling.ts';
 import type { Value } from './value.ts';
 
@@ -11,6 +12,8 @@ export interface Sought {
   readonly values: readonly Value[];
   readonly earlier?: readonly Earlier[] | undefined;
   readonly list?: KeyList | undefined;
+  /** Without it, a hash is no copy. */
+  readonly hashes?: HashSearch | undefined;
   /** Absent if the text is no file, so that no character has a meaning in it. */
   readonly path?: string;
 }

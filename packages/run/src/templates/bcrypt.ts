@@ -20,12 +20,19 @@ export async function loadBcrypt(beforeLoad?: () => void): Promise<void> {
 
 /** The result shows the salt. So `saltSeed` must not depend on the value, or a guesser could test it instead of bcrypt. */
 export function bcrypt(value: string, saltSeed: string): string {
-  if (library === undefined) throw new TypeError('templates: bcrypt is not loaded');
-  const salt =
-    SETTINGS + library.encodeBase64(hash('sha256', `rollcall/bcrypt-salt/v1 ${saltSeed}`, 'buffer'), SALT_BYTES);
+  const seed = hash('sha256', `rollcall/bcrypt-salt/v1 ${saltSeed}`, 'buffer');
+  return bcryptWithSalt(value, SETTINGS + loaded().encodeBase64(seed, SALT_BYTES));
+}
+
+export function bcryptWithSalt(value: string, salt: string): string {
   const key = hash('sha256', salt + value);
   if (remembered.size >= MAX_REMEMBERED) remembered.clear();
-  const result = remembered.get(key) ?? library.hashSync(value, salt);
+  const result = remembered.get(key) ?? loaded().hashSync(value, salt);
   remembered.set(key, result);
   return result;
+}
+
+function loaded(): NonNullable<typeof library> {
+  if (library === undefined) throw new TypeError('templates: bcrypt is not loaded');
+  return library;
 }

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { type Assignment, isDrop } from '@rollcall/core/seal';
+import { loadBcrypt } from '@rollcall/run/internal/templates';
 import { readTokens } from '../../listener/acceptance.ts';
 import { approvePlaces, type Choices, type Proposal } from '../../managed-files/approve-places.ts';
 import { loadState } from '../../state/load.ts';
@@ -28,7 +29,8 @@ export async function readHeldSecrets(stateDir: string): Promise<HeldSecret[]> {
 }
 
 /** Throws what the agent would report, except that a file may have no copy. */
-export function inspectFile(path: string, { assignment }: HeldSecret, choices: Choices): Promise<Proposal> {
+export async function inspectFile(path: string, { assignment }: HeldSecret, choices: Choices): Promise<Proposal> {
+  await loadBcrypt();
   return withFile(path, async ({ content }) => approvePlaces(path, content, assignment, choices));
 }
 

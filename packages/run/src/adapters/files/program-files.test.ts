@@ -1,7 +1,8 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { fileIdOf } from '@rollcall/core/internal/managed-files';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Token } from '../../plan.ts';
 import { Claims, readClaims } from './claim-locks.ts';
 import { ProgramFiles } from './program-files.ts';
 
@@ -26,4 +27,29 @@ it('keeps a program from restarting until an agent manages its file, and then wa
   expect(readClaims(path)).toContainEqual({ kind: 'awaits', version: 2, id: fileIdOf(env), detail: 0 });
   writeFileSync(env, `TOKEN=${next.token}`);
   expect(await requested).toBeUndefined();
+});
+
+it('waits until the agent says that it has written a hash, and does not pass on an old one', async () => {
+  const directory = realpathSync(mkdtempSync(`${tmpdir()}/rollcall-files-`));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [path, users] = [`${directory}/token`, `${directory}/users`];
+  const [old, next] = [1, 2].map((version) => ({ version, token: `token-${version}` })) as [Token, Token];
+  mkdirSync(path);
+  writeFileSync(`${path}/tokens.json`, JSON.stringify({ secret: 'fleet', send: 2, accept: [next, old], disabled: [] }));
+  for (const empty of [`${path}.run`, users]) writeFileSync(empty, '');
+  const shared = { path: users, places: [{ name: 'ADMIN_HASH (hash)' }], left: [], earlier: [] };
+  const share = (holding: number): void =>
+    writeFileSync(`${path}.earlier`, JSON.stringify({ files: [{ ...shared, holding }] }));
+  const files = new ProgramFiles({ secret: 'fleet', path, agentPath: path, variable: undefined }, [users]);
+
+  share(1);
+  expect(await files.request(next)).toEqual({ path: users, holding: 1 });
+  share(2);
+  expect(await files.request(next)).toBeUndefined();
+
+  new Claims(path).set([{ kind: 'manages', version: 0, id: fileIdOf(users) }]);
+  files.assertManaged(old);
+  vi.stubEnv('ADMIN_HASH', 'inherited');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(() => files.assertManaged(old)).toThrow(expect.objectContaining({ code: 'run_file_outdated' }));
 });

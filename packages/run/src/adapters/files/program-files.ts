@@ -2,7 +2,17 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RollcallError } from '@rollcall/core/errors';
-import { fileIdOf, findCopies, locate, rewrite, type SharedFile, valueIn } from '@rollcall/core/internal/managed-files';
+import {
+  fileIdOf,
+  findCopies,
+  locate,
+  nameOfHash,
+  namesHash,
+  namesSetting,
+  rewrite,
+  type SharedFile,
+  valueIn,
+} from '@rollcall/core/internal/managed-files';
 import type { Claim } from '@rollcall/core/internal/run';
 import { holdingOfToken } from '../../credentials/choose-token.ts';
 import type { RunSecret, Token, Tokens } from '../../plan.ts';
@@ -48,6 +58,17 @@ export class ProgramFiles {
     );
     const stuck = [...this.#listOutdated(token), ...unread].find(({ path }) => !this.#isManaged(path));
     if (stuck !== undefined) throw new RollcallError('run_file_outdated', { cause: stuck.path });
+    const inherited = isChanging ? this.#findInheritedHash() : undefined;
+    if (inherited !== undefined)
+      throw new RollcallError('run_file_outdated', { cause: `the variable ${inherited} would keep its old hash` });
+  }
+
+  /** The wrapper passes on the hash with which it has started. */
+  #findInheritedHash(): string | undefined {
+    const names = readSharedFiles(this.#secret)
+      .filter(({ path }) => this.#listPaths().includes(path))
+      .flatMap(({ places }) => places.map(({ name }) => name));
+    return Object.keys(process.env).find((variable) => namesSetting(names, nameOfHash(variable)));
   }
 
   /** Resolves to a file that has not got this version. */
@@ -94,7 +115,9 @@ export class ProgramFiles {
   }
 }
 
-function hasToken(content: Buffer, { token, other }: Token, tokens: Tokens | undefined, shared?: SharedFile): boolean {
+function hasToken(content: Buffer, wantedToken: Token, tokens: Tokens | undefined, shared?: SharedFile): boolean {
+  if (shared?.places.some(({ name }) => namesHash(name))) return shared.holding === holdingOfToken(wantedToken);
+  const { token, other } = wantedToken;
   const sought = { values: (tokens?.accept ?? [{ token }]).map((one) => valueIn(one.token)), list: tokens?.list };
   const found = attempt(() => findCopies(content, sought)) ?? [];
   const copies = shared ? locate(found, shared.places, () => true).copies : found.filter(({ opening }) => !opening);
