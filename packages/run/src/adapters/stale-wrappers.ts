@@ -1,11 +1,11 @@
 /** Finds the running wrappers that must stop before a managed file may leave a copy alone. */
 import { readFileSync, realpathSync } from 'node:fs';
 import { fileIdOf, type SharedFile } from '@rollcall/core/internal/managed-files';
-import { ignoresLeft } from '../../credentials/inherited.ts';
-import type { RunPlan } from '../../plan.ts';
-import { PLAN_VARIABLE } from '../launch.ts';
-import { readClaims } from './claim-locks.ts';
-import { attempt } from './usable-files.ts';
+import { ignoresLeft } from '../credentials/inherited.ts';
+import type { RunPlan } from '../plan.ts';
+import { readClaims } from './files/claim-locks.ts';
+import { attempt } from './files/usable-files.ts';
+import { PLAN_VARIABLE } from './launch.ts';
 
 type File = Pick<SharedFile, 'path' | 'places' | 'left'>;
 
