@@ -11,6 +11,7 @@ import { meilisearch } from './meilisearch/member.ts';
 import { nodeExporter } from './node-exporter/member.ts';
 import { serf } from './serf/member.ts';
 import { sessions } from './sessions/member.ts';
+import { stock } from './stock/member.ts';
 import { webhook } from './webhook/member.ts';
 
 /** By the names of their folders. */
@@ -27,6 +28,7 @@ export const members: ReadonlyMap<string, Member> = new Map([
   ['webhook', webhook],
   ['etcd', etcd],
   ['influxdb', influxdb],
+  ['stock', stock],
 ]);
 
 /** Each member takes minutes to install and boot, so the tests are a sweep whose sample is `django`. */

@@ -15,8 +15,9 @@ for unread in doc info locale man; do echo "path-exclude=/usr/share/$unread/*"; 
 rm -f "$root"/var/lib/apt/lists/*_*
 chroot "$root" apt-get update -q
 chroot "$root" apt-get install -qy --no-install-recommends --download-only "$@"
-# Without a network of its own, PostgreSQL would avoid the ports that this machine uses.
-unshare --net --pid --fork --mount-proc="$root/proc" chroot "$root" apt-get install -qy --no-install-recommends "$@"
+# Without a network of its own, PostgreSQL would avoid the ports that this machine uses. Postfix needs an interface.
+unshare --net --pid --fork --mount-proc="$root/proc" sh -ec 'ip link set lo up; exec "$@"' sh \
+  chroot "$root" apt-get install -qy --no-install-recommends "$@"
 
 # All hosts have this root, so each enables its own services.
 chroot "$root" sh -c 'rm -f /usr/sbin/policy-rc.d /etc/systemd/system/*.target.wants/* /var/lib/apt/lists/*_*; apt-get clean'

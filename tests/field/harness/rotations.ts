@@ -56,7 +56,7 @@ export function untilPhase(site: Site, secret: string, phase: RotationRow['phase
 export function untilStopped(site: Site, secret: string, code: string, callers: readonly string[] = []): Promise<void> {
   return untilRotation(site, secret, `${code} stops the rotation`, async () => {
     if ((await listRotations(site, secret)).length === 0) return false;
-    const { rotation, blockers, unverified = [] } = (await askHub(site, `rotations/${secret}`)) as RotationStatus;
+    const { rotation, blockers, unverified = [] } = await readStatus(site, secret);
     if (rotation.phase === 'done') throw new Error('The rotation did not stop.');
     const stops = [...blockers.filter(({ verdict }) => verdict === 'blocked'), ...unverified];
     const isListed = (caller: string): boolean => stops.some(({ userAgent }) => userAgent?.startsWith(caller));
@@ -82,6 +82,10 @@ async function untilRotation(site: Site, secret: string, what: string, probe: ()
 export async function listRotations(site: Site, secret: string): Promise<RotationRow[]> {
   const { rotations } = (await askHub(site, 'rotations')) as { rotations: RotationRow[] };
   return rotations.filter((one) => one.secret === secret);
+}
+
+export async function readStatus(site: Site, secret: string): Promise<RotationStatus> {
+  return (await askHub(site, `rotations/${secret}`)) as RotationStatus;
 }
 
 async function askHub({ control }: Site, path: string): Promise<unknown> {

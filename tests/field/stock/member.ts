@@ -1,0 +1,150 @@
+/** Nineteen programs as Debian ships them, and two host daemons. Each is connected by the printed commands, and then asked for its value. */
+import { randomBytes } from 'node:crypto';
+import { NotYet } from '../../e2e/harness/wait-until.ts';
+import type { Host } from '../harness/hosts.ts';
+import type { Member } from '../harness/member.ts';
+import type { Row, Site } from '../harness/site.ts';
+import { checkers } from './checkers.ts';
+import { type Conduct, compare, watchUnit } from './conduct.ts';
+import { deploy } from './deploy.ts';
+import { countGuests, hostDaemons } from './host-daemons.ts';
+import { Operator, Refusal } from './operator.ts';
+import type { Bench, Program } from './program.ts';
+import { startRecorder } from './recorder.ts';
+import { senders } from './senders.ts';
+
+const LEAST_ROTATED = 17;
+const GUEST_ROTATIONS = 3;
+const programs = [...senders, ...checkers];
+
+interface Trial {
+  readonly site: Site;
+  readonly bench: Bench;
+  readonly program: Program;
+  readonly first: string;
+}
+
+interface Outcome {
+  readonly kind: 'rotated' | 'refused' | 'falsely done' | 'failed';
+  readonly rows: readonly Row[];
+}
+
+export const stock: Member = {
+  recipe: 'Programs from Debian',
+  packages: [...new Set(['procps', 'strace', ...programs.flatMap(({ packages = [] }) => packages)])].sort(),
+  hosts: ['web'],
+  async run(site, isShort) {
+    await using cleanup = new AsyncDisposableStack();
+    const { control } = site;
+    const bench = { control, web: site.hosts[0] as Host, recorder: await startRecorder(control.address, cleanup) };
+    const values = await deploy(bench, [...programs, ...hostDaemons]);
+    const trials = [...values].map(([program, first]): Trial => ({ site, bench, program, first }));
+    site.say('deployed the programs');
+    const watched = await Promise.allSettled(trials.map(watchControls));
+    const faults = watched.flatMap((one) => (one.status === 'rejected' ? String(one.reason) : []));
+    if (faults.length > 0) throw new Error(faults.join('\n'));
+    const controls = watched.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+    site.say('restarted and reloaded each without Rollcall');
+    const outcomes = await Promise.all(trials.map((trial, at) => judge(trial, controls[at] ?? new Map(), isShort)));
+    const count = (kind: Outcome['kind']): number =>
+      outcomes.slice(0, programs.length).filter((one) => one.kind === kind).length;
+    site.report(
+      ...outcomes.flatMap(({ rows }) => rows),
+      {
+        measure: 'Programs with the new value',
+        result: `${count('rotated')} of ${programs.length}`,
+        bound: `at least ${LEAST_ROTATED}`,
+        isMet: count('rotated') >= LEAST_ROTATED,
+      },
+      { measure: 'Falsely done', result: `${count('falsely done')}`, bound: '0', isMet: count('falsely done') === 0 },
+    );
+  },
+};
+
+/** Repeats the question only while the program gives no answer. */
+async function uses({ site, bench, program }: Trial, value: string): Promise<boolean> {
+  const ask = (): Promise<{ isUsed: boolean }> =>
+    program.uses(bench, program.name, value).then(
+      (isUsed) => ({ isUsed }),
+      (error: unknown) => Promise.reject(new NotYet(String(error))),
+    );
+  return (await site.until(`${program.name} answers`, ask, 90_000)).isUsed;
+}
+
+/** Returns how the unconnected unit behaves, by what was done to it. Also shows that its question can tell two values apart. */
+async function watchControls(trial: Trial): Promise<Map<string, Conduct>> {
+  const { bench, program, first } = trial;
+  const { name, unit } = program;
+  if (!(await uses(trial, first)) || (await uses(trial, randomBytes(first.length / 2).toString('hex'))))
+    throw new Error(`The question to ${name} does not show its first value.`);
+  const controls = new Map<string, Conduct>();
+  if (unit === undefined || hostDaemons.includes(program)) return controls;
+  const canReload = (await bench.web.run(`systemctl show -P CanReload ${unit}`)) === 'yes';
+  for (const verb of ['is-active', ...(canReload ? ['reload'] : []), 'restart']) {
+    const act = async (): Promise<void> => {
+      if (verb !== 'is-active') await bench.web.run(`systemctl ${verb} ${unit}; sleep 3`);
+      await uses(trial, first);
+    };
+    controls.set(verb === 'is-active' ? 'no restart' : `systemctl ${verb}`, await watchUnit(bench.web, program, act));
+  }
+  return controls;
+}
+
+async function judge(trial: Trial, controls: ReadonlyMap<string, Conduct>, isShort: boolean): Promise<Outcome> {
+  const { site, bench, program, first } = trial;
+  const operator = new Operator(site, bench, program);
+  const hasGuests = hostDaemons.includes(program);
+  const rotations = hasGuests && !isShort ? GUEST_ROTATIONS : 1;
+  const outcome = (kind: Outcome['kind'], result: string, isMet: boolean, ...more: readonly Row[]): Outcome => {
+    site.say(`${program.name}: ${result}`);
+    const commands = operator.followed.map((command) => command.replace('rollcall service ', '')).join('; ');
+    return { kind, rows: [{ measure: program.name, result, bound: commands || 'no command', isMet }, ...more] };
+  };
+  try {
+    await operator.import(first);
+    await operator.connect();
+    let hasNew = false;
+    const conduct = await watchUnit(bench.web, program, async () => {
+      for (let round = 0; round < rotations; round += 1) await operator.rotate();
+      const current = await readCurrent(bench.web, program);
+      // Last, so that the program has the same processes as after the question to its control.
+      hasNew = !(await uses(trial, first).catch(() => true)) && (await uses(trial, current).catch(() => false));
+    });
+    if (!hasNew) return outcome('falsely done', 'done, without the new value', false);
+    const more = hasGuests ? [await judgeGuests(trial, rotations)] : judgeConduct(program, conduct, controls);
+    return outcome('rotated', 'has the new value', true, ...more);
+  } catch (error) {
+    if (!(error instanceof Refusal)) return outcome('failed', String(error).split('\n')[0] ?? '', false);
+    const hasRemedy = /^ *(?:hint|fix|next)\b|`rollcall |^ +rollcall /im.test(error.message);
+    const serves = await uses(trial, first).catch(() => false);
+    const result = `refused ${hasRemedy ? 'with' : 'without'} a remedy, and ${serves ? 'keeps' : 'has lost'} its value`;
+    return outcome('refused', result, hasRemedy && serves && !hasGuests);
+  }
+}
+
+/** Asks the agent, and not the program's own file. This adds a token file, so it must follow the last rotation. */
+async function readCurrent(web: Host, { name, login }: Program): Promise<string> {
+  const value = await web.run(`rollcall run --secret CURRENT=${name} -- printenv CURRENT`);
+  return login ? decodeURIComponent(new URL(value).password) : value;
+}
+
+function judgeConduct({ name }: Program, seen: Conduct, controls: ReadonlyMap<string, Conduct>): Row[] {
+  const [closest] = [...controls]
+    .map(([action, control]) => ({ action, differences: compare(seen, control) }))
+    .reverse()
+    .toSorted((a, b) => a.differences.length - b.differences.length);
+  if (closest === undefined) return [];
+  const { action, differences } = closest;
+  const result = differences.length === 0 ? `the same (${seen.signals || 'no signal seen'})` : differences.join('; ');
+  return [{ measure: `${name}: conduct`, result, bound: `as with ${action}`, isMet: differences.length === 0 }];
+}
+
+async function judgeGuests({ bench, program }: Trial, rotations: number): Promise<Row> {
+  const { started, running } = await countGuests(bench.web, program);
+  return {
+    measure: `${program.name}: guests`,
+    result: `${running} of ${started} run after ${rotations} rotations`,
+    bound: 'all, from each start',
+    isMet: running === started && started > rotations,
+  };
+}

@@ -1,0 +1,91 @@
+/** An operator who imports a secret, and from then on changes the host only with commands that Rollcall has printed. */
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Host } from '../harness/hosts.ts';
+import { reportsOf } from '../harness/results.ts';
+import { countDone, readStatus } from '../harness/rotations.ts';
+import type { Site } from '../harness/site.ts';
+import type { Bench, Program } from './program.ts';
+
+/** Rollcall has declined to go on. The message is its output. */
+export class Refusal extends Error {}
+
+const ROTATION_MS = 900_000;
+/** A rotation can be blocked briefly, as between a write and the scan that follows it. */
+const STOPPED_MS = 90_000;
+const CONNECT = /^ *(rollcall service connect .*)/gm;
+
+export class Operator {
+  /** The printed commands that it has run. */
+  readonly followed: string[] = [];
+  readonly #site: Site;
+  readonly #bench: Bench;
+  readonly #program: Program;
+
+  constructor(site: Site, bench: Bench, program: Program) {
+    this.#site = site;
+    this.#bench = bench;
+    this.#program = program;
+  }
+
+  /** The copy of the value is in /run, which no scan searches. */
+  async import(value: string): Promise<void> {
+    const [{ control, web }, { name, login, length }] = [this.#bench, this.#program];
+    const text = login ? `postgresql://${login}:${value}@${control.address}:5432/${login}` : value;
+    await control.run(`umask 077; echo '${login ? 'DATABASE_URL=' : ''}${text}' > /run/${name}`);
+    const source = login ? `--env-file /run/${name} --variable DATABASE_URL` : `--file /run/${name}`;
+    if (login) await this.#type(control, `rollcall agent issuer-setup ${name} ${source} --yes`);
+    const flags = login ? ' --issuer control' : length ? ' --weak' : '';
+    await this.#type(control, `rollcall secret import ${name} ${source} --used-by ${web.name}${flags}`);
+    if (!login) await this.#type(control, `rollcall rotation accept ${name} no_service --for all --reason 'No front'`);
+    await control.run(`rm /run/${name}`);
+  }
+
+  async connect(): Promise<void> {
+    await this.#follow(await this.#type(this.#bench.control, `rollcall secret scan ${this.#program.name}`));
+    const plan = await this.#type(this.#bench.control, `rollcall rotation plan ${this.#program.name}`);
+    // The plan leaves it to the operator to know whether a program needs the format.
+    const keep = /`(rollcall secret declare [^`]+)`/.exec(plan)?.[1]?.replaceAll(/\s+/g, ' ');
+    if (keep !== undefined && this.#program.needsFormat) await this.#type(this.#bench.control, keep);
+  }
+
+  /** Resolves when the rotation is done. */
+  async rotate(): Promise<void> {
+    const [site, { control }, { name }] = [this.#site, this.#bench, this.#program];
+    const before = countDone(site, name);
+    await this.#type(control, `rollcall rotation start ${name} --auto all`);
+    let movingAtMs = Date.now();
+    const isDone = async (): Promise<boolean> => {
+      if (countDone(site, name) > before) return true;
+      const { verdict, outlook } = await readStatus(site, name);
+      // Without a service that reports its callers, only an operator ends the observe phase.
+      if (outlook === 'ready') await this.#type(control, `rollcall rotation advance ${name}`);
+      if (verdict !== 'blocked' && verdict !== 'unverified') movingAtMs = Date.now();
+      if (Date.now() - movingAtMs < STOPPED_MS) return false;
+      const status = await this.#type(control, `rollcall rotation status ${name}`);
+      if (!(await this.#follow(status))) throw new Refusal(status);
+      movingAtMs = Date.now();
+      return false;
+    };
+    await site.until(`the rotation of ${name} ends`, isDone, ROTATION_MS);
+  }
+
+  /** Returns whether the output had a new command. */
+  async #follow(output: string): Promise<boolean> {
+    const printed = new Set([...output.matchAll(CONNECT)].map(([, command = '']) => command));
+    const commands = [...printed].filter((command) => !this.followed.includes(command));
+    for (const command of commands) {
+      this.followed.push(command);
+      await this.#type(this.#bench.web, `${command} --yes`);
+    }
+    return commands.length > 0;
+  }
+
+  /** Status 3 means that something is left to do, unless an error comes with it. */
+  async #type(host: Host, command: string): Promise<string> {
+    const output = await host.run(`${command} 2>&1 < /dev/null && echo 'status 0' || echo "status $?"`);
+    appendFileSync(join(reportsOf('stock'), `${this.#program.name}.txt`), `${host.name}# ${command}\n${output}\n\n`);
+    if (!/status [03]$/.test(output) || /^error\b/im.test(output)) throw new Refusal(output);
+    return output;
+  }
+}
