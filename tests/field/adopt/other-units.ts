@@ -3,7 +3,11 @@ import type { Host } from '../harness/hosts.ts';
 import type { Row, Site } from '../harness/site.ts';
 import { file, readToken } from './deploy.ts';
 
-const DAEMONS = ['quoted@one', 'quoted@two', 'literal'];
+const WRAPPED = ['quoted@one', 'quoted@two', 'literal'];
+/** It stays as it is, and shares its file with wrapped units. */
+const PLAIN = 'quoted@three';
+/** Only the wrapper has this flag, so Rollcall must rewrite the unit's command. */
+const WITH_WRAPPER = '--drain-timeout 30s';
 
 export const holds = (measure: string, isMet: boolean): Row => ({ measure, result: isMet ? 'yes' : 'no', isMet });
 
@@ -13,13 +17,18 @@ export async function connectOthers(site: Site, host: Host): Promise<string> {
   host.copy(file('units.sh'), '/root/units.sh');
   await host.run('sh -e units.sh');
   const before = await readArguments(site, host);
-  for (const unit of DAEMONS) await host.run(`rollcall service connect ${unit} --start-timeout 3s --yes`);
-  await host.run('rollcall service connect job --yes');
+  for (const unit of WRAPPED) await host.run(`rollcall service connect ${unit} ${WITH_WRAPPER} --start-timeout 3s --yes`);
+  await host.run(`rollcall service connect ${PLAIN} --start-timeout 3s --yes`);
+  await host.run(`rollcall service connect job ${WITH_WRAPPER} --yes`);
+  const isWrapped = async (unit: string): Promise<boolean> =>
+    (await host.run(`systemctl show -P ExecStart ${unit}`)).includes('rollcall run');
+  const found = await Promise.all([PLAIN, ...WRAPPED, 'job'].map(isWrapped));
+  site.report(holds('Only units with a flag of the wrapper have one', found.lastIndexOf(false) === 0));
   return before;
 }
 
 export async function removeOthers(site: Site, host: Host): Promise<void> {
-  for (const unit of DAEMONS) await host.run(`rollcall service remove ${unit}`);
+  for (const unit of [...WRAPPED, PLAIN]) await host.run(`rollcall service remove ${unit}`);
   const list = await host.run('rollcall service list');
   site.report(holds('A shared file stays managed for its last unit', list.includes('/etc/default/shared')));
   await host.run('rollcall service remove job');
@@ -27,7 +36,7 @@ export async function removeOthers(site: Site, host: Host): Promise<void> {
 
 /** With a word in place of the current token. */
 export async function readArguments({ eventually }: Site, host: Host): Promise<string> {
-  const read = 'cd /tmp; cat one.json two.json literal.json job.json';
+  const read = 'cd /tmp; cat one.json two.json three.json literal.json job.json';
   await eventually(host, `systemctl start job; ${read}`);
   return (await host.run(read)).replaceAll(readToken(host), 'CURRENT');
 }

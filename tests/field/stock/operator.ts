@@ -32,13 +32,13 @@ export class Operator {
   async import(value: string): Promise<void> {
     const [{ control, web }, { name, login, length }] = [this.#bench, this.#program];
     const text = login ? `postgresql://${login}:${value}@${control.address}:5432/${login}` : value;
-    await control.run(`umask 077; echo '${login ? 'DATABASE_URL=' : ''}${text}' > /run/${name}`);
-    const source = login ? `--env-file /run/${name} --variable DATABASE_URL` : `--file /run/${name}`;
+    await control.run(`umask 077; echo '${login ? 'DATABASE_URL=' : ''}${text}' > /run/copy-of-${name}`);
+    const source = login ? `--env-file /run/copy-of-${name} --variable DATABASE_URL` : `--file /run/copy-of-${name}`;
     if (login) await this.#type(control, `rollcall agent issuer-setup ${name} ${source} --yes`);
     const flags = login ? ' --issuer control' : length ? ' --weak' : '';
     await this.#type(control, `rollcall secret import ${name} ${source} --used-by ${web.name}${flags}`);
     if (!login) await this.#type(control, `rollcall rotation accept ${name} no_service --for all --reason 'No front'`);
-    await control.run(`rm /run/${name}`);
+    await control.run(`rm /run/copy-of-${name}`);
   }
 
   async connect(): Promise<void> {
@@ -46,7 +46,8 @@ export class Operator {
     const plan = await this.#type(this.#bench.control, `rollcall rotation plan ${this.#program.name}`);
     // The plan leaves it to the operator to know whether a program needs the format.
     const keep = /`(rollcall secret declare [^`]+)`/.exec(plan)?.[1]?.replaceAll(/\s+/g, ' ');
-    if (keep !== undefined && this.#program.needsFormat) await this.#type(this.#bench.control, keep);
+    const { format } = this.#program;
+    if (keep !== undefined && format !== undefined) await this.#type(this.#bench.control, keep.replace('FORMAT', format));
   }
 
   /** Resolves when the rotation is done. */

@@ -116,7 +116,7 @@ echo '<?php require "config.php"; echo API_TOKEN;' > /var/www/html/index.php`,
     packages: ['keepalived'],
     unit: 'keepalived.service',
     length: 8,
-    needsFormat: true,
+    format: 'alphanumeric:8',
     setup: `cat > /etc/keepalived/keepalived.conf << END
 vrrp_instance web {
   state MASTER

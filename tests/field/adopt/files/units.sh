@@ -32,4 +32,4 @@ EnvironmentFile=/etc/default/shared
 ExecStart=/bin/true ; /usr/local/bin/note-arguments job $KEY
 END
 
-systemctl start quoted@one quoted@two literal job
+systemctl start quoted@one quoted@two quoted@three literal job
