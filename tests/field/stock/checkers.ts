@@ -37,7 +37,6 @@ END`,
     name: 'zabbix-agent',
     packages: ['openssl', 'zabbix-agent'],
     unit: 'zabbix-agent.service',
-    format: 'hex:16',
     setup: `echo "$VALUE" | install -m 600 -o zabbix /dev/stdin /etc/zabbix/agent.psk
 sed -i /^ServerActive=/d /etc/zabbix/zabbix_agentd.conf
 cat > /etc/zabbix/zabbix_agentd.conf.d/psk.conf << END

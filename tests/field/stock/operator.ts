@@ -44,31 +44,32 @@ export class Operator {
   async connect(): Promise<void> {
     await this.#follow(await this.#type(this.#bench.control, `rollcall secret scan ${this.#program.name}`));
     const plan = await this.#type(this.#bench.control, `rollcall rotation plan ${this.#program.name}`);
-    // The plan leaves it to the operator to know whether a program needs the format.
-    const keep = /`(rollcall secret declare [^`]+)`/.exec(plan)?.[1]?.replaceAll(/\s+/g, ' ');
-    const { format } = this.#program;
-    if (keep !== undefined && format !== undefined) await this.#type(this.#bench.control, keep.replace('FORMAT', format));
+    const declare = /`(rollcall secret declare [^`]+)`/.exec(plan.replaceAll(/\s+/g, ' '))?.[1];
+    if (declare !== undefined) await this.#type(this.#bench.control, declare);
   }
 
   /** Resolves when the rotation is done. */
   async rotate(): Promise<void> {
-    const [site, { control }, { name }] = [this.#site, this.#bench, this.#program];
+    const [site, { control, web }, { name, caller }] = [this.#site, this.#bench, this.#program];
     const before = countDone(site, name);
     await this.#type(control, `rollcall rotation start ${name} --auto all`);
     let movingAtMs = Date.now();
-    const isDone = async (): Promise<boolean> => {
-      if (countDone(site, name) > before) return true;
+    const findEnd = async (): Promise<'done' | { refusal: string } | false> => {
+      if (countDone(site, name) > before) return 'done';
+      // A call during the restart fails.
+      if (caller !== undefined) await web.run(`${caller} || true`);
       const { verdict, outlook } = await readStatus(site, name);
       // Without a service that reports its callers, only an operator ends the observe phase.
       if (outlook === 'ready') await this.#type(control, `rollcall rotation advance ${name}`);
       if (verdict !== 'blocked' && verdict !== 'unverified') movingAtMs = Date.now();
       if (Date.now() - movingAtMs < STOPPED_MS) return false;
       const status = await this.#type(control, `rollcall rotation status ${name}`);
-      if (!(await this.#follow(status))) throw new Refusal(status);
+      if (!(await this.#follow(status))) return { refusal: status };
       movingAtMs = Date.now();
       return false;
     };
-    await site.until(`the rotation of ${name} ends`, isDone, ROTATION_MS);
+    const end = await site.until(`the rotation of ${name} ends`, findEnd, ROTATION_MS);
+    if (end !== 'done') throw new Refusal(end.refusal);
   }
 
   /** Returns whether the output had a new command. */
@@ -82,11 +83,12 @@ export class Operator {
     return commands.length > 0;
   }
 
-  /** Status 3 means that something is left to do, unless an error comes with it. */
+  /** A command that only looks has status 3 if it finds something to do. */
   async #type(host: Host, command: string): Promise<string> {
     const output = await host.run(`${command} 2>&1 < /dev/null && echo 'status 0' || echo "status $?"`);
     appendFileSync(join(reportsOf('stock'), `${this.#program.name}.txt`), `${host.name}# ${command}\n${output}\n\n`);
-    if (!/status [03]$/.test(output) || /^error\b/im.test(output)) throw new Refusal(output);
+    const hasFindings = /^rollcall \w+ (?:scan|plan|status) /.test(command) && output.endsWith('status 3');
+    if (!hasFindings && !output.endsWith('status 0')) throw new Refusal(output);
     return output;
   }
 }

@@ -25,8 +25,8 @@ export interface Program {
   readonly uses: Question;
   /** Of the secret, if the program takes fewer than 32 characters. */
   readonly length?: number;
-  /** What its manual demands, if it cannot use a value in Rollcall's own format. */
-  readonly format?: string;
+  /** A script that its usual client runs, if the program logs in only when it is called. */
+  readonly caller?: string;
   /** The secret is the password of this PostgreSQL user, who owns a database of the same name. */
   readonly login?: string;
   /** Processes that it starts on demand. */

@@ -4,6 +4,8 @@ import { HTTP_PORT, MQTT_PORT, SMTP_PORT } from './recorder.ts';
 
 const RECORDER = `$RECORDER:${HTTP_PORT}`;
 const GET = 'curl -fsS -m 20';
+const SCRAPE = `${GET} 127.0.0.1:9187/metrics | grep -x 'pg_up 1'`;
+const QUERY = "PGPASSWORD=of-the-client timeout 30 psql -XAtw -h /run/postgresql -p 6432 -U shop -c 'select 1'";
 
 /** Prints the password in the next VRRP advertisement. */
 const READ_VRRP = `python3 -c 'import socket
@@ -116,7 +118,6 @@ echo '<?php require "config.php"; echo API_TOKEN;' > /var/www/html/index.php`,
     packages: ['keepalived'],
     unit: 'keepalived.service',
     length: 8,
-    format: 'alphanumeric:8',
     setup: `cat > /etc/keepalived/keepalived.conf << END
 vrrp_instance web {
   state MASTER
@@ -135,7 +136,8 @@ vrrp_instance web {
   }
 }
 END`,
-    uses: async ({ control }, _, value) => (await control.run(READ_VRRP)) === value,
+    // VRRP has room for eight characters, so keepalived cuts a longer password on each peer.
+    uses: async ({ control }, _, value) => (await control.run(READ_VRRP)) === value.slice(0, 8),
   },
   {
     name: 'postfix',
@@ -173,7 +175,8 @@ END`,
     login: 'exporter',
     setup: `sed -i "s|^DATA_SOURCE_NAME=.*|DATA_SOURCE_NAME='postgresql://exporter:$VALUE@$RECORDER:5432/exporter'|" \\
   /etc/default/prometheus-postgres-exporter`,
-    uses: logsIn('exporter', `${GET} 127.0.0.1:9187/metrics | grep -x 'pg_up 1'`),
+    caller: SCRAPE,
+    uses: logsIn('exporter', SCRAPE),
   },
   {
     name: 'pgbouncer',
@@ -182,10 +185,8 @@ END`,
     login: 'pool',
     setup: `sed -i "/^\\[databases]/a shop = host=$RECORDER dbname=pool user=pool password=$VALUE" /etc/pgbouncer/pgbouncer.ini
 echo '"shop" "of-the-client"' > /etc/pgbouncer/userlist.txt`,
-    uses: logsIn(
-      'pool',
-      `PGPASSWORD=of-the-client timeout 30 psql -XAtw -h /run/postgresql -p 6432 -U shop -c 'select 1'`,
-    ),
+    caller: QUERY,
+    uses: logsIn('pool', QUERY),
   },
   {
     name: 'docker-registry',
