@@ -17,8 +17,11 @@ export async function connectOthers(site: Site, host: Host): Promise<string> {
   host.copy(file('units.sh'), '/root/units.sh');
   await host.run('sh -e units.sh');
   const before = await readArguments(site, host);
-  for (const unit of WRAPPED)
-    await host.run(`rollcall service connect ${unit} ${WITH_WRAPPER} --start-timeout 3s --yes`);
+  for (const unit of WRAPPED) {
+    // Rollcall leaves a copy that is named like a key to the operator, and keeps that choice for later commands.
+    const place = unit === WRAPPED[0] ? '--place KEY' : '';
+    await host.run(`rollcall service connect ${unit} ${WITH_WRAPPER} ${place} --start-timeout 3s --yes`);
+  }
   await host.run(`rollcall service connect ${PLAIN} --start-timeout 3s --yes`);
   await host.run(`rollcall service connect job ${WITH_WRAPPER} --yes`);
   const isWrapped = async (unit: string): Promise<boolean> =>
