@@ -48,7 +48,7 @@ async function describeUnit(web: Host, program: Program): Promise<Omit<Conduct, 
     .map((line) => line.split(/\s+/))
     // Some programs pick a port at random for their own queries, or name a socket after a process.
     .map(([kind, , , , address = '']) => `${kind} ${kind === 'udp' ? address.replace(/:\d{5}$/, ':*') : address}`)
-    .map((socket) => socket.replace(/\.sock\.\d+$/, '.sock'));
+    .map((socket) => socket.replace(/\.sock\.\d+(?:\.tmp)?$/, '.sock'));
   const show = (property: string): Promise<string> => web.run(`systemctl show -P ${property} ${program.unit}`);
   return {
     children: `${main?.name ?? 'no process'} with ${listOf(children.map(({ name }) => name)) || 'none'}`,
