@@ -417,3 +417,14 @@ describe('the end', () => {
     expect(actions.slice(0, expected.length)).toEqual(expected);
   });
 });
+
+it.each([
+  [true, ''],
+  [false, 'stop 1'],
+])('restarts a program that outlasts SIGINT, unless that is the stop signal of its unit (%j)', (isFinal, actions) => {
+  const bench = new Bench('closes');
+  bench.look(30_000);
+  bench.tell({ type: 'signaled', signal: 'SIGINT', isFinal });
+  bench.look(31_000);
+  expect(bench.send(2, 1)).toBe(actions);
+});
