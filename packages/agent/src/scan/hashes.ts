@@ -1,8 +1,12 @@
-/**
- * Finds bcrypt and SHA-256 hashes of tokens. The hub chooses the tokens, and could pass off guesses of a password as tokens.
- * So only long tokens count, the passwords of system accounts are never tested, and comparisons have a budget.
- */
+/** Finds bcrypt and SHA-256 hashes of tokens, within the limits that keep a hub from testing guesses of a password. */
 import { hash } from 'node:crypto';
+import {
+  BCRYPT,
+  BCRYPT_MAX_BYTES,
+  hasSystemPasswords,
+  isHashable,
+  SHA256,
+} from '@rollcall/core/internal/managed-files';
 import { limits } from '@rollcall/core/limits';
 import { compareSync } from 'bcryptjs';
 import type { SearchedToken } from './search.ts';
@@ -19,13 +23,6 @@ export interface HashSearch {
   finish(isOver: () => boolean): { readonly found: readonly FoundHash[]; readonly unchecked: number };
 }
 
-/** bcrypt repeats a password with a NUL after it, so a long token with NULs could stand for a short password. */
-const VISIBLE = /^[!-~]+$/;
-const BCRYPT_MAX_BYTES = 72;
-/** Compose doubles each `$`, and shells escape it. In a shadow file, the fields of password aging follow. */
-const BCRYPT = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$([./A-Za-z\d]{53})(?!:\d*:\d*:)/g;
-const SHA256 = /(?<![A-Za-z\d])[\dA-Fa-f]{64}(?![A-Za-z\d])/g;
-const SYSTEM_PASSWORDS = /\/(?:g?shadow|opasswd)\b[^/]*$/;
 /** The examples in libraries would use up the budget. */
 const LIBRARY = /\/(?:site-packages|dist-packages|gems|vendor|pkg\/mod)\//;
 /** Token files and records of stores have digests. They may belong to another agent on this machine. */
@@ -33,10 +30,7 @@ const OWN_PATH = /\/\.[^/]*\.rollcall-/;
 const OWN_CONTENT = /^\s*\{"record":|"disabled":\s*\[\s*\{\s*"version"/;
 
 export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
-  // The server of a login must have its hash, and the issuer changes that.
-  const tokens = all.filter(
-    ({ text, isLogin }) => !isLogin && text.length >= limits.importedTokenMinCharacters && VISIBLE.test(text),
-  );
+  const tokens = all.filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
   const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
   const found: FoundHash[] = [];
   const salted = new Map<string, Set<string>>();
@@ -49,9 +43,10 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
   return {
     add(place, content) {
       if (tokens.length === 0 || content.length > limits.hashedFileBytes || content.includes(0)) return;
-      if ([SYSTEM_PASSWORDS, LIBRARY, OWN_PATH].some((form) => form.test(place))) return;
+      if (hasSystemPasswords(place) || [LIBRARY, OWN_PATH].some((form) => form.test(place))) return;
       const text = content.toString('latin1');
-      for (const [, cost, rest] of text.matchAll(BCRYPT)) keep(`$2a$${cost}$${rest}`, place);
+      for (const [spelled, cost] of text.matchAll(BCRYPT))
+        keep(`$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`, place);
       for (const token of new Set(text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? [])))
         if (!OWN_CONTENT.test(text)) found.push({ token, place, hash: 'sha256' });
     },

@@ -1,5 +1,5 @@
 /** What the agent knows about a connected unit and its files at one look. */
-import { isJob, type Properties, parseTimeSpan, startOf } from '@rollcall/core/internal/units';
+import { isJob, type Properties, parseTimeLimit, startOf } from '@rollcall/core/internal/units';
 
 export interface UnitFacts {
   /** `failed` includes the pause before systemd starts a crashed program again. */
@@ -17,7 +17,7 @@ export interface UnitFacts {
   readonly runningForMs: number;
   /** How long it has been starting, if systemd sets no limit to that. Otherwise 0. */
   readonly hangsForMs: number;
-  /** How long systemd waits for it to stop. */
+  /** How long systemd waits for it to stop, up to a week. */
   readonly stopMs: number;
 }
 
@@ -59,6 +59,7 @@ export interface UnitFile extends FileStamp {
   readonly modifiedAtMs?: number | undefined;
 }
 
+const WEEK_MS = 604_800_000;
 const STATES: Readonly<Record<string, UnitFacts['state']>> = {
   active: 'running',
   reloading: 'running',
@@ -82,7 +83,7 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     startedAtMs: startOf(properties, nowMs, uptimeMs),
     runningForMs: state === 'running' ? ageOf('ActiveEnter') : 0,
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
-    stopMs: parseTimeSpan(properties['TimeoutStopUSec'] ?? '0'),
+    stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
   };
 }
 

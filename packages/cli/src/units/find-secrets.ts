@@ -7,11 +7,18 @@ import type { WantedSecret } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { type HeldSecret, secretsIn } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
-import type { UnitFile } from './plan-files.ts';
 import { readIfFile, type Unit } from './read-unit.ts';
 import { argumentsOf, type Rewrite } from './wrap-command.ts';
 
-export interface FoundFile extends Pick<UnitFile, 'isUnitFile' | 'isLoaded' | 'isCurrent'> {
+export interface FileUse {
+  readonly isUnitFile: boolean;
+  /** systemd reads it at each start of the unit. The program opens any other file itself. */
+  readonly isLoaded: boolean;
+  /** It already has the version that this host sends, of each of its secrets. */
+  readonly isCurrent: boolean;
+}
+
+export interface FoundFile extends FileUse {
   readonly path: string;
   readonly content: Buffer;
   readonly secrets: readonly string[];

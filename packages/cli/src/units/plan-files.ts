@@ -13,7 +13,7 @@ import {
 import type { Context } from '../verb.ts';
 import { type Connection, readConnections } from './drop-in.ts';
 import { readEarlierOptions } from './earlier-options.ts';
-import { findFiles } from './find-secrets.ts';
+import { type FileUse, findFiles } from './find-secrets.ts';
 import type { KeyOptions } from './guard-keys.ts';
 import type { Unit } from './read-unit.ts';
 
@@ -25,13 +25,7 @@ export interface UnitRequest {
     Pick<WantedFile, 'force' | 'place' | 'skip'> & { readonly unwrap?: boolean | undefined };
 }
 
-export interface UnitFile extends ManagedFilePlan {
-  readonly isUnitFile: boolean;
-  /** systemd reads it at each start of the unit. The program opens any other file itself. */
-  readonly isLoaded: boolean;
-  /** It already has the version that this host sends, of each of its secrets. */
-  readonly isCurrent: boolean;
-}
+type UnitFile = ManagedFilePlan & FileUse;
 
 export interface UnitSurvey extends UnitRequest {
   /** Of all units. */

@@ -2,7 +2,9 @@
 
 import { basename, resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
+import { namesHash } from '@rollcall/core/internal/managed-files';
 import { isJob } from '@rollcall/core/internal/units';
+import { shellWord } from '@rollcall/protocol';
 import { DEFAULT_STATE_DIR } from '../agent-state.ts';
 import {
   type Grant,
@@ -50,6 +52,7 @@ export async function planUnit(
     files.map(({ path }) => path),
     choiceFlags(survey.options),
   );
+  assertNoLoadedHash(survey);
   const options = withDefaults(survey);
   const wanted = readSecrets(options);
   const { moves, ports, to } = await planPorts(context, options, from, others);
@@ -82,6 +85,15 @@ export async function planUnit(
   const bare = wrappedConnection(unit.id, record, commands, []);
   const kept = bare.text === from?.text ? bare : wrappedConnection(unit.id, record, commands, listKeptSettings(unit));
   return { ...survey, to: kept, wanted, grant, startTimeoutMs };
+}
+
+/** A wrapper renews the values in its variables, but no hash. */
+function assertNoLoadedHash({ files }: UnitSurvey): void {
+  const loaded = files.flatMap(({ isLoaded, copies }) => (isLoaded ? copies : []));
+  const { name } = loaded.find((copy) => copy.verdict === 'place' && namesHash(copy.name)) ?? {};
+  if (name === undefined) return;
+  const hint = `Move the hash into a file that the program opens itself. If it is unused, add --skip ${shellWord(name)}.`;
+  throw new RollcallError('unit_unsupported', { reason: `\`rollcall run\` cannot renew ${name} in a variable`, hint });
 }
 
 /** The journal would name the wrapper, and a pid file would make systemd take its child for the main process. */

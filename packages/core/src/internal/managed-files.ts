@@ -6,12 +6,16 @@ export * from '../managed-files/doubts.ts';
 export * from '../managed-files/file-kind.ts';
 export { digestOf, type Earlier, findEarlier, isDistinct } from '../managed-files/find-words.ts';
 export {
+  BCRYPT,
+  BCRYPT_MAX_BYTES,
   type Bcrypt,
   type HashSearch,
   hasSystemPasswords,
+  isHashable,
   mayBeKey,
   nameOfHash,
   namesHash,
+  SHA256,
 } from '../managed-files/hashes.ts';
 export * from '../managed-files/lost-keys.ts';
 export * from '../managed-files/places.ts';

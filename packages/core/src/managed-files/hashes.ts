@@ -31,11 +31,11 @@ export interface FoundHash extends Span {
 
 /** bcrypt repeats a password with a NUL after it, so a long value with NULs could stand for a short password. */
 const VISIBLE = /^[!-~]+$/;
-const BCRYPT_MAX_BYTES = 72;
+export const BCRYPT_MAX_BYTES = 72;
 const [SALT_CHARACTERS, CHECKSUM_CHARACTERS] = [22, 31];
 /** Compose doubles each `$`, and shells escape it. In a shadow file, the fields of password aging follow. */
-const BCRYPT = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$[./A-Za-z\d]{53}(?!:\d*:\d*:)/g;
-const SHA256 = /(?<![A-Za-z\d])(?:[\da-f]{64}|[\dA-F]{64})(?![A-Za-z\d])/g;
+export const BCRYPT: RegExp = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$[./A-Za-z\d]{53}(?!:\d*:\d*:)/g;
+export const SHA256: RegExp = /(?<![A-Za-z\d])(?:[\da-f]{64}|[\dA-F]{64})(?![A-Za-z\d])/g;
 const SYSTEM_PASSWORDS = /\/(?:g?shadow|opasswd)\b[^/]*$/;
 /** No other name has parentheses, so the place of a hash never gets the value itself. */
 const NAME_SUFFIX = ' (hash)';

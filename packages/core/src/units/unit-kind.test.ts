@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { isJob, parseTimeSpan, startOf } from './unit-kind.ts';
+import { isJob, parseTimeLimit, startOf } from './unit-kind.ts';
 
 it.each([
-  ['0', 0],
+  ['0', Infinity],
   ['500ms', 500],
   ['1min 30s', 90_000],
   ['2h 1.500000s', 7_201_500],
-  ['infinity', 604_800_000],
-])('reads the time span %s', (text, ms) => {
-  expect(parseTimeSpan(text)).toBe(ms);
+  ['infinity', Infinity],
+])('reads the time limit %s', (text, ms) => {
+  expect(parseTimeLimit(text)).toBe(ms);
 });
 
 it('takes a oneshot unit that stays active for a daemon', () => {

@@ -21,23 +21,21 @@ export function needsRestart(properties: Properties): boolean {
   return !isJob(properties) && ['active', 'activating', 'reloading'].includes(properties['ActiveState'] ?? '');
 }
 
-const MS_PER: Readonly<Record<string, number>> = {
-  us: 0.001,
-  ms: 1,
-  s: 1_000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
-};
+const TIME_UNITS: readonly (readonly [RegExp, number])[] = [
+  [/^us/, 0.001],
+  [/^ms/, 1],
+  [/^(?:s|$)/, 1_000],
+  [/^m(?:in|$)/, 60_000],
+  [/^h/, 3_600_000],
+  [/^d/, 86_400_000],
+];
 
-/** Reads `1min 30s`. `infinity` counts as a week, and so does each longer unit. */
-export function parseTimeSpan(text: string): number {
-  const parts = text.split(' ').map((part) => {
-    const [, count = '1', unit = ''] = /^([\d.]+)?([a-z]*)$/.exec(part) ?? [];
-    return Number(count) * (unit === '' ? 0 : (MS_PER[unit] ?? 604_800_000));
-  });
-  return Math.ceil(parts.reduce((sum, ms) => sum + ms, 0));
+/** Reads a time limit such as `1min 30s`. Zero, `infinity` and spans of weeks mean no limit. */
+export function parseTimeLimit(text: string): number {
+  let totalMs = 0;
+  for (const [, count, unit = ''] of text.matchAll(/([\d.]+)\s*([a-z]*)/gi))
+    totalMs += Number(count) * (TIME_UNITS.find(([pattern]) => pattern.test(unit))?.[1] ?? Number.POSITIVE_INFINITY);
+  return totalMs || Number.POSITIVE_INFINITY;
 }
 
 /** The files that systemd reads for the unit: its own file, and then its drop-ins. */

@@ -1,5 +1,6 @@
 /** How a systemd unit stops and starts its program, so that the wrapper's restart does the same. */
 import { constants } from 'node:os';
+import { parseTimeLimit } from '@rollcall/core/internal/units';
 import type { Signal } from './state.ts';
 
 export interface StopRules {
@@ -32,16 +33,8 @@ export const UNIT_PROPERTIES: readonly string[] = [
 ];
 
 /** That of systemd. */
-const DEFAULT_TIMEOUT_MS = 90_000;
+const DEFAULT_TIMEOUT = '90s';
 const OTHERS: Readonly<Record<string, StopRules['others']>> = { mixed: 'kill', process: 'leave', none: 'leave' };
-const TIME_UNITS: readonly (readonly [RegExp, number])[] = [
-  [/^us/, 0.001],
-  [/^ms/, 1],
-  [/^(?:s|$)/, 1_000],
-  [/^m(?:in|$)/, 60_000],
-  [/^h/, 3_600_000],
-  [/^d/, 86_400_000],
-];
 
 /** `text` is the output of `systemctl show`, or the unit's files in the order in which they apply. */
 export function parseProperties(text: string): Map<string, string> {
@@ -63,7 +56,7 @@ export function settingsFrom(properties: ReadonlyMap<string, string>): UnitSetti
     signal,
     others: others === 'kill' && !mayKill ? 'leave' : others,
     endings: [...new Set([stop, signal])],
-    stopTimeoutMs: mayKill ? parseTimeout(get('TimeoutStopUSec')) : Number.POSITIVE_INFINITY,
+    stopTimeoutMs: mayKill ? parseTimeLimit(get('TimeoutStopUSec') || DEFAULT_TIMEOUT) : Number.POSITIVE_INFINITY,
     directory: /^[-!]?(\/.*)/.exec(get('WorkingDirectory'))?.[1],
     openFiles: (isDirect && Number(get('LimitNOFILESoft'))) || undefined,
   };
@@ -83,13 +76,4 @@ function parseSignal(text: string): Signal | undefined {
   const known = Object.entries(constants.signals);
   const named = known.find(([name, number]) => [name, name.slice(3), `${number}`].includes(text))?.[0];
   return named === 'SIGCONT' ? undefined : ((named as NodeJS.Signals | undefined) ?? (Number(text) || undefined));
-}
-
-/** Zero, `infinity` and spans of weeks mean no limit. */
-function parseTimeout(text: string): number {
-  if (text === '') return DEFAULT_TIMEOUT_MS;
-  let totalMs = 0;
-  for (const [, count, unit = ''] of text.matchAll(/([\d.]+)\s*([a-z]*)/gi))
-    totalMs += Number(count) * (TIME_UNITS.find(([pattern]) => pattern.test(unit))?.[1] ?? Number.POSITIVE_INFINITY);
-  return totalMs || Number.POSITIVE_INFINITY;
 }
