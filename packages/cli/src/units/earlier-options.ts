@@ -29,7 +29,7 @@ export function readEarlierOptions(from: Connection): RunOptions {
 
 /** The values of a flag of `rollcall run` in the drop-in. */
 export function readWrapperFlag({ text }: Pick<Connection, 'text'>, flag: string): string[] {
-  const [{ prefix = '', words = [] } = {}] = parseCommands([text]);
+  const { prefix, words } = parseCommands([text])[0] ?? { prefix: '', words: [] };
   const own = words.slice(0, words.indexOf('--', words.indexOf('--secret')));
   return own
     .filter((_, at) => own[at - 1] === flag)

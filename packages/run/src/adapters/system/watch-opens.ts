@@ -15,8 +15,10 @@ const [EVENT_BYTES, FD_AT, PID_AT] = [24, 16, 20];
 export function watchOpens(paths: readonly string[]): OpenWatch | undefined {
   const group = libc().fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK, 0);
   if (group < 0) return undefined;
-  if (paths.some((path) => libc().fanotify_mark(group, FAN_MARK_ADD, FAN_OPEN, AT_FDCWD, path) !== 0))
-    return void closeSync(group);
+  if (paths.some((path) => libc().fanotify_mark(group, FAN_MARK_ADD, FAN_OPEN, AT_FDCWD, path) !== 0)) {
+    closeSync(group);
+    return undefined;
+  }
   const buffer = Buffer.alloc(256 * EVENT_BYTES);
   return {
     read() {
