@@ -5,6 +5,7 @@
 import { constants, gunzipSync } from 'node:zlib';
 import { limits } from '../limits.ts';
 import { decodeBackslashes, decodeBase64, decodeUrlAndXml, extractText, extractUtf16, findBase64 } from './decoders.ts';
+import { extractSqliteValues } from './sqlite-values.ts';
 
 /** What `visitLayers` decodes, as a scan reports it. */
 export const searchedEncodings: readonly string[] = ['plain', 'json', 'url', 'xml', 'base64', 'gzip', 'utf16'];
@@ -56,8 +57,12 @@ function visitLayer(state: Unwrapping, content: Buffer, depth: number): boolean 
     if (state.visit(Buffer.concat([...(from === 0 ? [NEWLINE] : []), piece, ...(isLast ? [NEWLINE] : [])])))
       return true;
     if (visitDecoded(state, piece, depth, isLast)) return true;
-    if (isLast) return false;
+    if (isLast) break;
   }
+  const values = extractSqliteValues(content);
+  // The values repeat the content, which has already used the budget for their layers.
+  state.decodableBytes += 4 * values.length;
+  return visitLayer(state, values, depth + 1);
 }
 
 function visitDecoded(state: Unwrapping, piece: Buffer, depth: number, isLast: boolean): boolean {
