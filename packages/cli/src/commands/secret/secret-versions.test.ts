@@ -40,3 +40,15 @@ it('warns before it enables a version that may have leaked, and asks only on a t
   expect(await run(true, undefined, '--quiet')).toEqual([true, false, true]);
   expect(await run(false, [])).toEqual([false, false, true]);
 });
+
+it.each([
+  ['encrypts', true],
+  ['signs', false],
+] as const)('rollcall secret enable for a key that %s warns of its data: %s', async (use, isWarned) => {
+  const shown = { ...secret, use, versions: [enabled] };
+  const { stderr, exit } = await transcript(['secret', 'enable', 'api', '--version', '1', '--for', '1d'], {
+    answers: { showSecret: shown, enableVersion: shown },
+  });
+  expect(exit).toBe(0);
+  expect(/programs lose version 1 .*no --verify.*Re-encrypt/.test(stderr.replace(/\s+/g, ' '))).toBe(isWarned);
+});

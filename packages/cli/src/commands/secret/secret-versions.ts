@@ -3,7 +3,7 @@
 import { parseSecretName } from '@rollcall/core/keys';
 import { formatInstant, printable } from '@rollcall/core/wording';
 import { routes, type SecretRow } from '@rollcall/protocol';
-import { confirmChange, confirmRisk, type YesOptions } from '../../confirm-change.ts';
+import { confirmChange, confirmRisk, warn, type YesOptions } from '../../confirm-change.ts';
 import { formatIssuerChange, formatWaitingVersion } from '../../output/issuer-change.ts';
 import { wrap } from '../../output/page.ts';
 import { formatSendersOf } from '../../output/secrets.ts';
@@ -45,6 +45,11 @@ export const enable = defineVerb<VersionOptions & YesOptions & { readonly for: s
       context.hub().call(routes.enableVersion, { params: { name: secret }, body }),
     );
     const until = find(answer, body.version)?.verifyUntil ?? null;
+    if (shown.use === 'encrypts')
+      warn(
+        context,
+        `programs lose version ${body.version} when this time ends, and no --verify runs first. Re-encrypt all data that needs this version before then.`,
+      );
     return {
       json: answer,
       text: [
