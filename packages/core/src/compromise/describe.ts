@@ -97,8 +97,9 @@ export function describeItem(compromise: Compromise, item: Item, facts: Facts): 
 function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts): ItemWords {
   const { name, refusal } = item;
   const step = decideSecretStep(compromise, item, facts);
-  const start = (flags = ''): string =>
-    `\`rollcall rotation start ${name} --reason leak --deadline ${Math.ceil(compromise.windowMs / 60_000)}m${flags}\``;
+  const hasNoDeadline = facts.secrets.get(name)?.hasNoDeadline === true;
+  const deadline = hasNoDeadline ? '' : ` --deadline ${Math.ceil(compromise.windowMs / 60_000)}m`;
+  const start = (flags = ''): string => `\`rollcall rotation start ${name} --reason leak${deadline}${flags}\``;
   const another = 'isLast' in step && !step.isLast ? ' Then the hub starts another, for the leak.' : '';
   switch (step.kind) {
     case 'wait': {
@@ -154,7 +155,7 @@ function describeSecret(compromise: Compromise, item: SecretItem, facts: Facts):
           `The rotation cannot start: ${errorTable[refusal as ErrorCode]?.text ?? refusal}`,
           `The hub keeps trying. For details, run ${start()}`,
         );
-      if (facts.secrets.get(name)?.hasNoDeadline)
+      if (hasNoDeadline)
         return { state: 'running', text: 'A new rotation re-encrypts the data, and then ends the old version.' };
       const which = step.kind === 'start' ? 'A new rotation' : 'The running rotation';
       return { state: 'running', text: `${which} ends the old version within ${formatSpan(step.inMs)}.${another}` };
