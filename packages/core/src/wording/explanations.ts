@@ -133,7 +133,7 @@ export const explanations: Readonly<Record<HostProblemCode, readonly [sentence: 
   ],
   reencryption_missing: [
     'Data may still need {version}, and no program can re-encrypt it.',
-    'Add `--name NAME --reencrypt COMMAND --verify COMMAND` to the `rollcall run` of each program that has data, and restart it.',
+    'For each program that has data, run `rollcall service connect UNIT --reencrypt COMMAND --verify COMMAND`. If the unit has a wrapper, repeat its other flags. Without a unit, add both flags and `--name NAME` to its `rollcall run`, and restart it.',
   ],
   reencryption_stopped: [
     'The service {place} is not running, so it cannot re-encrypt its data.',
