@@ -167,6 +167,15 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await expect(connect(first('data'))).rejects.toThrow('key_still_needed');
     await connect(key);
     expect(await machine.run('sort -u /var/lib/late/commands')).toBe("verify 33 /srv it's $x");
+
+    machine.write('/etc/later.env', `DATA_KEY=${first('data')}\nOLD_KEYS=\n`);
+    machine.write('/etc/systemd/system/later.service', `[Service]\n${late?.replaceAll(/\blate\b/g, 'later')}\n`);
+    await machine.run('systemctl start later; rollcall secret enable data --version 1 --for 1h --yes');
+    await eventually('grep "OLD_KEYS=.*$(cat /var/lib/later/key)" /etc/data.env');
+    const said = await machine.run(
+      `${CONNECT} later --reencrypt 'sh data-keys.sh reencrypt' --verify 'sh data-keys.sh verify' 2>&1`,
+    );
+    expect([said.includes('Warning'), await machine.run('cat /var/lib/later/key')]).toEqual([false, key]);
     await machine.run('test ! -e /etc/outside-sandbox');
   });
 

@@ -167,5 +167,5 @@ function adviseKeeping({ secret, assignment: { list, accept } }: HeldSecret, { v
     return 'If it is an old version, enable that on the hub with `rollcall secret enable`. Otherwise import it as a secret of its own.';
   if (accept.some((one) => one.version === version))
     return `Add the line ${list.variable}= to the file, and do not skip it.`;
-  return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and repeat this command. Then re-encrypt within that day: \`rollcall run --secret ${secret} -- COMMAND\`.`;
+  return `On the hub, run \`rollcall secret enable ${secret} --version ${version} --for 1d\`, and connect the unit with --reencrypt and --verify, which moves its data. Otherwise re-encrypt it yourself within that day.`;
 }

@@ -10,6 +10,7 @@ import { connectUnit, isApplied } from '../../units/change-unit.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
 import { assertConnectable } from '../../units/judge-unit.ts';
+import { findLateKeys, moveOldData } from '../../units/move-old-data.ts';
 import { surveyUnit, type UnitRequest, type UnitSurvey } from '../../units/plan-files.ts';
 import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
 import { findExposed } from '../../units/plan-ports.ts';
@@ -32,9 +33,14 @@ export async function withUnit(
   assertConnectable(unit);
   const survey = await surveyUnit(context, setup, { unit, paths, options });
   const reason = chooseWrapper(survey);
-  return reason === undefined
+  // A unit that is connected already has its old key only until its turn in a rotation.
+  const late = survey.from === undefined ? await findLateKeys(context, survey) : [];
+  const result = await (reason === undefined
     ? withoutWrapper(context, setup, survey, options)
-    : withWrapper(context, setup, survey, reason, options);
+    : withWrapper(context, setup, survey, reason, options));
+  const warnings: string[] = [];
+  for (const key of late) warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
+  return { ...result, notes: [...(result.notes ?? []), ...warnings.filter(Boolean)] };
 }
 
 async function withoutWrapper(
