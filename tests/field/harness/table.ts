@@ -9,6 +9,8 @@ export interface Program {
 
 const PART = /(?<=<!-- generated: programs -->).*?(?=<!-- end -->)/s;
 const HEAD = ['| Program | Rotations | Failed requests | Proof |', '|---|---|---|---|'];
+/** The secrets of a row with more are only counted. */
+const MOST_NAMED = 5;
 
 export function updateTable(page: string, programs: readonly Program[]): string {
   const before = PART.exec(page)?.[0].split('\n');
@@ -29,8 +31,14 @@ function cellsOf({ rows, secrets }: Results): string[] {
   return [
     total(secrets.map(({ rotations }) => rotations)),
     [requests.length === 0 ? 'none sent' : failures, ...misses].join('; '),
-    secrets.map((secret) => (secrets.length > 1 ? `\`${secret.name}\`: ` : '') + proofOf(secret)).join('; '),
+    describeProofs(secrets).join('; '),
   ];
+}
+
+function describeProofs(secrets: readonly RotatedSecret[]): string[] {
+  if (secrets.length > MOST_NAMED)
+    return [...Map.groupBy(secrets, proofOf)].map(([proof, same]) => `${same.length} of ${secrets.length}: ${proof}`);
+  return secrets.map((secret) => (secrets.length > 1 ? `\`${secret.name}\`: ` : '') + proofOf(secret));
 }
 
 function proofOf({ use, evidence: { usage, refusals, risks, events, notProven } }: RotatedSecret): string {
