@@ -10,6 +10,7 @@ import {
   networkAddress,
   sentence,
   time,
+  unitName,
   word,
 } from '../schema/text-kinds.ts';
 import { storeReport } from './stores.ts';
@@ -108,8 +109,8 @@ export const scanCovered = Type.Object({
 
 /** The settings of a wrapped unit that its wrapper leaves out when it restarts the program. */
 export const unhonoredSettings = Type.Object({
-  unit: Type.String({ pattern: '^\\w[\\w:.@\\\\-]*$', maxLength: 255 }),
-  settings: Type.Array(Type.String({ pattern: '^\\w+$', maxLength: 64 }), { maxItems: 16 }),
+  unit: unitName(),
+  settings: Type.Array(word(), { maxItems: 16 }),
 });
 
 /** A program that reads a token file, and restarts only in its turn. It appears under each of its token files. */
