@@ -64,5 +64,5 @@ export async function advanceTo(host: Machine, secret: string, goal: string, wai
     if (stops.length === 0) await askHub(host, `rotations/${secret}/advance`, { from: rotation.phase });
     throw new NotYet(JSON.stringify([rotation.phase, stops]));
   };
-  await waitUntil(`${secret} is in the phase ${goal}`, advance, { withinMs: 360_000, everyMs: 1_000 });
+  await waitUntil(`${secret} is in the phase ${goal}`, advance, { withinMs: 240_000, everyMs: 1_000 });
 }
