@@ -60,8 +60,9 @@ async function rotateToken(): Promise<void> {
   say('The scan shows where the token is:');
   await type('secret', 'scan', 'fleet-token');
   say(
-    'On a real host, `rollcall service connect UNIT` would now restart each daemon',
-    'under `rollcall run`. The demo has no systemd, so it runs that command itself.',
+    'These daemons check the token, so on a real host you would now run',
+    '`rollcall service connect UNIT --listen :PORT`, which starts each through',
+    '`rollcall run`. The demo has no systemd, so it runs that command itself.',
     'The code of the daemons stays the same.',
   );
   await fleet.startDaemons();

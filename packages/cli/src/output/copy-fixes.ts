@@ -81,7 +81,7 @@ export function chooseFixes(secret: Secret, copies: readonly Copy[]): Fix[] {
       ofJobs.length === 0 ? [] : [[...new Set(ofJobs)].sort().join(' ')],
     ),
     ...fixFiles(
-      'Connect each file, and leave the token in it. Rollcall found no daemon that reads it. A job, a stopped unit or a PHP application needs nothing more. If a daemon does read it, add its unit to the command.',
+      'Connect each file, and leave the token in it. Rollcall cannot tell which program reads it. A job, a stopped unit or a PHP application needs nothing more. For a daemon, add its unit to the command. If it has no unit, also start it with `rollcall run` and --file.',
       filesOf(unread),
     ),
     ...fixFiles(

@@ -6,7 +6,6 @@ import type { Context } from '../verb.ts';
 import type { AgentSetup } from './local-agent.ts';
 import type { Settings } from './settings.ts';
 
-const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 const COMPILED = ['.db', '.lmdb', '.cdb'];
 /** A reload by signal returns before the program has read its files. */
 const READ_WITHIN_MS = 2_000;
@@ -53,9 +52,9 @@ async function tryUnit({ io }: Context, unit: string, paths: readonly string[]):
 
 /** Resolves to how the command has failed, if it has. */
 async function run(command: readonly string[], path: string): Promise<string | undefined> {
-  const { runAsRoot } = await import('@rollcall/agent/internal/units');
+  const { runAsRoot, SYSTEM_PATH } = await import('@rollcall/agent/internal/units');
   const outcome = await runAsRoot(command, {
-    environment: { PATH, ROLLCALL_TOKEN_FILE_NAME: basename(path), ROLLCALL_TOKEN_FILE_PATH: path },
+    environment: { PATH: SYSTEM_PATH, ROLLCALL_TOKEN_FILE_NAME: basename(path), ROLLCALL_TOKEN_FILE_PATH: path },
     timeoutMs: limits.tokenFileReloadTimeoutMs,
     signal: new AbortController().signal,
   });

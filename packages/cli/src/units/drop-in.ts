@@ -83,7 +83,7 @@ export function plainConnection(
 const BY_FILE = { startTimeoutMs: 5_000 };
 
 /** The connection after `--restart-unit` has given these files to the unit. They outlast it. */
-export function withFiles(
+export function withMoreFiles(
   setup: AgentSetup,
   unit: string,
   from: Connection | undefined,

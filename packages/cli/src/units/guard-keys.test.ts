@@ -1,10 +1,11 @@
 /** The host has missed the rotation from `OLD` to `NEW`. A shell runs `--verify` here, and systemd in the package's tests. */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { findLostInFile } from '@rollcall/core/internal/managed-files';
 import { describe, expect, it } from 'vitest';
 import type { UnitCommand } from '../setup/machine.ts';
 import type { Context } from '../verb.ts';
-import { findLostInFile, guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
+import { guardUnitKey, type KeyOptions, type UnitKey } from './guard-keys.ts';
 import type { Unit } from './read-unit.ts';
 
 const [OLD, NEW] = ['q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA=', 'Zm9vYmFyYmF6cXV4MTIzNDU2Nzg5MGFiY2RlZmdoaWo='];

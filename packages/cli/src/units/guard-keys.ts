@@ -9,8 +9,6 @@ import { type HeldSecret, type ManagedFilePlan, readHeldSecrets } from '../servi
 import type { Context, VerbOptions } from '../verb.ts';
 import { readIfFile, type Unit } from './read-unit.ts';
 
-export { findLostInFile };
-
 export interface KeyOptions {
   readonly verify?: string | undefined;
   readonly dropOldKey?: boolean | undefined;

@@ -16,7 +16,7 @@ import { readSettingFlags, type Settings } from '../../services/settings.ts';
 import { tryReload } from '../../services/try-reload.ts';
 import { detachFile } from '../../units/change-unit.ts';
 import { putConnection } from '../../units/connect-plain.ts';
-import { type Connection, readConnections, withFiles as withMoreFiles } from '../../units/drop-in.ts';
+import { type Connection, readConnections, withMoreFiles } from '../../units/drop-in.ts';
 import { guardFileKeys } from '../../units/guard-keys.ts';
 import type { UnitRequest } from '../../units/plan-files.ts';
 import { assertValid } from '../../units/plan-plain.ts';

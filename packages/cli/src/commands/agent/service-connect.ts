@@ -37,7 +37,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect <unit-or-file...>',
   summary: 'Keep a systemd unit or a file on the current secret',
   details:
-    'An argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd to restart it in its turn. Only with --listen or --hold, or to get a variable that it lacks, does a unit start through `rollcall run`. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'An argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd to restart it in its turn. A unit starts through `rollcall run` only if it needs that, as for --listen or --hold, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect worker',
     'rollcall service connect mosquitto /etc/mosquitto/conf.d/bridge.conf',
