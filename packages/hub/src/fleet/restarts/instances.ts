@@ -32,9 +32,15 @@ export interface InstanceSources {
 
 type Part = { readonly file: TokenFileReport; readonly program: ProgramRecord };
 
-/** A host that is not active has none, and neither has a token file whose secret is not assigned to the host. */
+/** A token file has none if its secret is not assigned to the host. */
 export function listInstances(sources: InstanceSources, entry: HostEntry): HostInstance[] {
-  if (entry.status !== 'active') return [];
+  if (entry.status === 'active') return listReported(sources, entry);
+  if (entry.status !== 'suspended') return [];
+  // A suspension does not stop a restart. An agent from before 0.5 does not report whether one has begun.
+  return listReported(sources, entry).filter(({ hasTurn, isInferred }) => hasTurn && !isInferred);
+}
+
+function listReported(sources: InstanceSources, entry: HostEntry): HostInstance[] {
   const { tokenFiles, services } = sources.reports.of(entry.id, entry.incarnation);
   const parts = tokenFiles.flatMap((file) =>
     file.programs && hasToken(entry, file.secret) ? file.programs.map((program): Part => ({ file, program })) : [],

@@ -7,6 +7,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { joinNew, type TestHost } from '../../host.fixture.ts';
 import { createTestHub, HOUR_MS, MINUTE_MS, operator, type TestHub } from '../../hub.fixture.ts';
 import { createWebhook } from '../../monitoring/webhook/webhook.ts';
+import { suspendHost } from '../../operations/manage-hosts/suspend-host.ts';
 import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
 import { syncReplica } from '../../operations/replicate/sync-replica.ts';
 import { acceptUnverified } from '../../operations/rotate/accept-unverified.ts';
@@ -134,6 +135,29 @@ it('keeps the budget for a secret that becomes due during a restart', async () =
   expect(await blockers('queue')).toContainEqual(
     expect.objectContaining({ who: 'a', code: 'restart_waiting', waitsFor: 'b' }),
   );
+});
+
+it('keeps the turn of a suspended host, whose program may be down, until that host is excluded', async () => {
+  const [, b] = machines;
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  expect(holders()).toEqual(['a']);
+  await suspendHost(hub, 'a', operator);
+  await beat(b);
+  expect(b.hasTurn).toBe(false);
+  expect(await blockers()).toContainEqual(expect.objectContaining({ who: 'b', waitsFor: 'a' }));
+  await excludeRotation(hub, 'db', { exclude: ['a'], reason: 'under investigation' }, operator);
+  await beat(b);
+  expect(b.hasTurn).toBe(true);
+});
+
+it('does not wait for a suspended host that has no turn', async () => {
+  await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  await suspendHost(hub, 'b', operator);
+  machines[0].versions = [2, 1];
+  for (const machine of [machines[0], machines[2]]) await beat(machine);
+  expect(holders()).toEqual(['c']);
 });
 
 it('keeps the budget in a rehearsal, and in its rollback', async () => {

@@ -209,14 +209,14 @@ export class RestartTurns {
     yield* local.filter((other) => other.id !== own.id && isPeer(other));
     for (const hosts of [turns.map(({ host }) => host), ...own.keys.map((key) => this.#deps.services.hostsOf(key))]) {
       for (const host of hosts) {
-        if (seen.has(host) || this.#deps.registry.get(host)?.status !== 'active') continue;
+        if (seen.has(host)) continue;
         seen.add(host);
         const peers = this.#instancesOn(host).filter(isPeer);
         // This replica may not have read the report for which another one has granted the turn.
         const unread = this.#byHost
           .get(host)
           ?.find((turn) => own.keys.includes(turn.key) && !peers.some(({ id }) => id === turn.program));
-        if (unread !== undefined)
+        if (unread !== undefined && this.#deps.registry.get(host)?.status === 'active')
           yield {
             ...own,
             host,
