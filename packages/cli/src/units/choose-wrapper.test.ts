@@ -14,6 +14,8 @@ const wrappedFor = (secret: string) => ({
   text: `[Service]\nExecStart=/usr/bin/rollcall run --secret ${secret} --restart -- /a --secret X=y`,
 });
 
+const listening = wrappedFor('app --listen :80');
+
 /** The unit's one file has the secret `app` as `KEY`. */
 function choose({ options = {}, from, Type = 'simple', list, variables = ['KEY'] }: Case): string | undefined {
   const commands = [{ prefix: '', words: ['/a'] }];
@@ -34,6 +36,7 @@ it.each<Case>([
   { list: 'missing', Type: 'forking' },
   { list: 'missing', from: { isWrapped: false } },
   ...['app', 'KEY=app', 'SECRET_APP=app'].map((secret) => ({ from: wrappedFor(secret), options: { unwrap: true } })),
+  { from: listening, options: { unwrap: true, force: true } },
   { list: 'present', options: { verify: 'true', unwrap: true }, variables: [] },
 ])('leaves the unit as it is: %j', (given) => {
   expect(choose(given)).toBeUndefined();
@@ -53,6 +56,7 @@ it.each<[Case, string]>([
 
 it.each<Case>([
   { options: { unwrap: true, hold: [':80'] } },
+  { options: { unwrap: true }, from: listening },
   { options: { unwrap: true }, from: wrappedFor('app'), list: 'missing' },
   { options: { unwrap: true }, from: wrappedFor('TOKEN=app') },
 ])('refuses --unwrap if the program would lose something: %j', (given) => {

@@ -22,7 +22,11 @@ export function chooseWrapper(choice: Choice): string | undefined {
   const { unit, options, from } = choice;
   const need = findFlag(choice) ?? findMissingVariable(choice);
   if (options.unwrap) {
-    const lost = need ?? (from?.isWrapped ? (findLostVariable(choice, from) ?? findMissingList(choice)) : undefined);
+    const lost =
+      need ??
+      (from?.isWrapped
+        ? (findLostCheck(choice, from) ?? findLostVariable(choice, from) ?? findMissingList(choice))
+        : undefined);
     if (lost !== undefined) throw new RollcallError('unit_needs_wrapper', { reason: lost.reason, hint: lost.remedy });
     return undefined;
   }
@@ -48,6 +52,14 @@ function findMissingVariable({ unit, options, files }: Choice): Need | undefined
       return { reason: `the unit has no variable ${variable} with ${secret}`, remedy };
   }
   return undefined;
+}
+
+function findLostCheck({ unit, options }: Choice, from: Connection): Need | undefined {
+  if (options.force || readWrapperFlag(from, '--listen').length === 0) return undefined;
+  return {
+    reason: `its wrapper checks the token of each request to ${unit.id}, and may be all that does`,
+    remedy: 'If the program checks the token itself, add --force. It then accepts one version at a time.',
+  };
 }
 
 /** A variable that exists only for a placeholder in the arguments goes together with that. */

@@ -15,7 +15,7 @@ import { surveyUnit, type UnitRequest, type UnitSurvey } from '../../units/plan-
 import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
 import { findExposed } from '../../units/plan-ports.ts';
 import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
-import { readUnit, type Unit } from '../../units/read-unit.ts';
+import { readProperties, readUnit, type Unit } from '../../units/read-unit.ts';
 import { hasPlaceholder } from '../../units/wrap-command.ts';
 import type { Context, Result } from '../../verb.ts';
 import { runVerb } from './run.ts';
@@ -61,11 +61,11 @@ async function withoutWrapper(
   const openers = await connectPlain(context, setup, plan);
   const outcome = isJob(unit.properties)
     ? 'Each run reads the current version.'
-    : plan.restart !== undefined
-      ? 'It has restarted, and stays up.'
-      : needsRestart(unit.properties)
-        ? 'It already has the current version.'
-        : 'It is not running, and stays stopped.';
+    : !needsRestart(await readProperties(context, unit.id))
+      ? 'It is not running, and stays stopped.'
+      : plan.restart !== undefined
+        ? 'It has restarted, and stays up.'
+        : 'It already has the current version.';
   const { seen, warnings } = describeOpeners(plan, openers, options);
   return {
     json,

@@ -52,7 +52,10 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
     ...fileFlags,
     { flags: '--place <name>', description: 'also keep this copy in a file up to date', repeats: true },
     { flags: '--skip <name>', description: 'never change this copy in a file', repeats: true },
-    { flags: '--force', description: 'also manage a file that git tracks, or replace how it is reloaded' },
+    {
+      flags: '--force',
+      description: 'also manage a file that git tracks, replace how it is reloaded, or unwrap a unit with --listen',
+    },
     dropOldKeyOption,
     yesOption,
   ],
