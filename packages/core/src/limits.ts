@@ -1,4 +1,5 @@
 /** Limits that users rely on, or that several files share. Each name ends with its unit. Tuning is beside its user. */
+import { auditListLimits } from './audit-list-limits.ts';
 import { type OldLimits, withOldLimits } from './legacy/limits.ts';
 
 const table = {
@@ -416,8 +417,6 @@ const table = {
   outputColumns: 80,
   outputListRows: 20,
   namesInSentence: 10,
-  auditPageRecords: 500,
-  auditListRecords: 10_000,
   watchIntervalMs: 1_000,
 
   // Files
@@ -461,4 +460,7 @@ const table = {
   releasePiecesPerSecond: 20,
 } as const;
 
-export const limits: typeof table & OldLimits = withOldLimits(table);
+export const limits: typeof table & typeof auditListLimits & OldLimits = withOldLimits({
+  ...table,
+  ...auditListLimits,
+});

@@ -1,4 +1,4 @@
-import { limits } from '@rollcall/core/limits';
+import { auditListLimits as limits } from '@rollcall/core/internal/audit-lists';
 import type { AuditQuery, AuditRecord } from '@rollcall/protocol';
 import { useState } from 'preact/hooks';
 import type { HubClient } from '../api/hub-client.ts';

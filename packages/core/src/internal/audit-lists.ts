@@ -1,0 +1,2 @@
+/** How many audit records a list has. This runs in browsers too. */
+export * from '../audit-list-limits.ts';
