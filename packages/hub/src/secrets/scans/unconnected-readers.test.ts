@@ -19,15 +19,20 @@ const ofJob = { copies: [{ ...inFile, readers: [{ kind: 'cron', name: '/etc/cron
 const suspected = (pid: number, version = 1): Partial<ScanReport> => ({
   suspects: [{ ...inFile, version, place: daemon.name, pid, readers: [{ ...daemon, clue: 'package', file: '/a' }] }],
 });
+const hashed = (...versions: number[]): Partial<ScanReport> => ({
+  hashes: versions.map((version) => ({ ...inFile, version, hash: 'sha256', readers: [daemon] })),
+});
+const service = { name: 'redis', secret: 'fleet', probe: null, usage: null };
 
 interface Setup {
   readonly isOld?: boolean;
   readonly unverified?: 'stop';
   readonly seesUnits?: boolean;
+  readonly hasService?: boolean;
 }
 
 /** The host has no token file, so `no_program` is an item too. */
-async function start(found: Partial<ScanReport>, { isOld, unverified, seesUnits = true }: Setup = {}) {
+async function start(found: Partial<ScanReport>, { isOld, unverified, seesUnits = true, hasService }: Setup = {}) {
   const hub = await createTestHub({
     settings: { quietWindowMs: 1_000, ...(unverified && { unverified }) },
     ask: { replica: (token) => probeHub(hub, token), host: async () => 'refused' },
@@ -45,7 +50,7 @@ async function start(found: Partial<ScanReport>, { isOld, unverified, seesUnits 
         if (!fleet.answers) host.scan = undefined;
         const empty = { copies: [], more: 0, unread: 0, skipped: [], isComplete: true, gaps: [] };
         const scan = typeof host.scan === 'number' && { scan: { ...empty, id: host.scan, ...fleet.found } };
-        await host.heartbeat(hub, { body: { seesUnits, ...scan } });
+        await host.heartbeat(hub, { body: { seesUnits, ...scan, ...(hasService && { services: [service] }) } });
         await observeRotations(hub, new AbortController().signal);
         while (await stepRotations(hub));
       }
@@ -84,6 +89,17 @@ it.each<[string, Partial<ScanReport>, Setup, string[]]>([
   const fleet = await start(found, setup);
   await fleet.rotate();
   expect(await fleet.status()).toEqual(expected);
+});
+
+it.each<[string, Partial<ScanReport>, Setup, boolean]>([
+  ['both hashes, on a host with a service', hashed(1, 2), { hasService: true }, false],
+  ['only the old hash', hashed(1), { hasService: true }, true],
+  ['both hashes, on a host without a service', hashed(1, 2), {}, true],
+])('a daemon whose file has %s', async (_what, found, setup, isItem) => {
+  const fleet = await start(found, setup);
+  await fleet.rotate();
+  const { unverified = [] } = await showRotation(fleet.hub, 'fleet');
+  expect(unverified.some(({ code }) => code === 'reader_unconnected')).toBe(isItem);
 });
 
 it('waits in accept for the search of a host with systemd, except after a leak', async () => {

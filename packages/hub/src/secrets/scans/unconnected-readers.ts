@@ -26,14 +26,21 @@ export function listUnconnected({ copies, hashes = [], suspects = [] }: ScanRepo
 export function showUnconnected(
   { secrets }: Pick<Hub, 'secrets'>,
   report: ScanReport,
-  host: string,
+  host: { readonly id: string; readonly hasService: boolean },
   secret: string,
   dismissed: readonly DismissedCopy[],
 ): Pick<HostScan, 'unconnected'> {
   const unconnected = listUnconnected(report, secret)
-    .filter(({ copy }) => secrets.accepts(secret).includes(copy.version) && !findDismissed(dismissed, host, copy))
+    .filter(({ copy }) => secrets.accepts(secret).includes(copy.version) && !findDismissed(dismissed, host.id, copy))
     // The system that checks an issued credential must have its hash.
     .filter(({ copy }) => copy.hash === undefined || !secrets.isIssued(secret))
+    .filter(({ copy }) => !(host.hasService && hasEveryHash(report, copy, secrets.accepts(secret))))
     .map(({ reader }) => reader);
   return unconnected.length === 0 ? {} : { unconnected };
+}
+
+/** The reload of a service can make its program save hashes, as Redis does. Such a file gets each version in accept. */
+function hasEveryHash({ hashes = [] }: ScanReport, copy: Found['copy'], accepted: readonly number[]): boolean {
+  const inFile = hashes.filter(({ secret, place }) => secret === copy.secret && place === copy.place);
+  return copy.hash !== undefined && accepted.every((version) => inFile.some((one) => one.version === version));
 }

@@ -158,7 +158,13 @@ function toParticipant(
         ? null
         : {
             ...withoutDismissed(scan, host.id, secret, dismissed),
-            ...showUnconnected(hub, scan, host.id, secret, dismissed),
+            ...showUnconnected(
+              hub,
+              scan,
+              { id: host.id, hasService: report.services.some((one) => one.secret === secret) },
+              secret,
+              dismissed,
+            ),
           },
   });
 }
