@@ -1,9 +1,9 @@
 /** Runs and echoes `rollcall` commands, and keeps long-running programs in the background. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createWriteStream, mkdirSync, writeFileSync } from 'node:fs';
-import { get } from 'node:http';
+import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RotationStatus } from '@rollcall/protocol';
 
@@ -18,6 +18,7 @@ export interface CommandResult {
 const rollcall = ['--', join(import.meta.dirname, '../../packages/cli/bin/rollcall.js')];
 export const compileCache: string = join(import.meta.dirname, '../../.bootstrap/compile-cache');
 const TIMEOUT_MS = 90_000;
+const ATTEMPTS = 3;
 const POLL_INTERVAL_MS = 700;
 
 export class Terminal {
@@ -84,11 +85,18 @@ export class Terminal {
   };
 
   /** Reads from the hub's API. Polling with commands would start a process each time. */
-  ask = <T>(path: string): Promise<T> =>
-    new Promise((resolve, reject) => {
-      const options = { socketPath: join(this.#dir, 'hub/operator.sock'), path: `/v1/${path}`, agent: false };
-      get(options, (response) => resolve(json(response) as Promise<T>)).on('error', reject);
-    });
+  ask = async <T>(path: string): Promise<T> => {
+    const options = { socketPath: join(this.#dir, 'hub/operator.sock'), path: `/v1/${path}`, agent: false };
+    for (let attempt = 1; ; attempt += 1) {
+      const response = await new Promise<IncomingMessage>((resolve, reject) =>
+        get(options, resolve).on('error', reject),
+      );
+      const body = await readText(response);
+      if (body !== '') return JSON.parse(body) as T;
+      // Node itself times a request out, with an empty answer, if a busy machine has stalled the hub.
+      if (attempt === ATTEMPTS) throw new Error(`the hub answers ${path} with status ${response.statusCode}`);
+    }
+  };
 
   async phase(secret: string): Promise<string> {
     return (await this.ask<RotationStatus>(`rotations/${secret}`)).rotation.phase;
