@@ -36,7 +36,9 @@ export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promi
 export function requestScan(hub: Using<'evidence'>, { sender }: RecordedHeartbeat): Part {
   const due = hub.scans.due(sender.entry);
   if (due !== undefined && awaitsRestart(hub, sender.entry, due)) return '';
-  return field('scan', due ?? findRecheck(hub, sender.entry, sender.entry.assignments));
+  if (due === undefined) return field('scan', findRecheck(hub, sender.entry, sender.entry.assignments));
+  const forReaders = findReaderScan(hub, sender.entry, sender.entry.assignments, hub.scans.of(sender.entry));
+  return field('scan', Math.max(due, forReaders ?? due));
 }
 
 /** Until its first restart, a program has only the old version of a key, and the phase's search would list it as a copy. */
@@ -87,25 +89,34 @@ function findRecheck(
   return undefined;
 }
 
-/** In accept, a host with systemd searches once, and again if it found an unconnected daemon or missed something. */
+/**
+ * In accept, a host with systemd searches once, and again if it found an unconnected daemon or missed something.
+ * A search answers all earlier ids, so the latest serves every rotation.
+ */
 function findReaderScan(
   hub: Using<'evidence'>,
   host: HostEntry,
   assignments: HostEntry['assignments'],
   last: ScanReport | undefined,
 ): number | undefined {
+  let latest: number | undefined;
   for (const { secret } of assignments) {
     const rotation = hub.secrets.rotation(secret);
     if (rotation === undefined || !awaitsReaders(rotation) || needsSearch(hub, rotation)) continue;
     if (!hub.reports.of(host.id, host.incarnation).seesUnits) return undefined;
-    if (last === undefined || last.id < rotation.phaseStartedAtMs) return rotation.phaseStartedAtMs;
-    const hasCopy = listUnconnected(last, secret).some(({ copy }) => copy.version === rotation.from);
-    const lackedToken = last.covered?.secrets?.includes(secret) === false;
-    const isOpen = hasCopy || lackedToken || !last.isComplete;
-    const id = isOpen ? idAfterPause(hub, last, rotation, { hasCopy, lackedToken }) : undefined;
-    if (id !== undefined) return id;
+    const id = findDueInAccept(hub, rotation, last);
+    if (id !== undefined) latest = Math.max(id, latest ?? id);
   }
-  return undefined;
+  return latest;
+}
+
+function findDueInAccept(hub: Using<'evidence'>, rotation: Rotation, last: ScanReport | undefined): number | undefined {
+  const { secret, from, phaseStartedAtMs } = rotation;
+  if (last === undefined || last.id < phaseStartedAtMs) return phaseStartedAtMs;
+  const hasCopy = listUnconnected(last, secret).some(({ copy }) => copy.version === from);
+  const lackedToken = last.covered?.secrets?.includes(secret) === false;
+  const isOpen = hasCopy || lackedToken || !last.isComplete;
+  return isOpen ? idAfterPause(hub, last, rotation, { hasCopy, lackedToken }) : undefined;
 }
 
 /** The id stays the same while the host searches. */

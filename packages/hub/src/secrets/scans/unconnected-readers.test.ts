@@ -4,6 +4,7 @@ import { deleteMeta } from '../../database/meta.ts';
 import { transact } from '../../database/transaction.ts';
 import { joinNew } from '../../host.fixture.ts';
 import { createTestHub, operator } from '../../hub.fixture.ts';
+import { createSecret } from '../../operations/manage-secrets/create-secret.ts';
 import { dismissCopy, showScan } from '../../operations/manage-secrets/scan-hosts.ts';
 import { observeRotations } from '../../operations/rotate/observe-rotations.ts';
 import { planRotation } from '../../operations/rotate/plan.ts';
@@ -43,6 +44,7 @@ async function start(found: Partial<ScanReport>, { isOld, unverified, seesUnits 
   if (isOld) await transact(hub.db, (tx) => deleteMeta(tx, 'strict_readers fleet'));
   const fleet = {
     hub,
+    host,
     found,
     answers: true,
     async beat(times = 8): Promise<void> {
@@ -114,6 +116,18 @@ it('waits in accept for the search of a host with systemd, except after a leak',
   leaked.answers = false;
   await leaked.rotate({ reason: 'leak', deadlineMs: leaked.hub.clock.now() + 3_600_000 });
   expect(await leaked.status()).toContain('observe');
+});
+
+it('asks for one search that serves all rotations in accept', async () => {
+  const fleet = await start({});
+  await createSecret(fleet.hub, { name: 'later', usedBy: ['a'] }, operator);
+  await fleet.beat();
+  fleet.answers = false;
+  await fleet.rotate();
+  const first = fleet.host.scan;
+  await fleet.rotate({ secret: 'later' });
+  expect(fleet.host.scan).toBe(fleet.hub.secrets.rotation('later')?.phaseStartedAtMs);
+  expect(fleet.host.scan).toBeGreaterThan(first ?? Number.POSITIVE_INFINITY);
 });
 
 it('goes on by itself once a later search finds the daemon connected', async () => {
