@@ -127,7 +127,7 @@ it('asks for one search that serves all rotations in accept', async () => {
   const first = fleet.host.scan;
   await fleet.rotate({ secret: 'later' });
   expect(fleet.host.scan).toBe(fleet.hub.secrets.rotation('later')?.phaseStartedAtMs);
-  expect(fleet.host.scan).toBeGreaterThan(first ?? Number.POSITIVE_INFINITY);
+  expect(fleet.host.scan).toBeGreaterThan(Number(first));
 });
 
 it('goes on by itself once a later search finds the daemon connected', async () => {
