@@ -198,5 +198,18 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await finished('moved');
     expect((await notesOf('moved')).at(-1)).toBe(await valueIn('/etc/moved.env'));
     expect(await valueIn('/etc/moved.env')).not.toBe(first('moved'));
+
+    // A wrapper that checks tokens goes only with --force, and never while callers may send two versions.
+    const unwrap = 'rollcall service connect moved.service --unwrap --yes';
+    await machine.run(`${CONNECT} moved --listen 127.0.0.1:8002`);
+    expect(await machine.run(`${unwrap} 2>&1 || true`)).toContain('unit_needs_wrapper');
+    await machine.run('rollcall rotation start moved --auto');
+    await eventually(`rollcall rotation status moved | grep ': observe'`);
+    expect(await machine.run(`${unwrap} --force 2>&1 || true`)).toContain('unit_rotating');
+    expect(await isWrapped()).toBe(true);
+    await eventually('rollcall rotation advance moved --from observe');
+    await finished('moved');
+    await machine.run(`${unwrap} --force`);
+    expect(await isWrapped()).toBe(false);
   });
 });

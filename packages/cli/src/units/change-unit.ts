@@ -155,7 +155,7 @@ export async function disconnectUnit(
 ): Promise<Disconnected> {
   const { unit, ports, isWrapped } = from;
   const restarts = isWrapped && needsRestart(await readProperties(context, unit));
-  if (restarts) await assertNotRotating(context, setup, from, isForced);
+  if (restarts && !isForced) await assertNotRotating(context, setup, from);
   using _held = context.io.machine.holdInterrupts();
   await (isWrapped
     ? switchUnit(context, { setup, unit, from, to: undefined, ports, restarts, startTimeoutMs: PLAIN_START_MS })
@@ -164,19 +164,14 @@ export async function disconnectUnit(
 }
 
 /** Throws `unit_rotating` if the program would lose a version together with its wrapper. */
-export async function assertNotRotating(
-  context: Context,
-  setup: AgentSetup,
-  from: Connection,
-  isForced: boolean,
-): Promise<void> {
+export async function assertNotRotating(context: Context, setup: AgentSetup, from: Connection): Promise<void> {
   const { secrets } = from;
   const { tokens = [] } = (await readStatus(context, setup.stateDir).catch(() => undefined)) ?? {};
   const rotating = tokens.find(
     ({ secret, isKey, accepts }) =>
       accepts.length > 1 && (isKey ? secrets.includes(secret) : checksToken(from) && secret === secrets[0]),
   );
-  if (rotating && !isForced) throw new RollcallError('unit_rotating', { secret: rotating.secret });
+  if (rotating) throw new RollcallError('unit_rotating', { secret: rotating.secret });
 }
 
 /** Takes a file from the chosen units without a wrapper. A unit without another file is no longer connected. */

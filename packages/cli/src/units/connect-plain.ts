@@ -23,7 +23,8 @@ export async function connectPlain(
 ): Promise<Openers | undefined> {
   const { unit, from, to, files, startTimeoutMs } = plan;
   const restarts = plan.restart !== undefined;
-  if (from?.isWrapped && restarts) await assertNotRotating(context, before, from, plan.options.force === true);
+  // Here, --force only says that the program checks the token itself.
+  if (from?.isWrapped && restarts) await assertNotRotating(context, before, from);
   await guardKeys(context, before, plan);
   const originals = new Map<string, Buffer>();
   const undo = async (): Promise<void> => {
