@@ -32,14 +32,15 @@ export interface InstanceSources {
 
 type Part = { readonly file: TokenFileReport; readonly program: ProgramRecord };
 
-/** A token file has none if its secret is not assigned to the host. */
+/** The instances on a host that matter to the restart budget. */
 export function listInstances(sources: InstanceSources, entry: HostEntry): HostInstance[] {
   if (entry.status === 'active') return listReported(sources, entry);
   if (entry.status !== 'suspended') return [];
-  // A suspension does not stop a restart. An agent from before 0.5 does not report whether one has begun.
+  // A suspension does not stop a restart. For agents from before 0.5, it still ends the turn, as released.
   return listReported(sources, entry).filter(({ hasTurn, isInferred }) => hasTurn && !isInferred);
 }
 
+/** Leaves out the token files whose secret is not assigned to the host. */
 function listReported(sources: InstanceSources, entry: HostEntry): HostInstance[] {
   const { tokenFiles, services } = sources.reports.of(entry.id, entry.incarnation);
   const parts = tokenFiles.flatMap((file) =>

@@ -151,6 +151,19 @@ it('keeps the turn of a suspended host, whose program may be down, until that ho
   expect(b.hasTurn).toBe(true);
 });
 
+it('lets the turn of a suspended host delay no restart past the deadline of a leak', async () => {
+  const [, b] = machines;
+  await rotate('db', { reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS });
+  await settle();
+  await suspendHost(hub, 'a', operator);
+  await hub.wall.advance(HOUR_MS - MINUTE_MS);
+  await beat(b);
+  expect(b.hasTurn).toBe(false);
+  await hub.wall.advance(45_000);
+  await beat(b);
+  expect(b.hasTurn).toBe(true);
+});
+
 it('does not wait for a suspended host that has no turn', async () => {
   await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
   await settle();

@@ -130,6 +130,19 @@ it('asks for one search that serves all rotations in accept', async () => {
   expect(fleet.host.scan).toBeGreaterThan(Number(first));
 });
 
+it('lets the search of accept also answer an earlier request', async () => {
+  const fleet = await start({});
+  fleet.answers = false;
+  await fleet.hub.wall.advance(1_000);
+  const askedAtMs = fleet.hub.clock.now();
+  fleet.hub.scans.ask('fleet', askedAtMs);
+  await fleet.beat(1);
+  expect(fleet.host.scan).toBe(askedAtMs);
+  await fleet.rotate();
+  expect(fleet.host.scan).toBe(fleet.hub.secrets.rotation('fleet')?.phaseStartedAtMs);
+  expect(fleet.host.scan).toBeGreaterThan(askedAtMs);
+});
+
 it('goes on by itself once a later search finds the daemon connected', async () => {
   const fleet = await start(known, { isOld: true });
   await fleet.rotate();

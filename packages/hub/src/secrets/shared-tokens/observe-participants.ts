@@ -161,7 +161,7 @@ function toParticipant(
             ...showUnconnected(
               hub,
               scan,
-              { id: host.id, hasService: report.services.some((one) => one.secret === secret) },
+              { id: host.id, hasService: report.services.some((one) => one.secret === secret && !one.isGone) },
               secret,
               dismissed,
             ),
