@@ -23,7 +23,7 @@ import { assertValid } from '../../units/plan-plain.ts';
 import { isUnitFile, readProperties, unitIdOf } from '../../units/read-unit.ts';
 import { usageError } from '../../usage-error.ts';
 import type { Context, Result } from '../../verb.ts';
-import { fileJson, formatUndo } from './connect-unit.ts';
+import { fileJson, formatUndo } from './connect-output.ts';
 
 export async function withFiles(
   context: Context,

@@ -1,26 +1,20 @@
 /** The part of `rollcall service connect` that has a unit: it shows the plan, asks, and says what has happened. */
-import { describeUnhonored, isJob, listUnhonored, needsRestart, startOf } from '@rollcall/core/internal/units';
+import { isJob, needsRestart, startOf } from '@rollcall/core/internal/units';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { wrap } from '../../output/page.ts';
 import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
-import type { ManagedFilePlan } from '../../services/managed-files.ts';
 import type { Openers } from '../../setup/machine.ts';
-import { connectUnit, isApplied } from '../../units/change-unit.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
 import { assertConnectable } from '../../units/judge-unit.ts';
 import { findLateKeys, moveOldData } from '../../units/move-old-data.ts';
-import { surveyUnit, type UnitRequest, type UnitSurvey } from '../../units/plan-files.ts';
+import { surveyUnit, type UnitSurvey } from '../../units/plan-files.ts';
 import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
-import { findExposed } from '../../units/plan-ports.ts';
-import { planUnit, type UnitPlan } from '../../units/plan-unit.ts';
 import { readProperties, readUnit, type Unit } from '../../units/read-unit.ts';
-import { hasPlaceholder } from '../../units/wrap-command.ts';
 import type { Context, Result } from '../../verb.ts';
-import { runVerb } from './run.ts';
-
-type Options = UnitRequest['options'] & { readonly yes?: boolean };
+import { formatUndo, jsonOf, type Options, showPlan } from './connect-output.ts';
+import { withWrapper } from './connect-wrapped.ts';
 
 export async function withUnit(
   context: Context,
@@ -114,77 +108,4 @@ function describeOpeners(
       : `Warning: ${id} did not open ${path} when it started. Unless it does so later, another program reads that file.`;
   };
   return { seen: seen.map((path) => `It opened ${printable(path)}.`), warnings: unseen.map(warn).map(printable) };
-}
-
-async function withWrapper(
-  context: Context,
-  setup: AgentSetup,
-  survey: UnitSurvey,
-  reason: string,
-  options: Options,
-): Promise<Result> {
-  const { id, properties, settings } = survey.unit;
-  const plan = await planUnit(context, setup, survey, runVerb.options);
-  const restarts = needsRestart(properties);
-  const changed =
-    plan.files.some(({ dropIns }) => dropIns.length > 0) || !(await isApplied(context, setup, plan, restarts));
-  const json = jsonOf(plan, changed, changed && restarts);
-  const unhonored = isJob(properties) ? [] : listUnhonored(settings);
-  const limits =
-    unhonored.length === 0
-      ? []
-      : wrap(`Warning: ${describeUnhonored(id, unhonored)}${choiceFlags(options)}`, context.view.width);
-  if (!changed) return { json, notes: limits, text: [`${id} is already connected.`] };
-  const why = wrap(`${id} starts through a wrapper, because ${printable(reason)}`, context.view.width);
-  showPlan(context, [...why, ...formatWrappedPlan(plan), ...limits], options);
-  await context.confirm(`Connect ${restarts ? 'and restart ' : ''}${id}?`, options);
-  using _held = context.io.machine.holdInterrupts();
-  await connectUnit(context, setup, plan, restarts);
-  const outcome = restarts ? 'It has restarted, and stays up.' : 'The drop-in is untested until its next start.';
-  const waits = !restarts && options.listen ? ['Rotations wait until it has started.'] : [];
-  const exposed = (await findExposed(context, plan.to)).flatMap((port) =>
-    wrap(
-      `Warning: the program now listens at port ${port} on every address. Let it listen on 127.0.0.1, or close that port in your firewall${options.listen ? ' and accept backend_exposed when a rotation asks' : ''}.`,
-      context.view.width,
-    ),
-  );
-  return {
-    json,
-    notes: exposed,
-    text: [
-      `Connected ${id}. ${outcome}`,
-      ...waits,
-      'The drop-in has a copy of ExecStart. After a change there, repeat this command.',
-      'Do so too after you edit a variable like $ARGS that has the port or a secret.',
-      formatUndo(id, options),
-    ],
-  };
-}
-
-function formatWrappedPlan({ to, grant, files }: UnitPlan): string[] {
-  const settings = to.text.split('\n').filter((line) => /^[^#]/.test(line));
-  return [
-    `Write ${to.path}:`,
-    ...settings.map((line) => `  ${printable(line)}`),
-    `Grant ${to.secrets.join(', ')} to ${grant.owner ?? 'root'}.`,
-    ...files.flatMap(({ lines }) => lines),
-    ...(settings.some(hasPlaceholder) ? ['Warning: other users of this host can see a secret in the arguments.'] : []),
-  ];
-}
-
-function showPlan(context: Context, lines: readonly string[], { yes }: Options): void {
-  if (!(yes && context.global.quiet)) context.io.stderr.write(`${lines.join('\n')}\n`);
-}
-
-function jsonOf({ to, files }: PlainPlan | UnitPlan, changed: boolean, restarted: boolean): object {
-  const { unit, name, path: dropIn, secrets, isWrapped } = to;
-  return { unit, name, changed, restarted, wrapped: isWrapped, dropIn, secrets, files: files.map(fileJson) };
-}
-
-export function fileJson({ path, secrets, copies }: ManagedFilePlan): object {
-  return { path, secrets, copies };
-}
-
-export function formatUndo(target: string, options: Options): string {
-  return `To undo that: rollcall service remove ${printable(shellWord(target))}${choiceFlags(options)}`;
 }
