@@ -1,4 +1,5 @@
 /** What the command line hands to the wrapper of `rollcall run`. Its only secrets are those of `ListedKeys`. */
+import type { Server, Socket, SocketConstructorOpts } from 'node:net';
 import type { Escapes, Value } from '@rollcall/core/internal/managed-files';
 import type { KeyList } from '@rollcall/core/internal/uses';
 
@@ -64,6 +65,8 @@ export interface Address {
   readonly text: string;
   /** A Unix socket, in place of host and port. */
   readonly path?: string;
+  /** At a diverted port, only this reaches the program. An ordinary connection would return to the front. */
+  readonly relay?: <Kind extends Socket>(create: (options: SocketConstructorOpts) => Kind) => Kind;
 }
 
 /** For the header `Host` of the wrapper's own requests. */
@@ -77,6 +80,15 @@ export interface Port {
   /** Without it, each process gets a port of its own in place of `{port}`, and starts before the old one stops. */
   readonly to: Address | undefined;
   readonly readyPath: string | undefined;
+  /** Set if the program has kept this port, and the kernel diverts its connections to `listen.fd`. */
+  readonly diversion?: Diversion | undefined;
+}
+
+export interface Diversion {
+  /** Call before the server listens. */
+  screen(server: Server): void;
+  /** Where this connection was going. The program sees the caller's own address there. */
+  targetOf(caller: Pick<Socket, 'localAddress' | 'remoteAddress' | 'remotePort'>): Address;
 }
 
 export interface PortPlan {

@@ -31,7 +31,8 @@ export class Admission {
     const { forwardedFor, userAgent, headers: own } = readHead(exchange.rawHeaders, search.headers);
     const address = forwardedFor === '' ? connection.address : this.#callerAddress.of(connection.address, forwardedFor);
     const caller = { connection, address, userAgent };
-    const headers = plan.sharesPort
+    const hidesCaller = plan.sharesPort && plan.ports[0].diversion === undefined;
+    const headers = hidesCaller
       ? withOrigin(own, {
           address,
           isEncrypted: plan.tls !== undefined,

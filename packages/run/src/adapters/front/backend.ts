@@ -1,18 +1,21 @@
 /** Finds out who listens at the program's address, and whether the program takes connections there. */
 import { statSync } from 'node:fs';
-import { type AddressInfo, connect } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readTcpListeners, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
 import type { Address } from '../../plan.ts';
 import { judgeListeners, type ListenerVerdict } from '../../proxy/judge-listeners.ts';
 import { attempt } from '../files/usable-files.ts';
 import { listDescendants } from '../process/process-tree.ts';
+import { dial } from './dial.ts';
 
 const ACCEPT_LOOK_MS = 20;
 
 /** `fronts` are where the wrapper listens, which may be the same port at another address. */
 export async function inspectBackend(to: Address, fronts: readonly AddressInfo[]): Promise<ListenerVerdict | 'none'> {
   if (!(await isListening(to))) return 'none';
+  // Nobody can go around a diversion, wherever the program listens.
+  if (to.relay) return 'loopback';
   const listeners = await readListeners(to);
   const isOwn = (uid: number): boolean =>
     uid === 0 ||
@@ -47,7 +50,7 @@ export async function readBacklog(to: Address): Promise<number | undefined> {
  */
 export async function acceptsConnection(to: Address, timeoutMs: number): Promise<boolean> {
   // The end of the input makes most servers close the connection, and wakes those that wait for data before they accept.
-  const socket = connect(to).on('error', () => undefined);
+  const socket = dial(to).on('error', () => undefined);
   socket.end().resume();
   try {
     for (const untilMs = performance.now() + timeoutMs; !socket.destroyed && socket.bytesRead === 0; ) {
@@ -64,7 +67,7 @@ export async function acceptsConnection(to: Address, timeoutMs: number): Promise
 
 export function isListening(to: Address): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(to, () => {
+    const socket = dial(to).once('connect', () => {
       resolve(true);
       socket.destroy();
     });

@@ -17,6 +17,7 @@ export class OpenPorts {
   async open(ports: readonly Port[], serverFor: (port: Port) => Server): Promise<void> {
     for (const port of ports) {
       const server = serverFor(port);
+      port.diversion?.screen(server);
       await openPort(server, port.listen);
       this.#servers.set(port, server);
       this.addresses.push(server.address() as AddressInfo);

@@ -185,9 +185,12 @@ export class TokenProxy implements ProxyState {
     this.#admission.receive(exchange, connection);
   }
 
-  #addConnection(carrier: Exchange['carrier'], { to }: Port): Connection {
-    const { remoteAddress = 'unknown' } = carrier instanceof Socket ? carrier : carrier.socket;
-    const connection = new Connection(plainAddress(remoteAddress), to);
+  #addConnection(carrier: Exchange['carrier'], { to, diversion }: Port): Connection {
+    const socket = carrier instanceof Socket ? carrier : carrier.socket;
+    const connection = new Connection(
+      plainAddress(socket.remoteAddress ?? 'unknown'),
+      diversion?.targetOf(socket) ?? to,
+    );
     this.#connections.set(carrier, connection);
     (carrier as NodeJS.EventEmitter).once('close', () => {
       this.#connections.delete(carrier);

@@ -31,7 +31,7 @@ export class TcpFront implements Front {
   }
 
   listen(): Promise<void> {
-    return this.#ports.open(this.#plan.ports, ({ to }) => {
+    return this.#ports.open(this.#plan.ports, ({ to, diversion }) => {
       const owner: LinkOwner = {
         to,
         now: () => this.#clock.monotonic(),
@@ -41,7 +41,8 @@ export class TcpFront implements Front {
       };
       return createServer(
         { allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
-        (socket) => this.#gate.enter(new TcpLink(socket, owner)),
+        (socket) =>
+          this.#gate.enter(new TcpLink(socket, diversion ? { ...owner, to: diversion.targetOf(socket) } : owner)),
       );
     });
   }

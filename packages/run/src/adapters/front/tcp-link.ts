@@ -1,7 +1,8 @@
 /** One connection through the front of `--hold`. It passes bytes unchanged, and the end of each direction by itself. */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Link } from '../../proxy/connection-gate.ts';
 import { Conversation } from '../../proxy/conversation.ts';
+import { dial } from './dial.ts';
 import type { Backend } from './front.ts';
 
 export interface LinkOwner {
@@ -44,7 +45,7 @@ export class TcpLink implements Link {
       this.turnAway();
       return;
     }
-    const program = connect({ ...(this.#owner.to ?? this.backend.to), allowHalfOpen: true, noDelay: true });
+    const program = dial(this.#owner.to ?? this.backend.to, { allowHalfOpen: true }).setNoDelay();
     const onRefused = (): void => this.#owner.onRefused(this);
     this.#program = program;
     program.once('error', onRefused).once('connect', () => {

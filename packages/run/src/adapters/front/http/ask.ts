@@ -1,11 +1,11 @@
 /** Sends a request of the wrapper's own to the program. Each function resolves to the status, or `undefined` without an answer. */
 import { request } from 'node:http';
 import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2';
-import { connect } from 'node:net';
 import { exchange } from '@rollcall/platforms/internal/exchange';
 import type { Presentation } from '../../../places/place.ts';
 import { type Address, hostOf } from '../../../plan.ts';
 import { httpStatusOf } from '../../../proxy/grpc.ts';
+import { dial } from '../dial.ts';
 
 export interface Question extends Presentation {
   readonly to: Address;
@@ -25,10 +25,8 @@ export function askHttp1(question: Question): Promise<number | undefined> {
   const headers = { Host: hostOf(to), ...question.headers, ...USER_AGENT };
   // The body is read after the exchange has ended, so the request needs the signal too.
   const sent = request({
-    ...to,
-    socketPath: to.path,
+    createConnection: () => dial(to),
     path: urlOf(question),
-    agent: false,
     signal,
     headers,
     insecureHTTPParser: true,
@@ -50,7 +48,7 @@ function askOnNewSession(
   body?: Buffer,
 ): Promise<{ status: number; isGrpc: boolean } | undefined> {
   const { to, timeoutMs } = question;
-  const session = connectHttp2(`http://${hostOf(to)}`, { createConnection: () => connect(to) });
+  const session = connectHttp2(`http://${hostOf(to)}`, { createConnection: () => dial(to) });
   const { promise, resolve } = Promise.withResolvers<{ status: number; isGrpc: boolean } | undefined>();
   const timer = setTimeout(() => resolve(undefined), timeoutMs);
   let hasGreeted = false;

@@ -2,7 +2,7 @@
  * undici fails on two things that browsers and curl accept: header lines that end without CR, and a `100 Continue` that
  * nobody asked for. This socket repairs the head of each response before undici reads it.
  */
-import { Socket } from 'node:net';
+import { Socket, type SocketConstructorOpts } from 'node:net';
 
 const [LF, CR, DIGIT_ONE] = [10, 13, 49];
 const STATUS_AT = 'HTTP/1.1 '.length;
@@ -13,8 +13,8 @@ export class TolerantSocket extends Socket {
   readonly #headBytes: number;
   #begun: Buffer | undefined;
 
-  constructor(headBytes: number) {
-    super();
+  constructor(headBytes: number, options?: SocketConstructorOpts) {
+    super(options);
     this.#headBytes = headBytes;
   }
 

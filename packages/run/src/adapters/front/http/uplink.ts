@@ -7,9 +7,9 @@ import {
   type OutgoingHttpHeaders,
   type SessionOptions,
 } from 'node:http2';
-import { connect } from 'node:net';
 import { Client } from 'undici';
 import { type Address, hostOf } from '../../../plan.ts';
+import { dial, dialWith } from '../dial.ts';
 import { TolerantSocket } from './tolerant-socket.ts';
 
 export const HEADER_BYTES = 131_072;
@@ -56,9 +56,9 @@ export class Uplink {
     this.#client ??= new Client(`http://${hostOf(this.to)}`, {
       ...clientOptions,
       connect: (_options, done) => {
-        const socket = new TolerantSocket(HEADER_BYTES).setNoDelay();
+        const socket = dialWith(this.to, (options) => new TolerantSocket(HEADER_BYTES, options)).setNoDelay();
         const onError = (error: Error): void => done(error, null);
-        this.socket = socket.once('error', onError).connect(this.to, () => done(null, socket.off('error', onError)));
+        this.socket = socket.once('error', onError).once('connect', () => done(null, socket.off('error', onError)));
       },
     });
     return this.#client;
@@ -79,7 +79,7 @@ export class Uplink {
       ...sessionOptions,
       // Until the program has named its limit, beyond which it would refuse the held requests.
       peerMaxConcurrentStreams: 1,
-      createConnection: () => connect(this.to),
+      createConnection: () => dial(this.to),
     });
     // Each stream reports the error too.
     this.#session = session.on('error', () => undefined);
