@@ -3,12 +3,13 @@
  * carries what undici would change: upgrades, `Expect`, trailers, and targets such as `*`.
  */
 import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import type { Dispatcher } from 'undici';
 import type { Replaced } from '../../../places/replace.ts';
 import { hostOf } from '../../../plan.ts';
 import { pairsOf, requestTrailers } from '../../../proxy/headers.ts';
+import { dial } from '../dial.ts';
 import type { Watcher } from './exchange.ts';
 import { filtering } from './filter-stream.ts';
 import { breakOff, isWritable, type Reply, sendHeaders } from './http1-reply.ts';
@@ -26,11 +27,14 @@ export interface Forwarding {
   readonly watcher: Watcher;
   /** Ends the request to the program. */
   abort: (() => void) | undefined;
+  /** Closes the sending side toward the program, if the whole request has left. */
+  passEnd: (() => void) | undefined;
 }
 
 export class PlainForward implements Dispatcher.DispatchHandler {
   readonly #forwarding: Forwarding;
   #isDropped = false;
+  #upload: PassThrough | undefined;
 
   constructor(forwarding: Forwarding) {
     this.#forwarding = forwarding;
@@ -40,7 +44,9 @@ export class PlainForward implements Dispatcher.DispatchHandler {
     const { request, hasBody, sent, uplink } = this.#forwarding;
     const whole = sent.body ? Buffer.from(sent.body, 'latin1') : undefined;
     // undici destroys the body after an early response, which must not close the caller's connection.
-    const body = whole ?? (hasBody ? request.pipe(new PassThrough()).once('close', () => request.resume()) : null);
+    if (hasBody && whole === undefined)
+      this.#upload = request.pipe(new PassThrough()).once('close', () => request.resume());
+    const body = whole ?? this.#upload ?? null;
     uplink.client.dispatch(
       { method: request.method as string, path: sent.url, headers: sent.headers as string[], body },
       this,
@@ -49,7 +55,9 @@ export class PlainForward implements Dispatcher.DispatchHandler {
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
     const { request, uplink, watcher } = this.#forwarding;
-    if (uplink.socket !== undefined) uplink.socket.expectsHead = true;
+    const { socket } = uplink;
+    if (socket !== undefined) socket.expectsHead = true;
+    this.#forwarding.passEnd = () => this.#upload?.readableEnded !== false && socket?.writable && socket.end();
     this.#forwarding.abort = () => controller.abort(new Error('the caller has gone'));
     watcher.onConnect?.();
     if (request.socket.destroyed) this.#forwarding.abort();
@@ -81,6 +89,7 @@ export class PlainForward implements Dispatcher.DispatchHandler {
 
   onResponseEnd(controller: Dispatcher.DispatchController): void {
     this.#forwarding.abort = undefined;
+    this.#forwarding.passEnd = undefined;
     this.#forwarding.reply.end(textsOf(controller.rawTrailers));
   }
 
@@ -99,7 +108,7 @@ export function forwardExactly(forwarding: Forwarding): void {
   const { onConnect } = watcher;
   const outgoing = send({
     // With `Expect`, Node writes the head in the socket's encoding.
-    createConnection: () => connect(uplink.to).setNoDelay().setDefaultEncoding('latin1'),
+    createConnection: () => dial(uplink.to).setNoDelay().setDefaultEncoding('latin1'),
     method: request.method,
     path: sent.url,
     headers: headersOf(forwarding),
@@ -108,6 +117,7 @@ export function forwardExactly(forwarding: Forwarding): void {
     insecureHTTPParser: true,
   });
   forwarding.abort = () => outgoing.destroy();
+  forwarding.passEnd = () => outgoing.writableEnded && outgoing.socket?.writable && outgoing.socket.end();
   outgoing.on('error', ({ code }: NodeJS.ErrnoException) => response.headersSent || watcher.onFailure(code));
   if (onConnect !== undefined) outgoing.once('socket', (socket) => socket.once('connect', onConnect));
   outgoing.on('continue', () => request.headers.expect && response.writeContinue());
@@ -160,6 +170,8 @@ function tunnel(forwarding: Forwarding, answer: IncomingMessage, program: Socket
   const { socket } = request;
   reply.isStream = true;
   forwarding.abort = () => program.destroySoon();
+  // The pipe passes it on, after the caller's last bytes.
+  forwarding.passEnd = undefined;
   watcher.onStatus(101);
   reply.inform(101, answer.rawHeaders, answer.statusMessage);
   program.unshift(early);

@@ -3,11 +3,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Replaced } from '../../../places/replace.ts';
 import { type Exchange, FAILURES, type Failure, type Watcher } from './exchange.ts';
+import type { Answering } from './half-close.ts';
 import { type Forwarding, forwardExactly, PlainForward } from './http1-forward.ts';
 import { breakOff, Reply } from './http1-reply.ts';
 import type { Uplink } from './uplink.ts';
 
-export class Http1Exchange implements Exchange {
+export class Http1Exchange implements Exchange, Answering {
   readonly method: string;
   readonly url: string;
   readonly rawHeaders: readonly string[];
@@ -43,6 +44,11 @@ export class Http1Exchange implements Exchange {
     return this.#isPlain && this.body === undefined && !this.response.headersSent && !this.#forwarding?.reply.hasBegun;
   }
 
+  get isBeforeHead(): boolean {
+    // A pipelined response has no socket yet, and the head of a tunnel bypasses the response.
+    return this.response.socket !== null && !this.response.headersSent && !this.isStream;
+  }
+
   askForBody(): void {
     this.response.writeContinue();
   }
@@ -60,6 +66,7 @@ export class Http1Exchange implements Exchange {
       reply,
       watcher,
       abort: undefined,
+      passEnd: undefined,
     };
     if (this.#isPlain) new PlainForward(this.#forwarding).start();
     else forwardExactly(this.#forwarding);
@@ -87,6 +94,10 @@ export class Http1Exchange implements Exchange {
 
   abort(): void {
     this.#forwarding?.abort?.();
+  }
+
+  passEnd(): void {
+    this.#forwarding?.passEnd?.();
   }
 
   makeLast(): void {

@@ -8,6 +8,7 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { ProxyPlan } from '../../../plan.ts';
 import { attempt } from '../../files/usable-files.ts';
 import type { Exchange } from './exchange.ts';
+import { HalfClose } from './half-close.ts';
 import { Http1Exchange } from './http1.ts';
 import { Http2Exchange } from './http2.ts';
 import { HEADER_BYTES, SESSION_WINDOW_BYTES, sessionOptions } from './uplink.ts';
@@ -40,17 +41,23 @@ const options: ServerOptions = {
 /** Throws `run_tls_unusable`. */
 export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Server {
   const server = tls === undefined ? createServer(options) : createRenewingServer(tls, handler);
-  const handle = (request: IncomingMessage, response: ServerResponse, head?: Buffer): void =>
-    handler.handle(new Http1Exchange(request, response, head));
+  // Otherwise Node drops the running requests of a caller that closes its sending side.
+  Object.assign(server, { httpAllowHalfOpen: true });
+  const halfCloses = new WeakMap<Socket, HalfClose>();
+  const handle = (request: IncomingMessage, response: ServerResponse, head?: Buffer): void => {
+    const exchange = new Http1Exchange(request, response, head);
+    halfCloses.get(request.socket)?.add(exchange);
+    handler.handle(exchange);
+  };
   const event = tls === undefined ? 'connection' : 'secureConnection';
   const [serveHttp1] = server.listeners(event) as ((socket: Socket) => void)[];
-  server
-    .removeAllListeners(event)
-    .on(event, (socket: Socket) =>
-      tellVersion(socket, (isHttp2) =>
-        isHttp2 ? serveHttp2(socket, handler) : serveHttp1?.call(server, socket.resume()),
-      ),
-    );
+  server.removeAllListeners(event).on(event, (socket: Socket) =>
+    tellVersion(socket, (isHttp2) => {
+      if (isHttp2) return serveHttp2(socket, handler);
+      serveHttp1?.call(server, socket.resume());
+      halfCloses.set(socket, new HalfClose(socket));
+    }),
+  );
   server.on('request', handle).on('checkContinue', handle).on('checkExpectation', handle);
   server.on('upgrade', (request: IncomingMessage, stream, head: Buffer) => {
     const { socket } = request;
