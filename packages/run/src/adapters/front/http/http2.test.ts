@@ -15,7 +15,7 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ProxyPlan } from '../../../plan.ts';
 import { NEW, OLD, WAIT } from '../front.fixture.ts';
-import { compare, type Route, standBefore } from './http.fixture.ts';
+import { compare, createCertificate, type Route, standBefore } from './http.fixture.ts';
 
 const POST = { ':method': 'POST' };
 const GRPC = { ...POST, 'content-type': 'application/grpc', te: 'trailers' };
@@ -351,4 +351,19 @@ it.each([
   await once(caller, 'end');
   for (const stream of [caller, served]) stream.destroy();
   expect([(await seen).heads, (await got).heads.slice(1)]).toEqual([heads, heads]);
+});
+
+it.each([
+  [true, 'http'],
+  [false, 'https'],
+])('gives the daemon a scheme that fits its transport only after ending TLS (%s: %s)', async (hasTls, scheme) => {
+  const { proxied, next } = await start(hasTls ? { tls: createCertificate() } : {});
+  const [{ to, token }] = proxied;
+  const session = connect(`${hasTls ? 'https' : 'http'}://${to.text}`, { rejectUnauthorized: false }).on(
+    'error',
+    ignore,
+  );
+  onTestFinished(() => session.destroy());
+  session.request({ ':scheme': 'https', authorization: token }).on('error', ignore);
+  expect((await next())[1]).toMatchObject({ ':scheme': scheme });
 });

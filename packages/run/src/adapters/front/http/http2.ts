@@ -150,6 +150,8 @@ export class Http2Exchange implements Exchange {
     const all = this.#wantsTrailers ? [...headers, 'te', 'trailers'] : [...headers];
     const heldMs = performance.now() - this.#arrivedAtMs;
     if (url !== this.url) for (const [, at] of headerValues(all, ':path')) all[at] = url;
+    // The program gets no TLS, and Kestrel resets a stream whose scheme differs from its transport.
+    if (this.carrier.encrypted) for (const [, at] of headerValues(all, ':scheme')) all[at] = 'http';
     if (heldMs >= 1)
       for (const [timeout, at] of headerValues(all, 'grpc-timeout')) all[at] = shortenTimeout(timeout, heldMs);
     // To a list, Node would add the program's address as the authority, which overrides `Host`.
