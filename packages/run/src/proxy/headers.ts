@@ -1,5 +1,5 @@
 /** Which headers pass the proxy, following RFC 9110, section 7.6.1. Each list has names and values in turn. */
-import { headerValues } from '../places/place.ts';
+import { firstHeader, headerValues } from '../places/place.ts';
 
 export interface RequestHead {
   /** Without those that must not reach the program. */
@@ -88,10 +88,35 @@ export function withOrigin(headers: readonly string[], { address: known, isEncry
     return !ADDRESS.test(plain) && (!plain.startsWith('x-forwarded-') || (isRelayed && !name.includes('_')));
   });
   const relayed = kept.find(([name]) => /^x-forwarded-proto$/i.test(name))?.[1];
-  const scheme = (relayed?.startsWith('https') ?? isEncrypted) ? 'https' : 'http';
+  const told = relayed ?? (isRelayed ? forwardedParameter(headers, 'proto') : undefined);
+  const scheme = (told?.startsWith('https') ?? isEncrypted) ? 'https' : 'http';
   if (relayed === undefined) kept.push(['X-Forwarded-Proto', scheme]);
   const node = address.includes(':') ? `"[${address}]"` : address;
-  return [...kept.flat(), 'X-Forwarded-For', address, 'X-Real-IP', address, 'Forwarded', `for=${node};proto=${scheme}`];
+  // Where Spring finds `Forwarded`, it ignores `X-Forwarded-Host`, `X-Forwarded-Port` and the port in `Host`.
+  const host = requestedHost(headers, isRelayed);
+  const forwarded = `for=${node};proto=${scheme}${host && `;host=${host.includes(':') ? `"${host}"` : host}`}`;
+  return [...kept.flat(), 'X-Forwarded-For', address, 'X-Real-IP', address, 'Forwarded', forwarded];
+}
+
+/** The host and port that the caller has asked for. Empty if that is not a plain host, which could add parameters. */
+function requestedHost(headers: readonly string[], isRelayed: boolean): string {
+  const relayed = (name: string): string | undefined =>
+    isRelayed ? firstHeader(headers, name)?.split(',')[0]?.trim() : undefined;
+  // A proxy that sets only `X-Forwarded-*` passes on the caller's own `Forwarded`, so that header comes second.
+  const host =
+    relayed('x-forwarded-host') ??
+    (isRelayed ? forwardedParameter(headers, 'host') : undefined) ??
+    firstHeader(headers, ':authority') ??
+    firstHeader(headers, 'host');
+  const [, name = '', own] = /^([\w.-]+|\[[\da-f:.]+\])(?::(\d{1,5}))?$/i.exec(host ?? '') ?? [];
+  const port = /^\d{1,5}$/.exec(relayed('x-forwarded-port') ?? '')?.[0] ?? own;
+  return name && port ? `${name}:${port}` : name;
+}
+
+/** From the first element of `Forwarded`, which describes the caller's own request. */
+function forwardedParameter(headers: readonly string[], name: 'host' | 'proto'): string | undefined {
+  const [first = ''] = firstHeader(headers, 'forwarded')?.split(',') ?? [];
+  return new RegExp(`(?:^|;) *${name}="?([^;" ]+)`, 'i').exec(first)?.[1];
 }
 
 export function withoutHeader(headers: readonly string[], name: string): string[] {

@@ -99,7 +99,7 @@ it.each([
     'x-forwarded-for': address,
     'x-real-ip': address,
     'x-forwarded-proto': scheme,
-    forwarded: `for=${address};proto=${scheme}`,
+    forwarded: `for=${address};proto=${scheme};host="${at.text}"`,
     ...kept,
   });
 });
