@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { Webhook } from 'standardwebhooks';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../testing/seeded-random.ts';
 import { createTokenVerifier } from '../verify/token.ts';
@@ -41,6 +42,18 @@ it('keeps the size of a key under each encoding that fits the original', () => {
       const bytes = Buffer.from(next, encoding);
       expect([bytes.length, bytes.toString(encoding)]).toEqual([size, next]);
       expect(/[+/_-]/.test(next)).toBe(/[+/_-]/.test(present));
+    }),
+  );
+});
+
+it('keeps a key of Standard Webhooks usable for its library, and of the same size', () => {
+  fc.assert(
+    fc.property(fc.nat(), fc.integer({ min: 24, max: 64 }), (seed, size) => {
+      const next = generate('keep', `whsec_${Buffer.from(seededRandom(seed)(size)).toString('base64')}`);
+      const key = Buffer.from(next.slice('whsec_'.length), 'base64');
+      expect([key.length, `whsec_${key.toString('base64')}`]).toEqual([size, next]);
+      const sign = (webhook: Webhook): string => webhook.sign('id', new Date(0), '{}');
+      expect(sign(new Webhook(next))).toBe(sign(new Webhook(key, { format: 'raw' })));
     }),
   );
 });

@@ -79,6 +79,29 @@ describe.each<[string, Places, (token: string) => RequestText]>([
     (key) => post(BODY, 'X-Sig', `sha1=${hmac('sha1', key, 'hex').toUpperCase()},sha256=${hmac('sha256', key, 'hex')}`),
   ],
   ['an HMAC in base64', signed, (key) => post(BODY, 'X-Sig', `HMAC ${hmac('sha512', key, 'base64')}`)],
+  [
+    'an HMAC of the body beside a timestamp',
+    signed,
+    (key) => post(BODY, 'X-Sig', `t=7,v1=${hmac('sha256', key, 'hex')}`),
+  ],
+  [
+    'an HMAC as Stripe signs',
+    signed,
+    (key) => post(BODY, 'X-Sig', `t=7,v1=${hmac('sha256', key, 'hex', `7.${BODY}`)},v0=${'0'.repeat(64)}`),
+  ],
+  [
+    'an HMAC as Slack signs',
+    { hmacHeader: ['X-Signature'] },
+    (key) => post(BODY, 'X-Request-Timestamp', '7', 'X-Signature', `v0=${hmac('sha256', key, 'hex', `v0:7:${BODY}`)}`),
+  ],
+  [
+    'an HMAC of Standard Webhooks',
+    { hmacHeader: ['A-Signature'] },
+    (key) => {
+      const signature = hmac('sha256', Buffer.from(key, 'base64'), 'base64', `m.7.${BODY}`);
+      return post(BODY, 'A-Id', 'm', 'A-Timestamp', '7', 'A-Signature', `v1a,${'A'.repeat(86)}== v1,${signature}`);
+    },
+  ],
 ])('%s', (_name, places, requestWith) => {
   const find = (request: RequestText) => new Search(places).find(request, tokens).findings;
   const replace = (request: RequestText, token: string) =>

@@ -40,8 +40,15 @@ export interface Proof {
   readonly presented: string;
   /** When a signed credential expires. */
   readonly untilMs?: number;
+  /** The program needs only one of the proofs that have this mark. */
+  readonly isAlternative?: boolean;
   /** What the caller would have sent there with this token. */
   withToken(token: string): string;
+}
+
+export interface Finding {
+  readonly spot: Spot;
+  readonly proof: Proof;
 }
 
 /** `undefined` unless the text proves a known version. */

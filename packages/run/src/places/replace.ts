@@ -1,6 +1,5 @@
 /** Gives a request the version that the program has. */
-import { headerValues, type RequestText, type Spot } from './place.ts';
-import type { Finding } from './search.ts';
+import { type Finding, headerValues, type RequestText, type Spot } from './place.ts';
 import { TokenEcho } from './token-echo.ts';
 
 export interface Replaced extends RequestText {

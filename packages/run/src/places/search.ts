@@ -9,6 +9,7 @@ import { inJsonBody } from './json-body.ts';
 import { jwt } from './jwt.ts';
 import type { KnownTokens } from './known-tokens.ts';
 import {
+  type Finding,
   type Form,
   firstHeader,
   literal,
@@ -16,14 +17,9 @@ import {
   type Presentation,
   type Proof,
   type RequestText,
-  type Spot,
 } from './place.ts';
 import { inQuery } from './query.ts';
-
-export interface Finding {
-  readonly spot: Spot;
-  readonly proof: Proof;
-}
+import { findTimedSignatures } from './timed-hmac.ts';
 
 export interface Found {
   readonly findings: readonly Finding[];
@@ -100,6 +96,7 @@ export class Search {
         else found.findings.push({ spot, proof });
       }
     }
+    for (const name of this.#signatureHeaders) found.findings.push(...findTimedSignatures(name, request, tokens));
     return found;
   }
 

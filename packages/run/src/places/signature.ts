@@ -10,8 +10,11 @@ export interface Signature {
   readonly spell: (digest: Buffer) => string;
 }
 
+/** `whsec` is base64 that may follow the prefix `whsec_`. */
+export type KeyEncoding = 'utf8' | 'base64' | 'hex' | 'whsec';
+
 /** Some programs decode their key. */
-const KEY_ENCODINGS = ['utf8', 'base64', 'hex'] as const;
+export const KEY_ENCODINGS: readonly KeyEncoding[] = ['utf8', 'base64', 'hex'];
 
 export function verifySignature(
   { algorithm, content, presented, spell }: Signature,
@@ -20,7 +23,7 @@ export function verifySignature(
   const [bytes, given] = [Buffer.from(content, 'latin1'), Buffer.from(presented)];
   for (const encoding of KEY_ENCODINGS) {
     const withToken = (token: string): string =>
-      spell(createHmac(algorithm, Buffer.from(token, encoding)).update(bytes).digest());
+      spell(createHmac(algorithm, decodeKey(token, encoding)).update(bytes).digest());
     const signer = tokens.keys.find(({ token }) => {
       if (!canDecode(token, encoding)) return false;
       const expected = Buffer.from(withToken(token));
@@ -31,7 +34,16 @@ export function verifySignature(
   return undefined;
 }
 
+export function decodeKey(token: string, encoding: KeyEncoding): Buffer {
+  return encoding === 'whsec' ? Buffer.from(withoutPrefix(token), 'base64') : Buffer.from(token, encoding);
+}
+
 /** Node skips what it cannot decode, which would leave a key short enough to guess. */
-function canDecode(token: string, encoding: (typeof KEY_ENCODINGS)[number]): boolean {
+export function canDecode(token: string, encoding: KeyEncoding): boolean {
+  if (encoding === 'whsec') return canDecode(withoutPrefix(token), 'base64');
   return encoding === 'utf8' || (encoding === 'hex' ? /^(?:[\da-f]{2}){16,}$/i : /^[\w+/-]{22,}={0,2}$/).test(token);
+}
+
+function withoutPrefix(token: string): string {
+  return token.replace(/^whsec_/, '');
 }

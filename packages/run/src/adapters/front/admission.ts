@@ -2,6 +2,7 @@
 import type { Clock } from '@rollcall/core/ports';
 import { type CallerAddress, createCallerAddress } from '@rollcall/protocol/internal/network';
 import { findMisplaced } from '../../places/misplaced.ts';
+import { neededVersions } from '../../places/needed-versions.ts';
 import { firstHeader, headerValues, type Proof, type RequestText } from '../../places/place.ts';
 import type { Found } from '../../places/search.ts';
 import { readHead, withOrigin, withoutHeader } from '../../proxy/headers.ts';
@@ -81,8 +82,7 @@ export class Admission {
     const isStranger = findings.length === 0 && !isExempt && !caller.userAgent.startsWith(PROBE_AGENT);
     const misplaced = isStranger ? this.#findMisplaced(request) : undefined;
     const proofs = misplaced && plan.sharesPort ? [misplaced] : findings.map(({ proof }) => proof);
-    const versions: number[] = [];
-    for (const { version } of proofs) if (!versions.includes(version)) versions.push(version);
+    const versions = neededVersions(proofs, tokens, proxy.target?.version);
     const isExpired = proofs.every((proof) => this.#isExpired(proof));
     if (!isExpired) for (const version of versions) proxy.countUse(version, caller);
 

@@ -4,9 +4,9 @@ import { Socket } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
 import type { KnownTokens } from '../../places/known-tokens.ts';
-import type { RequestText } from '../../places/place.ts';
+import type { Finding, RequestText } from '../../places/place.ts';
 import { replaceSecret } from '../../places/replace.ts';
-import type { Finding, Search } from '../../places/search.ts';
+import type { Search } from '../../places/search.ts';
 import type { Address, ProxyPlan, Token } from '../../plan.ts';
 import type { Gate, Passage } from '../../proxy/gate.ts';
 import type { Notices } from '../../proxy/notices.ts';
@@ -69,7 +69,7 @@ interface Admitted {
   readonly versions: readonly number[];
   /** The path needs no token. */
   readonly isExempt: boolean;
-  /** It has only expired JWTs. Their refusal says nothing about the key, and only their success is a use. */
+  /** It has only expired JWTs or signatures. Their refusal says nothing about the key, and only their success is a use. */
   readonly isExpired: boolean;
   readonly other: OtherRequest | undefined;
 }
@@ -205,7 +205,7 @@ export class Call implements Watcher, Passage {
     const { token, version: own } = needsPrevious ? (target.previous ?? target) : target;
     // The program may still have a disabled version. With a wrong one, it gives its usual answer, such as a login page.
     const sent = replaceSecret(request, findings, (version) =>
-      this.versions.includes(version)
+      this.#proxy.tokens.accepts(version)
         ? { token, isNewer: !this.#isOlder(own, version) }
         : { token: WRONG_TOKEN, isNewer: false },
     );
