@@ -37,7 +37,7 @@ export interface Container extends Named, Probes {
   readonly volumeMounts?: readonly (Named & { readonly mountPath: string })[];
   readonly resources?: { readonly limits?: Labels } | undefined;
   readonly securityContext?: object | undefined;
-  readonly lifecycle?: object;
+  readonly lifecycle?: Partial<Record<'postStart' | 'preStop', { readonly httpGet?: Action }>>;
 }
 
 export interface PodSpec {
@@ -51,7 +51,7 @@ export interface PodSpec {
 
 /** Or the template of one. */
 export interface Pod {
-  readonly metadata: Partial<Metadata>;
+  readonly metadata: Partial<Metadata> & { readonly ownerReferences?: readonly object[] };
   readonly spec: PodSpec;
 }
 

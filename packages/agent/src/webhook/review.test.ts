@@ -2,7 +2,7 @@ import { usesOf } from '@rollcall/platforms/internal/kubernetes-objects';
 import { PlatformError } from '@rollcall/platforms/secret-store';
 import { describe, expect, it } from 'vitest';
 import type { Container, NetworkPolicy, Pod, PodSpec } from './objects.ts';
-import { type Reviewer, review, type Verdict } from './review.ts';
+import { isNotWrapped, type Reviewer, review, type Verdict } from './review.ts';
 
 interface Scene extends Partial<Record<'container' | 'spec' | 'service' | 'ingress', object>> {
   readonly run?: string;
@@ -47,7 +47,9 @@ function ask(kind: string, request: { object: object; oldObject?: object }, scen
 }
 
 async function wrap(scene: Scene): Promise<PodSpec & { readonly last: Container }> {
-  const verdict = await ask('Pod', { object: podOf(scene) }, scene);
+  const pod = podOf(scene);
+  const object = { ...pod, metadata: { ...pod.metadata, ownerReferences: [{ kind: 'ReplicaSet' }] } };
+  const verdict = await ask('Pod', { object }, scene);
   expect(verdict).toMatchObject({ warnings: [], patch: [{ path: '/spec' }] });
   for (const text of [TOKEN, btoa(TOKEN)]) expect(JSON.stringify(verdict)).not.toContain(text);
   const spec = verdict.patch[0]?.value as PodSpec;
@@ -77,6 +79,30 @@ describe('a pod with rollcall/run', () => {
   it('takes the entrypoint from the annotation, and the token into its arguments', async () => {
     const { last } = await wrap({ run: '-- tini -- app', container: { args: ['-t=$(TOKEN)', '$$(TOKEN)', '$(B)'] } });
     expect(last.args).toEqual(['tini', '--', 'app', '-t={rollcall:TOKEN}', '$$(TOKEN)', '$(B)']);
+  });
+
+  it.each([
+    ['true', /^Every caller .* from 127\.0\.0\.1.* --no-share-port /],
+    ['--no-share-port', /^Callers with the token.* from 127\.0\.0\.1/],
+  ])('with %s tells whoever deploys it which callers come from loopback', async (run, warning) => {
+    const pod = podOf({ run });
+    for (const verdict of [
+      await ask('Pod', { object: pod }),
+      await ask('Deployment', { object: { spec: { template: pod } } }),
+    ])
+      expect([verdict.warnings, isNotWrapped(verdict)]).toEqual([[expect.stringMatching(warning)], false]);
+  });
+
+  it('does not share its port with --no-share-port', async () => {
+    const container = {
+      readinessProbe: { httpGet: { path: '/up?full', port: 80 } },
+      livenessProbe: { httpGet: { port: 9 } },
+    };
+    const { last } = await wrap({ run: '--no-share-port --exempt-path=/up -- app --no-share-port', container });
+    expect(last.command?.join(' ')).toMatch(
+      /accept --listen=:7447 --to=:80 --ready-path=\/nodes --exempt-path=\/up --$/,
+    );
+    expect(last.args).toEqual(['app', '--no-share-port']);
   });
 
   it('keeps its port if the program moves', async () => {
@@ -145,6 +171,19 @@ describe('a pod with rollcall/run', () => {
     ['as words', { run: '-- ["/bin/server"]' }],
     ['a path that needs it', { container: { livenessProbe: { httpGet: { port: 80, path: '/nodes' } } } }],
     ['--trusted-proxy', { ingress: routed }],
+    ['Remove --share-port or', { run: '--share-port --no-share-port' }],
+    [
+      '--exempt-path=/up into',
+      { run: '--no-share-port', container: { livenessProbe: { httpGet: { port: 80, path: 'up?a' } } } },
+    ],
+    [
+      '--exempt-path=/grpc.health.v1.Health/Check',
+      { run: '--no-share-port', container: { livenessProbe: { grpc: { port: 80 } } } },
+    ],
+    [
+      '--exempt-path=/quit',
+      { run: '--no-share-port', container: { lifecycle: { preStop: { httpGet: { port: 'http', path: '/quit' } } } } },
+    ],
     ['hostNetwork', { spec: { hostNetwork: true } }],
     ['Rename', { spec: { volumes: [{ name: 'rollcall' }] } }],
     ['pull secret absent', { reviewer: { pullSecrets: ['absent'] } }],

@@ -6,7 +6,8 @@ import { keepKeys } from '@rollcall/platforms/internal/kept-keys';
 import { isPlatformError } from '@rollcall/platforms/secret-store';
 import { secretNamesOf } from './find-token.ts';
 import type { Pod, Surroundings } from './objects.ts';
-import { RUN } from './run-annotation.ts';
+import { describeLoopback } from './port-sharing.ts';
+import { RUN, readRunWish } from './run-annotation.ts';
 import { isWrapped, type Wrapper, wrapPod } from './wrap-pod.ts';
 
 export interface AdmissionRequest {
@@ -46,6 +47,10 @@ export async function review(request: AdmissionRequest, reviewer: Reviewer): Pro
   return { ...(await reviewPod(template, namespace, reviewer)), patch: [] };
 }
 
+export function isNotWrapped({ warnings }: Verdict): boolean {
+  return warnings.some((warning) => warning.startsWith('pod_not_wrapped:'));
+}
+
 function reviewSecret(update: SecretUpdate): Verdict {
   const { secret, warnings } = keepKeys(update);
   return { patch: patchOf(update.object, secret), warnings };
@@ -56,7 +61,10 @@ async function reviewPod(pod: Pod, namespace: string, reviewer: Reviewer): Promi
   if (isWrapped(spec) || /^false$/i.test(metadata.annotations?.[RUN] ?? 'false')) return { patch: [], warnings: [] };
   try {
     const around = await reviewer.look(namespace, [...secretNamesOf(spec), ...reviewer.pullSecrets]);
-    return { patch: patchOf(pod, { spec: wrapPod(pod, around, reviewer) }), warnings: [] };
+    const wish = readRunWish(metadata.annotations?.[RUN] ?? '', reviewer.syntax);
+    // Whoever has deployed the owner has read this warning, and its controller would only log it for each pod.
+    const warnings = metadata.ownerReferences?.length ? [] : [describeLoopback(wish)];
+    return { patch: patchOf(pod, { spec: wrapPod(pod, wish, around, reviewer) }), warnings };
   } catch (error) {
     const advice = printable(adviceFor(error));
     const annotations = { ...metadata.annotations, [NOT_WRAPPED]: advice };

@@ -3,6 +3,8 @@ import { RollcallError } from '@rollcall/core/errors';
 import type { Variable } from './objects.ts';
 
 export const RUN = 'rollcall/run';
+/** Only the annotation has this flag, because only the webhook shares a port by default. */
+export const NO_SHARING = '--no-share-port';
 
 /** The command's own parser, so that no pod gets flags with which `rollcall run` would exit. */
 export interface RunSyntax {
@@ -15,6 +17,7 @@ export interface RunSyntax {
 export interface RunWish {
   readonly variables: readonly Variable[];
   readonly flags: readonly string[];
+  readonly sharesPort: boolean;
   readonly entrypoint: readonly string[];
 }
 
@@ -33,7 +36,11 @@ export function readRunWish(text: string, syntax: RunSyntax): RunWish {
   const entrypoint = words.slice(dashesAt + 1);
   if (/^-|[\s"',=[]/.test(entrypoint[0] ?? ''))
     refuse(`After the two dashes in ${RUN}, write the program and its arguments as words: -- /bin/server --verbose`);
-  return { variables, flags: syntax.normalize(words.slice(flagsAt, dashesAt)), entrypoint };
+  const given = words.slice(flagsAt, dashesAt);
+  const flags = syntax.normalize(given.filter((word) => word !== NO_SHARING));
+  const sharesPort = !given.includes(NO_SHARING);
+  if (!sharesPort && flags.includes('--share-port')) refuse(`Remove --share-port or ${NO_SHARING} from ${RUN}.`);
+  return { variables, flags, sharesPort, entrypoint };
 }
 
 export function flagOf({ flags }: RunWish, name: string): string | undefined {

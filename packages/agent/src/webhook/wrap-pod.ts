@@ -4,7 +4,8 @@ import { choosePort } from './find-port.ts';
 import { findToken, type TokenUse } from './find-token.ts';
 import type { Container, Pod, PodSpec, Surroundings } from './objects.ts';
 import { findObstacle, findUnnamedProxy } from './obstacles.ts';
-import { flagOf, RUN, type RunSyntax, type RunWish, readRunWish, refuse } from './run-annotation.ts';
+import { findRefusedProbe } from './port-sharing.ts';
+import { flagOf, RUN, type RunSyntax, type RunWish, refuse } from './run-annotation.ts';
 
 export interface Wrapper {
   readonly image: string;
@@ -24,11 +25,18 @@ export function isWrapped({ containers }: PodSpec): boolean {
 }
 
 /** Throws `pod_not_wrapped`, `adoption_invalid`, or the error of a flag. */
-export function wrapPod(pod: Pod, around: Surroundings, { image, pullSecrets, syntax }: Wrapper): PodSpec {
+export function wrapPod(
+  pod: Pod,
+  wish: RunWish,
+  around: Surroundings,
+  { image, pullSecrets, syntax }: Wrapper,
+): PodSpec {
   const { spec } = pod;
-  const wish = readRunWish(pod.metadata.annotations?.[RUN] ?? '', syntax);
   const use = findToken(pod, around, flagOf(wish, '--secret'));
-  const obstacle = findObstacle(spec, use, wish, [FILES, TOKENS]) ?? findUnnamedProxy(around.ingresses, use, wish);
+  const obstacle =
+    findObstacle(spec, use, wish, [FILES, TOKENS]) ??
+    findRefusedProbe(use, wish) ??
+    findUnnamedProxy(around.ingresses, use, wish);
   if (obstacle !== undefined) refuse(obstacle);
   const present = pullSecrets.filter((name) => around.secrets.some(({ metadata }) => metadata.name === name));
   if (present.length === 0 && pullSecrets.length > 0)
@@ -91,7 +99,7 @@ function flagsOf(use: TokenUse, wish: RunWish, listen: number): string[] {
     `--secret=${use.variable}=/${TOKENS}/${use.sendKey}`,
     `--accept-file=/${TOKENS}/${use.acceptKey}`,
     // Health checks, metrics and other logins keep working, although nobody has listed them.
-    '--share-port',
+    ...(wish.sharesPort ? ['--share-port'] : []),
     ...Object.entries(defaults).flatMap(([name, value]) => (value && !flagOf(wish, name) ? `${name}=${value}` : [])),
     ...wish.flags.filter((flag) => flag !== `--secret=${use.variable}`),
   ];

@@ -7,7 +7,7 @@ import type { Clock } from '@rollcall/core/ports';
 import { connectKubernetes } from '@rollcall/platforms/adapters/kubernetes';
 import { isPlatformError } from '@rollcall/platforms/secret-store';
 import { causeOf } from '../../state/files-on-disk.ts';
-import { type AdmissionRequest, type Reviewer, review } from '../../webhook/review.ts';
+import { type AdmissionRequest, isNotWrapped, type Reviewer, review } from '../../webhook/review.ts';
 import { readBody } from '../sockets/read-body.ts';
 import { keepCertificate, type WebhookName } from './keep-certificate.ts';
 import { readSurroundings } from './read-surroundings.ts';
@@ -77,7 +77,7 @@ async function answer(
     const body = Buffer.from(await readBody(incoming, BODY_BYTES));
     const { request } = JSON.parse(body.toString()) as { request: AdmissionRequest };
     let { patch, warnings } = await review(request, reviewer);
-    if (request.kind.kind === 'Pod' && warnings.length > 0) {
+    if (request.kind.kind === 'Pod' && isNotWrapped({ patch, warnings })) {
       await clock.sleep(LOOK_AGAIN_MS);
       ({ patch, warnings } = await review(request, reviewer));
     }
