@@ -178,6 +178,11 @@ it('reports other credentials as notes, and only dropped or unread callers as ga
   expect(agent.notes()).toEqual({ wrapper: { refusesOthers: true, hasOtherLogins: true } });
 });
 
+it('reports that a wrapper signs JWTs as a note, and as no gap', async () => {
+  pod.log.claims = [{ kind: 'signs', version: 0, id: 1 }];
+  expect([await collect(), agent.notes()]).toEqual([[], { wrapper: { signsJwts: true } }]);
+});
+
 it('waits while a pod lacks the key of a new agent, reports that in the end, and loses no caller', async () => {
   let hasKey = false;
   call('old');

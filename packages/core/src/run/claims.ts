@@ -49,6 +49,10 @@ const kinds = [
   'reads',
   /** From the agent: it updates this secret in the file `id`. */
   'manages',
+  /** Connections from before a diversion still reach the program at the port `id` directly. */
+  'bypassed',
+  /** The wrapper on the port `id` signs JWTs anew. */
+  'signs',
 ] as const;
 
 /**

@@ -10,15 +10,17 @@ export const portGaps = [
   ['unlisted', 'backend_unknown'],
 ] as const;
 
-/** What a wrapper has seen of other credentials. These are no gaps, because any hub stops at a gap that it does not know. */
+/** What a wrapper tells the plan about other credentials and JWTs. These are no gaps, because any hub stops at a gap that it does not know. */
 export interface WrapperNotes {
   readonly refusesOthers?: boolean;
   readonly hasOtherLogins?: boolean;
+  readonly signsJwts?: boolean;
 }
 
 export function toWrapperNotes(kinds: readonly string[]): WrapperNotes {
   return {
     ...(kinds.includes('declines') && { refusesOthers: true }),
     ...(kinds.includes('shares') && { hasOtherLogins: true }),
+    ...(kinds.includes('signs') && { signsJwts: true }),
   };
 }

@@ -18,7 +18,7 @@ it('reads each claim back from an even offset', () => {
   );
 });
 
-it.each(['order', 'declines', 'shares', 'drops', 'unread', 'keeps'] as const)(
+it.each(['order', 'declines', 'shares', 'drops', 'unread', 'keeps', 'bypassed', 'signs'] as const)(
   'hides %s from an agent of 0.4.0',
   (kind) => {
     const isKnownThere = (offset: bigint) => BigInt.asUintN(4, offset >> 58n) < 9n;

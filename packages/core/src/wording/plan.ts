@@ -6,6 +6,7 @@ import { judgePlan } from '../summary/summary.ts';
 import type { FormatRisk } from '../uses/next-value.ts';
 import { formatSpan } from './age.ts';
 import { adviseFormat } from './format-change.ts';
+import { REVOKED_JWTS } from './jwt.ts';
 import { countOf } from './phrases.ts';
 import { describeRefusals, describeRestart, type PlannedRestart } from './plan-restarts.ts';
 import { printable } from './printable.ts';
@@ -128,6 +129,7 @@ function describeWrappers({ wrapped = [] }: Plan, list: (names: readonly string[
   return [
     ['other logins', say('hasOtherLogins', OTHER_LOGINS)],
     ['warning', say('refusesOthers', runRows.run_others_refused.slice(2).join(' '))],
+    ['warning', say('signsJwts', REVOKED_JWTS)],
   ];
 }
 

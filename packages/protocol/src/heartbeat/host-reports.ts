@@ -177,12 +177,14 @@ export const tokenFileReport = Type.Object({
 });
 export type TokenFileReport = Static<typeof tokenFileReport>;
 
-/** Present for a service behind `rollcall run --listen`. Neither field holds a rotation. */
+/** Present for a service behind `rollcall run --listen`. No field holds a rotation. */
 export const wrapperNotes = Type.Object({
   /** The wrapper has refused other credentials or CORS preflights, because it does not share its port. */
   refusesOthers: Type.Optional(Type.Boolean()),
   /** The program has accepted callers with credentials of its own. */
   hasOtherLogins: Type.Optional(Type.Boolean()),
+  /** The wrapper signs JWTs anew, so the program no longer recognizes one that it has revoked by its text. */
+  signsJwts: Type.Optional(Type.Boolean()),
 });
 
 /** A program on the host that checks a shared token, declared with `probe_url` of its token file. */

@@ -79,10 +79,15 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
       description: 'the token is in this field of a form or of JSON, such as params.0',
       repeats: true,
     },
-    { flags: '--jwt', description: 'those places, or else Authorization, have a JWT that the secret signs' },
+    {
+      flags: '--jwt',
+      description:
+        'those places, or else Authorization, have a JWT that the secret signs; one that the program has revoked by its text works again after a switch',
+    },
     {
       flags: '--hmac-header <name>',
-      description: 'the secret signs the body, and this header has the HMAC',
+      description:
+        'the secret signs the body, and this header has the HMAC, also as Stripe, Slack or Standard Webhooks send it',
       repeats: true,
     },
     { flags: '--share-port', description: 'pass on requests without the secret, for the program to judge' },

@@ -201,8 +201,12 @@ function followServices(
 }
 
 /** Drops the fields that this release does not know. */
-function copyNotes({ refusesOthers, hasOtherLogins }: WrapperNotes): WrapperNotes {
-  return { ...(refusesOthers && { refusesOthers }), ...(hasOtherLogins && { hasOtherLogins }) };
+function copyNotes({ refusesOthers, hasOtherLogins, signsJwts }: WrapperNotes): WrapperNotes {
+  return {
+    ...(refusesOthers && { refusesOthers }),
+    ...(hasOtherLogins && { hasOtherLogins }),
+    ...(signsJwts && { signsJwts }),
+  };
 }
 
 function followProbe(

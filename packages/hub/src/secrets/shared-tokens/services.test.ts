@@ -656,6 +656,14 @@ describe('a wrapper', () => {
     expect(await showRotation(hub, 'fleet')).toMatchObject({ rotation: { phase: 'observe' }, verdict: 'proven' });
   });
 
+  it('warns in the plan of revoked JWTs, if it signs JWTs', async () => {
+    const readPlan = async () => describePlan(await planRotation(hub, 'fleet'), String).join('\n');
+    await rounds(1, () => [api({ wrapper: {} })]);
+    expect(await readPlan()).not.toContain('JWT');
+    await rounds(1, () => [api({ wrapper: { signsJwts: true } })]);
+    expect(await readPlan()).toMatch(/warning,api on web-1: .*revokes a JWT.*works again/);
+  });
+
   it.each([{}, { inAdvance: true, who: ['service:api'] }])(
     'switches no further host until dropped callers are accepted: %j',
     async (scope) => {

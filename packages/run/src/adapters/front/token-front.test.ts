@@ -256,3 +256,11 @@ it.each([
   expect((await ask(at, { Cookie: derived(OLD.token), 'Content-Encoding': 'gzip' }, 'a')).status).toBe(200);
   expect(claimed()).toEqual(claims);
 });
+
+it.each([
+  [true, ['signs']],
+  [false, []],
+])('with --jwt %s claims %j', async (jwt, kinds) => {
+  const { claimed } = await startFront({ ports: [await reservePort()], places: { header: ['Authorization'], jwt } });
+  expect(claimed()).toEqual(kinds);
+});

@@ -79,6 +79,7 @@ export class TokenFront implements Front {
       ['unread', unread],
       ['keeps', last?.ports.some(({ keepsToken }) => keepsToken)],
       ['shares', hasOtherLogins],
+      ['signs', this.#plan.places.jwt],
       ['drops', this.#findDropped().length],
     ] as const;
     for (const [kind, isSo] of noticed) if (isSo) all.push({ kind, version: 0, id: this.#plan.ports[0].listen.port });
