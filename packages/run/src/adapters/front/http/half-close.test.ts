@@ -35,16 +35,17 @@ describe.each([false, true])('with TLS: %s', (hasTls) => {
     });
     Object.assign(daemon, { httpAllowHalfOpen: allowsHalfOpen });
     const started = await standBefore(daemon, hasTls ? { tls: createCertificate() } : {});
-    const open = async (): Promise<{ socket: Socket; got: () => string }> => {
+    const open = async (): Promise<{ socket: Socket; tcp: Socket; got: () => string }> => {
       const { to } = started.proxied[0];
-      const socket = hasTls ? connectTls({ ...to, rejectUnauthorized: false }) : connect(to);
+      const tcp = connect(to);
+      const socket = hasTls ? connectTls({ socket: tcp, rejectUnauthorized: false }) : tcp;
       onTestFinished(() => void socket.destroy());
       let got = '';
       socket.on('data', (chunk) => {
         got += String(chunk);
       });
       await once(socket, hasTls ? 'secureConnect' : 'connect');
-      return { socket, got: () => got };
+      return { socket, tcp, got: () => got };
     };
     const next = () => vi.waitUntil(() => asked.shift(), WAIT);
     /** Never resolves while a call is running. */
@@ -109,18 +110,27 @@ describe.each([false, true])('with TLS: %s', (hasTls) => {
   describe.each([GET, CHUNKED])('a FIN in the middle of the response to %j', (sent) => {
     async function begin(allowsHalfOpen: boolean) {
       const started = await start(allowsHalfOpen);
-      const { socket, got } = await started.open();
+      const { socket, tcp, got } = await started.open();
       socket.write(sent);
       const { response } = await started.next();
       response.write('first');
       await vi.waitUntil(() => got().includes('first'), WAIT);
-      return { ...started, socket, got, response };
+      return { ...started, socket, tcp, got, response };
     }
 
     it('ends a quiet stream', async () => {
       const { socket, response, untilIdle } = await begin(false);
       socket.destroy();
       await Promise.all([once(response, 'close'), untilIdle()]);
+      expect(response.writableEnded).toBe(false);
+    });
+
+    it('ends a quiet stream that ignores it, once a reset follows', async () => {
+      const { socket, tcp, response, untilIdle } = await begin(true);
+      socket.end();
+      await once(response.socket as Socket, 'end');
+      tcp.resetAndDestroy();
+      await untilIdle();
       expect(response.writableEnded).toBe(false);
     });
 

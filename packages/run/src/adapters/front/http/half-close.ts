@@ -16,7 +16,7 @@ const STATUS_LINE = 'HTTP/1.1 ';
 const CHECK_MS = 250;
 const CHECKS_TO_SECOND_BYTE = 4;
 
-/** For one connection of HTTP/1. It destroys the socket once a write shows that the caller has gone. */
+/** For one connection of HTTP/1. It destroys the socket once a reset shows that the caller has gone. */
 export class HalfClose {
   readonly #socket: Socket;
   /** Pipelined requests are answered in this order. */
@@ -40,8 +40,8 @@ export class HalfClose {
     const [first] = this.#unanswered;
     if (first === undefined || socket.destroyed) return;
     const write = this.#skipWhatIsAhead();
-    // A write without data fails after a reset, which may also be the answer to one of TCP's keepalives.
-    const check = (): void => void (socket.writable && socket.writableLength === 0 && write(''));
+    // The reset may also be the answer to one of TCP's keepalives.
+    const check = (): void => void (socket.writable && isReset(socket) && socket.destroy());
     // Nothing can be added to a body, so the program decides what the FIN means, as it would without the proxy.
     const isLate = !first.isBeforeHead;
     let [checks, nextByteAt] = [0, 0];
@@ -71,4 +71,10 @@ export class HalfClose {
     };
     return write;
   }
+}
+
+/** Node stops reading at a FIN, and so misses a reset. The kernel then has no peer, but `remoteAddress` is cached. */
+function isReset(socket: Socket): boolean {
+  const { _handle: handle } = socket as { _handle?: { getpeername?(address: object): number } | null };
+  return (handle?.getpeername?.({}) ?? 0) !== 0;
 }
