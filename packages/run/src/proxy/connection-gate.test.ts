@@ -26,6 +26,7 @@ function setUp() {
       turnAway: () => undefined,
       flow: () => 'flowing' as const,
       finish: () => gate.leave(link),
+      move: () => undefined,
     };
     gate.enter(link);
     return link;
@@ -88,4 +89,17 @@ it.each([
     if (heard.at(-1) === false) link.finish();
   });
   expect([heard.filter((one) => !one).length, stoppedMs < 5_100]).toEqual([refused, true]);
+});
+
+it('waits for an HTTP response that pauses, and no longer', async () => {
+  const { connect, drain } = setUp();
+  const { conversation } = connect();
+  const answer = (text: string, nowMs: number): void => {
+    conversation.http.hearProgram(Buffer.from(text));
+    conversation.hearProgram(nowMs);
+  };
+  conversation.http.hearCaller(Buffer.from('GET / HTTP/1.1\r\n\r\n'));
+  conversation.hearCaller(0);
+  answer('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\no', 0);
+  expect(await drain((nowMs) => (nowMs === 5_000 ? answer('k', nowMs) : undefined))).toBe(5_000);
 });

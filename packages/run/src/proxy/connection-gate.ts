@@ -8,6 +8,8 @@ export interface Link extends Waiter {
   flow(): 'flowing' | 'stalled' | 'over';
   /** Ends the program's input. What the program still sends reaches the caller. */
   finish(): void;
+  /** If the connection is HTTP/1, it leaves the gate between two requests, and enters again with the next one. */
+  move(): void;
 }
 
 export interface Wait {
@@ -18,7 +20,7 @@ export interface Wait {
 }
 
 /** How long a connection that is reused gets to pause, so that its caller sees the end before sending again. */
-const FIND_PAUSE_MS = 2_000;
+export const FIND_PAUSE_MS = 2_000;
 
 export class ConnectionGate<Connection extends Link> extends HoldQueue<Connection> {
   /** Closes the gate. What still runs afterward is idle, or has outlasted the timeout. */
@@ -33,6 +35,7 @@ export class ConnectionGate<Connection extends Link> extends HoldQueue<Connectio
     );
     const lasting = new Set(isDone ? [] : [...this.running].filter(isLasting));
     this.close();
+    this.#move(() => true);
     await this.#settle(
       (link) => !lasting.has(link),
       wait,
@@ -44,6 +47,7 @@ export class ConnectionGate<Connection extends Link> extends HoldQueue<Connectio
   /** Waits for the connections of a process that gets no new ones. */
   async awaitEnd(isOwn: (link: Connection) => boolean, wait: Wait): Promise<void> {
     const lastMs = (): number => Math.min(2 * FIND_PAUSE_MS, wait.timeoutMs());
+    this.#move(isOwn);
     await this.waitUntil(
       () => ![...this.running].some((link) => isOwn(link) && link.flow() !== 'over'),
       () => wait.timeoutMs() - lastMs(),
@@ -51,7 +55,11 @@ export class ConnectionGate<Connection extends Link> extends HoldQueue<Connectio
     await this.#settle(isOwn, wait, lastMs);
   }
 
-  /** Connections that are reused would never all be idle at once, so each is closed between two requests. */
+  #move(isChosen: (link: Connection) => boolean): void {
+    for (const link of [...this.running].filter(isChosen)) link.move();
+  }
+
+  /** Connections that are reused would never all be idle at once, so each that cannot move is closed in a pause. */
   async #settle(isAwaited: (link: Connection) => boolean, wait: Wait, timeoutMs: () => number): Promise<void> {
     const startMs = this.clock.monotonic();
     await this.waitUntil(() => {

@@ -4,6 +4,7 @@ import type { Claim } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
 import type { PortPlan } from '../../plan.ts';
 import { ConnectionGate, type Wait } from '../../proxy/connection-gate.ts';
+import { LINGER_MS, linger } from '../../proxy/linger.ts';
 import { acceptsConnection, inspectBackend, readBacklog } from './backend.ts';
 import { examine } from './examine.ts';
 import type { Backend, Front, Readiness } from './front.ts';
@@ -15,12 +16,17 @@ const BACKLOG_LOOK_MS = 50;
 /** For a program that waits for its connections before it stops, but does not notice the end of their input. */
 const CUT_AFTER_MS = 2_000;
 const LAST_BYTES_MS = 5_000;
+/** No process closes a parked connection. Load balancers keep an idle one for up to 10 minutes, and should close first. */
+const PARKED_MS = 900_000;
 
 export class TcpFront implements Front {
   readonly #plan: PortPlan;
   readonly #clock = createSystemClock();
   readonly #gate: ConnectionGate<TcpLink>;
   readonly #ports = new OpenPorts();
+  readonly #links = new Set<TcpLink>();
+  /** The links that are outside the gate until their next request, with the time at which each is closed. */
+  readonly #parked = new Map<TcpLink, number>();
   /** The process that gets new connections. */
   #backend: Backend | undefined;
   #isStopping = false;
@@ -37,18 +43,33 @@ export class TcpFront implements Front {
         now: () => this.#clock.monotonic(),
         backend: () => this.#backend,
         onRefused: (link) => this.#passAgain(link),
-        onClose: (link) => this.#gate.leave(link),
+        onPark: (link) => {
+          this.#parked.set(link, this.#clock.monotonic() + PARKED_MS);
+          this.#gate.leave(link);
+        },
+        onWake: (link) => {
+          this.#parked.delete(link);
+          this.#gate.enter(link);
+        },
+        onClose: (link) => {
+          this.#links.delete(link);
+          this.#parked.delete(link);
+          this.#gate.leave(link);
+        },
       };
       return createServer(
         { allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
-        (socket) =>
-          this.#gate.enter(new TcpLink(socket, diversion ? { ...owner, to: diversion.targetOf(socket) } : owner)),
+        (socket) => {
+          const link = new TcpLink(socket, diversion ? { ...owner, to: diversion.targetOf(socket) } : owner);
+          this.#links.add(link);
+          this.#gate.enter(link);
+        },
       );
     });
   }
 
   look(): void {
-    this.#gate.expire(this.#clock.monotonic());
+    this.#expire(this.#clock.monotonic());
   }
 
   claims(): Claim[] {
@@ -95,10 +116,17 @@ export class TcpFront implements Front {
       this.#backend = undefined;
     }
     const links = (): TcpLink[] => [...this.#gate.running].filter((link) => link.backend === backend);
-    for (const link of links()) link.finish();
+    for (const link of links()) link.leaveProcess();
     this.#clock.after(CUT_AFTER_MS, () => {
       for (const link of links()) link.cut();
     });
+  }
+
+  /** Call this once no new connections arrive. It ends the open ones, each between two requests if it can. */
+  linger(): Promise<void> {
+    const act = (wait: Pick<Wait, 'hasBacklog'>): Promise<void> =>
+      linger(this.#clock, this.#links, () => wait.hasBacklog());
+    return this.#backend ? this.#watchBacklog(this.#backend, () => LINGER_MS, act) : act({ hasBacklog: () => false });
   }
 
   async followStop(): Promise<void> {
@@ -111,10 +139,18 @@ export class TcpFront implements Front {
     this.#isStopping = true;
     this.#ports.close();
     this.#gate.close();
-    this.#gate.expire(Number.POSITIVE_INFINITY);
+    this.#expire(Number.POSITIVE_INFINITY);
     const untilMs = this.#clock.monotonic() + LAST_BYTES_MS;
     do await this.#clock.sleep(10);
-    while ([...this.#gate.running].some((link) => !link.hasDelivered()) && this.#clock.monotonic() < untilMs);
+    while ([...this.#links].some((link) => !link.hasDelivered()) && this.#clock.monotonic() < untilMs);
+  }
+
+  #expire(nowMs: number): void {
+    this.#gate.expire(nowMs);
+    for (const [link, untilMs] of this.#parked) {
+      if (untilMs > nowMs) return;
+      link.hangUp();
+    }
   }
 
   /** The program has closed its port. If it has failed in a restart, the way back can still serve the connection. */
