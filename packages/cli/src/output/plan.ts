@@ -13,7 +13,7 @@ export function formatPlan(plan: PlanAnswer, view: View): string[] {
   const { blocked, waiting, unverified } = judgePhase(plan);
   const toFix =
     refusal?.code === 'rotation_running' ? blocked : blocked.map((row) => ({ ...row, start: startOf(plan) }));
-  // `--hold` reads no traffic.
+  // `--hold` reads no token.
   const seesCallers =
     plan.kind !== 'shared_token' || plan.services.length > 0 || !plan.restarts?.some(({ front }) => front === 'hold');
   return [

@@ -23,16 +23,25 @@ export function describeRestart(restart: PlannedRestart): string[] {
   const took = restartMs === undefined ? 'not timed yet' : `last took ${formatSpan(Math.max(restartMs, 1_000))}`;
   const effect =
     handover === 'overlaps'
-      ? 'The new process starts first, so no request is lost'
+      ? 'The new process starts first'
       : handover === 'holds'
         ? `${front === 'hold' ? 'New connections' : 'Requests'} wait meanwhile`
         : 'If it serves requests, those are lost meanwhile';
-  const open = front === 'hold' ? 'connections' : 'streams';
   return [
     `${printable(service)}: ${countOf(instances, 'instance')}${pace}${often}, ${took}. ${effect}`,
-    ...(front === undefined ? [] : [`Its open ${open} end, and it loses what it keeps only in memory`]),
+    ...(front === undefined ? [] : describeEndings(front)),
     ...(stopMs === undefined ? [] : [describeStop(stopMs)]),
     ...(unhonored === undefined ? [] : [describeUnhonored(unhonored.unit, unhonored.settings)]),
+  ];
+}
+
+function describeEndings(front: string): string[] {
+  const memory = 'it loses what it keeps only in memory';
+  if (front !== 'hold') return [`Its open streams end, and ${memory}`];
+  return [
+    'A plain HTTP/1 request is lost only if it outlasts --drain-timeout, or waits beyond --hold-timeout or --hold-limit',
+    'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',
+    `Its open connections end, except those of plain HTTP/1, and ${memory}`,
   ];
 }
 
@@ -43,7 +52,7 @@ function describeStop(stopMs: number): string {
 }
 
 /**
- * For a shared token. `--hold` reads no traffic, so Rollcall cannot tell whether the program checks the token or only
+ * For a shared token. `--hold` reads no token, so Rollcall cannot tell whether the program checks the token or only
  * sends it. Hosts switch in any order, so each refusal can last as long as the whole switch.
  */
 export function describeRefusals(restarts: readonly PlannedRestart[], switchMs: number): string[] {

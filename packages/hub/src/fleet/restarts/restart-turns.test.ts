@@ -390,7 +390,8 @@ it('lists the restarts in the plan, with their losses and their time', async () 
   const plan = await planRotation(hub, 'db');
   expect(describePlan(plan, String).map(([, text]) => text)).toEqual(
     expect.arrayContaining([
-      'api: 1 instance, last took 2 s. The new process starts first, so no request is lost',
+      'api: 1 instance, last took 2 s. The new process starts first',
+      'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',
       'web: 2 instances, 1 at a time, last took 7 s. If it serves requests, those are lost meanwhile',
     ]),
   );
