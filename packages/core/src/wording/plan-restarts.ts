@@ -41,7 +41,7 @@ function describeEndings(front: string): string[] {
   return [
     'A plain HTTP/1 request is lost only if it outlasts --drain-timeout, or waits beyond --hold-timeout or --hold-limit',
     'With TLS, HTTP/2, WebSockets or any other protocol, a busy connection can lose a request',
-    `Its open connections end, except those of plain HTTP/1, and ${memory}`,
+    `Its open connections end, except those of plain HTTP/1. Server-sent events end too, and ${memory}`,
   ];
 }
 
