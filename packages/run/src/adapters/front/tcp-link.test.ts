@@ -12,12 +12,18 @@ import { TcpFront } from './tcp-front.ts';
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
 const limit = (): number => 10_000;
 
+function get(socket: Socket): Promise<unknown> {
+  socket.write(GET);
+  return once(socket, 'data');
+}
+
 /** It answers with its name and the body. A request for /slow emits `slow` with a function that answers it. */
 async function startProcess(name: string): Promise<Backend & { server: Server; stop: () => void }> {
-  const server = createServer(async (incoming, response) => {
-    const body = await text(incoming).catch(() => '');
-    if (incoming.url === '/slow') server.emit('slow', () => response.end(`<${name}>`));
-    else response.end(`<${name}${body}>`);
+  const server = createServer((incoming, response) => {
+    let body = '';
+    const answer = (): unknown => response.end(`<${name}${body}>`);
+    incoming.on('data', (bytes: Buffer) => (body += bytes.toString()));
+    incoming.on('end', () => (incoming.url === '/slow' ? server.emit('slow', answer) : answer()));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const stop = (): void => server.close().closeAllConnections();
@@ -74,10 +80,7 @@ async function keepCalling(to: object, isLast: (body: string, response: Incoming
 it.each(['drain', 'awaitEnd'] as const)('moves busy, idle and unused connections in %s', async (way) => {
   const { listen, call, handovers } = await start();
   const [idle, unused] = [call(), way === 'drain' ? call() : undefined];
-  await once(
-    idle.socket.on('connect', () => idle.socket.write(GET)),
-    'data',
-  );
+  await get(idle.socket);
   const seen = new Set<string>();
   const calling = Promise.all(
     [1, 2, 3, 4].map(() => keepCalling(listen, (body) => seen.add(body) && body === '<newab>')),
@@ -115,7 +118,7 @@ it('keeps requests that were sent ahead for the next process, also with the end 
 it('closes a parked connection when its caller or the front ends', async () => {
   const { front, call } = await start();
   const [first, second] = [call().socket, call().socket];
-  await Promise.all([first, second].map((socket) => socket.write(GET) && once(socket, 'data')));
+  await Promise.all([first, second].map(get));
   await front.drain(limit);
   await once(first.end(), 'end');
   expect(second.readableEnded).toBe(false);
@@ -125,7 +128,7 @@ it('closes a parked connection when its caller or the front ends', async () => {
 it('lingers until each HTTP connection has had a last response, or stayed idle', async () => {
   const { front, listen, old, call } = await start();
   const [idle, slow] = [call(), call()];
-  await (idle.socket.write(GET) && once(idle.socket, 'data'));
+  await get(idle.socket);
   slow.socket.write(GET.replace('/', '/slow'));
   const [answer] = (await once(old.server, 'slow')) as [() => void];
   const begun = Promise.withResolvers<void>();
@@ -137,7 +140,7 @@ it('lingers until each HTTP connection has had a last response, or stayed idle',
   const lingering = front.linger().then(() => 'over');
   expect(await calling).toBe(1);
   await once(idle.socket, 'end');
-  expect(await Promise.race([lingering, 'waits'])).toBe('waits');
+  expect(await Promise.race([lingering, setImmediate('waits')])).toBe('waits');
   answer();
   await Promise.all([lingering, once(slow.socket, 'end')]);
   expect([idle.heard(), slow.heard()]).toEqual([['<old>'], ['Connection: close', '<old>']]);
