@@ -179,6 +179,27 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await machine.run('test ! -e /etc/outside-sandbox');
   });
 
+  it('warns of callers from loopback, and undoes a move that closes a UDP port', async () => {
+    const program = `import socket, sys
+udp = socket.socket(type=socket.SOCK_DGRAM); udp.bind(('127.0.0.1', int(sys.argv[-1])))
+tcp = socket.create_server(('127.0.0.1', int(sys.argv[1])))
+while True: tcp.accept()[0].close()`;
+    machine.write('/srv/dns.py', program);
+    machine.write('/etc/dns.env', `TOKEN=${first('dns')}\n`);
+    const connect = (ports: string): Promise<string> => {
+      const unit = `[Service]\nEnvironmentFile=/etc/dns.env\nExecStart=/usr/bin/python3 /srv/dns.py ${ports}\n`;
+      machine.write('/etc/systemd/system/dns.service', unit);
+      return machine.run(`systemctl daemon-reload; systemctl restart dns; sleep 2
+        ${CONNECT} dns --hold 127.0.0.1:8053 --to 127.0.0.1:8153 2>&1 || true`);
+    };
+    await machine.run('rollcall secret import dns --env-file /etc/dns.env --variable TOKEN --format keep');
+    await eventually('rollcall agent status | grep -w dns');
+    expect(await connect('8053')).toMatch(/from\s+loopback.*unit_socket_lost.*UDP port 8053/s);
+    expect(await machine.run('systemctl cat dns')).not.toContain('rollcall run');
+    // With a leading zero, Rollcall does not take the second argument for the port.
+    expect(await connect('8053 08053')).toContain('Connected dns.service');
+  });
+
   it('undoes a failing wrapper after a hangup, and loses a working one only with --unwrap', async () => {
     const isWrapped = async (): Promise<boolean> => (await machine.run('systemctl cat moved')).includes('rollcall run');
     // The program does not listen at that address.

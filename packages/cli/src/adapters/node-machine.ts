@@ -12,7 +12,9 @@ import { RollcallError } from '@rollcall/core/errors';
 import { storeProviders } from '@rollcall/platforms/internal/stores';
 import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
 import type { BackgroundCommand, BackgroundProcess, Machine, UnitCommand } from '../setup/machine.ts';
+import { askPort, ownAddresses } from './ask-port.ts';
 import { holdInterrupts } from './interrupts.ts';
+import { socketsOf } from './unit-sockets.ts';
 import { watchOpeners } from './watch-openers.ts';
 
 const run = promisify(execFile);
@@ -38,6 +40,9 @@ export const nodeMachine: Machine = {
   watchOpeners,
   ownCommand: () => [process.execPath, ...ownScript()],
   listenersAt: async (port) => (await readTcpSockets(port)).filter((one) => one.isListening).map((one) => one.address),
+  socketsOf,
+  ownAddresses,
+  askPort,
   startInBackground,
   stopInBackground,
 };

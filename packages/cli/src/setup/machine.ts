@@ -1,4 +1,5 @@
 /** The port through which `hub init`, `agent join` and `service connect` start daemons. */
+import type { Answer, Question, UnitSockets } from '../units/judge-move.ts';
 
 export type DaemonName = 'hub' | 'agent';
 
@@ -46,6 +47,12 @@ export interface Machine {
   ownCommand(): readonly string[];
   /** The addresses at which any process listens on this TCP port. */
   listenersAt(port: number): Promise<readonly string[]>;
+  /** `tcp` has only the listeners at `ports`. */
+  socketsOf(unit: string, ports: readonly number[]): Promise<UnitSockets>;
+  /** Those at which other hosts may reach this one. */
+  ownAddresses(): readonly string[];
+  /** Waits for a greeting, or else sends a GET without credentials. Never rejects. */
+  askPort(question: Question): Promise<Answer>;
   /** The process outlives this command and its terminal. */
   startInBackground(command: BackgroundCommand): Promise<BackgroundProcess>;
   /** Stops the process in the pid file if it still runs this command, and waits until it has exited. */

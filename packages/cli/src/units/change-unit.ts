@@ -14,6 +14,7 @@ import type { Context } from '../verb.ts';
 import { type Connection, readConnections, unneeded, withoutFile } from './drop-in.ts';
 import { guardUnitKey } from './guard-keys.ts';
 import { guardList } from './guard-list.ts';
+import { guardMove } from './guard-move.ts';
 import type { UnitPlan } from './plan-unit.ts';
 import { checksToken, readRunClaims, readWrapperStates } from './prove-unit.ts';
 import { isUnitFile, readIfFile, readProperties } from './read-unit.ts';
@@ -44,6 +45,9 @@ export async function connectUnit(
   const { from, to, startTimeoutMs } = plan;
   const ports: number[] = [];
   for (const port of to.ports) if ((await context.io.machine.listenersAt(port)).length > 0) ports.push(port);
+  // At a port that a wrapper has already, the callers come from loopback before and after.
+  const moved = restarts ? ports.filter((port) => !(from?.isWrapped && from.ports.includes(port))) : [];
+  const guard = moved.length > 0 ? await guardMove(context.io.machine, to.unit, plan.options, moved) : undefined;
   const added: string[] = [];
   try {
     for (const one of plan.wanted) await register(context, await reread(context, before), one, plan.grant);
@@ -60,6 +64,7 @@ export async function connectUnit(
       ports,
       restarts,
       startTimeoutMs,
+      guard,
     });
   } catch (error) {
     for (const path of added) await releaseFile(context, before, path).catch(() => undefined);

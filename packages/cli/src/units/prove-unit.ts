@@ -5,6 +5,7 @@ import { type Checked, checkServices } from '../services/check-services.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
 import type { Context } from '../verb.ts';
 import type { UnitRecord } from './drop-in.ts';
+import type { MoveGuard } from './guard-move.ts';
 import { readProperties } from './read-unit.ts';
 
 export interface Proof {
@@ -13,6 +14,7 @@ export interface Proof {
   /** Where the unit listens without Rollcall. */
   readonly ports: readonly number[];
   readonly startTimeoutMs: number;
+  readonly guard?: MoveGuard | undefined;
 }
 
 const POLL_MS = 200;
@@ -20,7 +22,7 @@ const POLL_MS = 200;
 const STAY_UP_MS = 11_000;
 const CHECK_MS = 15_000;
 
-/** Resolves to the problem, if there is one. `record` is set for a wrapped unit. */
+/** Resolves to the problem, if there is one, and throws the errors of the guard. `record` is set for a wrapped unit. */
 export async function restartAndProve(
   context: Context,
   proof: Proof,
@@ -28,7 +30,9 @@ export async function restartAndProve(
 ): Promise<string | undefined> {
   const invocation = await restart(context, proof.unit);
   const problem = await watch(context, proof, record, invocation);
-  if (problem !== undefined || record === undefined || !checksToken(record)) return problem;
+  if (problem !== undefined) return problem;
+  await proof.guard?.checkSockets();
+  if (record === undefined || !checksToken(record)) return undefined;
   const [checked] = await checkServices(context, proof.setup.stateDir, {
     name: record.name,
     timeoutMs: CHECK_MS,
@@ -54,6 +58,8 @@ async function watch(
   const { ports } = record ?? proof;
   const startMs = clock.monotonic();
   for (let openAtMs: number | undefined; ; await clock.sleep(POLL_MS)) {
+    // Strangers may be getting in already, so this must not wait for the end of the proof.
+    if (openAtMs !== undefined) await proof.guard?.checkStrangers();
     const properties = await readProperties(context, proof.unit);
     const ending = describeEnding(properties, invocation) ?? (await findRefusal(context, proof, record));
     if (ending !== undefined) return ending;

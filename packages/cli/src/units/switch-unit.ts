@@ -1,6 +1,6 @@
 /** Gives a unit another drop-in or none, and proves that it works. Otherwise the previous state returns, also with a proof. */
 import { dirname } from 'node:path';
-import { RollcallError } from '@rollcall/core/errors';
+import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { wrapperDropInOf } from '@rollcall/core/internal/units';
 import { shellWord } from '@rollcall/protocol';
 import { describeFailure } from '../failure.ts';
@@ -14,14 +14,16 @@ export interface Switch extends Proof {
   readonly restarts: boolean;
 }
 
-/** Throws `unit_change_undone` or `unit_down`. */
+/** Throws `unit_change_undone`, an error of the guard, or `unit_down`. */
 export async function switchUnit(context: Context, change: Switch): Promise<void> {
   const { unit, from, to, restarts } = change;
-  const attempt = async (connection: UnitRecord | undefined): Promise<string | undefined> => {
+  let harm: RollcallError | undefined;
+  const attempt = async (proof: Proof, connection: UnitRecord | undefined): Promise<string | undefined> => {
     try {
       await context.io.machine.systemctl(['daemon-reload']);
-      return restarts ? await restartAndProve(context, change, connection) : undefined;
+      return restarts ? await restartAndProve(context, proof, connection) : undefined;
     } catch (error) {
+      if (isRollcallError(error, 'unit_strangers_admitted') || isRollcallError(error, 'unit_socket_lost')) harm = error;
       return describeFailure(error).message;
     }
   };
@@ -35,15 +37,16 @@ export async function switchUnit(context: Context, change: Switch): Promise<void
   };
   await writeDropIn(context, unit, to?.text ?? '');
   if (restarts) context.progress(`Restarting ${unit}, and checking that it stays up.`);
-  const cause = await attempt(to);
+  const cause = await attempt(change, to);
   if (cause === undefined) return finish();
   context.progress(`That failed. Restoring ${unit}.`);
   await writeDropIn(context, unit, proven);
   await finish();
-  const now = await attempt(proven === '' ? undefined : parseRecord(provenPathOf(unit), proven));
+  const former = proven === '' ? undefined : parseRecord(provenPathOf(unit), proven);
+  const now = await attempt({ ...change, guard: undefined }, former);
   const log = `journalctl -u ${shellWord(unit)}`;
   throw now === undefined
-    ? new RollcallError('unit_change_undone', { cause, log })
+    ? (harm ?? new RollcallError('unit_change_undone', { cause, log }))
     : new RollcallError('unit_down', { cause, now, log });
 }
 

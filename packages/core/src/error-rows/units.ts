@@ -2,6 +2,8 @@
 // biome-ignore format: one row, one line
 export const unitRows = {
   // --- systemd units
+  unit_strangers_admitted: [409, 1, 'Behind the wrapper, the program took other hosts for local callers, so Rollcall undid the change.', 'Make the program require a password from loopback too, and repeat the command. Or connect the unit without --listen, --hold and --to.'],
+  unit_socket_lost: [409, 1, 'Moving the port also closed a UDP port or Unix socket of the program, so Rollcall undid the change.', 'Move only its TCP port in its configuration, and name the new address with --to. Or connect the unit without --listen, --hold and --to.'],
   unit_unknown: [404, 2, 'systemd has no such service.', 'See `systemctl list-units --all --type=service`. Write a file with a slash, as in ./app.env. Without systemd, start the program with `rollcall run`.'],
   unit_unsupported: [409, 2, 'Rollcall cannot connect this unit in that way.', 'Keep its secret in a file, and connect both without further flags: `rollcall service connect UNIT FILE`.'],
   unit_needs_wrapper: [409, 2, 'The unit needs `rollcall run` for this.', 'Repeat the command without --unwrap.'],

@@ -12,6 +12,9 @@ import type { Context, Result } from '../../verb.ts';
 import { formatUndo, jsonOf, type Options, showPlan } from './connect-output.ts';
 import { runVerb } from './run.ts';
 
+const FROM_LOOPBACK =
+  'Warning: the program will see every caller come from loopback. If it trusts local callers, as for a page such as /admin or a login without a password, it will trust everyone who passes Rollcall. Check its rules for addresses first.';
+
 export async function withWrapper(
   context: Context,
   setup: AgentSetup,
@@ -32,7 +35,8 @@ export async function withWrapper(
       : wrap(`Warning: ${describeUnhonored(id, unhonored)}${choiceFlags(options)}`, context.view.width);
   if (!changed) return { json, notes: limits, text: [`${id} is already connected.`] };
   const why = wrap(`${id} starts through a wrapper, because ${printable(reason)}`, context.view.width);
-  showPlan(context, [...why, ...formatWrappedPlan(plan), ...limits], options);
+  const local = plan.to.ports.length === 0 ? [] : wrap(FROM_LOOPBACK, context.view.width);
+  showPlan(context, [...why, ...formatWrappedPlan(plan), ...limits, ...local], options);
   await context.confirm(`Connect ${restarts ? 'and restart ' : ''}${id}?`, options);
   using _held = context.io.machine.holdInterrupts();
   await connectUnit(context, setup, plan, restarts);
