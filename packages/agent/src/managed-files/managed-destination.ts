@@ -162,6 +162,7 @@ export function createManagedDestination(ports: TokenFilePorts & ManagedPorts, i
     return {
       ...{ holding: shown(holding), wanted: shown(isDrop(held) ? holding : wantedOf(held)), writes, hasList },
       isFought: repairsWithin(HOUR_MS) > RESTARTS_PER_HOUR,
+      found: { content: cached.content, copies },
       contentWith: (version) => byHolding.get(version)?.content,
     };
   }

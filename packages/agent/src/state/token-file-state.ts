@@ -1,6 +1,6 @@
 /** What the work on a token file leaves for heartbeats and for the agent's status. */
 import type { ErrorCode } from '@rollcall/core/errors';
-import type { Earlier, SharedFile } from '@rollcall/core/internal/managed-files';
+import type { Copy, Earlier, SharedFile } from '@rollcall/core/internal/managed-files';
 import type { SecretBytes } from '@rollcall/core/keys';
 import type { CoverageGap, TokenFileReport } from '@rollcall/protocol';
 
@@ -31,6 +31,8 @@ export interface InFile {
   readonly hasList: boolean;
   /** The agent has repaired it so often that its programs no longer restart for that. */
   readonly isFought: boolean;
+  /** The content that the agent has last read, and the secret at its places there. */
+  readonly found: { readonly content: Buffer; readonly copies: readonly Copy[] };
   /** The file as it would be with only this version. */
   readonly contentWith: (version: number) => Uint8Array | undefined;
 }

@@ -18,6 +18,7 @@ export interface Reader {
   /** Its turn has begun, and its files are changing. */
   readonly isWriting: boolean;
   readonly reencryption?: Reencryption | undefined;
+  readonly pendingEdit?: ProgramReport['pendingEdit'] | undefined;
 }
 
 /** systemd's default is 90 seconds. */
@@ -90,6 +91,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),
     ...(failure && { cause: failure.cause.replace(/^with version \d+, it /, '') }),
     ...(reencryption && { reencryption }),
+    ...(reader.pendingEdit && { pendingEdit: reader.pendingEdit }),
   };
 }
 

@@ -9,6 +9,7 @@ import type { TokenFileState } from '../state/token-file-state.ts';
 import type { HeldAssignments, TokenFiles } from '../token-files/run-token-files.ts';
 import { programIdOf, withUnits } from './report-units.ts';
 import type { UnitFile } from './unit-facts.ts';
+import type { EditWatch } from './watch-edits.ts';
 import { type UnitPorts, WatchedUnit } from './watch-unit.ts';
 
 export interface Units {
@@ -22,7 +23,7 @@ export interface Units {
 const LOOK_MS = 500;
 const IDLE_MS = 3_600_000;
 
-export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments): Units {
+export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssignments, edits: EditWatch): Units {
   const { clock, log } = ports;
   const [changed, reconfigured] = [createWakeup(), createWakeup()];
   let units: readonly WatchedUnit[] = [];
@@ -53,11 +54,13 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const isOutdated = ({ secret, revision }: TokenFileState) => revision !== (held.get(secret)?.revision ?? null);
     if (own.length === 0 || own.some(isOutdated)) return;
     const peers = [...new Set(config.files.flatMap(readersOf))].filter((other) => other !== unit);
+    await edits.resume(unit);
     await unit.look({
       files: own.flatMap((state) => toUnitFile(state) ?? []),
       hasTurn: grants.turns === 'ungranted' || grants.turns?.includes(programIdOf(config)) === true,
       peers: peers.flatMap(({ memory: { failure } }) => (failure ? { isReturning: failure.isReturning } : [])),
     });
+    await edits.look(unit, files.states());
     if (config.verify === undefined) return;
     for (const [secret, same] of Map.groupBy(own, (state) => state.secret)) {
       const other = held.get(secret)?.list && acceptedOf(secret).find((one) => one !== held.get(secret)?.send);
@@ -75,6 +78,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
       readers.map(({ config, memory, facts, problem, awaits, keys }) => ({
         ...{ config, memory, facts, problem },
         isWriting: awaits !== undefined,
+        pendingEdit: edits.pendingOf({ config, memory }),
         reencryption: config.verify === undefined ? undefined : keys.reportOf(state.secret),
       })),
     );

@@ -131,6 +131,15 @@ export const programReport = Type.Object({
   /** How long systemd waits for it to stop, if that is long. */
   stopMs: Type.Optional(count()),
   unhonored: Type.Optional(unhonoredSettings),
+  /** A file of its unit has changed since it started, apart from secrets. `sinceMs` is on the host's clock. */
+  pendingEdit: Type.Optional(
+    Type.Object({
+      unit: unitName(),
+      file: sentence(limits.placeCharacters),
+      sinceMs: count(),
+      onlyWarns: Type.Optional(Type.Boolean()),
+    }),
+  ),
   /** How it failed or ended, such as `exited with status 1`. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
   /** Present if it has the commands to re-encrypt: its last order, and `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`. */

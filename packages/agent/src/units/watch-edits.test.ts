@@ -1,0 +1,153 @@
+/** Pending edits of a unit whose files are on a real file system. */
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { findCopies } from '@rollcall/core/internal/managed-files';
+import { expect, it, onTestFinished } from 'vitest';
+import { systemTokenFileStorage } from '../adapters/token-files/token-file-storage.ts';
+import { systemEdits } from '../adapters/units/edit-ports.ts';
+import { EditWatch } from './watch-edits.ts';
+
+const valueOf = (secret: string, version: number): string => `${secret}-0123456789-abcdefghijkl-${version}`;
+const textOf = (port: number, version = 1): string => {
+  const both = `a=${valueOf('api', version)}\nb=${valueOf('db', version)}\n`;
+  return `port=${port}\n${both}both=${Buffer.from(both).toString('base64')}\n`;
+};
+
+class Host {
+  readonly directory = fs.realpathSync(fs.mkdtempSync(`${tmpdir()}/rollcall-edits-`));
+  readonly file = `${this.directory}/web.conf`;
+  readonly unitFile = `${this.directory}/web.service`;
+  readonly dropIn = `${this.directory}/override.conf`;
+  nowMs = 1_000_000_000;
+  secrets = ['api', 'db'];
+  name: string | undefined = 'web';
+  writes = 0;
+  needsReload = false;
+  run = { invocation: '', startedAtMs: 0 };
+  watch = this.startAgent();
+
+  constructor() {
+    onTestFinished(() => fs.rmSync(this.directory, { recursive: true }));
+    this.write(textOf(80)).write('[Service]\n', this.unitFile).restart();
+  }
+
+  startAgent(): EditWatch {
+    const show = async () => ({
+      ...{ InvocationID: this.run.invocation, FragmentPath: this.unitFile },
+      NeedDaemonReload: this.needsReload ? 'yes' : 'no',
+    });
+    return new EditWatch({
+      ...{ files: systemTokenFileStorage, directory: '/nonexistent', systemd: { show } },
+      clock: { now: () => this.nowMs, monotonic: () => this.nowMs },
+      edits: { ...systemEdits, listOverrides: async () => [this.dropIn], volatileDirectory: this.directory },
+    });
+  }
+
+  write(text: string, path = this.file, afterMs = 60_000): this {
+    this.nowMs += afterMs;
+    fs.writeFileSync(`${path}.new`, text);
+    fs.utimesSync(`${path}.new`, this.nowMs / 1_000, this.nowMs / 1_000);
+    fs.renameSync(`${path}.new`, path);
+    return this;
+  }
+
+  restart(): this {
+    this.nowMs += 1_000;
+    this.run = { invocation: `run-${this.nowMs}`, startedAtMs: this.nowMs };
+    return this;
+  }
+
+  async look(): Promise<ReturnType<EditWatch['pendingOf']>> {
+    this.nowMs += 1_000;
+    const content = fs.readFileSync(this.file);
+    const managed = this.secrets.map((name) => {
+      const values = [1, 2].map((version) => ({ secret: valueOf(name, version), user: '' }));
+      return { name, path: this.file, inFile: { found: { content, copies: findCopies(content, { values }) } } };
+    });
+    const loaded = Object.fromEntries(this.secrets.map((name) => [name, { holding: 1, writes: this.writes }]));
+    const unit = {
+      config: { unit: 'web.service', name: this.name, files: [this.file] },
+      memory: { run: { ...this.run, loaded } },
+      facts: { ...this.run, state: 'running' },
+    } as never;
+    await this.watch.resume(unit);
+    await this.watch.look(unit, managed as never);
+    return this.watch.pendingOf(unit);
+  }
+}
+
+async function settled(changes: Partial<Host> = {}): Promise<Host> {
+  const host = Object.assign(new Host(), changes);
+  expect(await host.look()).toBeUndefined();
+  return host;
+}
+
+it.each<[string, (host: Host) => unknown]>([
+  ['a restart', (host) => host.restart()],
+  ['the old content', (host) => host.write(textOf(80, 2))],
+  ['a proven reload', (host) => Object.assign(host, { writes: 1 })],
+])('reports an edit until %s', async (_what, end) => {
+  const host = await settled();
+  expect(await host.write(textOf(81)).look()).toEqual({ unit: 'web.service', file: host.file, sinceMs: host.nowMs });
+  end(host);
+  expect(await host.look()).toBeUndefined();
+  expect(await host.write(textOf(82)).look()).toBeDefined();
+});
+
+it('takes neither new secrets nor equal content for an edit', async () => {
+  const host = await settled();
+  expect(await host.write(textOf(80)).write('[Service]\n', host.unitFile).look()).toBeUndefined();
+  expect(await host.write(textOf(80, 2)).look()).toBeUndefined();
+});
+
+it.each([80, 81])('keeps its verdict when a further secret of the file is connected: port %s', async (port) => {
+  const host = await settled({ secrets: ['api'] });
+  const before = await host.write(textOf(port)).look();
+  host.secrets = ['api', 'db'];
+  expect(await host.look()).toEqual(before);
+  expect(await host.write(textOf(port, 2)).look()).toEqual(before);
+});
+
+it('notices an edit from while the agent was down', async () => {
+  const host = await settled();
+  host.watch = host.write(textOf(81)).startAgent();
+  expect(await host.look()).toBeDefined();
+});
+
+it('asks nothing about a file that it has not seen as the daemon loaded it', async () => {
+  const host = new Host();
+  expect(await host.write(textOf(81)).look()).toBeUndefined();
+  expect(await host.write(textOf(80)).look()).toBeUndefined();
+});
+
+it.each(['unitFile', 'dropIn'] as const)('reports a changed %s until a restart after daemon-reload', async (file) => {
+  const host = await settled();
+  host.write('[Service]\nUser=nobody\n', host[file]).needsReload = true;
+  expect(await host.look()).toMatchObject({ file: 'its unit file' });
+  expect(await host.restart().look()).toBeDefined();
+  host.needsReload = false;
+  expect(await host.restart().look()).toBeUndefined();
+});
+
+it('only warns for a unit of --restart-unit', async () => {
+  const host = await settled({ name: undefined });
+  expect(await host.write(textOf(81)).look()).toMatchObject({ onlyWarns: true });
+});
+
+it('leaves a file to a program that rewrites it after each start', async () => {
+  const host = await settled();
+  expect(await host.write(textOf(81), host.file, 3_000).look()).toBeDefined();
+  await host.restart().look();
+  expect(await host.write(textOf(82), host.file, 3_000).look()).toBeUndefined();
+  await host.restart().look();
+  expect(await host.write(textOf(83)).look()).toBeDefined();
+});
+
+it.each([
+  [60_000, true],
+  [3_600_000, false],
+])('judges 12 changes that are %s ms apart', async (pauseMs, isEdit) => {
+  const host = await settled();
+  for (let port = 1; port <= 12; port += 1) await host.write(textOf(port), host.file, pauseMs).look();
+  expect((await host.look()) !== undefined).toBe(isEdit);
+});
