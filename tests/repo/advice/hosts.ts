@@ -62,6 +62,10 @@ export const hosts: Ledger = {
     'packages/hub/src/secrets/scans/unconnected-readers.test.ts',
     false,
   )('goes on by itself once a later search finds the daemon connected'),
+  edit_pending: inFile(
+    'packages/hub/src/fleet/restarts/pending-edits.test.ts',
+    false,
+  )('stops before the switch until the only instance has restarted with its edit'),
   path_missing: rotation,
   path_hidden: rotation,
   nothing_searched: setting,

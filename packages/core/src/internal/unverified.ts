@@ -1,4 +1,5 @@
 /** Forecasts about unverified items. */
+export { describeEdit } from '../rotation/evidence/edit-items.ts';
 export type { PoolRule } from '../rotation/evidence/orphan-items.ts';
 export { awaitsReaders } from '../rotation/evidence/reader-items.ts';
 export { isVanishingAccepted, predictStop } from '../rotation/evidence/unverified.ts';

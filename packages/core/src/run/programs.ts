@@ -39,6 +39,14 @@ export function sizeOfBudget(budget: string, instances: number): number {
   return budget.endsWith('%') ? Math.max(1, Math.floor((instances * number) / 100)) : number;
 }
 
+/** An edit of a unit's file that its next restart would load. */
+export interface PendingEdit {
+  readonly unit: string;
+  readonly file: string;
+  readonly sinceMs: number;
+  readonly onlyWarns?: boolean | undefined;
+}
+
 /** A program as the hub knows it. `programReport` in protocol describes the fields. */
 export interface Program {
   readonly id: string;
@@ -50,6 +58,7 @@ export interface Program {
   readonly restartMs?: number | undefined;
   readonly stopMs?: number | undefined;
   readonly unhonored?: { readonly unit: string; readonly settings: string[] } | undefined;
+  readonly pendingEdit?: PendingEdit | undefined;
   readonly cause?: string | undefined;
   /** Since when its host no longer has it. */
   readonly endedAtMs?: number;

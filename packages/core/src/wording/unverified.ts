@@ -25,6 +25,10 @@ export const unverifiedExplanations: Readonly<Record<string, readonly [sentence:
     'At the last search, these running programs were not connected, and would probably keep the old version: {place}.',
     'Run `rollcall secret scan SECRET`, and the commands that it prints. If a program does not use the secret, dismiss its copy. Then scan again.',
   ],
+  edit_pending: [
+    'The only running instance of a service would restart with an edit that it has not started with: {place}. If the edit is broken, the service goes down.',
+    'Restart the unit yourself, which proves the edit. For an edit of its unit file, run `systemctl daemon-reload` first.',
+  ],
   list_missing: [
     'Its programs may have only one version of the key, and could not read what the other one signed or encrypted.',
     'Look up in which variable they read further keys, and whether as comma, space or json: `rollcall secret declare SECRET --list VARIABLE=FORMAT`. Accept the item for a program that only signs. For a verifier with one key, templates, stores and earlier releases, see docs/guides/rotate-a-key.md#the-list.',

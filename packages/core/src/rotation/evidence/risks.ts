@@ -78,6 +78,7 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['log_truncated', 'service'],
   ['pods_lost', 'service'],
   ['reader_unconnected', 'host'],
+  ['edit_pending', 'host'],
   ['coverage_unknown', 'host'],
   ['path_unreadable', 'host'],
   ['path_missing', 'host'],

@@ -16,6 +16,7 @@ import { isEvicted } from '../model/registry.ts';
 import { findBlindSpot } from './accepted-blockers.ts';
 import type { Caller } from './callers.ts';
 import { findDrops } from './dropped-callers.ts';
+import { findEditItems } from './edit-items.ts';
 import { forOldIssuer, ofUntestedLogin } from './login-items.ts';
 import {
   describeRule,
@@ -99,9 +100,10 @@ export function findUnverified(rotation: Rotation, evidence: TokenEvidence): rea
     ({ inAdvance, code }) => !(isContaining && inAdvance && code.startsWith('connections_')),
   );
   const judged = { ...evidence, acceptances };
+  const edits = findEditItems(rotation, evidence.participants);
   return markAccepted(
     [
-      ...byPool([...drops, ...findReaderItems(rotation, evidence), ...items], judged),
+      ...byPool([...drops, ...findReaderItems(rotation, evidence), ...edits, ...items], judged),
       ...findOrphanItems(evidence, rotation),
     ],
     judged,
@@ -114,7 +116,8 @@ export function predictUnverified(secret: string, evidence: TokenEvidence, nowMs
   const found = findItems('unused', { secret, excluded: [] }, evidence).filter(
     ({ code }) => code !== 'sessions_unseen',
   );
-  const items = byPool([...predictReaderItems(secret, evidence), ...found], evidence);
+  const edits = findEditItems({ phase: 'accept', excluded: [] }, evidence.participants);
+  const items = byPool([...predictReaderItems(secret, evidence), ...edits, ...found], evidence);
   return markAccepted([...items, ...findOrphanItems(evidence)], evidence, nowMs);
 }
 
@@ -167,7 +170,7 @@ export function predictStop(rotation: Rotation, evidence: TokenEvidence): Stop |
 
 /** Leaves out what differs between rotations: process ids, addresses of connections, and the service that a caller reached last. */
 export function toAcceptedItem({ who, code, place = '', address, userAgent }: Item): AcceptedItem {
-  if (code === 'store_orphaned' || code === 'reader_unconnected') return { who, detail: place };
+  if (['store_orphaned', 'reader_unconnected', 'edit_pending'].includes(code)) return { who, detail: place };
   const path = place.startsWith('/') ? place.replace(/ in process \d+ .*$/, '') : '';
   return address === undefined ? { who, detail: path } : { who: address, detail: userAgent ?? '' };
 }

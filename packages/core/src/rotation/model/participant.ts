@@ -1,6 +1,7 @@
 /** A participant in the rotation of a shared token: a verifier, a caller, or both. */
 
 import type { WrapperNotes } from '../../run/port-claims.ts';
+import type { Program } from '../../run/programs.ts';
 import type { Reencrypter } from '../../run/reencryption.ts';
 import type { Evidence } from '../evidence/evidence.ts';
 import { awaitsValue } from './awaited-value.ts';
@@ -92,7 +93,9 @@ export interface TokenFileState {
   /** For a key: the file has `send_only`. */
   readonly onlySigns?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;
-  readonly programs?: readonly { readonly service: string }[] | undefined;
+  readonly programs?:
+    | readonly (Pick<Program, 'service'> & Partial<Pick<Program, 'id' | 'state' | 'pendingEdit'>>)[]
+    | undefined;
   /** Each of its programs waits for a turn to restart. */
   readonly takesTurns?: boolean | undefined;
   /** Readers that may not see what the agent writes. */

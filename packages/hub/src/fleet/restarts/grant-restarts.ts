@@ -12,9 +12,11 @@ import type { HostInstance } from './instances.ts';
 /** Present even if it is empty, because an agent takes a missing field for a hub that grants no turns. */
 export const NO_TURNS = ',"turns":[]';
 
+/** The programs in `held` get no new turn. */
 export function grantRestarts(
   hub: Using<'evidence'>,
   { sender: { entry }, body, isFollowed }: RecordedHeartbeat,
+  held: readonly string[] = [],
 ): Part {
   const answer = (granted: readonly HostInstance[]): string => {
     const urgent = listUrgentRestarts(hub, entry, body);
@@ -28,7 +30,7 @@ export function grantRestarts(
       ) || NO_TURNS)
     );
   };
-  const granted = isFollowed ? hub.restartTurns.take(entry, (write) => queueWrite(hub, write)) : [];
+  const granted = isFollowed ? hub.restartTurns.take(entry, (write) => queueWrite(hub, write), held) : [];
   if (Array.isArray(granted)) return body.tokenFiles === undefined ? NO_TURNS : answer(granted);
   return granted
     .catch((error: unknown) => postpone(hub, 'the hub cannot grant a restart', entry.id, error))

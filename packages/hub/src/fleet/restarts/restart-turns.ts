@@ -59,15 +59,19 @@ export class RestartTurns {
 
   /**
    * The programs that a host may restart now, after its report was recorded. Returns a promise only if a turn begins or
-   * ends.
+   * ends. The programs in `held` get no new turn.
    */
-  take(entry: HostEntry, queue: <T>(write: () => Promise<T>) => Promise<T>): HostInstance[] | Promise<HostInstance[]> {
+  take(
+    entry: HostEntry,
+    queue: <T>(write: () => Promise<T>) => Promise<T>,
+    held: readonly string[] = [],
+  ): HostInstance[] | Promise<HostInstance[]> {
     if (!this.#deps.services.has(entry.id) && !this.hasTurn(entry.id)) return [];
-    const { granted, added, ended } = this.#decide(entry);
+    const { granted, added, ended } = this.#decide(entry, held);
     if (added.length + ended.length === 0) return granted;
     return queue(async () => {
       try {
-        return await transact(this.#deps.db, (tx) => this.#write(tx, entry));
+        return await transact(this.#deps.db, (tx) => this.#write(tx, entry, held));
       } finally {
         // A commit may have happened even if it reports an error.
         await this.reload();
@@ -90,6 +94,18 @@ export class RestartTurns {
         (other) =>
           other !== undefined && (other.host !== entry.id || other.state === 'crashed' || other.state === 'stopped'),
       );
+  }
+
+  /** The programs of a host that await a turn with a pending edit, while no other instance of a service of theirs is up. */
+  listEditedAlone(entry: HostEntry): HostInstance[] {
+    const local = listInstances(this.#sources, entry);
+    const hasPeer = (own: HostInstance, key: string): boolean =>
+      this.#listOthers({ ...own, keys: [key] }, local).some(
+        ({ state, presence, isExcluded }) => state === 'up' && presence === 'online' && !isExcluded,
+      );
+    return local.filter(
+      (own) => own.pendingEdit && own.isBehind && !own.hasTurn && own.keys.some((key) => !hasPeer(own, key)),
+    );
   }
 
   /** The programs that have not come back in their turn. */
@@ -137,9 +153,9 @@ export class RestartTurns {
     this.#byKey = Map.groupBy(turns, ({ key }) => key);
   }
 
-  async #write(tx: Tx, entry: HostEntry): Promise<HostInstance[]> {
+  async #write(tx: Tx, entry: HostEntry, held: readonly string[]): Promise<HostInstance[]> {
     await this.reload(tx);
-    const { granted, added, ended } = this.#decide(entry);
+    const { granted, added, ended } = this.#decide(entry, held);
     for (const { row } of ended) await tx.deleteFrom('restart_turns').where('token_file', '=', row).execute();
     const rows = added.flatMap(({ keys, host, id }) =>
       keys.map((key) => ({ token_file: `${key} ${host} ${id}`, host })),
@@ -148,7 +164,10 @@ export class RestartTurns {
     return granted;
   }
 
-  #decide(entry: HostEntry): { granted: HostInstance[]; added: HostInstance[]; ended: Turn[] } {
+  #decide(
+    entry: HostEntry,
+    held: readonly string[],
+  ): { granted: HostInstance[]; added: HostInstance[]; ended: Turn[] } {
     // A restart that has begun must count, even if the hub has lost its turn or a deadline has replaced it.
     const local = listInstances(this.#sources, entry).map((own) => ({
       ...own,
@@ -157,7 +176,7 @@ export class RestartTurns {
     }));
     const granted: HostInstance[] = [];
     for (const [at, own] of local.entries()) {
-      if (!this.#mayRestart(own, local)) continue;
+      if ((held.includes(own.id) && !own.hasTurn) || !this.#mayRestart(own, local)) continue;
       granted.push(own);
       local[at] = { ...own, hasTurn: true };
     }

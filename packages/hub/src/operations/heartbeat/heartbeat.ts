@@ -28,7 +28,7 @@ import { recordInventory, requestInventory } from '../../fleet/inventory/invento
 import { grantLease } from '../../fleet/leases/leases.ts';
 import { renewTicket } from '../../fleet/pools/tickets.ts';
 import { offerUpgrade } from '../../fleet/releases/manage-releases.ts';
-import { grantRestarts, NO_TURNS } from '../../fleet/restarts/grant-restarts.ts';
+import { NO_TURNS } from '../../fleet/restarts/grant-restarts.ts';
 import { toTime } from '../../http/to-time.ts';
 import type { Caches, Hub, Using } from '../../hub.ts';
 import { sendIdentities } from '../../keys/certificates/assign-identity.ts';
@@ -51,6 +51,7 @@ import { exchangeOrders } from '../rotate/exchange-orders.ts';
 import { orderReencryption } from '../rotate/key-kind.ts';
 import { answerStores } from './answer-stores.ts';
 import { correctAssignments } from './correct-assignments.ts';
+import { grantUnlessEdited } from './hold-edited.ts';
 import {
   noteOldVersions,
   recordDeclaredLiveness,
@@ -95,7 +96,7 @@ const subjects: readonly Subject[] = [
   // Before the deliveries, so that they include the correction.
   perSecret(correctAssignments, () => ''),
   // Also before them, so that they include the assignment for which a program restarts.
-  perSecret(grantRestarts, () => NO_TURNS),
+  perSecret(grantUnlessEdited, () => NO_TURNS),
   perSecret(sendDeliveries, () => NO_DELIVERIES),
   perSecret(answerProofs, ({ proofsAnswer }) => proofsAnswer),
   perSecret(orderReencryption, ({ rotating }, hub, heartbeat) =>
