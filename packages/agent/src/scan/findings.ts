@@ -70,12 +70,14 @@ export function createFindings(
       }
     },
     noteHashes(found) {
-      const distinct = new Map(found.map((one) => [`${one.token.secret} ${one.token.version} ${one.place}`, one]));
-      for (const { token, place, hash } of [...distinct.values()].slice(0, limits.copiesPerHost)) {
+      const distinct = Map.groupBy(found, (one) => `${one.token.secret} ${one.token.version} ${one.place}`);
+      for (const same of [...distinct.values()].slice(0, limits.copiesPerHost)) {
+        const { token, place, hash } = same.at(-1) as FoundHash;
+        const times = same.reduce((sum, one) => sum + one.times, 0);
         const copy = { secret: token.secret, version: token.version, place: describePlace(place, tokens) };
         // A hash that the agent does not rewrite shows once the host has switched.
         if (token.use === 'sent' && isManaged(place, token)) noteManaged(copy);
-        else report({ ...copy, hash });
+        else report({ ...copy, hash, ...(times > 1 && { times }) });
       }
     },
     totals: (isComplete) => ({ ...coverage.summarize(), more, isComplete }),

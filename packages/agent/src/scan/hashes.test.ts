@@ -2,8 +2,9 @@ import { hash } from 'node:crypto';
 import { limits } from '@rollcall/core/limits';
 import { hashSync } from 'bcryptjs';
 import { expect, it } from 'vitest';
+import { createFindings } from './findings.ts';
 import { createHashSearch } from './hashes.ts';
-import type { SearchedToken } from './search.ts';
+import type { SearchedToken, TokenCopy } from './search.ts';
 
 const text = 'old-token-0123456789-abcdefgh';
 const token: SearchedToken = { secret: 'fleet', version: 1, text, use: 'outgoing' };
@@ -35,6 +36,17 @@ it.each<[string, string, string, Partial<SearchedToken>]>([
   ['a record of a store', `{"record":{"tokenDigest":"${DIGEST}"}}`, '/srv/agent/store', {}],
 ])('leaves out %s', (_what, content, place, change) => {
   expect(search(content, place, [{ ...token, ...change }]).kinds).toEqual([]);
+});
+
+it.each([
+  [[DIGEST], undefined],
+  [[DIGEST, DIGEST.toUpperCase()], 2],
+  [[SALTED, SALTED, hashSync(text, 4), DIGEST], 4],
+])('reports how many hashes of a version a file has, however often it is read: %#', (lines, times) => {
+  const [hashes, copies] = [createHashSearch([token]), [] as TokenCopy[]];
+  for (let links = 0; links < 2; links += 1) hashes.add('/etc/users', Buffer.from(lines.join('\n')));
+  createFindings([token], (copy) => copies.push(copy)).noteHashes(hashes.finish(() => false).found);
+  expect(copies.map((copy) => copy.times)).toEqual([times]);
 });
 
 it('counts the hashes beyond its budget', () => {

@@ -15,6 +15,8 @@ export interface FoundHash {
   readonly token: SearchedToken;
   readonly place: string;
   readonly hash: 'bcrypt' | 'sha256';
+  /** How often the file has it. */
+  readonly times: number;
 }
 
 export interface HashSearch {
@@ -32,27 +34,32 @@ const OWN_CONTENT = /^\s*\{"record":|"disabled":\s*\[\s*\{\s*"version"/;
 export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
   const tokens = all.filter(({ text, isLogin }) => !isLogin && isHashable({ secret: text, user: '' }));
   const byDigest = new Map(tokens.flatMap((token) => digestsOf(token.text).map((digest) => [digest, token])));
-  const found: FoundHash[] = [];
-  const salted = new Map<string, Set<string>>();
+  const found = new Map<string, FoundHash[]>();
+  /** For each bcrypt hash, how often each file has it. */
+  const salted = new Map<string, Map<string, number>>();
   let dropped = 0;
 
-  const keep = (text: string, place: string): void => {
+  const keep = (text: string, place: string, times: number): void => {
     if (!salted.has(text) && salted.size >= limits.bcryptComparisons) dropped += 1;
-    else salted.set(text, (salted.get(text) ?? new Set<string>()).add(place));
+    else salted.set(text, (salted.get(text) ?? new Map<string, number>()).set(place, times));
   };
   return {
     add(place, content) {
       if (tokens.length === 0 || content.length > limits.hashedFileBytes || content.includes(0)) return;
       if (hasSystemPasswords(place) || [LIBRARY, OWN_PATH].some((form) => form.test(place))) return;
       const text = content.toString('latin1');
-      for (const [spelled, cost] of text.matchAll(BCRYPT))
-        keep(`$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`, place);
-      for (const token of new Set(text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? [])))
-        if (!OWN_CONTENT.test(text)) found.push({ token, place, hash: 'sha256' });
+      const normalize = ([spelled, cost]: RegExpExecArray): string =>
+        `$2a$${cost}$${spelled.slice(spelled.lastIndexOf('$') + 1)}`;
+      for (const [one, { length }] of Map.groupBy(text.matchAll(BCRYPT), normalize)) keep(one, place, length);
+      const hashed = text.match(SHA256)?.flatMap((digest) => byDigest.get(digest) ?? []) ?? [];
+      if (hashed.length === 0 || OWN_CONTENT.test(text)) return;
+      const byToken = [...Map.groupBy(hashed, (token) => token)];
+      // Several links may lead to one file, which counts once.
+      found.set(place, byToken.map(([token, { length }]) => ({ token, place, hash: 'sha256', times: length })));
     },
     finish(isOver) {
       const compared = compareSalted(tokens, salted, isOver);
-      return { found: [...found, ...compared.found], unchecked: dropped + compared.unchecked };
+      return { found: [...found.values(), compared.found].flat(), unchecked: dropped + compared.unchecked };
     },
   };
 }
@@ -63,7 +70,7 @@ function digestsOf(text: string): string[] {
 
 function compareSalted(
   tokens: readonly SearchedToken[],
-  salted: ReadonlyMap<string, ReadonlySet<string>>,
+  salted: ReadonlyMap<string, ReadonlyMap<string, number>>,
   isOver: () => boolean,
 ): ReturnType<HashSearch['finish']> {
   const found: FoundHash[] = [];
@@ -79,7 +86,7 @@ function compareSalted(
       }
       budget -= price;
       if (!compareSync(token.text.slice(0, BCRYPT_MAX_BYTES), text)) continue;
-      found.push(...[...places].map((place) => ({ token, place, hash: 'bcrypt' as const })));
+      found.push(...[...places].map(([place, times]) => ({ token, place, hash: 'bcrypt' as const, times })));
       open.delete(text);
     }
   }

@@ -248,6 +248,8 @@ export const tokenCopy = Type.Object({
   pid: Type.Optional(count(1)),
   /** Only in `hashes`: `bcrypt` or `sha256`. */
   hash: Type.Optional(word()),
+  /** Only in `hashes`: how many hashes of this version the file has, if several. */
+  times: Type.Optional(count(1)),
   /** For a file that is no configuration: `database`, `map`, `log`, `cache`, `binary`, or `runtime` if a unit's start makes it. */
   fileKind: Type.Optional(word()),
   /** The copy is the password of a credential with several fields. */

@@ -94,7 +94,7 @@ function describeHost(
   const show = (all: typeof copies): ScanAnswer['hosts'][number]['copies'] =>
     all
       .filter((copy) => copy.secret === secret)
-      .map(({ secret: _secret, ...copy }) => ({
+      .map(({ secret: _secret, times: _times, ...copy }) => ({
         ...copy,
         dismissed: findDismissed(dismissed, entry.id, copy)?.reason ?? null,
       }));

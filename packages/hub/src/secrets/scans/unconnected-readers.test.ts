@@ -23,6 +23,10 @@ const suspected = (pid: number, version = 1): Partial<ScanReport> => ({
 const hashed = (...versions: number[]): Partial<ScanReport> => ({
   hashes: versions.map((version) => ({ ...inFile, version, hash: 'sha256', readers: [daemon] })),
 });
+const counted = (old: number, next: number, hash = 'sha256'): Partial<ScanReport> => ({
+  hashes: [old, next].map((times, at) => ({ ...inFile, version: at + 1, hash, times, readers: [daemon] })),
+});
+const beyondBudget = { covered: { paths: [], encodings: [], files: 1, processes: 1, uncheckedHashes: 1 } };
 const service = { name: 'redis', secret: 'fleet', probe: null, usage: null };
 
 interface Setup {
@@ -95,6 +99,10 @@ it.each<[string, Partial<ScanReport>, Setup, string[]]>([
 
 it.each<[string, Partial<ScanReport>, Setup, boolean]>([
   ['both hashes, on a host with a service', hashed(1, 2), { hasService: true }, false],
+  ['both hashes for two users', counted(2, 2), { hasService: true }, false],
+  ['the new hash for one of two users', counted(2, 1), { hasService: true }, true],
+  ['both bcrypt hashes', counted(1, 1, 'bcrypt'), { hasService: true }, false],
+  ['both bcrypt hashes, and perhaps more', { ...counted(1, 1, 'bcrypt'), ...beyondBudget }, { hasService: true }, true],
   ['only the old hash', hashed(1), { hasService: true }, true],
   ['both hashes, on a host without a service', hashed(1, 2), {}, true],
 ])('a daemon whose file has %s', async (_what, found, setup, isItem) => {

@@ -39,8 +39,15 @@ export function showUnconnected(
   return unconnected.length === 0 ? {} : { unconnected };
 }
 
-/** The reload of a service can make its program save hashes, as Redis does. Such a file gets each version in accept. */
-function hasEveryHash({ hashes = [] }: ScanReport, copy: Found['copy'], accepted: readonly number[]): boolean {
-  const inFile = hashes.filter(({ secret, place }) => secret === copy.secret && place === copy.place);
-  return copy.hash !== undefined && accepted.every((version) => inFile.some((one) => one.version === version));
+/**
+ * The reload of a service can make its program save hashes, as Redis does. Such a file gets each version in accept.
+ * A version with fewer hashes has missed one of the file's users.
+ */
+function hasEveryHash({ hashes = [], covered }: ScanReport, copy: Found['copy'], accepted: readonly number[]): boolean {
+  // A bcrypt hash beyond the budget may be a further one of this version.
+  if (copy.hash === undefined || (copy.hash === 'bcrypt' && covered?.uncheckedHashes !== undefined)) return false;
+  const enough = hashes.filter(
+    ({ secret, place, times = 1 }) => secret === copy.secret && place === copy.place && times >= (copy.times ?? 1),
+  );
+  return accepted.every((version) => enough.some((one) => one.version === version));
 }
