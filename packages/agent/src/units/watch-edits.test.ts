@@ -7,9 +7,9 @@ import { systemTokenFileStorage } from '../adapters/token-files/token-file-stora
 import { systemEdits } from '../adapters/units/edit-ports.ts';
 import { EditWatch } from './watch-edits.ts';
 
-const valueOf = (secret: string, version: number): string => `${secret}-0123456789-abcdefghijkl-${version}`;
+const secretOf = (secret: string, version: number): string => `${secret}-0123456789-abcdefghijkl-${version}`;
 const textOf = (port: number, version = 1): string => {
-  const both = `a=${valueOf('api', version)}\nb=${valueOf('db', version)}\n`;
+  const both = `a=${secretOf('api', version)}\nb=${secretOf('db', version)}\n`;
   return `port=${port}\n${both}both=${Buffer.from(both).toString('base64')}\n`;
 };
 
@@ -61,7 +61,7 @@ class Host {
     this.nowMs += 1_000;
     const content = fs.readFileSync(this.file);
     const managed = this.secrets.map((name) => {
-      const values = [1, 2].map((version) => ({ secret: valueOf(name, version), user: '' }));
+      const values = [1, 2].map((version) => ({ secret: secretOf(name, version), user: '' }));
       return { name, path: this.file, inFile: { found: { content, copies: findCopies(content, { values }) } } };
     });
     const loaded = Object.fromEntries(this.secrets.map((name) => [name, { holding: 1, writes: this.writes }]));
