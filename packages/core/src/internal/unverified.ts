@@ -1,7 +1,7 @@
 /** Forecasts about unverified items. */
 export { describeEdit } from '../rotation/evidence/edit-items.ts';
 export type { PoolRule } from '../rotation/evidence/orphan-items.ts';
-export { awaitsReaders } from '../rotation/evidence/reader-items.ts';
+export { awaitsReaders, readersDueMs } from '../rotation/evidence/reader-items.ts';
 export { isVanishingAccepted, predictStop } from '../rotation/evidence/unverified.ts';
 export type { UnconnectedReader } from '../rotation/model/participant.ts';
 export {

@@ -1,4 +1,6 @@
 /** Items about programs that would keep the old version, because nothing gives them the new one. */
+import { limits } from '../../limits.ts';
+import { isWayBack } from '../model/legs.ts';
 import { type HostScan, isExcluded, type Participant, retiringVersion } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { isEvicted } from '../model/registry.ts';
@@ -22,6 +24,8 @@ type Reader = NonNullable<HostScan['unconnected']>[number];
 const OLD_SETUP =
   'The secret is older than Rollcall 0.6.0. To make this item stop rotations, set `unverified: stop` on the hub.';
 const NAMED_READERS = 5;
+/** A rotation can wait days for its new value. */
+const RECENT_MS = 600_000;
 const URGENT = 'A rotation with a deadline does not wait for this.';
 
 /** Whether accept ends only after the hosts with systemd were searched. A deadline must leave hosts time to switch. */
@@ -29,13 +33,24 @@ export function awaitsReaders({ phase, reason, terms }: Rotation): boolean {
   return phase === 'accept' && reason !== 'leak' && terms.deadlineMs === null;
 }
 
+/**
+ * Since when a search counts for the readers of this phase. Accept needs only the old version, so a search counts from
+ * the rotation's start. The way back of a login relies on the search with which its first leg has ended observe.
+ */
+export function readersDueMs(rotation: Rotation): number {
+  const { phase, startedAtMs, phaseStartedAtMs } = rotation;
+  if (phase !== 'accept') return phaseStartedAtMs;
+  if (isWayBack(rotation)) return phaseStartedAtMs - limits.scanAgainMs;
+  return Math.min(phaseStartedAtMs, Math.max(startedAtMs, phaseStartedAtMs - RECENT_MS));
+}
+
 /** After accept, and for a key, a listed copy is a blocker, so only the other readers are items. */
 export function findReaderItems(rotation: Rotation, evidence: ReaderEvidence): ReaderItem[] {
-  const { phase, secret, excluded, phaseStartedAtMs } = rotation;
+  const { phase, secret, excluded } = rotation;
   if (!['accept', 'observe', 'reverting'].includes(phase)) return [];
   const left = new Set(excluded);
   const hosts = evidence.participants.filter(
-    ({ id, scan }) => !isExcluded(id, left) && scan !== null && scan.askedAtMs >= phaseStartedAtMs,
+    ({ id, scan }) => !isExcluded(id, left) && scan !== null && scan.askedAtMs >= readersDueMs(rotation),
   );
   const counts = ({ version, isListed }: Reader): boolean =>
     version === retiringVersion(rotation) && (!isListed || (phase === 'accept' && evidence.isKey !== true));

@@ -4,7 +4,7 @@ import { isStartFailure } from '../../run/judge-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
 import { findCopy, findScanGap, scanDueMs, withoutLists } from '../evidence/host-scan.ts';
-import { awaitsReaders } from '../evidence/reader-items.ts';
+import { awaitsReaders, readersDueMs } from '../evidence/reader-items.ts';
 import type { Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import type { EvidencePolicy, Observations } from '../model/observations.ts';
@@ -288,14 +288,14 @@ export function everyHostSearched(
   };
 }
 
-/** Every host with systemd was searched in this phase, so its unconnected daemons are known before a caller switches. */
+/** Every host with systemd was searched recently, so its unconnected daemons are known before a caller switches. */
 export function everyReaderKnown(rotation: Rotation): Requirement<Participant> {
   return {
     appliesTo: ({ kind, seesUnits, isReleased }) =>
       kind === 'host' && seesUnits === true && !isReleased && awaitsReaders(rotation),
     findMissing: (host) => {
       const { scan } = host;
-      if (scan === null || scan.askedAtMs < rotation.phaseStartedAtMs) return reasonOf(host, { code: 'scan_pending' });
+      if (scan === null || scan.askedAtMs < readersDueMs(rotation)) return reasonOf(host, { code: 'scan_pending' });
       return scan.isComplete ? null : { code: 'scan_timed_out' };
     },
     ifNoneApplies: null,

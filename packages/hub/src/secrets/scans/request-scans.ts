@@ -1,6 +1,6 @@
 /** Asks hosts for the scans that are due, and records their results. */
 
-import { awaitsReaders } from '@rollcall/core/internal/unverified';
+import { awaitsReaders, readersDueMs } from '@rollcall/core/internal/unverified';
 import { isKey } from '@rollcall/core/internal/uses';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
@@ -112,7 +112,7 @@ function findReaderScan(
 
 function findDueInAccept(hub: Using<'evidence'>, rotation: Rotation, last: ScanReport | undefined): number | undefined {
   const { secret, from, phaseStartedAtMs } = rotation;
-  if (last === undefined || last.id < phaseStartedAtMs) return phaseStartedAtMs;
+  if (last === undefined || last.id < readersDueMs(rotation)) return phaseStartedAtMs;
   const hasCopy = listUnconnected(last, secret).some(({ copy }) => copy.version === from);
   const lackedToken = last.covered?.secrets?.includes(secret) === false;
   const isOpen = hasCopy || lackedToken || !last.isComplete;

@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { nothingSkipped, participant, tokenRotation } from '../model/participant.fixture.ts';
+import type { Rotation } from '../model/phases.ts';
+import { everyReaderKnown } from '../requirements/token-requirements.ts';
+import { findReaderItems } from './reader-items.ts';
+
+const [NOW_MS, MINUTE_MS] = [1_000_000_000, 60_000];
+const startedBefore = (minutes: number): Partial<Rotation> => ({ startedAtMs: NOW_MS - minutes * MINUTE_MS });
+const wayBack: Partial<Rotation> = { id: 'first-back', reason: 'planned' };
+
+it.each<[string, Partial<Rotation>, number, boolean]>([
+  ['from before the rotation', startedBefore(1), 2, false],
+  ['from while the issuer created the version', startedBefore(2), 1, true],
+  ['from the start of a long wait for the version', startedBefore(60), 59, false],
+  ['of the first leg, on the way back', wayBack, 60, true],
+  ['of the day before, on the way back', wayBack, 1_440, false],
+])('judges in accept a search %s', (_when, changes, minutes, counts) => {
+  const rotation = tokenRotation('accept', { startedAtMs: NOW_MS, phaseStartedAtMs: NOW_MS, ...changes });
+  const unconnected = [{ name: 'web.service', version: rotation.from, isGuess: false, isListed: true }];
+  const scan = { ...nothingSkipped, askedAtMs: NOW_MS - minutes * MINUTE_MS, copies: [], more: 0, unconnected };
+  const host = participant('a', { seesUnits: true, scan });
+  expect(everyReaderKnown(rotation).findMissing(host)).toEqual(counts ? null : { code: 'scan_pending' });
+  const items = findReaderItems(rotation, { participants: [host] });
+  expect(items.some(({ code }) => code === 'reader_unconnected')).toBe(counts);
+});
