@@ -64,6 +64,10 @@ it.each([
   expect(findRiskIn(accepting(code, scope))(code, who)).toBeDefined();
 });
 
+it('suggests no lasting acceptance of pending edits', () => {
+  expect(lastingScope({ code: 'edit_pending', who: 'a' })).toBeUndefined();
+});
+
 it('keeps unchanged risks and single items, up to the limit', () => {
   const single = { ...author, code: 'log_lost', reason: 'once', items: [{ who: 'a/api', detail: '/log' }] };
   const risks = Array.from({ length: MAX_RISKS }, (_, at) => risk('log_lost', `host-${at}`));

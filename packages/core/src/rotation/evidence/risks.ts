@@ -155,10 +155,11 @@ function scopesOf(who: string, poolOf: RiskEvidence['poolOf']): string[] {
   return [...services, ...owners, ALL_HOSTS];
 }
 
-/** A scope for this item that outlasts its host. `undefined`: the code cannot be accepted in advance. */
+/** A scope for this item that outlasts its host. `undefined`: the code cannot be accepted in advance, or should not be. */
 export function lastingScope({ code, who }: { readonly code: string; readonly who: string }): string | undefined {
   const subject = subjects.get(code);
-  if (subject === undefined) return undefined;
+  // One restart ends a pending edit, and a lasting acceptance would also let the next broken one through.
+  if (subject === undefined || code === 'edit_pending') return undefined;
   const [owner = '', service] = who.split('/');
   const isLasting = poolNamedBy(owner) !== undefined || (owner.includes(':') && subject !== 'issuer');
   const scope = isLasting ? who : service === undefined ? ALL_HOSTS : SERVICE_PREFIX + service;
