@@ -55,7 +55,10 @@ export function createHashSearch(all: readonly SearchedToken[]): HashSearch {
       if (hashed.length === 0 || OWN_CONTENT.test(text)) return;
       const byToken = [...Map.groupBy(hashed, (token) => token)];
       // Several links may lead to one file, which counts once.
-      found.set(place, byToken.map(([token, { length }]) => ({ token, place, hash: 'sha256', times: length })));
+      found.set(
+        place,
+        byToken.map(([token, { length }]) => ({ token, place, hash: 'sha256', times: length })),
+      );
     },
     finish(isOver) {
       const compared = compareSalted(tokens, salted, isOver);

@@ -98,6 +98,10 @@ it('lets an acceptance cover this edit, and no later one', async () => {
   expect(await settle()).toEqual(RESTARTS);
 });
 
+it('grants the turn in accept to one of two programs with a list and an edit', async () => {
+  expect(await (await start([edited, edited], true)).rotate()).toEqual({ phase: 'accept', hasTurn: true });
+});
+
 it('withholds the turn in accept from a program with a list, until its edit is accepted', async () => {
   const { rotate, settle, accept } = await start([edited], true);
   expect(await rotate()).toEqual(STOPPED);

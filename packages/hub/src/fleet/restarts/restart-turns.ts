@@ -99,10 +99,11 @@ export class RestartTurns {
   /** The programs of a host that await a turn with a pending edit, while no other instance of a service of theirs is up. */
   listEditedAlone(entry: HostEntry): HostInstance[] {
     const local = listInstances(this.#sources, entry);
-    const hasPeer = (own: HostInstance, key: string): boolean =>
-      this.#listOthers({ ...own, keys: [key] }, local).some(
-        ({ state, presence, isExcluded }) => state === 'up' && presence === 'online' && !isExcluded,
-      );
+    const hasPeer = (own: HostInstance, key: string): boolean => {
+      for (const { state, presence, isExcluded } of this.#listOthers({ ...own, keys: [key] }, local))
+        if (state === 'up' && presence === 'online' && !isExcluded) return true;
+      return false;
+    };
     return local.filter(
       (own) => own.pendingEdit && own.isBehind && !own.hasTurn && own.keys.some((key) => !hasPeer(own, key)),
     );
