@@ -30,6 +30,7 @@ export async function bundleClone(): Promise<(OutputChunk | OutputAsset)[]> {
       'search-main': sources.input.search,
       'login-main': sources.input.login,
       'run-main': sources.input.wrapper,
+      'front-main': sources.input.front,
       'challenge-main': sources.input.challenge,
     },
     // Upgrade tests replace the version in the bundle, so it must stay in one place.

@@ -21,6 +21,7 @@ export const sources = {
     search: 'packages/agent/src/adapters/scan/search-main.ts',
     login: 'packages/agent/src/adapters/logins/login-main.ts',
     wrapper: 'packages/run/src/adapters/run-main.ts',
+    front: 'packages/run/src/adapters/front-main.ts',
     challenge: 'packages/hub/src/adapters/challenge-main.ts',
   },
   platform: 'node',

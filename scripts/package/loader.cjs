@@ -30,5 +30,6 @@ if (process.argv[2] === 'agent')
 // The hub evaluates this file in its only worker thread. The agent's other processes start under their own names.
 if (module.id === '[worker eval]') load('./challenge.js');
 else if (process.argv0 === 'rollcall-run') load('./wrapper.js');
+else if (process.argv0 === 'rollcall-front') load('./front.js');
 else if (process.argv0 === 'rollcall-login') load('./login.js');
 else load(process.argv0 === 'rollcall-search' ? './search.js' : './cli.js');

@@ -11,6 +11,7 @@ export const gapErrors = {
   path_shared: 'token_file_shared',
   file_reverted: 'managed_file_reverted',
   file_copy_undecided: 'managed_file_copy_undecided',
+  front_bypassed: 'run_front_bypassed',
   backend_exposed: 'run_backend_exposed',
   backend_unknown: 'run_backend_unknown',
   token_misplaced: 'run_token_misplaced',

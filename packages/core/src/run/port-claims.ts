@@ -6,6 +6,7 @@ export const portGaps = [
   ['misplaced', 'token_misplaced'],
   ['keeps', 'token_kept'],
   ['unread', 'requests_unread'],
+  ['bypassed', 'front_bypassed'],
   ['exposed', 'backend_exposed'],
   ['unlisted', 'backend_unknown'],
 ] as const;

@@ -63,7 +63,7 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const secrets = plan.secrets.map((secret, at) => ({ ...secret, omits: credentials[at]?.omits }));
   setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify({ ...plan, secrets, standIns }) });
   // The arguments are only for `ps`.
-  execute(process.execPath, [WRAPPER_NAME, ...wrapperScript(), ...process.argv.slice(2)]);
+  execute(process.execPath, [WRAPPER_NAME, ...scriptOf('run-main'), ...process.argv.slice(2)]);
   throw new RollcallError('run_unsupported');
 }
 
@@ -82,11 +82,16 @@ function checkArguments({ command, files, isQuiet }: RunPlan, values: readonly V
     say('every user of this host can read a secret in arguments; prefer a variable, or hide this warning with --quiet');
 }
 
-function wrapperScript(): string[] {
+/** The program of a front's unit, and its first arguments, beginning with its name. */
+export function frontCommand(): string[] {
+  return [process.execPath, 'rollcall-front', ...scriptOf('front-main')];
+}
+
+function scriptOf(entry: string): string[] {
   if (isSea()) return [];
   const extension = extname(import.meta.url);
   const flags = extension === '.ts' ? ['--conditions=rollcall-source'] : [];
-  return [...flags, '--disable-sigusr1', '--', fileURLToPath(new URL(`run-main${extension}`, import.meta.url))];
+  return [...flags, '--disable-sigusr1', '--', fileURLToPath(new URL(`${entry}${extension}`, import.meta.url))];
 }
 
 /** The kernel gives the first process of a container only the signals that it handles. */

@@ -67,6 +67,7 @@ const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['certificate_unprobed', 'service'],
   ['certificate_unreported', 'host'],
   ['mounts_hidden', 'service'],
+  ['front_bypassed', 'service'],
   ['backend_exposed', 'service'],
   ['backend_unknown', 'service'],
   ['requests_unread', 'service'],

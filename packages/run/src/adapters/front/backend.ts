@@ -7,7 +7,7 @@ import type { Address } from '../../plan.ts';
 import { judgeListeners, type ListenerVerdict } from '../../proxy/judge-listeners.ts';
 import { attempt } from '../files/usable-files.ts';
 import { listDescendants } from '../process/process-tree.ts';
-import { dial } from './dial.ts';
+import { dial } from '../system/dial.ts';
 
 const ACCEPT_LOOK_MS = 20;
 

@@ -171,7 +171,8 @@ export class Call implements Watcher, Passage {
       if (code === 'ECONNREFUSED') this.#proxy.closePorts();
       // Load balancers retry after a broken connection, but not after 502.
       this.exchange.cut();
-    } else this.exchange.fail(502);
+    } else if (this.#proxy.plan.ports[0].diversion && code === 'ECONNREFUSED') this.exchange.cut();
+    else this.exchange.fail(502);
   }
 
   /** A stream would keep the process from stopping. Another request may be sent again to the next process. */

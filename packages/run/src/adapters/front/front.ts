@@ -38,7 +38,11 @@ export interface Front {
   awaitEnd(backend: Backend, timeoutMs: () => number): Promise<void>;
   /** Ends what would keep the process from stopping. If it has the traffic, new connections are held. */
   disconnect(backend: Backend): void;
-  /** In a pod, keeps serving while callers move to other pods. */
+  /** Holds new requests, because the process may have been replaced. Running ones go on. */
+  pause?(): void;
+  /** Ends the connections that wait for a program which does not listen. `isStopped`: it is not meant to. */
+  turnAway?(isStopped: boolean): void;
+  /** Keeps serving while callers move to other pods, or to the program itself. */
   linger?(): Promise<void>;
   /** Undoes `linger`. */
   resume?(): void;

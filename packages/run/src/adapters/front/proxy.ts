@@ -29,6 +29,8 @@ import { UseReports } from './report-uses.ts';
 
 const REPORT_MS = 1_000;
 const LAST_RESPONSES_MS = 5_000;
+const LINGER_MS = 30_000;
+const IDLE_MS = 2_000;
 
 export class TokenProxy implements ProxyState {
   readonly id: number = randomInt(CLAIM_IDS);
@@ -130,11 +132,27 @@ export class TokenProxy implements ProxyState {
     for (const connection of this.#connections.values()) if (connection.target === target) connection.closeUplink();
   }
 
-  /** The pod is ending. Keeps serving while callers move to other pods. */
+  /** Keeps serving while callers move to other pods, or to the program itself. */
   async linger(): Promise<void> {
     this.#keepsAlive = false;
     const isRestarting = (): boolean => this.hasServed && this.target === undefined;
-    await this.log?.linger(() => this.gate.running.size > 0 || isRestarting());
+    if (this.log) return this.log.linger(() => this.gate.running.size > 0 || isRestarting());
+    for (const { exchange } of this.gate.running) exchange.makeLast();
+    const untilMs = this.#clock.monotonic() + LINGER_MS;
+    do {
+      // A caller that is busy sends a further request meanwhile, and learns from its answer that it was the last.
+      await this.#clock.sleep(IDLE_MS);
+      this.endIdleConnections();
+    } while (this.gate.running.size > 0 && this.#clock.monotonic() < untilMs);
+  }
+
+  /** Ends the connections without a running request, also if one is held. */
+  endIdleConnections(): void {
+    for (const [carrier, { calls, readings }] of this.#connections) {
+      if (readings.size > 0 || [...calls].some((call) => this.gate.running.has(call as Call))) continue;
+      if (carrier instanceof Socket) carrier.destroySoon();
+      else carrier.destroy();
+    }
   }
 
   resume(): void {

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import type { Link } from '../../proxy/connection-gate.ts';
 import { Conversation } from '../../proxy/conversation.ts';
 import type { LingeringLink } from '../../proxy/linger.ts';
-import { dial } from './dial.ts';
+import { dial } from '../system/dial.ts';
 import type { Backend } from './front.ts';
 
 export interface LinkOwner {

@@ -156,6 +156,17 @@ export class TokenFront implements Front {
     if (answered !== undefined) this.#proxy.disconnect(answered);
   }
 
+  pause(): void {
+    this.#isServing = false;
+    this.#proxy.gate.close();
+  }
+
+  turnAway(isStopped: boolean): void {
+    // A stopped program has no callers, which the agent may count as proven.
+    this.#proxy.hasServed ||= isStopped;
+    this.#proxy.endIdleConnections();
+  }
+
   linger(): Promise<void> {
     return this.#proxy.linger();
   }

@@ -63,6 +63,15 @@ export function sendDatagram(fd: number, path: string, text: string, files: read
   libc().sendmsg(fd, header, 0);
 }
 
+/** Does nothing outside a unit with `Type=notify`. */
+export function notifySystemd(text: string): void {
+  const path = process.env['NOTIFY_SOCKET'];
+  if (path === undefined) return;
+  const fd = libc().socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  sendDatagram(fd, path, text);
+  closeSync(fd);
+}
+
 function addressOf(path: string): Buffer {
   return Buffer.concat([Buffer.from([AF_UNIX, 0]), Buffer.from(path.replace(/^@/, '\0'))]);
 }

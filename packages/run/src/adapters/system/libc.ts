@@ -1,4 +1,5 @@
 /** The system calls that Node lacks. Numbers and layouts are those of Linux on x64 and arm64. */
+import { constants } from 'node:os';
 import { RollcallError } from '@rollcall/core/errors';
 
 interface Libc {
@@ -25,7 +26,15 @@ interface Libc {
   fgetxattr(fd: number, name: string, value: Buffer, size: bigint): bigint;
   fsetxattr(fd: number, name: string, value: Buffer, size: bigint, flags: number): number;
   fremovexattr(fd: number, name: string): number;
+  listen(fd: number, backlog: number): number;
+  connect(fd: number, address: Buffer, length: number): number;
+  getpeername(fd: number, address: Buffer, length: Buffer): number;
+  mmap(address: bigint, length: bigint, protection: number, flags: number, fd: number, offset: bigint): bigint;
+  syscall(call: bigint, first: bigint, second: bigint | Buffer, third: bigint): bigint;
   addressOf(bytes: Buffer): bigint;
+  /** Not a copy. */
+  bufferAt(address: bigint, length: number): Buffer;
+  readonly errno: Buffer;
 }
 
 let loaded: Libc | undefined;
@@ -61,9 +70,22 @@ export function libc(): Libc {
     fgetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64'], return: 'int64' },
     fsetxattr: { arguments: ['int32', 'string', 'pointer', 'uint64', 'int32'], return: 'int32' },
     fremovexattr: { arguments: ['int32', 'string'], return: 'int32' },
+    listen: { arguments: ['int32', 'int32'], return: 'int32' },
+    connect: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
+    getpeername: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
+    mmap: { arguments: ['pointer', 'uint64', 'int32', 'int32', 'int32', 'int64'], return: 'int64' },
+    syscall: { arguments: ['int64', 'int64', 'pointer', 'int64'], return: 'int64' },
+    __errno_location: { arguments: [], return: 'pointer' },
   });
-  loaded = { ...functions, addressOf: ffi.getRawPointer };
+  const bufferAt = (address: bigint, length: number): Buffer => ffi.toBuffer(address, length, false);
+  loaded = { ...functions, addressOf: ffi.getRawPointer, bufferAt, errno: bufferAt(functions.__errno_location(), 4) };
   return loaded;
+}
+
+/** Such as `EPERM`. Call it right after the system call that has failed. */
+export function lastError(): string {
+  const number = libc().errno.readInt32LE(0);
+  return Object.entries(constants.errno).find(([, one]) => one === number)?.[0] ?? `error ${number}`;
 }
 
 /** With `--disable-sigusr1`, Node blocks that signal, also for a program that takes its place. */

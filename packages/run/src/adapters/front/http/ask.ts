@@ -5,7 +5,7 @@ import { exchange } from '@rollcall/platforms/internal/exchange';
 import type { Presentation } from '../../../places/place.ts';
 import { type Address, hostOf } from '../../../plan.ts';
 import { httpStatusOf } from '../../../proxy/grpc.ts';
-import { dial } from '../dial.ts';
+import { dial } from '../../system/dial.ts';
 
 export interface Question extends Presentation {
   readonly to: Address;

@@ -9,7 +9,7 @@ import type { Dispatcher } from 'undici';
 import type { Replaced } from '../../../places/replace.ts';
 import { hostOf } from '../../../plan.ts';
 import { pairsOf, requestTrailers } from '../../../proxy/headers.ts';
-import { dial } from '../dial.ts';
+import { dial } from '../../system/dial.ts';
 import type { Watcher } from './exchange.ts';
 import { filtering } from './filter-stream.ts';
 import { breakOff, isWritable, type Reply, sendHeaders } from './http1-reply.ts';

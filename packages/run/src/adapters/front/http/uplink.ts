@@ -9,7 +9,7 @@ import {
 } from 'node:http2';
 import { Client } from 'undici';
 import { type Address, hostOf } from '../../../plan.ts';
-import { dial, dialWith } from '../dial.ts';
+import { dial, dialWith } from '../../system/dial.ts';
 import { TolerantSocket } from './tolerant-socket.ts';
 
 export const HEADER_BYTES = 131_072;

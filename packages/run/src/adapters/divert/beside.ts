@@ -1,0 +1,227 @@
+/** Runs a front beside a server that systemd supervises, and does what `nextAction` decides. */
+import { readlinkSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  type Action,
+  afterSilence,
+  type Fates,
+  fatesOf,
+  nextAction,
+  replaces,
+  type Served,
+  type Standing,
+  toldVersion,
+  type View,
+} from '../../divert/follow-order.ts';
+import { type FrontPlan, type FrontState, invocationPathOf, type Order } from '../../divert/messages.ts';
+import type { Address } from '../../plan.ts';
+import { attempt } from '../files/usable-files.ts';
+import type { Backend, Front } from '../front/front.ts';
+import { survive, warnAbout } from '../system/log.ts';
+import type { TokenCheck } from './token-check.ts';
+import type { WatchedPort } from './watch-ports.ts';
+
+export interface Parts {
+  readonly front: Front;
+  readonly ports: readonly WatchedPort[];
+  /** The server's first port. */
+  readonly to: Address;
+  readonly check: TokenCheck | undefined;
+  readonly setFates: (fates: Fates) => void;
+}
+
+const LOOK_MS = { serving: 200, otherwise: 25, ports: 1_000 } as const;
+const URGENT_DRAIN_MS = 2_000;
+/** Between two versions that no request tells apart, only the agent can choose. It follows a new front at once. */
+const FIRST_ORDER_MS = 5_000;
+/** A server that was running before the front needs no time to load. */
+const TRIAL_MS = 5_000;
+const NO_TOKEN = { version: 0, token: '' };
+
+export const readInvocation = (unit: string): string => attempt(() => readlinkSync(invocationPathOf(unit))) ?? '';
+
+export function roleOf({ check }: FrontPlan): Standing['role'] {
+  return check === undefined ? 'holds' : check.sharesPort ? 'shares' : 'guards';
+}
+
+export class Beside {
+  readonly #plan: FrontPlan;
+  readonly #parts: Parts;
+  readonly #startedAtMs = performance.now();
+  #order: { readonly given: Order; readonly atMs: number } | undefined;
+  #isTrial: boolean;
+  #isStopping = false;
+  #isListening = false;
+  #server: Standing['server'] = 'expected';
+  #served: Served | undefined;
+  /** The run that has, or last had, the traffic. */
+  #last:
+    | { readonly invocation: string; readonly backend: Backend; readonly isProven: boolean; isEnded?: true }
+    | undefined;
+  #findingSinceMs: number | undefined;
+  #obstacle: FrontState['obstacle'];
+
+  /** `isTrial`: callers reach the server directly until the front has worked with it. */
+  constructor(plan: FrontPlan, parts: Parts, isTrial: boolean) {
+    this.#plan = plan;
+    this.#parts = parts;
+    this.#isTrial = isTrial;
+  }
+
+  follow(given: Order): FrontState {
+    if (replaces(given, this.#view().order)) this.#order = { given, atMs: performance.now() };
+    this.#setFates();
+    const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(this.#view())];
+    return {
+      secret: this.#plan.check?.secret,
+      ...(served && { serving: served.invocation, version: served.version }),
+      isProven: this.#last?.isProven === true,
+      isWorse: this.#parts.front.isWorse(),
+      ...((action === 'wait' || action === 'end_streams') && { drained: given.invocation }),
+      isDiverted: this.#parts.ports.every(({ hasArrival }) => hasArrival),
+      obstacle: this.#obstacle,
+    };
+  }
+
+  /** The server has refused a connection. */
+  doubt(): void {
+    this.#isListening = false;
+  }
+
+  /** Resolves when the diversion no longer works. */
+  async run(): Promise<void> {
+    const { front, ports, check } = this.#parts;
+    const look = (): void => {
+      front.look(check?.read());
+      this.#setFates();
+      const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor);
+      check?.claim([
+        ...front.claims(),
+        ...bypassed.map(({ port: id }) => ({ kind: 'bypassed', version: 0, id }) as const),
+      ]);
+    };
+    survive(look);
+    setInterval(() => survive(look), LOOK_MS.serving);
+    void this.#followServer();
+    while (!ports.some(({ isLost }) => isLost)) {
+      const { present } = this.#setFates();
+      const standing = { isDiverted: present === 'divert', isOpen: present === 'pass' && this.#server !== 'gone' };
+      for (const port of ports) await port.look(standing).catch(warnAbout);
+      await sleep(LOOK_MS.ports);
+    }
+  }
+
+  /** Where callers can go to the server directly, their open connections end between two requests. */
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    if (this.#setFates().present === 'pass') await this.#parts.front.linger?.();
+    // Never orderly, since the server goes on without anybody counting its callers.
+    await this.#parts.front.close(false);
+  }
+
+  async #followServer(): Promise<never> {
+    for (;;) {
+      const action = await this.#step().catch(warnAbout);
+      const isBusy = action !== 'keep' && action !== 'close';
+      await sleep(isBusy ? Math.min(1_000, LOOK_MS.otherwise + this.#findingMs() / 20) : LOOK_MS.serving);
+    }
+  }
+
+  async #step(): Promise<Action> {
+    const { front, ports } = this.#parts;
+    if (this.#served === undefined || !this.#isListening)
+      this.#isListening = (await Promise.all(ports.map((port) => port.isListening()))).every(Boolean);
+    const view = this.#view();
+    const action = nextAction(view);
+    if (action !== 'find') this.#findingSinceMs = undefined;
+    const isStuck = this.#findingMs() > 2 * this.#plan.startTimeoutMs;
+    const wasGone = this.#server === 'gone';
+    this.#server = action === 'close' ? 'gone' : isStuck ? 'stuck' : 'expected';
+    this.#setFates();
+    if (wasGone && action !== 'close') for (const port of ports) port.distrust();
+    if (action === 'find') await this.#find(view);
+    else if (action === 'close') front.turnAway?.(view.invocation === '');
+    else if (action === 'end_streams') this.#endStreams();
+    else if (action === 'pause' || action === 'drain') {
+      if (action === 'drain') await this.#drain();
+      else front.pause?.();
+      this.#served = undefined;
+    }
+    return action;
+  }
+
+  async #drain(): Promise<void> {
+    const timeoutMs = (): number => {
+      if (nextAction(this.#view()) !== 'drain') return 0;
+      return this.#order?.given.isUrgent ? URGENT_DRAIN_MS : this.#plan.drainTimeoutMs;
+    };
+    const startMs = performance.now();
+    while (this.#parts.ports.some(({ hasBypass }) => hasBypass) && performance.now() - startMs < timeoutMs())
+      await sleep(LOOK_MS.serving);
+    await this.#parts.front.drain(timeoutMs);
+  }
+
+  #endStreams(): void {
+    if (this.#last === undefined || this.#last.isEnded) return;
+    this.#last.isEnded = true;
+    this.#parts.front.disconnect(this.#last.backend);
+  }
+
+  async #find(view: View): Promise<void> {
+    const [{ front, check, to }, { startTimeoutMs, ports }, { invocation }] = [this.#parts, this.#plan, view];
+    this.#findingSinceMs ??= performance.now();
+    const timeoutMs = this.#isTrial ? Math.min(TRIAL_MS, startTimeoutMs) : startTimeoutMs;
+    const isLate = (): boolean => this.#findingMs() >= timeoutMs;
+    const told = toldVersion(view);
+    const isReload = view.order?.step === 'reload' && view.order.invocation === invocation;
+    const found = await check?.find({ to, path: ports[0]?.readyPath ?? '/', timeoutMs }, told, isReload);
+    const isGuess = found?.isProven === false && this.#order === undefined && check?.tokens?.accept.length !== 1;
+    if (isGuess && performance.now() - this.#startedAtMs < FIRST_ORDER_MS) return;
+    const token = found?.token ?? NO_TOKEN;
+    const last = this.#last;
+    const isSame = last?.invocation === invocation && last.backend.token.token === token.token && !last.isEnded;
+    const backend = isSame
+      ? last.backend
+      : { to, token, isWayBack: token.version < (last?.backend.token.version ?? 0) };
+    const readiness = check && !found ? 'waiting' : await front.probe(backend, timeoutMs, isLate());
+    if (readiness !== 'ready' && readiness !== 'worse') {
+      if (this.#isTrial && isLate()) this.#obstacle = readiness === 'unguarded' ? 'unguarded' : 'silent';
+      return;
+    }
+    // The server or the order may have changed while the front was asking.
+    const now = this.#view();
+    if (now.invocation !== invocation || nextAction(now) !== 'find') return;
+    front.serve(backend);
+    const isProven = found?.isProven === true;
+    this.#last = { invocation, backend, isProven };
+    this.#served = { invocation, told, version: found?.token.version, isProven };
+    const refuses = front.claims().some(({ kind }) => kind === 'refused');
+    this.#isTrial &&= refuses;
+    this.#obstacle = this.#isTrial ? 'refuses' : undefined;
+    this.#server = 'expected';
+    this.#setFates();
+  }
+
+  #findingMs(): number {
+    return performance.now() - (this.#findingSinceMs ?? performance.now());
+  }
+
+  #view(): View {
+    const server = { invocation: readInvocation(this.#plan.unit), isListening: this.#isListening };
+    const { given, atMs = 0 } = this.#order ?? {};
+    const order = given && afterSilence(given, performance.now() - atMs, server, this.#plan.holdTimeoutMs);
+    return { ...server, order, secret: this.#plan.check?.secret, served: this.#served };
+  }
+
+  #setFates(): Fates {
+    const fates = fatesOf({
+      role: roleOf(this.#plan),
+      isAside: this.#isTrial || this.#order?.given.step === 'leave',
+      server: this.#server,
+      hasDisabledVersion: this.#parts.check?.hasDisabledVersion === true,
+      isStopping: this.#isStopping,
+    });
+    this.#parts.setFates(fates);
+    return fates;
+  }
+}

@@ -1,0 +1,94 @@
+/** TCP sockets with options that Node does not offer. Layouts are those of Linux on x64 and arm64. */
+import { closeSync } from 'node:fs';
+import { isIPv4 } from 'node:net';
+import { RollcallError } from '@rollcall/core/errors';
+import { bytesOf, type Endpoint } from '../../divert/slots.ts';
+import { lastError, libc } from '../system/libc.ts';
+
+const [AF_INET, AF_INET6, SOCK_STREAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [2, 10, 1, 0x800, 0x80000];
+const [SOL_SOCKET, SO_REUSEADDR, SO_BINDTODEVICE, SOL_IPV6, IPV6_V6ONLY] = [1, 2, 25, 41, 26];
+const [PIDFD_OPEN, PIDFD_GETFD] = [434n, 438n];
+const [ON, OFF] = [Buffer.from([1, 0, 0, 0]), Buffer.alloc(4)];
+const BACKLOG = 4_096;
+
+export interface Listener {
+  readonly fd: number;
+  readonly port: number;
+}
+
+/** Listens at a free port of 127.0.0.1. Where the host has IPv6, the kernel can give it connections of both families. */
+export function openListener(): Listener {
+  const fd = ['::ffff:127.0.0.1', '127.0.0.1'].reduce<number | string>(
+    (found, address) => (typeof found === 'number' ? found : bindSocket({ address, port: 0 })),
+    '',
+  );
+  if (typeof fd === 'string') throw new RollcallError('run_listen_failed', { cause: fd });
+  const name = Buffer.alloc(28);
+  if (libc().listen(fd, BACKLOG) !== 0 || libc().getsockname(fd, name, Buffer.from([28, 0, 0, 0])) !== 0)
+    throw new RollcallError('run_listen_failed', { cause: lastError() });
+  return { fd, port: name.readUInt16BE(2) };
+}
+
+/** Returns the descriptor of a connection that has begun, or the name of the error. It never waits. */
+export function connectFrom(source: Endpoint, target: Endpoint): number | string {
+  const [fd, name] = [bindSocket(source), nameOf(target)];
+  if (typeof fd === 'string' || libc().connect(fd, name, name.length) === 0) return fd;
+  const error = lastError();
+  if (error === 'EINPROGRESS') return fd;
+  closeSync(fd);
+  return error;
+}
+
+export function isConnected(fd: number): boolean {
+  return libc().getpeername(fd, Buffer.alloc(28), Buffer.from([28, 0, 0, 0])) === 0;
+}
+
+export interface ListenerOptions {
+  readonly reusesAddress: boolean;
+  readonly hasDevice: boolean;
+  /** Its address is `::`, and it also takes connections of IPv4. */
+  readonly takesBoth: boolean;
+}
+
+/** Reads the options of another process's socket, which needs root. `undefined` if the kernel does not show it. */
+export function readListenerOptions(pid: number, fd: number): ListenerOptions | undefined {
+  const owner = Number(libc().syscall(PIDFD_OPEN, BigInt(pid), 0n, 0n));
+  if (owner < 0) return undefined;
+  const copy = Number(libc().syscall(PIDFD_GETFD, BigInt(owner), BigInt(fd), 0n));
+  closeSync(owner);
+  if (copy < 0) return undefined;
+  const isSet = (level: number, option: number): boolean | undefined => {
+    const value = Buffer.alloc(16);
+    const hasFailed = libc().getsockopt(copy, level, option, value, Buffer.from([16, 0, 0, 0])) !== 0;
+    return hasFailed ? undefined : value.some(Boolean);
+  };
+  const options = {
+    reusesAddress: isSet(SOL_SOCKET, SO_REUSEADDR) === true,
+    hasDevice: isSet(SOL_SOCKET, SO_BINDTODEVICE) === true,
+    takesBoth: isSet(SOL_IPV6, IPV6_V6ONLY) === false,
+  };
+  closeSync(copy);
+  return options;
+}
+
+/** A diverted connection occupies the server's port. Only with `SO_REUSEADDR` on both can the server bind it meanwhile. */
+function bindSocket(endpoint: Endpoint): number | string {
+  const name = nameOf(endpoint);
+  const fd = libc().socket(name.readUInt16LE(0), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0) return lastError();
+  libc().setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, ON, 4);
+  if (!isIPv4(endpoint.address)) libc().setsockopt(fd, SOL_IPV6, IPV6_V6ONLY, OFF, 4);
+  if (libc().bind(fd, name, name.length) === 0) return fd;
+  const error = lastError();
+  closeSync(fd);
+  return error;
+}
+
+function nameOf({ address, port }: Endpoint): Buffer {
+  const isShort = isIPv4(address);
+  const name = Buffer.alloc(isShort ? 16 : 28);
+  name.writeUInt16LE(isShort ? AF_INET : AF_INET6, 0);
+  name.writeUInt16BE(port, 2);
+  bytesOf(address).copy(name, isShort ? 4 : 8, isShort ? 12 : 0);
+  return name;
+}

@@ -1,0 +1,45 @@
+/** Finds out whether this host can divert, with a real connection to a server of its own on loopback. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer, type Server, Socket } from 'node:net';
+import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
+import { dial } from '../system/dial.ts';
+import { describeError } from '../system/log.ts';
+import { install } from './kernel.ts';
+import { Relay } from './relay.ts';
+import { openListener } from './sockets.ts';
+
+/** Reserved for documentation. */
+const CALLER = { address: '192.0.2.1', port: 1_024 };
+const WAIT_MS = 10_000;
+
+/** Resolves to the reason if it cannot. Needs root, and leaves nothing behind. */
+export async function tryDiversion(): Promise<string | undefined> {
+  using cleanup = new DisposableStack();
+  const serve = (fd: number): Server => cleanup.adopt(createServer().listen({ fd }), (one) => one.close());
+  const arrive = async (at: Server, socket: Socket): Promise<string> => {
+    const own = (one: Socket): Socket => cleanup.adopt(one, () => one.destroy()).on('error', () => undefined);
+    own(socket);
+    const [accepted] = (await once(at, 'connection', { signal: AbortSignal.timeout(WAIT_MS) })) as [Socket];
+    return unmapped(own(accepted).remoteAddress ?? '');
+  };
+  try {
+    const [server, front] = [openListener(), openListener()];
+    const [atServer, atFront] = [serve(server.fd), serve(front.fd)];
+    const target = { address: '127.0.0.1', port: server.port };
+    const { table, close } = install({
+      routes: [{ ...target, listener: 0 }],
+      listeners: [front.fd],
+      fates: { present: 'divert', absent: 'refuse' },
+    });
+    cleanup.defer(close);
+    await arrive(atFront, new Socket().connect(target.port, target.address));
+    const seen = await arrive(atServer, dial(new Relay(table).addressOf(target, CALLER)));
+    // A command that has entered a container from outside is not in its cgroups, where the addresses are shown.
+    const isOutside = /^0::\/\.\./m.test(readFileSync('/proc/self/cgroup', 'utf8'));
+    return seen === CALLER.address || isOutside ? undefined : 'a server would not see the address of its caller';
+  } catch (thrown) {
+    const { code, cause } = describeError(thrown);
+    return code === 'internal' ? `a test connection did not arrive (${cause})` : cause || code;
+  }
+}

@@ -1,0 +1,85 @@
+/** The entry point of a front's own unit. It installs the diversion as root, and gives that up before it takes a connection. */
+import { existsSync, readFileSync } from 'node:fs';
+import { setFlagsFromString } from 'node:v8';
+import { errorTable, RollcallError } from '@rollcall/core/errors';
+import { unmapped } from '@rollcall/protocol/internal/tcp-sockets';
+import { fatesOf } from '../divert/follow-order.ts';
+import { type FrontPlan, pinsOf } from '../divert/messages.ts';
+import type { Port } from '../plan.ts';
+import { Beside, readInvocation, roleOf } from './divert/beside.ts';
+import { takeOrders } from './divert/control.ts';
+import { install, setFates } from './divert/kernel.ts';
+import { Relay } from './divert/relay.ts';
+import { openListener } from './divert/sockets.ts';
+import { tryDiversion } from './divert/try-diversion.ts';
+import { WatchedPort } from './divert/watch-ports.ts';
+import type { Front } from './front/front.ts';
+import { notifySystemd } from './process/datagrams.ts';
+import { describeError, warn, warnAbout } from './system/log.ts';
+
+async function main(): Promise<void> {
+  const plan = JSON.parse(readFileSync(process.argv.at(-1) ?? '', 'utf8')) as FrontPlan;
+  // Optimizing undici's parser would cost about 30 MB.
+  setFlagsFromString('--liftoff-only');
+  const cause = await tryDiversion();
+  if (cause !== undefined) throw new RollcallError('front_unsupported', { cause });
+  const pins = pinsOf(plan.front);
+  // Only when it is connected does a server run before its first front.
+  const isTrial = !existsSync(pins) && readInvocation(plan.unit) !== '';
+  const opened = plan.ports.map((own) => ({ own, ...openListener(), watched: new WatchedPort(own, plan.routes) }));
+  const standing = { server: 'expected', hasDisabledVersion: false, isStopping: false } as const;
+  const fates = fatesOf({ ...standing, role: roleOf(plan), isAside: isTrial });
+  const { table } = install({ routes: plan.routes, listeners: opened.map(({ fd }) => fd), fates, pins });
+  const relay = new Relay(table);
+  const ports = opened.map(({ own, fd, watched }) => ({
+    listen: { port: own.port, fd },
+    to: relay.addressOf(own),
+    readyPath: own.readyPath,
+    diversion: {
+      screen: (server) => watched.screen(server),
+      targetOf: ({ localAddress = '', remoteAddress = '', remotePort: port = 0 }) =>
+        relay.addressOf(
+          { address: unmapped(localAddress), port: own.port },
+          { address: unmapped(remoteAddress), port },
+        ),
+    },
+  })) satisfies Port[] as [Port & { to: object }, ...Port[]];
+  const front = await createFront(plan, ports);
+  const check = plan.check && new (await import('./divert/token-check.ts')).TokenCheck(plan.check);
+  const watched = opened.map((one) => one.watched);
+  const beside = new Beside(
+    plan,
+    { front, check, ports: watched, to: ports[0].to, setFates: (next) => setFates(table, next) },
+    isTrial,
+  );
+  relay.onRefused = () => beside.doubt();
+  await takeOrders(plan.front, (order) => beside.follow(order));
+  notifySystemd('READY=1');
+
+  process.setgroups?.([]);
+  process.setgid?.(plan.user);
+  process.setuid?.(plan.user);
+  if (process.geteuid?.() === 0) throw new RollcallError('front_unsupported', { cause: `${plan.user} is root` });
+  // An error in one request must not end the others.
+  process.on('uncaughtException', warnAbout);
+  process.once('SIGTERM', () => void beside.stop().finally(() => process.exit(0)));
+  await front.listen();
+  await beside.run();
+  throw new RollcallError('front_lost_port');
+}
+
+/** Each is loaded only if it is needed, to save memory. */
+async function createFront(plan: FrontPlan, ports: readonly [Port, ...Port[]]): Promise<Front> {
+  const { holdLimit, holdTimeoutMs, check } = plan;
+  const held = { ports, holdLimit, holdTimeoutMs };
+  return check === undefined
+    ? new (await import('./front/tcp-front.ts')).TcpFront(held)
+    : new (await import('./front/token-front.ts')).TokenFront({ ...held, ...check });
+}
+
+// No top-level await, because the single executable is bundled as CommonJS.
+main().catch((thrown: unknown) => {
+  const { code, cause } = describeError(thrown);
+  warn(code, cause);
+  process.exit(errorTable[code].exit);
+});

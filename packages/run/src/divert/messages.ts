@@ -1,0 +1,85 @@
+/** What `service connect` writes for a front, and what the agent and that front tell each other. None of it is secret. */
+import * as decode from '@rollcall/core/internal/decode';
+import { parseJson } from '@rollcall/core/json';
+import type { ProxyPlan } from '../plan.ts';
+import type { Route } from './programs.ts';
+import type { Endpoint } from './slots.ts';
+
+export interface FrontPlan {
+  readonly format: 1;
+  /** The server's unit, and the front's own. */
+  readonly unit: string;
+  readonly front: string;
+  readonly user: string;
+  /** For each listener of the front, where it asks whether the server is ready. */
+  readonly ports: readonly (Endpoint & { readonly readyPath?: string | undefined })[];
+  readonly routes: readonly Route[];
+  readonly holdLimit: number;
+  readonly holdTimeoutMs: number;
+  readonly drainTimeoutMs: number;
+  readonly startTimeoutMs: number;
+  /** From --listen. `path` is the token file. */
+  readonly check?:
+    | (Pick<ProxyPlan, 'places' | 'sharesPort' | 'exemptPaths' | 'trustedProxies'> &
+        Readonly<Record<'secret' | 'path', string>>)
+    | undefined;
+}
+
+export interface Order {
+  /**
+   * `drain`: hold new requests, and let running ones end. `restart` and `reload`: systemd is doing that, so keep holding
+   * until the server is ready. `leave`: the front is being removed.
+   */
+  readonly step: 'serve' | 'drain' | 'restart' | 'reload' | 'leave';
+  /** systemd's id of the run that this is about. */
+  readonly invocation: string;
+  /** By secret: the version of that run, and the one in its files, which any later run has. */
+  readonly versions: Readonly<Record<string, { readonly has: number; readonly next: number }>>;
+  /** A deadline has passed, so running requests get only a moment. */
+  readonly isUrgent?: boolean | undefined;
+  /** From `service connect` or `service remove`, whose restart the agent does not know of. */
+  readonly isFromCommand?: boolean | undefined;
+}
+
+export interface FrontState {
+  /** The secret that the front checks. */
+  readonly secret?: string | undefined;
+  /** The run that has the traffic, and the version that it gets. */
+  readonly serving?: string | undefined;
+  readonly version?: number | undefined;
+  /** The last run with the traffic has accepted its version, and refused every other. */
+  readonly isProven?: boolean;
+  /** It refuses what the previous run accepted. */
+  readonly isWorse?: boolean;
+  /** The run of the order has no request left that a restart would break. */
+  readonly drained?: string | undefined;
+  /** A connection has arrived through the diversion at each port. */
+  readonly isDiverted?: boolean;
+  /** Why a new front has not taken the port. */
+  readonly obstacle?: 'silent' | 'refuses' | 'unguarded' | undefined;
+}
+
+const invocation = decode.optional(decode.matching(/^[\da-f]*$/, 32));
+const state = decode.object({
+  secret: decode.optional(decode.text(256)),
+  serving: invocation,
+  version: decode.optional(decode.integer()),
+  isProven: decode.flag,
+  isWorse: decode.flag,
+  drained: invocation,
+  isDiverted: decode.flag,
+  obstacle: decode.ifOneOf(['silent', 'refuses', 'unguarded']),
+});
+
+/** The front parses strangers' traffic, so its answer is not trusted. Throws `malformed_json`. */
+export function parseFrontState(bytes: Uint8Array): FrontState {
+  return state(parseJson(bytes), 'front');
+}
+
+const baseOf = (front: string): string => front.replace(/\.service$/, '');
+
+/** Only root can reach it. */
+export const controlPathOf = (front: string): string => `/run/${baseOf(front)}/control`;
+export const pinsOf = (front: string): string => `/sys/fs/bpf/${baseOf(front)}`;
+/** systemd keeps this link for the journal while a unit runs. */
+export const invocationPathOf = (unit: string): string => `/run/systemd/units/invocation:${unit}`;

@@ -1,0 +1,177 @@
+/**
+ * What the kernel does for a front. One program gives it the new connections to the server's addresses. The other shows
+ * the server each caller's own address, in place of the front's. Neither sees or changes a packet.
+ */
+import { isIPv4 } from 'node:net';
+import { type Code, call, exit, jump, jumpIf, load, lookUp, set, store, swapPort } from './bpf-code.ts';
+import {
+  bytesOf,
+  type Endpoint,
+  FATES,
+  FIRST_PORT,
+  LAST_SOURCE,
+  PORT_BITS,
+  SEEN,
+  SLOTS,
+  SOURCE_NETWORK,
+  SWITCH,
+  TICKET,
+  TICKET_BYTES,
+} from './slots.ts';
+
+/** `0.0.0.0` and `::` each stand for all addresses of their family. */
+export interface Route extends Endpoint {
+  /** The key of the front's listener in the map of sockets. Without one there, the front counts as absent. */
+  readonly listener: number;
+}
+
+/** Descriptors. */
+export interface Maps {
+  readonly slots: number;
+  readonly sockets: number;
+}
+
+const [AF_INET, AF_INET6, TCP] = [2, 10, 6];
+/** Offsets in `bpf_sk_lookup`, `bpf_sock_addr` and `bpf_sock`, from linux/bpf.h. */
+const LOOKUP = { family: 8, protocol: 12, remote4: 16, remote6: 20, remotePort: 36, local4: 40, local6: 44, port: 60 };
+const PEER = { address4: 4, address6: 8, port: 24, socket: 64 };
+const SOCKET = { protocol: 12, local4: 24, local6: 28, port: 44 };
+
+const wordsOf = (address: string): number[] => [0, 4, 8, 12].map((at) => bytesOf(address).readInt32LE(at));
+const [, , MAPPED = 0, NETWORK = 0] = wordsOf(`${SOURCE_NETWORK}.0`);
+const [, , , LOOPBACK = 0] = wordsOf('::1');
+
+/** Runs when the kernel looks for the listener of a new connection, which is after the firewall. */
+export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps): Code {
+  return [
+    set('r6', '=', 'r1'),
+    load('r2', 'r6', LOOKUP.protocol),
+    jumpIf('r2', '!=', TCP, 'pass'),
+    ...routes.flatMap((route, at) => matchRoute(route, `after route ${at}`)),
+    jump('pass'),
+
+    // r7 has the key of the listener. r8 gets the end of the server's address.
+    'matched',
+    load('r2', 'r6', LOOKUP.family),
+    jumpIf('r2', '==', AF_INET6, 'of IPv6'),
+    load('r8', 'r6', LOOKUP.local4),
+    ...loadAddress(LOOKUP.remote4, false),
+    jump('loaded'),
+    'of IPv6',
+    load('r8', 'r6', LOOKUP.local6 + 12),
+    ...loadAddress(LOOKUP.remote6, true),
+    'loaded',
+    ...findSlot(slots, LOOKUP.remotePort, 'caller'),
+    ...Array.from({ length: TICKET_BYTES / 4 }, (_, at) => [
+      load('r2', 'r0', 4 * at),
+      store('r0', SEEN + 4 * at, 'r2'),
+    ]).flat(),
+    load('r9', 'r6', LOOKUP.port),
+    ...requireServer(0, 'caller'),
+    // The front's own connection reaches the server.
+    jump('pass'),
+
+    'caller',
+    set('r2', '=', SLOTS),
+    ...lookUp(slots, 'r2', 'refuse'),
+    load('r8', 'r0', SWITCH.absent),
+    load('r9', 'r0', SWITCH.present),
+    // The kernel takes a socket out of the map when its process ends.
+    ...lookUp(sockets, 'r7', 'decide'),
+    set('r7', '=', 'r0'),
+    set('r8', '=', 'r9'),
+    jumpIf('r8', '!=', FATES.divert, 'release'),
+    set('r1', '=', 'r6'),
+    set('r2', '=', 'r7'),
+    set('r3', '=', 0),
+    call('sk_assign'),
+    jumpIf('r0', '!=', 0, 'release'),
+    // With a socket assigned, passing means that this one gets the connection.
+    set('r8', '=', FATES.pass),
+    'release',
+    set('r1', '=', 'r7'),
+    call('sk_release'),
+    'decide',
+    jumpIf('r8', '==', FATES.pass, 'pass'),
+    'refuse',
+    ...exit(FATES.refuse),
+    'pass',
+    ...exit(FATES.pass),
+  ];
+}
+
+/** Runs in `accept` and `getpeername`, for the sockets of one family. A socket of IPv6 can have a peer of IPv4. */
+export function peerProgram(isIPv6: boolean, slots: number): Code {
+  const fields = isIPv6 ? [0, 4, 8, 12].map((at) => [at, PEER.address6 + at]) : [[12, PEER.address4]];
+  return [
+    set('r6', '=', 'r1'),
+    ...loadAddress(isIPv6 ? PEER.address6 : PEER.address4, isIPv6),
+    ...findSlot(slots, PEER.port, 'done'),
+    load('r7', 'r6', PEER.socket, 8),
+    load('r2', 'r7', SOCKET.protocol),
+    jumpIf('r2', '!=', TCP, 'done'),
+    load('r8', 'r7', isIPv6 ? SOCKET.local6 + 12 : SOCKET.local4),
+    load('r9', 'r7', SOCKET.port),
+    ...requireServer(SEEN, 'done'),
+    ...fields.flatMap(([from = 0, to = 0]) => [load('r2', 'r0', SEEN + TICKET.caller + from), store('r6', to, 'r2')]),
+    load('r2', 'r0', SEEN + TICKET.callerPort),
+    store('r6', PEER.port, 'r2'),
+    'done',
+    ...exit(1),
+  ];
+}
+
+function matchRoute({ address, port, listener }: Route, otherwise: string): Code {
+  const [isAll, words] = [address === '0.0.0.0' || address === '::', wordsOf(address)];
+  const parts = isIPv4(address) ? [[LOOKUP.local4, words[3]]] : words.map((word, at) => [LOOKUP.local6 + 4 * at, word]);
+  const fields = [[LOOKUP.port, port], [LOOKUP.family, isIPv4(address) ? AF_INET : AF_INET6], ...(isAll ? [] : parts)];
+  return [
+    ...fields.flatMap(([offset = 0, value = 0]) => [load('r2', 'r6', offset), jumpIf('r2', '!=', value, otherwise)]),
+    set('r7', '=', listener),
+    jump('matched'),
+    otherwise,
+  ];
+}
+
+/** Puts an address from the context in r6 into r2 to r5. */
+function loadAddress(offset: number, isIPv6: boolean): Code {
+  return isIPv6
+    ? (['r2', 'r3', 'r4', 'r5'] as const).map((register, at) => load(register, 'r6', offset + 4 * at))
+    : [set('r2', '=', 0), set('r3', '=', 0), set('r4', '=', MAPPED), load('r5', 'r6', offset)];
+}
+
+/** The reverse of `sourceOf`: points r0 at the slot of the address in r2 to r5 and the port in the context. */
+function findSlot(slots: number, portOffset: number, none: string): Code {
+  return [
+    set('r2', '|=', 'r3'),
+    jumpIf('r2', '!=', 0, none),
+    jumpIf('r4', '==', MAPPED, 'from IPv4'),
+    jumpIf('r4', '!=', 0, none),
+    jumpIf('r5', '!=', LOOPBACK, none),
+    jump('from source'),
+    'from IPv4',
+    set('r2', '=', 'r5'),
+    set('r5', '&=', 0xff_ffff),
+    jumpIf('r5', '!=', NETWORK, none),
+    set('r2', '>>=', 24),
+    jumpIf('r2', '>', LAST_SOURCE, none),
+    'from source',
+    load('r3', 'r6', portOffset, 2),
+    swapPort('r3'),
+    jumpIf('r3', '<', FIRST_PORT, none),
+    set('r2', '<<=', PORT_BITS),
+    set('r2', '+=', 'r3'),
+    set('r2', '+=', -FIRST_PORT),
+    ...lookUp(slots, 'r2', none),
+  ];
+}
+
+/** Jumps unless the ticket at this offset from r0 is for the address that ends with r8, and the port in r9. */
+function requireServer(offset: number, otherwise: string): Code {
+  return [
+    load('r2', 'r0', offset + TICKET.serverEnd),
+    jumpIf('r2', '!=', 'r8', otherwise),
+    load('r2', 'r0', offset + TICKET.serverPort),
+    jumpIf('r2', '!=', 'r9', otherwise),
+  ];
+}
