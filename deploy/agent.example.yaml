@@ -128,6 +128,7 @@ join: /etc/rollcall/join-token
 #    # start_timeout: 30s  # How long the unit must stay up after a restart; 30s by default.
 #    # reencrypt: ./manage reencrypt  # For a key that encrypts: rewrites all data with the new version.
 #    # verify: ./manage read-all  # Fails unless the key that it gets decrypts all data.
+#    # front: rollcall-front-web.service  # The unit of the front that `service connect` has set up with --listen or --hold.
 
 # Database logins and API keys that this agent creates, tests and disables for the fleet. Reloaded on SIGHUP.
 #issuers:

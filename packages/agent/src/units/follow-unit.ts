@@ -1,17 +1,28 @@
 /**
  * Decides what happens next to a connected unit. A daemon has a file's version only if it has started since that file
  * last changed. Otherwise its files change in its turn, and systemd restarts it. If it does not come back, the files
- * return to the versions that worked, and it restarts with those.
+ * return to the versions that worked, and it restarts with those. Behind a front, a reload can stand for a restart.
  */
 import { holdsOnly, versionIn } from '@rollcall/core/internal/run';
 import { judgeRestart, type RestartLook } from './judge-restart.ts';
 import { type FileStamp, hasProcess, type UnitFile } from './unit-facts.ts';
-import { type Before, type ByFile, type Failure, hasLoaded, isBehind, type UnitMemory } from './unit-memory.ts';
+import {
+  type Before,
+  type ByFile,
+  type Failure,
+  hasLoaded,
+  isBehind,
+  type Restart,
+  type UnitMemory,
+} from './unit-memory.ts';
+import { findReloadable, isDrained, judgeReload } from './use-front.ts';
 
 export interface Look extends RestartLook {
   /** Read before `facts`. */
   readonly files: readonly UnitFile[];
   readonly hasTurn: boolean;
+  /** It has a front, which does not answer. */
+  readonly lacksFront?: boolean;
   /** The failures of the units that share a file with this one. */
   readonly peers: readonly Pick<Failure, 'isReturning'>[];
 }
@@ -20,8 +31,10 @@ export interface Step {
   readonly memory: UnitMemory;
   /** The holdings that its files must get before it can restart. */
   readonly awaits?: ByFile<number>;
+  /** Its front, if it has one, must hold new requests. */
+  readonly isDraining?: boolean;
   /** For `systemctl`. `try-restart` leaves a unit alone that someone has just stopped. */
-  readonly request?: 'try-restart' | 'restart';
+  readonly request?: 'try-restart' | 'restart' | 'reload';
 }
 
 /** Each retry interrupts a program that works. */
@@ -44,15 +57,18 @@ function noteRun(memory: UnitMemory, { facts, files, startTimeoutMs }: Look): Un
     modifiedAtMs < facts.startedAtMs ? { holding, writes } : { holding };
   const loaded = byFile(files, (file) => (known?.loaded ?? memory.seen)[file.name] ?? atFirstSight(file));
   const hasStayedUp = known?.hasStayedUp === true || facts.runningForMs >= startTimeoutMs;
-  return { ...memory, run: { invocation: facts.invocation, loaded, hasStayedUp }, isCrashed: undefined };
+  return { ...memory, run: { ...known, invocation: facts.invocation, loaded, hasStayedUp }, isCrashed: undefined };
 }
 
 function judge(last: UnitMemory, memory: UnitMemory, look: Look): UnitMemory {
   const { restart, failure, run } = memory;
   if (restart === undefined) return run === undefined ? noteEnd(last, memory, look) : noteRepair(last, memory, look);
-  const verdict = judgeRestart(restart, look);
+  const verdict = (restart.reloads ? judgeReload : judgeRestart)(restart, look);
   const ended = { ...memory, restart: undefined };
+  const reloaded = run?.invocation === restart.from ? restart.reloads : undefined;
   switch (verdict.is) {
+    case 'ignored':
+      return afterIgnoredReload(ended, restart, look);
     case 'pending':
       return { ...memory, restart: verdict.restart };
     case 'stopped':
@@ -60,7 +76,11 @@ function judge(last: UnitMemory, memory: UnitMemory, look: Look): UnitMemory {
     case 'back':
       return {
         ...ended,
-        run: run && { ...run, hasStayedUp: true },
+        run: run && {
+          ...run,
+          hasStayedUp: true,
+          ...(reloaded && { loaded: { ...run.loaded, ...reloaded }, hasReloaded: true }),
+        },
         failure: restart.isWayBack && failure ? { ...failure, isDown: false } : undefined,
         restartMs: verdict.tookMs,
       };
@@ -73,6 +93,15 @@ function judge(last: UnitMemory, memory: UnitMemory, look: Look): UnitMemory {
             : toFailure(verdict.cause, restart.before, failure, look),
       };
   }
+}
+
+/** A run that used to follow reloads probably has a broken configuration now, with which a restart would end it. */
+function afterIgnoredReload(memory: UnitMemory, { isWayBack, before }: Restart, look: Look): UnitMemory {
+  const { failure, run } = memory;
+  if (isWayBack) return { ...memory, failure: failure && { ...failure, isReturning: true, isOfReload: false } };
+  if (!run?.hasReloaded || look.files.some(({ isUrgent }) => isUrgent)) return { ...memory, ignoresReload: true };
+  const cause = 'did not follow a reload as it did before, so check its configuration';
+  return { ...memory, failure: { ...toFailure(cause, before, failure, look), isOfReload: true } };
 }
 
 function toFailure(cause: string, before: Before, earlier: Failure | undefined, { files, nowMs }: Look): Failure {
@@ -114,7 +143,7 @@ function noteRepair(last: UnitMemory, memory: UnitMemory, { files, activity, now
   return { ...memory, failure: { ...failure, before, retryAtMs: nowMs, isDown: false } };
 }
 
-function mayRestart(memory: UnitMemory, { facts, files, hasTurn, peers, nowMs }: Look): boolean {
+function mayRestart(memory: UnitMemory, { facts, files, hasTurn, lacksFront, peers, nowMs }: Look): boolean {
   const { failure, run } = memory;
   const due = files.filter((file) => failure !== undefined || isBehind(memory, file));
   const isUrgent = due.some((file) => file.isUrgent);
@@ -124,7 +153,7 @@ function mayRestart(memory: UnitMemory, { facts, files, hasTurn, peers, nowMs }:
     return false;
   if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
   // The same file has just broken another unit, and each retry of that one would restart this one again.
-  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true);
+  return isUrgent || (peers.length === 0 && run?.hasStayedUp === true && !lacksFront);
 }
 
 function goForward(memory: UnitMemory, look: Look): Step {
@@ -147,14 +176,19 @@ function restartWith(
   awaits: ByFile<number>,
   memory: UnitMemory,
   purpose: { readonly before: Before; readonly isWayBack: boolean },
-  { facts, files, nowMs }: Look,
+  look: Look,
 ): Step {
+  const { facts, files, front, nowMs } = look;
+  // Some servers read a changed file at once, so none is written before the requests are held.
+  if (!isDrained(front, facts)) return { memory, isDraining: true };
   const isReady = ({ name, holding, writes, isStuck }: UnitFile): boolean =>
     isStuck || (holding === awaits[name] && writes !== undefined);
-  if (!files.every(isReady)) return { memory, awaits };
+  if (!files.every(isReady)) return { memory, awaits, isDraining: true };
+  const file = !purpose.isWayBack || memory.failure?.isOfReload ? findReloadable(memory, look) : undefined;
+  const reloads = file && { reloads: byFile([file], ({ holding, writes }) => ({ holding, writes })) };
   return {
-    memory: { ...memory, restart: { ...purpose, from: facts.invocation, askedAtMs: nowMs } },
-    request: memory.failure === undefined ? 'try-restart' : 'restart',
+    memory: { ...memory, restart: { ...purpose, ...reloads, from: facts.invocation, askedAtMs: nowMs } },
+    request: file ? 'reload' : memory.failure === undefined ? 'try-restart' : 'restart',
   };
 }
 

@@ -1,4 +1,5 @@
 /** Decides whether a unit has come back from a restart: it listens where it did before, has processes, and stays up. */
+import type { FrontState } from '@rollcall/run/internal/fronts';
 import { type Activity, type Ending, hasProcess, type UnitFacts } from './unit-facts.ts';
 import type { Restart } from './unit-memory.ts';
 
@@ -8,6 +9,8 @@ export interface RestartLook {
   readonly activity?: Activity | undefined;
   /** Present if a run has ended since the last look. */
   readonly ending?: Ending | undefined;
+  /** Present if the unit has a front, and that has answered. */
+  readonly front?: FrontState | undefined;
   readonly startTimeoutMs: number;
   readonly nowMs: number;
 }
@@ -42,9 +45,11 @@ export function judgeRestart(restart: Restart, look: RestartLook): RestartVerdic
   return isNew ? judgeRun(restart, look) : { is: 'failed', cause: 'was not restarted by systemd' };
 }
 
-function judgeRun(restart: Restart, { facts, activity, startTimeoutMs, nowMs }: RestartLook): RestartVerdict {
+function judgeRun(restart: Restart, { facts, activity, front, startTimeoutMs, nowMs }: RestartLook): RestartVerdict {
   const { addresses } = restart.before.activity;
-  const lack = findLack(restart.before.activity, activity);
+  const isServed = front === undefined || front.serving === facts.invocation;
+  if (isServed && front?.isWorse) return { is: 'failed', cause: 'answered 401 or 403' };
+  const lack = findLack(restart.before.activity, activity) ?? (isServed ? undefined : 'did not answer in time');
   if (lack !== undefined) {
     const isOverdue = facts.runningForMs > Math.max(startTimeoutMs, READY_WITHIN_MS);
     if (isOverdue || activity?.hasProcesses === false) return { is: 'failed', cause: lack };

@@ -15,7 +15,8 @@ export interface Reader {
   /** Absent until the first look, and while systemd does not answer. */
   readonly facts: UnitFacts | undefined;
   readonly problem?: string | undefined;
-  /** Its turn has begun, and its files are changing. */
+  readonly lacksFront?: boolean;
+  /** Its turn has begun, and its front is draining or its files are changing. */
   readonly isWriting: boolean;
   readonly reencryption?: Reencryption | undefined;
   readonly pendingEdit?: ProgramReport['pendingEdit'] | undefined;
@@ -52,6 +53,8 @@ export function withUnits(state: TokenFileState, file: UnitFile | undefined, all
   };
   const failure = daemons.find(({ memory }) => memory.failure)?.memory.failure;
   if (failure !== undefined) return unloaded(reported, { problem: 'run_restart_failed', cause: failure.cause });
+  const unheld = daemons.find(({ lacksFront }) => lacksFront)?.config.front;
+  if (unheld !== undefined) return unloaded(reported, { problem: 'front_stopped', cause: unheld });
   // A stopped unit may have started between the last look and a write.
   const isPending = ({ memory }: Reader): boolean =>
     memory.restart !== undefined ||
@@ -85,7 +88,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     service: config.name ?? file.name,
     state: stateOf(reader),
     isBehind: failure !== undefined || isBehind(memory, file),
-    handover: 'closes',
+    handover: config.front === undefined ? 'closes' : 'holds',
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),

@@ -44,7 +44,7 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     const writes = state === 'unreloaded' ? undefined : inFile.writes;
     const isStuck = problem !== undefined && problem !== 'store_record_unusable';
     const [accepted, isUrgent] = [acceptedOf(secret), grants.urgent.includes(name)];
-    return { name, path, holding, writes, wanted, accepted, isStuck, isFought, isUrgent };
+    return { name, path, secret, holding, writes, wanted, accepted, isStuck, isFought, isUrgent };
   }
 
   async function look(unit: WatchedUnit, signal: AbortSignal): Promise<void> {
@@ -75,9 +75,9 @@ export function runUnits(ports: UnitPorts, files: TokenFiles, initial: HeldAssig
     return withUnits(
       state,
       toUnitFile(state),
-      readers.map(({ config, memory, facts, problem, awaits, keys }) => ({
-        ...{ config, memory, facts, problem },
-        isWriting: awaits !== undefined,
+      readers.map(({ config, memory, facts, problem, isDraining, lacksFront, keys }) => ({
+        ...{ config, memory, facts, problem, lacksFront },
+        isWriting: isDraining,
         pendingEdit: edits.pendingOf({ config, memory }),
         reencryption: config.verify === undefined ? undefined : keys.reportOf(state.secret),
       })),

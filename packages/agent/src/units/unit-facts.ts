@@ -1,5 +1,5 @@
 /** What the agent knows about a connected unit and its files at one look. */
-import { isJob, type Properties, parseTimeLimit, startOf } from '@rollcall/core/internal/units';
+import { isJob, type Properties, parseTimeLimit, startOf, unitFilesOf } from '@rollcall/core/internal/units';
 
 export interface UnitFacts {
   /** `failed` includes the pause before systemd starts a crashed program again. */
@@ -19,6 +19,9 @@ export interface UnitFacts {
   readonly hangsForMs: number;
   /** How long systemd waits for it to stop, up to a week. */
   readonly stopMs: number;
+  readonly canReload?: boolean;
+  /** The files whose content a program gets only at its start. */
+  readonly startFiles?: readonly string[];
 }
 
 /** What shows that a program works, beyond the state of its unit. */
@@ -47,6 +50,7 @@ export interface UnitFile extends FileStamp {
   /** Of its entry in `token_files`. */
   readonly name: string;
   readonly path: string;
+  readonly secret?: string;
   readonly wanted: number;
   readonly accepted: readonly number[];
   /** The file cannot take another version now. */
@@ -71,6 +75,7 @@ const STATES: Readonly<Record<string, UnitFacts['state']>> = {
 
 export function factsOf(properties: Properties, nowMs: number, uptimeMs: number): UnitFacts {
   const { ActiveState = '', SubState = '', InvocationID = '', TriggeredBy = '', NRestarts = '0' } = properties;
+  const { EnvironmentFiles = '' } = properties;
   const state = SubState.includes('auto-restart') ? 'failed' : (STATES[ActiveState] ?? 'failed');
   const ageOf = (key: string): number => uptimeMs - Number(properties[`${key}TimestampMonotonic`]) / 1_000;
   return {
@@ -84,6 +89,8 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     runningForMs: state === 'running' ? ageOf('ActiveEnter') : 0,
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
+    canReload: properties['CanReload'] === 'yes',
+    startFiles: [...unitFilesOf(properties), ...(EnvironmentFiles.match(/^.+(?= \(ignore_errors=)/gm) ?? [])],
   };
 }
 

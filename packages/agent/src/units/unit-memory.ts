@@ -14,12 +14,16 @@ export interface UnitMemory {
   /** It has ended by itself, outside a restart. */
   readonly isCrashed?: boolean | undefined;
   readonly restartMs?: number | undefined;
+  /** A reload has not given it a new version, so later turns restart it at once. */
+  readonly ignoresReload?: boolean | undefined;
 }
 
 export interface Run {
   readonly invocation: string;
   readonly loaded: ByFile<FileStamp>;
   readonly hasStayedUp: boolean;
+  /** A reload has given this run a new version. */
+  readonly hasReloaded?: boolean | undefined;
 }
 
 /** What worked before a restart: what the program did, and the holdings that it had. */
@@ -35,6 +39,8 @@ export interface Restart {
   readonly to?: string | undefined;
   readonly before: Before;
   readonly isWayBack: boolean;
+  /** Set if systemd only reloads the unit: the file that it should then have loaded. */
+  readonly reloads?: ByFile<FileStamp> | undefined;
   /** The machine has booted meanwhile, which starts only a unit that is enabled. */
   readonly isAfterBoot?: boolean | undefined;
   readonly askedAtMs: number;
@@ -53,6 +59,8 @@ export interface Failure {
   readonly isReturning: boolean;
   /** The failed restart has left it down, so an inactive unit is not one that a person has stopped. */
   readonly isDown: boolean;
+  /** A reload has failed, and the run goes on. So the way back is a reload too. */
+  readonly isOfReload?: boolean | undefined;
 }
 
 export const NEW_UNIT: UnitMemory = { seen: {} };

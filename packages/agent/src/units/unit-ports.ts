@@ -1,5 +1,6 @@
 /** What the agent asks of systemd for its connected units. */
 import type { Properties } from '@rollcall/core/internal/units';
+import type { FrontState, Order } from '@rollcall/run/internal/fronts';
 import type { Activity, Ending } from './unit-facts.ts';
 
 export interface KeyCommand {
@@ -25,7 +26,9 @@ export interface Systemd {
   /** `invocation` is the run that has ended. */
   readEnding(properties: Properties, invocation: string | undefined): Promise<Ending>;
   /** Does not wait for the restart, which the next looks follow. */
-  request(verb: 'try-restart' | 'restart', unit: string): Promise<void>;
+  request(verb: 'try-restart' | 'restart' | 'reload', unit: string): Promise<void>;
+  /** `front` is its unit. Resolves to `undefined` if it does not answer. */
+  orderFront(front: string, order: Order): Promise<FrontState | undefined>;
   modifiedAtMs(path: string): Promise<number | undefined>;
   /** Resolves to its exit status, or to `undefined` if it could not start or was killed. */
   runBeside(command: KeyCommand, signal: AbortSignal): Promise<number | undefined>;

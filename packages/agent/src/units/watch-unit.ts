@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import type { Clock, Log } from '@rollcall/core/ports';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import type { FrontState } from '@rollcall/run/internal/fronts';
 import { type KeptRecord, keepRecord } from '../token-files/keep-record.ts';
 import type { RecordPorts } from '../token-files/token-file-record.ts';
 import { followUnit, type Look, RETRY_MS } from './follow-unit.ts';
@@ -9,6 +10,7 @@ import { KeyCommands } from './key-commands.ts';
 import { factsOf, hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
 import { type ByFile, NEW_UNIT, resume, type UnitMemory } from './unit-memory.ts';
 import type { Systemd } from './unit-ports.ts';
+import { orderOf } from './use-front.ts';
 
 export interface UnitPorts extends RecordPorts {
   readonly clock: Clock;
@@ -33,6 +35,8 @@ export class WatchedUnit {
   facts: UnitFacts | undefined;
   problem: string | undefined;
   awaits: ByFile<number> | undefined;
+  isDraining = false;
+  lacksFront = false;
   readonly keys: KeyCommands;
   readonly #ports: UnitPorts;
   readonly #record: KeptRecord<Stored>;
@@ -54,9 +58,9 @@ export class WatchedUnit {
 
   async look(given: Pick<Look, 'files' | 'hasTurn' | 'peers'>): Promise<void> {
     const { clock, systemd } = this.#ports;
-    const { unit, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = this.config;
+    const { unit, front: frontUnit, startTimeoutMs = DEFAULT_START_TIMEOUT_MS } = this.config;
     await this.#resume();
-    const input = JSON.stringify([given, await systemd.glance(unit)]);
+    const input = JSON.stringify([given, await systemd.glance(unit), frontUnit && (await systemd.glance(frontUnit))]);
     if (input === this.#last?.input && clock.monotonic() - this.#last.atMs < this.#pauseMs()) return;
     this.#last = { input, atMs: clock.monotonic() };
 
@@ -64,7 +68,7 @@ export class WatchedUnit {
     const properties = await systemd.show(unit);
     this.problem = properties === undefined ? 'systemctl does not answer' : undefined;
     if (properties === undefined) {
-      [this.facts, this.awaits] = [undefined, undefined];
+      [this.facts, this.awaits, this.isDraining] = [undefined, undefined, false];
       return;
     }
     const facts = factsOf(properties, clock.now(), systemd.uptimeMs());
@@ -73,8 +77,16 @@ export class WatchedUnit {
     const hasEnded = hasProcess(facts)
       ? restart !== undefined && facts.hasCrashed
       : !facts.isJob && ((restart ?? run ?? failure) !== undefined || isCrashed === undefined);
+    const order = async (): Promise<FrontState | undefined> =>
+      frontUnit === undefined
+        ? undefined
+        : systemd.orderFront(frontUnit, orderOf(this.memory, given.files, facts, this.isDraining));
+    const front = await order();
+    this.lacksFront = frontUnit !== undefined && front === undefined;
     const step = followUnit(this.memory, {
       ...given,
+      front,
+      lacksFront: this.lacksFront,
       files: await Promise.all(given.files.map((file) => this.#withAge(file))),
       facts,
       activity: needsActivity ? await systemd.readActivity(properties) : undefined,
@@ -84,8 +96,10 @@ export class WatchedUnit {
     });
     this.#log(step.memory);
     [this.memory, this.facts, this.awaits] = [step.memory, facts, step.awaits];
+    this.isDraining = step.isDraining === true;
     // Recorded first, so that the next start of the agent still proves this restart.
     await this.#record.update({ boot: systemd.bootId(), memory: step.memory });
+    if (front !== undefined) await order();
     if (step.request !== undefined) await systemd.request(step.request, unit);
   }
 
@@ -99,10 +113,10 @@ export class WatchedUnit {
 
   #pauseMs(): number {
     const { restart, failure, run } = this.memory;
-    if (restart !== undefined) return BUSY_MS.restarting;
+    if (restart !== undefined || this.isDraining) return BUSY_MS.restarting;
     const isSettled = this.facts?.isQueued === false && this.facts.state !== 'stopping' && run?.hasStayedUp !== false;
     const isRetryDue = failure !== undefined && this.#ports.clock.monotonic() >= failure.retryAtMs;
-    return isSettled && !isRetryDue ? SHOW_EVERY_MS : BUSY_MS.otherwise;
+    return isSettled && !isRetryDue && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }
 
   async #withAge(file: UnitFile): Promise<UnitFile> {
@@ -118,6 +132,9 @@ export class WatchedUnit {
     } else if (restart === undefined && last.restart !== undefined && failure === undefined)
       log.info('the restart of a unit has ended', { unit });
     if (restart !== undefined && restart.askedAtMs !== last.restart?.askedAtMs)
-      log.info(`restarting a unit with ${restart.isWayBack ? 'its previous' : 'the current'} versions`, { unit });
+      log.info(
+        `${restart.reloads ? 'reloading' : 'restarting'} a unit with ${restart.isWayBack ? 'its previous' : 'the current'} versions`,
+        { unit },
+      );
   }
 }

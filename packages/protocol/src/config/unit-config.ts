@@ -18,6 +18,8 @@ export interface UnitConfig {
   /** Lines for the shell. A unit has both or neither. */
   readonly reencrypt?: string;
   readonly verify?: string;
+  /** The unit of its front. */
+  readonly front?: string;
 }
 
 const MAX_FILES = 64;
@@ -75,6 +77,13 @@ const itemTable = {
     kind: script,
     about: 'Fails unless the key that it gets decrypts all data.',
     example: './manage read-all',
+    isAlternative: true,
+  },
+  front: {
+    key: 'front',
+    kind: service,
+    about: 'The unit of the front that `service connect` has set up with --listen or --hold.',
+    example: 'rollcall-front-web.service',
     isAlternative: true,
   },
 } as const;

@@ -1,6 +1,7 @@
 /** Implements the `Systemd` port with systemctl, the journal and the kernel's tables. */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import type { Properties } from '@rollcall/core/internal/units';
+import { invocationPathOf, sendOrder } from '@rollcall/run/internal/fronts';
 import { findExit, readFields } from '../../token-files/watch-unit.ts';
 import type { Activity } from '../../units/unit-facts.ts';
 import type { Systemd } from '../../units/unit-ports.ts';
@@ -18,8 +19,7 @@ const FIRST_RANDOM_PORT = 32_768;
 export const systemd: Systemd = {
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000_000n),
   bootId: readBootId,
-  // systemd keeps this link for the journal while a unit runs.
-  glance: (unit) => readlink(`/run/systemd/units/invocation:${unit}`).catch(() => ''),
+  glance: (unit) => readlink(invocationPathOf(unit)).catch(() => ''),
   show: showUnit,
   readActivity,
   async readEnding(properties, InvocationID) {
@@ -37,6 +37,7 @@ export const systemd: Systemd = {
     await systemctl(['reset-failed'], unit);
     await systemctl([verb, '--no-block'], unit);
   },
+  orderFront: sendOrder,
   modifiedAtMs: async (path) => (await stat(path).catch(() => undefined))?.mtimeMs,
   runBeside,
 };
