@@ -32,7 +32,9 @@ export function findKeyItems(
   const awaited = files.filter(({ who }) => !isExcluded(who, left));
   const wrapped = encrypts ? [] : listWrapped(participants);
   // Without a wrapper, any of the supposed signers may be the program that verifies.
-  const needsNone = new Set(wrapped.length === 0 ? [] : [...wrapped, ...listSigners(participants)]);
+  const needsNone = new Set(
+    wrapped.length === 0 ? [] : [...wrapped, ...listSigners(participants), ...listFronted(participants)],
+  );
   const single = awaited
     .filter(({ who, hasList }) => hasList !== true && !needsNone.has(who))
     .map(({ who }) => ({ who, code: 'list_missing' }));
@@ -42,6 +44,17 @@ export function findKeyItems(
 /** The services whose wrapper verifies each accepted version for them. */
 export function listWrapped(participants: readonly Participant[]): string[] {
   return participants.filter((one) => one.wrapper !== undefined && !isEvicted(one)).map(({ id }) => id);
+}
+
+/** The managed files whose daemons all have a front that checks this secret for them. */
+export function listFronted(participants: readonly Participant[]): string[] {
+  const wrapped = new Set(listWrapped(participants));
+  return participants.flatMap(({ id, tokenFiles }) =>
+    (tokenFiles ?? []).flatMap(({ name, programs = [] }) => {
+      const isFronted = programs.every((one) => one.handover === 'holds' && wrapped.has(serviceId(id, one.service)));
+      return programs.length > 0 && isFronted ? serviceId(id, name) : [];
+    }),
+  );
 }
 
 /** The token files whose programs are assumed to verify nothing. */

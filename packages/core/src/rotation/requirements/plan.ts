@@ -1,5 +1,6 @@
 /** Predicts a rotation from what the hub knows before it starts. */
 
+import { listFronted } from '../../uses/key-items.ts';
 import type { Blocker, Reason } from '../model/blocker.ts';
 import { reasonOf } from '../model/host-reason.ts';
 import { type Participant, serviceId } from '../model/participant.ts';
@@ -21,6 +22,7 @@ export function findRoles(all: readonly Participant[]): Roles {
   const participants = all.filter((one) => !isEvicted(one) && !one.isReleased);
   const idsOf = (test: (one: Participant) => boolean) => participants.filter(test).map(({ id }) => id);
   const services = new Set(idsOf(({ kind }) => kind === 'service'));
+  const fronted = new Set(listFronted(participants));
   const files = participants.flatMap(({ id, tokenFiles }) =>
     (tokenFiles ?? []).filter(({ checksTokens }) => checksTokens !== true).map(({ name }) => serviceId(id, name)),
   );
@@ -28,7 +30,7 @@ export function findRoles(all: readonly Participant[]): Roles {
     services: [...services],
     listeners: idsOf(({ kind, verifies }) => kind !== 'service' && verifies === true),
     senders: idsOf(({ kind }) => kind === 'host' || kind === 'caller'),
-    assumedSenders: files.filter((id) => !services.has(id)),
+    assumedSenders: files.filter((id) => !services.has(id) && !fronted.has(id)),
   };
 }
 

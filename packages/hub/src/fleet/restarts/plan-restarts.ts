@@ -78,10 +78,11 @@ export function predictDownInstances(
   });
 }
 
-/** With `--listen`, one of the program's token files checks tokens, though perhaps those of another secret. */
-function frontOf({ id, handover }: Program, onHost: readonly TokenFileReport[]): Restarted['front'] {
+/** With `--listen`, a token file of the program or its front checks tokens, though perhaps those of another secret. */
+function frontOf({ id, service, handover }: Program, onHost: readonly TokenFileReport[]): Restarted['front'] {
   if (handover === 'closes') return undefined;
-  return onHost.some((file) => file.checksTokens && file.programs?.some((one) => one.id === id)) ? 'listen' : 'hold';
+  const isOwn = ({ name, programs }: TokenFileReport) => name === service || programs?.some((one) => one.id === id);
+  return onHost.some((file) => file.checksTokens && isOwn(file)) ? 'listen' : 'hold';
 }
 
 function listRestarted(file: TokenFileReport, onHost: readonly TokenFileReport[]): Restarted[] {
