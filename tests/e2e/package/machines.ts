@@ -36,7 +36,8 @@ export async function bootstrapDebian(suite: string): Promise<string> {
 const ISOLATE = `
   mount -t tmpfs tmpfs /run
   mount -t tmpfs tmpfs /sys/fs/cgroup
-  mkdir /run/cgroup
+  mkdir /run/cgroup /run/bpf
+  mount -t bpf -o mode=700 bpf /run/bpf
   mount -t cgroup2 cgroup2 /run/cgroup
   parent=/run/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)
   group=$parent/rollcall-test-$$
@@ -44,6 +45,13 @@ const ISOLATE = `
   trap 'echo $$ > "$parent/cgroup.procs"; find "$group" -depth -type d -delete' EXIT
   echo $$ > "$group/cgroup.procs"
   unshare --cgroup --pid --fork --mount-proc sh -ec 'mount -t cgroup2 cgroup2 /sys/fs/cgroup; systemd-nspawn "$@"; exit' sh "$@"`;
+
+/** What a front needs, and a real host has. Its programs stay in the network and the cgroups of the machine. */
+const DIVERTING = [
+  '--bind=/run/bpf:/sys/fs/bpf',
+  '--capability=CAP_BPF,CAP_NET_ADMIN',
+  '--system-call-filter=bpf pidfd_getfd',
+];
 
 /** Boots a copy of `image` in `directory`, whose name becomes the host name. It shares the loopback interface of `peer`. */
 export async function bootMachine(image: string, directory: string, peer?: Machine): Promise<Machine> {
@@ -54,7 +62,16 @@ export async function bootMachine(image: string, directory: string, peer?: Machi
 /** Boots the system that is in `directory`, in the network of the process `peer` or else in its own. */
 export async function bootRoot(directory: string, peer?: Pick<Machine, 'pid'>): Promise<Machine> {
   const network = peer === undefined ? ['--private-network'] : [];
-  const options = ['--boot', '--register=no', '--keep-unit', '--link-journal=no', ...network, '-D', directory];
+  const options = [
+    '--boot',
+    '--register=no',
+    '--keep-unit',
+    '--link-journal=no',
+    ...network,
+    ...DIVERTING,
+    '-D',
+    directory,
+  ];
   const peerNetwork = `--net=/proc/${peer?.pid ?? process.pid}/ns/net`;
   const child = spawn('nsenter', [peerNetwork, 'unshare', '--mount', 'sh', '-ec', ISOLATE, 'sh', ...options], {
     env: { PATH },

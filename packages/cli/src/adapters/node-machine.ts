@@ -14,6 +14,7 @@ import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
 import type { BackgroundCommand, BackgroundProcess, Machine, UnitCommand } from '../setup/machine.ts';
 import { askPort, ownAddresses } from './ask-port.ts';
 import { holdInterrupts } from './interrupts.ts';
+import { addUser, inspectPort, removeUser } from './node-ports.ts';
 import { socketsOf } from './unit-sockets.ts';
 import { watchOpeners } from './watch-openers.ts';
 
@@ -43,6 +44,10 @@ export const nodeMachine: Machine = {
   socketsOf,
   ownAddresses,
   askPort,
+  inspectPort,
+  tryDiversion: async () => (await import('@rollcall/run/internal/divert')).tryDiversion(),
+  addUser,
+  removeUser,
   startInBackground,
   stopInBackground,
 };

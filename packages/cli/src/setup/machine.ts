@@ -1,4 +1,6 @@
 /** The port through which `hub init`, `agent join` and `service connect` start daemons. */
+
+import type { PortListener } from '../fronts/judge-ports.ts';
 import type { Answer, Question, UnitSockets } from '../units/judge-move.ts';
 
 export type DaemonName = 'hub' | 'agent';
@@ -53,6 +55,13 @@ export interface Machine {
   ownAddresses(): readonly string[];
   /** Waits for a greeting, or else sends a GET without credentials. Never rejects. */
   askPort(question: Question): Promise<Answer>;
+  /** The listeners at this TCP port. Those of a process in the control group are its own. */
+  inspectPort(controlGroup: string, port: number): Promise<readonly PortListener[]>;
+  /** Resolves to the reason if the kernel cannot divert a port. */
+  tryDiversion(): Promise<string | undefined>;
+  /** A system user with its own group. Both can be repeated. */
+  addUser(name: string): Promise<void>;
+  removeUser(name: string): Promise<void>;
   /** The process outlives this command and its terminal. */
   startInBackground(command: BackgroundCommand): Promise<BackgroundProcess>;
   /** Stops the process in the pid file if it still runs this command, and waits until it has exited. */

@@ -4,13 +4,16 @@ import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { needsRestart } from '@rollcall/core/internal/units';
 import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
 import type { Credential } from '@rollcall/run/internal/credentials';
+import { removeFront } from '../fronts/change-front.ts';
+import { readFront } from '../fronts/front-files.ts';
 import { loadAgent } from '../optional-package.ts';
 import { VARIABLE_WAIT_MS } from '../run/find-secret.ts';
-import { register, TLS_SUFFIX } from '../run/register.ts';
+import { register } from '../run/register.ts';
 import { removeService } from '../services/change-service.ts';
 import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-agent.ts';
 import { manageFile, readHeldSecrets, releaseFile, reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
+import { deleteTokenFiles } from './delete-token-files.ts';
 import { type Connection, readConnections, unneeded, withoutFile } from './drop-in.ts';
 import { guardUnitKey } from './guard-keys.ts';
 import { guardList } from './guard-list.ts';
@@ -159,8 +162,9 @@ export async function disconnectUnit(
   isForced: boolean,
 ): Promise<Disconnected> {
   const { unit, ports, isWrapped } = from;
-  const restarts = isWrapped && needsRestart(await readProperties(context, unit));
-  if (restarts && !isForced) await assertNotRotating(context, setup, from);
+  const isRunning = needsRestart(await readProperties(context, unit));
+  const restarts = isWrapped && isRunning;
+  if (isRunning && !isForced) await assertNotRotating(context, setup, from);
   using _held = context.io.machine.holdInterrupts();
   await (isWrapped
     ? switchUnit(context, { setup, unit, from, to: undefined, ports, restarts, startTimeoutMs: PLAIN_START_MS })
@@ -168,13 +172,14 @@ export async function disconnectUnit(
   return { restarted: restarts, released: await release(context, setup, from) };
 }
 
-/** Throws `unit_rotating` if the program would lose a version together with its wrapper. */
+/** Throws `unit_rotating` if the program would lose a version together with its wrapper or front. */
 export async function assertNotRotating(context: Context, setup: AgentSetup, from: Connection): Promise<void> {
-  const { secrets } = from;
+  const { unit, secrets, isWrapped } = from;
+  const checked = isWrapped ? checksToken(from) && secrets[0] : (await readFront(context, setup, unit))?.check?.secret;
   const { tokens = [] } = (await readStatus(context, setup.stateDir).catch(() => undefined)) ?? {};
   const rotating = tokens.find(
     ({ secret, isKey, accepts }) =>
-      accepts.length > 1 && (isKey ? secrets.includes(secret) : checksToken(from) && secret === secrets[0]),
+      accepts.length > 1 && (secret === checked || (isWrapped && isKey && secrets.includes(secret))),
   );
   if (rotating) throw new RollcallError('unit_rotating', { secret: rotating.secret });
 }
@@ -192,16 +197,19 @@ export async function detachFile(
 }
 
 async function replacePlain(
-  { io }: Context,
+  context: Context,
   setup: AgentSetup,
   from: Connection,
   to: Connection | undefined,
 ): Promise<void> {
+  const { io } = context;
   await (to ? io.configFiles.put(to) : io.configFiles.remove(from.path));
   await (await loadAgent(io)).reloadAgent(setup.stateDir).catch((error: unknown) => {
     // A stopped agent reads the files when it starts.
     if (!isRollcallError(error, 'agent_not_running')) throw error;
   });
+  const front = to === undefined ? await readFront(context, setup, from.unit) : undefined;
+  if (front !== undefined) await removeFront(context, setup, front);
 }
 
 /** Ends the grants and files that no unit needs any more, and returns them. */
@@ -218,17 +226,4 @@ export async function release(context: Context, setup: AgentSetup, ended: Connec
     await (one.includes('/') ? releaseFile : removeService)(context, await reread(context, setup), one);
   await deleteTokenFiles(context, setup, released);
   return released;
-}
-
-/** The agent leaves the token file of a removed grant, which would be a stray copy. */
-async function deleteTokenFiles(context: Context, setup: AgentSetup, grants: readonly string[]): Promise<void> {
-  const [{ io }, { home }] = [context, setup];
-  const inUse = tokenFilesOf(await reread(context, setup)).map(({ path }) => path);
-  const names = grants
-    .flatMap((name) => [name, name + TLS_SUFFIX])
-    .filter((name) => !inUse.includes(`${home}/tokens/${name}`));
-  // Each has a link NAME, a file NAME.run, and directories .NAME.rollcall-ID.
-  for (const entry of await io.configFiles.list(`${home}/tokens`))
-    if (names.includes(entry.replace(/^\.(.+)\.rollcall-\w+$|\.run$/, '$1')))
-      await io.configFiles.removeTree(`${home}/tokens/${entry}`);
 }

@@ -15,12 +15,12 @@ interface Need {
   readonly remedy: string;
 }
 
-const FLAGS = { listen: '--listen', hold: '--hold', to: '--to', drainTimeout: '--drain-timeout' } as const;
+const FLAGS = { to: '--to', tlsCert: '--tls-cert', tlsKey: '--tls-key', tlsIdentity: '--tls-identity' } as const;
 
 /** Returns the reason for a wrapper, or `undefined`. With `--unwrap`, throws `unit_needs_wrapper` instead. */
 export function chooseWrapper(choice: Choice): string | undefined {
   const { unit, options, from } = choice;
-  const need = findFlag(choice) ?? findMissingVariable(choice);
+  const need = findFlag(choice) ?? findPort(choice) ?? findMissingVariable(choice);
   if (options.unwrap) {
     const lost =
       need ??
@@ -39,8 +39,19 @@ export function chooseWrapper(choice: Choice): string | undefined {
 }
 
 function findFlag({ options }: Choice): Need | undefined {
-  const [, flag] = Object.entries(FLAGS).find(([key]) => key in options) ?? [];
-  return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, systemd restarts the unit as it is.` };
+  const isIdle = options.drainTimeout !== undefined && (options.listen ?? options.hold) === undefined;
+  const [, flag = isIdle ? '--drain-timeout' : undefined] = Object.entries(FLAGS).find(([key]) => key in options) ?? [];
+  return flag && { reason: `${flag} needs one`, remedy: `Without ${flag}, the unit stays as it is.` };
+}
+
+/** Where a program listens without its wrapper shows only after that has gone. */
+function findPort({ options, from }: Choice): Need | undefined {
+  if (!options.unwrap || !from?.isWrapped || (options.listen ?? options.hold) === undefined) return undefined;
+  const flag = options.listen ? '--listen' : '--hold';
+  return {
+    reason: 'its wrapper has its port',
+    remedy: `Unwrap it without ${flag}, and then connect it with that flag.`,
+  };
 }
 
 function findMissingVariable({ unit, options, files }: Choice): Need | undefined {

@@ -1,6 +1,7 @@
 /** Connects a unit without a wrapper, and undoes that if the unit does not come back from its restart. */
 import { RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
+import { releaseFormer, type Started, startFront, undoFront } from '../fronts/change-front.ts';
 import { loadAgent } from '../optional-package.ts';
 import { type AgentSetup, readStatus } from '../services/local-agent.ts';
 import { manageFile, releaseFile, reread } from '../services/managed-files.ts';
@@ -8,21 +9,24 @@ import type { Openers } from '../setup/machine.ts';
 import type { Context } from '../verb.ts';
 import { assertNotRotating, release, restoreAgent } from './change-unit.ts';
 import { isVariable, placesOf } from './choose-wrapper.ts';
-import type { Connection } from './drop-in.ts';
+import { type Connection, configOf } from './drop-in.ts';
 import { guardFileKeys, guardUnitKey } from './guard-keys.ts';
 import type { PlainPlan } from './plan-plain.ts';
 import { readIfFile } from './read-unit.ts';
 import { prepareRestart } from './restart-plain.ts';
 import { switchUnit } from './switch-unit.ts';
 
-/** Resolves to who has opened the watched files, if that could be seen. Throws `unit_change_undone` or `unit_down`. */
-export async function connectPlain(
-  context: Context,
-  before: AgentSetup,
-  plan: PlainPlan,
-): Promise<Openers | undefined> {
-  const { unit, from, to, files, startTimeoutMs } = plan;
-  const restarts = plan.restart !== undefined;
+export interface Connected {
+  readonly hasRestarted: boolean;
+  /** Who has opened the watched files, if that could be seen. */
+  readonly openers: Openers | undefined;
+  readonly front: Started | undefined;
+}
+
+/** Throws `front_failed`, `unit_change_undone` or `unit_down`. */
+export async function connectPlain(context: Context, before: AgentSetup, plan: PlainPlan): Promise<Connected> {
+  const { unit, from, to, files, front, startTimeoutMs } = plan;
+  let restarts = plan.restart !== undefined;
   // Here, --force only says that the program checks the token itself.
   if (from?.isWrapped && restarts) await assertNotRotating(context, before, from);
   await guardKeys(context, before, plan);
@@ -31,12 +35,14 @@ export async function connectPlain(
     for (const path of originals.keys()) await releaseFile(context, before, path).catch(() => undefined);
     await restoreAgent(context, before, to.needs);
   };
-  let openers: Openers | undefined;
+  let [openers, started]: [Openers?, Started?] = [];
   try {
     for (const file of files) {
       const content = await readIfFile(context, file.path);
       if (await manageFile(context, before, file)) originals.set(file.path, content);
     }
+    if (front !== undefined) started = await startFront(context, before, front);
+    if (plan.mayProbe && started?.isProven) restarts = false;
     if (from?.isWrapped) {
       const setup = await reread(context, before);
       await switchUnit(context, {
@@ -55,11 +61,13 @@ export async function connectPlain(
       });
     await putConnection(context, before, to);
   } catch (error) {
+    if (front !== undefined) await undoFront(context, before, front);
     await undo();
     throw error;
   }
+  if (front !== undefined) await releaseFormer(context, before, front);
   if (from !== undefined) await release(context, await reread(context, before), from);
-  return openers;
+  return { hasRestarted: restarts, openers, front: started };
 }
 
 async function restart(context: Context, plan: PlainPlan, undo: () => Promise<void>): Promise<Openers | undefined> {
@@ -67,7 +75,7 @@ async function restart(context: Context, plan: PlainPlan, undo: () => Promise<vo
   const reloadUnitFiles = async (): Promise<void> => {
     if (plan.files.some(({ isUnitFile }) => isUnitFile)) await context.io.machine.systemctl(['daemon-reload']);
   };
-  const restartAndProve = await prepareRestart(context, id, plan.startTimeoutMs);
+  const restartAndProve = await prepareRestart(context, id, plan.startTimeoutMs, configOf(plan.to).front);
   await reloadUnitFiles();
   context.progress(`Restarting ${id}, and checking that it stays up.`);
   const { result: cause, openers } = await context.io.machine.watchOpeners(plan.watched, restartAndProve);

@@ -3,24 +3,34 @@ import { RollcallError } from '@rollcall/core/errors';
 import { isJob, needsRestart } from '@rollcall/core/internal/units';
 import { readAgentConfig } from '@rollcall/protocol';
 import type { UnitConfig } from '@rollcall/protocol/internal/units';
+import type { FrontChange } from '../fronts/plan-front.ts';
 import { readKeyCommands, readSecrets, readService, readTimeout } from '../run/read-options.ts';
 import type { AgentSetup } from '../services/local-agent.ts';
 import { usageError } from '../usage-error.ts';
-import { type Connection, findKept, plainConnection } from './drop-in.ts';
+import { type Connection, configOf, findKept, plainConnection } from './drop-in.ts';
 import type { UnitSurvey } from './plan-files.ts';
 import { serviceNameOf } from './read-unit.ts';
 
 export interface PlainPlan extends UnitSurvey {
   readonly to: Connection;
   readonly startTimeoutMs: number;
+  /** Set if the command has --listen or --hold. */
+  readonly front: FrontChange | undefined;
   /** The files that the program must be seen to open. */
   readonly watched: readonly string[];
   /** Why the unit restarts now, if it does. */
   readonly restart: string | undefined;
+  /** A probe of the front can show the same as that restart. */
+  readonly mayProbe: boolean;
 }
 
 /** `changed` are the files that have changed since the unit started. */
-export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readonly string[]): PlainPlan {
+export function planPlain(
+  setup: AgentSetup,
+  survey: UnitSurvey,
+  changed: readonly string[],
+  front?: FrontChange,
+): PlainPlan {
   const { unit, from, files, connections, options } = survey;
   const secrets = [...new Set(files.flatMap((file) => file.secrets))].sort();
   if (secrets.length === 0) throw new RollcallError('unit_secret_missing');
@@ -43,11 +53,13 @@ export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readon
   readKeyCommands(checked);
   const startTimeoutMs = readTimeout('--start-timeout', startTimeout);
   const paths = files.map(({ path }) => path).sort();
+  const frontUnit = front?.to.front ?? (from?.isWrapped === false ? configOf(from).front : undefined);
   const config: UnitConfig = {
     ...{ unit: unit.id, name, files: paths },
     ...(maxUnavailable && { maxUnavailable }),
     ...(startTimeout && { startTimeoutMs }),
     ...(reencrypt && verify && { reencrypt, verify }),
+    ...(frontUnit && { front: frontUnit }),
   };
   const to = plainConnection(setup, config, { secrets, keeps: findKept(setup, paths, connections) });
   assertValid(setup, to);
@@ -60,7 +72,8 @@ export function planPlain(setup: AgentSetup, survey: UnitSurvey, changed: readon
     watched.length > 0 && `to see that it reads ${watched.join(' and ')}`,
   ];
   const restart = needsRestart(unit.properties) ? reasons.find(Boolean) || undefined : undefined;
-  return { ...survey, to, startTimeoutMs, watched, restart };
+  const mayProbe = !stale && files.length === 1 && secrets.join() === front?.to.check?.secret;
+  return { ...survey, to, startTimeoutMs, front, watched, restart, mayProbe };
 }
 
 /** Throws `config_invalid`, as the agent would. */

@@ -74,8 +74,7 @@ export async function planUnit(
   const { User = 'root' } = unit.properties;
   const grant = ['root', '0'].includes(User) ? {} : readGrant(User);
   const name = options.name ?? serviceNameOf(unit);
-  if (options.listen && !from?.needs.includes(name) && (await isNameTaken(context, setup, name)))
-    throw usageError(`this host already has a service ${name}`, 'Choose another name with --name.');
+  if (options.listen && !from?.needs.includes(name)) await assertNameFree(context, setup, name);
   for (const one of wanted) isRegistered(setup, one, grant);
   const needs = [...wanted.map((one) => tokenFileNameOf(one, grant)), ...files.map(({ path }) => path)].sort();
   const keeps = findKept(setup, needs, connections);
@@ -106,7 +105,7 @@ function listKeptSettings({ settings, commands }: Unit): string[] {
 }
 
 /** Also applies the checks of `rollcall run`, which would otherwise fail only after the program has stopped. */
-function withDefaults({ unit, options, files }: UnitSurvey): RunOptions {
+export function withDefaults({ unit, options, files }: UnitSurvey): RunOptions {
   const secret = options.secret ?? [...new Set(files.flatMap(({ secrets }) => secrets))].sort();
   if (secret.length === 0) throw new RollcallError('unit_secret_missing');
   if (options.listen && options.secret === undefined && secret.length > 1)
@@ -143,10 +142,11 @@ function formatFlags(
 }
 
 /** A proxy may still include the token file of a removed service, and the undo would delete it. */
-async function isNameTaken({ io }: Context, setup: AgentSetup, name: string): Promise<boolean> {
+export async function assertNameFree({ io }: Context, setup: AgentSetup, name: string): Promise<void> {
   const entries = await io.configFiles.list(`${setup.home}/tokens`);
-  return (
+  if (
     tokenFilesOf(setup).some((file) => file.name === name) ||
     (entries.includes(name) && !entries.includes(`${name}.run`))
-  );
+  )
+    throw usageError(`this host already has a service ${name}`, 'Choose another name with --name.');
 }

@@ -2,6 +2,7 @@ import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
 import { choiceFlags } from '../../services/local-agent.ts';
 import type { ManagedFilePlan } from '../../services/managed-files.ts';
+import { configOf } from '../../units/drop-in.ts';
 import type { UnitRequest } from '../../units/plan-files.ts';
 import type { PlainPlan } from '../../units/plan-plain.ts';
 import type { UnitPlan } from '../../units/plan-unit.ts';
@@ -15,7 +16,17 @@ export function showPlan(context: Context, lines: readonly string[], { yes }: Op
 
 export function jsonOf({ to, files }: PlainPlan | UnitPlan, changed: boolean, restarted: boolean): object {
   const { unit, name, path: dropIn, secrets, isWrapped } = to;
-  return { unit, name, changed, restarted, wrapped: isWrapped, dropIn, secrets, files: files.map(fileJson) };
+  return {
+    unit,
+    name,
+    changed,
+    restarted,
+    wrapped: isWrapped,
+    front: isWrapped ? null : (configOf(to).front ?? null),
+    dropIn,
+    secrets,
+    files: files.map(fileJson),
+  };
 }
 
 export function fileJson({ path, secrets, copies }: ManagedFilePlan): object {

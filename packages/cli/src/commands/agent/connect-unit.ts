@@ -1,13 +1,19 @@
 /** The part of `rollcall service connect` that has a unit: it shows the plan, asks, and says what has happened. */
+import { RollcallError } from '@rollcall/core/errors';
 import { isJob, needsRestart, startOf } from '@rollcall/core/internal/units';
 import { printable } from '@rollcall/core/wording';
 import { shellWord } from '@rollcall/protocol';
+import { isInPlace } from '../../fronts/change-front.ts';
+import { describeBypass, describeFront } from '../../fronts/describe-front.ts';
+import { readFront } from '../../fronts/front-files.ts';
+import { type FrontChange, planFront } from '../../fronts/plan-front.ts';
 import { wrap } from '../../output/page.ts';
 import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
-import { assertConnectable } from '../../units/judge-unit.ts';
+import { configOf } from '../../units/drop-in.ts';
+import { assertConnectable, findObstacle } from '../../units/judge-unit.ts';
 import { findLateKeys, moveOldData } from '../../units/move-old-data.ts';
 import { surveyUnit, type UnitSurvey } from '../../units/plan-files.ts';
 import { type PlainPlan, planPlain } from '../../units/plan-plain.ts';
@@ -26,44 +32,78 @@ export async function withUnit(
   const unit = await readUnit(context, name);
   assertConnectable(unit);
   const survey = await surveyUnit(context, setup, { unit, paths, options });
-  const reason = chooseWrapper(survey);
+  const { reason, front } = await chooseWay(context, setup, survey);
   // A unit that is connected already has its old key only until its turn in a rotation.
   const late = survey.from === undefined ? await findLateKeys(context, survey) : [];
   const result = await (reason === undefined
-    ? withoutWrapper(context, setup, survey, options)
+    ? withoutWrapper(context, setup, survey, front, options)
     : withWrapper(context, setup, survey, reason, options));
   const warnings: string[] = [];
   for (const key of late) warnings.push(...wrap((await moveOldData(context, survey, key)) ?? '', context.view.width));
   return { ...result, notes: [...(result.notes ?? []), ...warnings.filter(Boolean)] };
 }
 
+/** `reason` says why the unit needs a wrapper. */
+async function chooseWay(
+  context: Context,
+  setup: AgentSetup,
+  survey: UnitSurvey,
+): Promise<{ readonly reason?: string | undefined; readonly front?: FrontChange }> {
+  const { unit, options } = survey;
+  const need = chooseWrapper(survey);
+  const front =
+    need === undefined && (options.listen ?? options.hold) ? await planFront(context, setup, survey) : undefined;
+  if (typeof front === 'object') return { front };
+  const reason = need ?? (front && `${front}.`);
+  const [, unwrappable] = findObstacle(unit) ?? [];
+  if (front !== undefined && unwrappable !== undefined)
+    throw new RollcallError('unit_unsupported', {
+      reason: `it can have no front, because ${front}, and no wrapper, because ${unwrappable}`,
+    });
+  if (reason !== undefined && options.unwrap)
+    throw new RollcallError('unit_needs_wrapper', { reason: reason.replace(/\.$/, '') });
+  if (reason !== undefined && (await readFront(context, setup, unit.id)) !== undefined)
+    throw new RollcallError('unit_unsupported', {
+      reason: `it has a front, and would need a wrapper instead, because ${reason}`,
+      hint: `Remove the front first: \`rollcall service remove ${shellWord(unit.id)}${choiceFlags(options)}\`.`,
+    });
+  return { reason };
+}
+
 async function withoutWrapper(
   context: Context,
   setup: AgentSetup,
   survey: UnitSurvey,
+  wanted: FrontChange | undefined,
   options: Options,
 ): Promise<Result> {
   const { unit, files, from } = survey;
   const paths = files.map(({ path }) => path);
-  const plan = planPlain(setup, survey, await listChangedSinceStart(context, unit, paths));
-  const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== plan.to.text;
-  const json = jsonOf(plan, changed, changed && plan.restart !== undefined);
-  if (!changed) return { json, text: [`${unit.id} is already connected.`] };
-  showPlan(context, formatPlainPlan(plan), options);
-  if (plan.restart !== undefined) await context.confirm(`Connect and restart ${unit.id}?`, options);
+  const planned = planPlain(setup, survey, await listChangedSinceStart(context, unit, paths), wanted);
+  const isKept = wanted !== undefined && from?.isWrapped === false && (await isInPlace(wanted, configOf(from).front));
+  const plan = isKept ? { ...planned, front: undefined } : planned;
+  const { front, restart } = plan;
+  const changed = files.some(({ dropIns }) => dropIns.length > 0) || from?.text !== plan.to.text || front !== undefined;
+  if (!changed) return { json: jsonOf(plan, false, false), text: [`${unit.id} is already connected.`] };
+  const aboutFront = front ? describeFront(front).flatMap((line) => wrap(line, context.view.width)) : [];
+  showPlan(context, [...aboutFront, ...formatPlainPlan(plan)], options);
+  if ((restart ?? front) !== undefined)
+    await context.confirm(`Connect ${restart && !plan.mayProbe ? 'and restart ' : ''}${unit.id}?`, options);
   using _held = context.io.machine.holdInterrupts();
-  const openers = await connectPlain(context, setup, plan);
+  const { hasRestarted, openers, front: started } = await connectPlain(context, setup, plan);
   const outcome = isJob(unit.properties)
     ? 'Each run reads the current version.'
     : !needsRestart(await readProperties(context, unit.id))
       ? 'It is not running, and stays stopped.'
-      : plan.restart !== undefined
+      : hasRestarted
         ? 'It has restarted, and stays up.'
         : 'It already has the current version.';
-  const { seen, warnings } = describeOpeners(plan, openers, options);
+  const { seen, warnings } = describeOpeners(hasRestarted ? plan : { ...plan, watched: [] }, openers, options);
   return {
-    json,
-    notes: warnings.flatMap((line) => wrap(line, context.view.width)),
+    json: jsonOf(plan, true, hasRestarted),
+    notes: [...warnings, ...(front && started ? describeBypass(front.to, started) : [])].flatMap((line) =>
+      wrap(line, context.view.width),
+    ),
     text: [`Connected ${unit.id}. ${outcome}`, ...seen, formatUndo(unit.id, options)],
   };
 }
@@ -75,8 +115,9 @@ async function listChangedSinceStart({ io }: Context, unit: Unit, paths: readonl
   return paths.filter((_, at) => (times[at] ?? startedAtMs) >= startedAtMs);
 }
 
-function formatPlainPlan({ unit, from, files, restart, options }: PlainPlan): string[] {
-  const mayReload = unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
+function formatPlainPlan({ unit, from, to, files, restart, mayProbe, options }: PlainPlan): string[] {
+  const hasFront = configOf(to).front !== undefined;
+  const mayReload = !hasFront && unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
   const paths = files.map(({ path }) => shellWord(path)).join(' ');
   const reload = `rollcall service connect ${paths} --reload-unit ${shellWord(unit.id)}${choiceFlags(options)}`;
   const ports = from?.ports.join(' and ');
@@ -84,8 +125,16 @@ function formatPlainPlan({ unit, from, files, restart, options }: PlainPlan): st
     ...files.flatMap(({ lines }) => lines),
     ...(from?.isWrapped ? [`Delete ${from.path}. The program then has only the variables of its unit.`] : []),
     ...(ports ? [`Rollcall then no longer holds port ${ports}, and checks no tokens there.`] : []),
-    ...(isJob(unit.properties) ? [] : [`At each rotation, systemd restarts ${unit.id} in its turn.`]),
-    ...(restart === undefined ? [] : [`It also restarts once now, ${printable(restart)}.`]),
+    ...(isJob(unit.properties)
+      ? []
+      : [
+          `At each rotation, systemd restarts ${unit.id} in its turn${options.listen && unit.properties['CanReload'] === 'yes' ? ', unless a probe proves that a reload is enough' : ''}.`,
+        ]),
+    ...(restart === undefined
+      ? []
+      : [
+          `${mayProbe ? 'Unless a probe shows that it has the token, it' : 'It'} also restarts once now, ${printable(restart)}.`,
+        ]),
     ...(mayReload ? [`If you know that a reload loads the secret, choose that with: ${printable(reload)}`] : []),
   ];
 }

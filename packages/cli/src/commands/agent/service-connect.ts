@@ -15,7 +15,7 @@ type ConnectOptions = UnitRequest['options'] & { readonly yes?: boolean };
 
 const descriptions: Readonly<Record<string, string>> = {
   secret: 'NAME or VARIABLE=NAME (default: each secret of this host that the unit or the files have)',
-  to: 'loopback address that the program moves to, or {port} if it can run twice (default: a free port)',
+  to: 'use a wrapper, and move the program to this loopback address, or to {port} if it can run twice',
   name: 'name of the service (default: that of the unit)',
   restart: 'restart the program when its host switches (default, unless the unit is a job)',
 };
@@ -37,7 +37,7 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
   usage: 'connect <unit-or-file...>',
   summary: 'Keep a systemd unit or a file on the current secret',
   details:
-    'An argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd to restart it in its turn. A unit starts through `rollcall run` only if it needs that, as for --listen or --hold, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
+    'An argument with a slash is a file, in which the agent replaces the secret only at the places that this command shows. A unit stays as it is: the agent updates its files, and asks systemd to restart it in its turn. With --listen or --hold, the kernel diverts its port to a front beside it. A unit starts through `rollcall run` only if it needs that, and the command then says why. If it does not stay up, the change is undone. `rollcall service remove` undoes either.',
   examples: [
     'rollcall service connect worker',
     'rollcall service connect mosquitto /etc/mosquitto/conf.d/bridge.conf',

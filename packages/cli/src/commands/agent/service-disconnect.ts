@@ -3,11 +3,14 @@ import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { printable } from '@rollcall/core/wording';
 import { readAgentConfig, shellWord } from '@rollcall/protocol';
+import { removeFront } from '../../fronts/change-front.ts';
+import { portsOf } from '../../fronts/describe-front.ts';
+import { readFront } from '../../fronts/front-files.ts';
 import { wrap } from '../../output/page.ts';
 import { type AgentChoice, type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { releaseFile } from '../../services/managed-files.ts';
 import { detachFile, disconnectUnit } from '../../units/change-unit.ts';
-import { type Connection, readConnections } from '../../units/drop-in.ts';
+import { type Connection, configOf, readConnections } from '../../units/drop-in.ts';
 import { unitIdOf } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
 
@@ -28,9 +31,17 @@ export async function disconnect(
   const connections = await readConnections(context, setup);
   const isFile = name.includes('/');
   const need = isFile ? await context.io.configFiles.realPath(name).catch(() => resolve(name)) : name;
-  const user = connections.find(({ needs, isByFile }) => !isByFile && needs.includes(need));
-  if (user === undefined && added !== undefined) return undefined;
+  const user = connections.find(
+    (one) => !one.isByFile && (one.needs.includes(need) || (hasFront(one) && added !== undefined && one.name === name)),
+  );
   const connection = connections.find(({ unit }) => unit === unitIdOf(name));
+  // A command that was killed has left it.
+  const stray = isFile || connection ? undefined : await readFront(context, setup, unitIdOf(name));
+  if (stray !== undefined) {
+    await removeFront(context, setup, stray);
+    return { json: { name, changed: true }, text: [`Removed ${stray.front}.`] };
+  }
+  if (user === undefined && added !== undefined) return undefined;
   if (connection !== undefined) return removeUnit(context, setup, connection, options);
   if (user !== undefined && !options.force) {
     const hint = `Remove the unit instead: \`rollcall service remove ${shellWord(user.unit)}${choiceFlags(options)}\`. To remove only this, add --force.`;
@@ -49,11 +60,17 @@ async function removeUnit(
   { force }: RemoveOptions,
 ): Promise<Result> {
   const { name, unit, needs, isWrapped } = connection;
+  const front = await readFront(context, setup, unit);
   const { restarted, released } = await disconnectUnit(context, setup, connection, force === true);
   const text = [
     isWrapped
       ? `Removed the drop-in of ${unit}.${restarted ? ' It has restarted, and stays up.' : ''}`
       : `Disconnected ${unit}.`,
+    ...(front
+      ? [
+          `Callers reach ${portsOf(front)} directly again${front.check ? ', and only the server checks their token' : ''}.`,
+        ]
+      : []),
     ...needs.map((one) =>
       released.includes(one) ? formatReleased(one) : `${printable(one)} stays connected for other programs.`,
     ),
@@ -63,6 +80,10 @@ async function removeUnit(
     json: { name, changed: true, unit, restarted, released },
     text: text.flatMap((line) => wrap(line, context.view.width)),
   };
+}
+
+function hasFront(connection: Connection): boolean {
+  return !connection.isWrapped && configOf(connection).front !== undefined;
 }
 
 function formatReleased(need: string): string {

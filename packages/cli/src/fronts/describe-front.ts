@@ -1,0 +1,31 @@
+/** What `service connect` says about a front, before and after it sets one up. */
+import { REVOKED_JWTS } from '@rollcall/core/wording';
+import type { FrontPlan } from '@rollcall/run/internal/fronts';
+import type { Started } from './change-front.ts';
+import { guards } from './front-files.ts';
+import type { FrontChange } from './plan-front.ts';
+
+export function portsOf({ ports }: FrontPlan): string {
+  return `port ${ports.map(({ port }) => port).join(' and ')}`;
+}
+
+export function describeFront({ from, to }: FrontChange): string[] {
+  const { unit, front, check } = to;
+  const task = check ? `accepts each current version of ${check.secret}, and holds` : 'holds';
+  return [
+    `${from ? 'Restart' : 'Start'} ${front}, to which the kernel diverts new connections to ${portsOf(to)}. It ${task} requests while ${unit} restarts. The server keeps its port, and sees each caller's address.`,
+    guards(to)
+      ? `The front refuses each request without the token. While it is down, ${portsOf(to)} is closed.`
+      : 'While the front is down, callers reach the server directly.',
+    ...(check?.places.jwt ? [`Warning: ${REVOKED_JWTS}`] : []),
+    ...(from && guards(from) ? [`Restarting the front closes ${portsOf(from)} for a moment.`] : []),
+  ];
+}
+
+export function describeBypass(plan: FrontPlan, { isBypassed }: Started): string[] {
+  return isBypassed
+    ? [
+        `Warning: connections from before still reach ${portsOf(plan)} directly, and a rotation waits until they have ended. Restarting their callers or ${plan.unit} ends them.`,
+      ]
+    : [];
+}

@@ -1,0 +1,17 @@
+/** The agent leaves the token file of a removed grant, which would be a stray copy. */
+import { TLS_SUFFIX } from '../run/register.ts';
+import { type AgentSetup, tokenFilesOf } from '../services/local-agent.ts';
+import { reread } from '../services/managed-files.ts';
+import type { Context } from '../verb.ts';
+
+export async function deleteTokenFiles(context: Context, setup: AgentSetup, grants: readonly string[]): Promise<void> {
+  const [{ io }, { home }] = [context, setup];
+  const inUse = tokenFilesOf(await reread(context, setup)).map(({ path }) => path);
+  const names = grants
+    .flatMap((name) => [name, name + TLS_SUFFIX])
+    .filter((name) => !inUse.includes(`${home}/tokens/${name}`));
+  // Each has a link NAME, a file NAME.run, and directories .NAME.rollcall-ID.
+  for (const entry of await io.configFiles.list(`${home}/tokens`))
+    if (names.includes(entry.replace(/^\.(.+)\.rollcall-\w+$|\.run$/, '$1')))
+      await io.configFiles.removeTree(`${home}/tokens/${entry}`);
+}
