@@ -1,0 +1,110 @@
+/** The turn of a unit with a front, against a small model of its server, systemd and that front. */
+import type { FrontState } from '@rollcall/run/internal/fronts';
+import { expect, it } from 'vitest';
+import { followUnit, RETRY_MS } from './follow-unit.ts';
+import type { UnitFile } from './unit-facts.ts';
+import { NEW_UNIT, type UnitMemory } from './unit-memory.ts';
+import { orderOf } from './use-front.ts';
+
+class Host {
+  nowMs = 1_000_000;
+  memory: UnitMemory = NEW_UNIT;
+  file: UnitFile = {
+    ...{ name: 'file', path: '/etc/app.conf', secret: 'api', holding: 1, wanted: 1, accepted: [1, 2, 3], writes: 0 },
+    ...{ modifiedAtMs: 0, isStuck: false, isFought: false, isUrgent: false },
+  };
+  /** What the server has. */
+  version = 1;
+  run = 1;
+  followsReload = true;
+  isProven = true;
+  hasFront = true;
+  isDrainable = true;
+  refuses: number | undefined;
+  startFiles: string[] = [];
+  events: string[] = [];
+  #isDraining = false;
+
+  switchTo(wanted: number, seconds = 40): string {
+    [this.file, this.events] = [{ ...this.file, wanted }, []];
+    for (let left = seconds; left > 0; left -= 1, this.nowMs += 1_000) this.#look();
+    return this.events.join();
+  }
+
+  #look(): void {
+    const facts = {
+      ...{ state: 'running' as const, invocation: `run-${this.run}`, startedAtMs: 1, runningForMs: 50_000 },
+      ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
+      ...{ canReload: true, startFiles: this.startFiles },
+    };
+    const { step } = orderOf(this.memory, [this.file], facts, this.#isDraining);
+    const isHeld = (step === 'drain' && this.isDrainable) || (step === 'reload' && this.version !== this.file.holding);
+    const front: FrontState = {
+      ...{ secret: 'api', isProven: this.isProven, isWorse: this.version === this.refuses },
+      ...(isHeld ? { drained: facts.invocation } : { serving: facts.invocation, version: this.version }),
+    };
+    const { memory, awaits, request, isDraining } = followUnit(this.memory, {
+      ...{ files: [this.file], facts, hasTurn: true, peers: [], nowMs: this.nowMs, startTimeoutMs: 30_000 },
+      ...(this.hasFront ? { front } : { lacksFront: true }),
+      activity: { addresses: [':80'], hasProcesses: true },
+    });
+    [this.memory, this.#isDraining] = [memory, isDraining === true];
+    const holding = awaits?.['file'] ?? this.file.holding;
+    if (holding !== this.file.holding) {
+      this.file = { ...this.file, holding, writes: (this.file.writes ?? 0) + 1 };
+      this.events.push(`write ${holding}`);
+    }
+    if (request === undefined) return;
+    this.events.push(request);
+    if (request !== 'reload') this.run += 1;
+    if (request !== 'reload' || this.followsReload) this.version = this.file.holding;
+  }
+}
+
+const hostWith = (changes: Partial<Host> = {}): Host => Object.assign(new Host(), changes);
+
+it('only reloads a server whose probe proves that, and counts its file as loaded', () => {
+  const host = hostWith();
+  expect([host.switchTo(2), host.switchTo(3), host.run]).toEqual(['write 2,reload', 'write 3,reload', 1]);
+  expect(host.memory.run?.loaded['file']).toEqual({ holding: 3, writes: 2 });
+});
+
+it.for([{ isProven: false }, { startFiles: ['/etc/app.conf'] }])('tries no reload with %o', (changes) => {
+  expect(hostWith(changes).switchTo(2)).toBe('write 2,try-restart');
+});
+
+it('restarts a server that ignores its reload, and remembers that', () => {
+  const host = hostWith({ followsReload: false });
+  expect([host.switchTo(2), host.switchTo(3)]).toEqual(['write 2,reload,try-restart', 'write 3,try-restart']);
+  expect([host.version, host.memory.failure]).toEqual([3, undefined]);
+});
+
+it('keeps a server running whose reload has stopped working, and goes on after its repair', () => {
+  const host = hostWith();
+  host.switchTo(2);
+  host.followsReload = false;
+  expect(host.switchTo(3)).toBe('write 3,reload,write 2,reload');
+  expect(host.memory.failure).toMatchObject({ cause: expect.stringContaining('reload'), isDown: false });
+  host.followsReload = true;
+  expect([host.switchTo(3, RETRY_MS / 1_000), host.memory.failure, host.run]).toEqual(['write 3,reload', undefined, 1]);
+});
+
+it('restarts such a server after a deadline', () => {
+  const host = hostWith();
+  host.switchTo(2);
+  Object.assign(host, { followsReload: false, file: { ...host.file, isUrgent: true } });
+  expect([host.switchTo(3), host.version]).toEqual(['write 3,reload,try-restart', 3]);
+});
+
+it('returns a server to its previous version if it refuses the new one', () => {
+  const host = hostWith({ isProven: false, refuses: 2 });
+  expect(host.switchTo(2)).toBe('write 2,try-restart,write 1,restart');
+  expect(host.memory.failure?.cause).toContain('401');
+});
+
+it.for(['hasFront', 'isDrainable'] as const)('writes nothing until %s', (key) => {
+  const host = hostWith({ [key]: false });
+  expect(host.switchTo(2)).toBe('');
+  host[key] = true;
+  expect(host.switchTo(2)).toBe('write 2,reload');
+});

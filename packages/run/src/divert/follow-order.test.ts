@@ -1,0 +1,101 @@
+import { describe, expect, it } from 'vitest';
+import { afterSilence, fatesOf, nextAction, replaces, type Standing, toldVersion, type View } from './follow-order.ts';
+import type { Order } from './messages.ts';
+
+const order = (step: Order['step'], more: Partial<Order> = {}): Order => ({
+  ...{ step, invocation: 'a', versions: { api: { has: 1, next: 2 } } },
+  ...more,
+});
+const served = { invocation: 'a', told: 1, version: 1, isProven: true };
+const view = (step: Order['step'], more: Partial<View> = {}): View => ({
+  ...{ order: order(step), secret: 'api', invocation: 'a', isListening: true, served },
+  ...more,
+});
+const held = { served: undefined };
+
+describe('the next action', () => {
+  it('holds requests from the drain until the next run listens', () => {
+    const story = [
+      view('serve'),
+      view('drain'),
+      view('drain', held),
+      view('restart', held),
+      view('restart', { ...held, invocation: '', isListening: false }),
+      view('restart', { ...held, invocation: 'b', isListening: false }),
+      view('restart', { ...held, invocation: 'b' }),
+      view('restart', { invocation: 'b', served: { ...served, invocation: 'b', version: 2 } }),
+    ];
+    expect(story.map(nextAction).join()).toBe('keep,drain,wait,end_streams,end_streams,wait,find,keep');
+  });
+
+  it('closes the port with a server that somebody else has stopped', () => {
+    const gone = { invocation: '', isListening: false };
+    expect([view('serve', gone), view('serve', { ...gone, ...held })].map(nextAction)).toEqual(['pause', 'close']);
+  });
+
+  it('serves after a reload only with proof of the new version', () => {
+    const after = (more: object) => nextAction(view('reload', { served: { ...served, ...more } }));
+    expect([after({}), after({ version: 2, isProven: false }), after({ version: 2 })]).toEqual([
+      'drain',
+      'drain',
+      'keep',
+    ]);
+  });
+
+  it('asks again when the agent corrects a guess, but trusts a probe more', () => {
+    const guessed = { ...served, told: undefined, version: 2 };
+    const actions = [false, true].map((isProven) => nextAction(view('serve', { served: { ...guessed, isProven } })));
+    expect(actions).toEqual(['pause', 'keep']);
+  });
+});
+
+it('expects the version of the files from each later run, and after a reload', () => {
+  expect([view('serve'), view('serve', { invocation: 'b' }), view('reload')].map(toldVersion)).toEqual([1, 2, 2]);
+});
+
+it('serves again when the agent falls silent, unless the restart has begun', () => {
+  const after = (step: Order['step'], ms: number, invocation = 'a') =>
+    afterSilence(order(step), ms, { invocation, isListening: invocation === 'a' }, 90_000).step;
+  expect([after('drain', 10_000), after('drain', 20_000), after('restart', 20_000)]).toEqual([
+    'drain',
+    'serve',
+    'serve',
+  ]);
+  expect([after('restart', 20_000, 'b'), after('restart', 100_000, 'b')]).toEqual(['restart', 'serve']);
+  expect(after('leave', 100_000)).toBe('leave');
+});
+
+it('lets neither the agent nor a command end a restart of the other', () => {
+  const byCommand = { isFromCommand: true };
+  expect(replaces(order('serve'), order('restart', byCommand))).toBe(false);
+  expect(replaces(order('serve', byCommand), order('restart'))).toBe(false);
+  expect(replaces(order('serve', byCommand), order('restart', byCommand))).toBe(true);
+  expect(replaces(order('serve'), order('serve', byCommand))).toBe(true);
+});
+
+describe('new connections', () => {
+  const all = (['holds', 'shares', 'guards'] as const).flatMap((role) =>
+    (['expected', 'gone', 'stuck'] as const).flatMap((server) =>
+      [0, 1, 2, 3].map(
+        (bits): Standing => ({
+          ...{ role, server, isAside: false },
+          ...{ hasDisabledVersion: (bits & 1) > 0, isStopping: (bits & 2) > 0 },
+        }),
+      ),
+    ),
+  );
+  const passes = (standing: Standing): boolean => Object.values(fatesOf(standing)).includes('pass');
+
+  it('never pass a front that may be the only check, or whose server has a disabled version', () => {
+    const closed = all.filter(
+      ({ role, hasDisabledVersion }) => role === 'guards' || (role === 'shares' && hasDisabledVersion),
+    );
+    expect(closed.filter(passes)).toEqual([]);
+    expect(closed.map((one) => ({ ...one, isAside: true })).every(passes)).toBe(true);
+  });
+
+  it('otherwise reach the server while the front is absent', () => {
+    const open = all.filter(({ role, hasDisabledVersion }) => role !== 'guards' && !hasDisabledVersion);
+    expect(new Set(open.map((one) => fatesOf(one).absent))).toEqual(new Set(['pass']));
+  });
+});
