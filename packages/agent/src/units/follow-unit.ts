@@ -15,7 +15,7 @@ import {
   type Restart,
   type UnitMemory,
 } from './unit-memory.ts';
-import { findReloadable, isDrained, judgeReload } from './use-front.ts';
+import { findReloadable, isDrained, isHeld, judgeReload } from './use-front.ts';
 
 export interface Look extends RestartLook {
   /** Read before `facts`. */
@@ -83,16 +83,24 @@ function judge(last: UnitMemory, memory: UnitMemory, look: Look): UnitMemory {
         },
         failure: restart.isWayBack && failure ? { ...failure, isDown: false } : undefined,
         restartMs: verdict.tookMs,
+        ...(failure?.closesPort && { needsClosedPort: true }),
       };
     case 'failed':
       return {
         ...ended,
         failure:
           restart.isWayBack && failure
-            ? { ...failure, cause: `${failure.cause}, and does not work with the previous one either`, isDown: true }
+            ? afterFailedWayBack(memory, failure, look)
             : toFailure(verdict.cause, restart.before, failure, look),
       };
   }
+}
+
+/** A front must never be what keeps its server down. So the first such failure is tried again at once, with a closed port. */
+function afterFailedWayBack(memory: UnitMemory, failure: Failure, { front, nowMs }: Look): Failure {
+  const cause = `${failure.cause}, and does not work with the previous one either`;
+  const suspectsFront = front !== undefined && isHeld(memory) && failure.count === 1;
+  return { ...failure, cause, isDown: true, ...(suspectsFront && { closesPort: true, retryAtMs: nowMs }) };
 }
 
 /** A run that used to follow reloads probably has a broken configuration now, with which a restart would end it. */
@@ -178,9 +186,9 @@ function restartWith(
   purpose: { readonly before: Before; readonly isWayBack: boolean },
   look: Look,
 ): Step {
-  const { facts, files, front, nowMs } = look;
+  const { facts, files, nowMs } = look;
   // Some servers read a changed file at once, so none is written before the requests are held.
-  if (!isDrained(front, facts)) return { memory, isDraining: true };
+  if (!isDrained(memory, look)) return { memory, isDraining: true };
   const isReady = ({ name, holding, writes, isStuck }: UnitFile): boolean =>
     isStuck || (holding === awaits[name] && writes !== undefined);
   if (!files.every(isReady)) return { memory, awaits, isDraining: true };

@@ -88,7 +88,7 @@ function reportProgram(reader: Reader, file: UnitFile): ProgramReport {
     service: config.name ?? file.name,
     state: stateOf(reader),
     isBehind: failure !== undefined || isBehind(memory, file),
-    handover: config.front === undefined ? 'closes' : 'holds',
+    handover: config.front === undefined || memory.needsClosedPort ? 'closes' : 'holds',
     budget: config.maxUnavailable ?? DEFAULT_BUDGET,
     ...(restartMs !== undefined && { restartMs }),
     ...(facts !== undefined && facts.stopMs >= LONG_STOP_MS && { stopMs: facts.stopMs }),

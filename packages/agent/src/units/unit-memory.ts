@@ -16,6 +16,8 @@ export interface UnitMemory {
   readonly restartMs?: number | undefined;
   /** A reload has not given it a new version, so later turns restart it at once. */
   readonly ignoresReload?: boolean | undefined;
+  /** It has started only with its port closed, so its front no longer holds requests. Some servers first call their port. */
+  readonly needsClosedPort?: boolean | undefined;
 }
 
 export interface Run {
@@ -61,6 +63,8 @@ export interface Failure {
   readonly isDown: boolean;
   /** A reload has failed, and the run goes on. So the way back is a reload too. */
   readonly isOfReload?: boolean | undefined;
+  /** No version has started while its front held the port, so the next restart is without that. */
+  readonly closesPort?: boolean | undefined;
 }
 
 export const NEW_UNIT: UnitMemory = { seen: {} };

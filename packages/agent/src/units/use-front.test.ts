@@ -21,6 +21,9 @@ class Host {
   hasFront = true;
   isDrainable = true;
   refuses: number | undefined;
+  /** It exits if something answers at its port. */
+  callsOwnPort = false;
+  isUp = true;
   startFiles: string[] = [];
   events: string[] = [];
   #isDraining = false;
@@ -33,7 +36,12 @@ class Host {
 
   #look(): void {
     const facts = {
-      ...{ state: 'running' as const, invocation: `run-${this.run}`, startedAtMs: 1, runningForMs: 50_000 },
+      ...{
+        state: this.isUp ? ('running' as const) : ('failed' as const),
+        invocation: `run-${this.run}`,
+        startedAtMs: 1,
+        runningForMs: 50_000,
+      },
       ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
       ...{ canReload: true, startFiles: this.startFiles },
     };
@@ -57,6 +65,7 @@ class Host {
     if (request === undefined) return;
     this.events.push(request);
     if (request !== 'reload') this.run += 1;
+    this.isUp = !this.callsOwnPort || orderOf(memory, [this.file], facts, false).step === 'serve';
     if (request !== 'reload' || this.followsReload) this.version = this.file.holding;
   }
 }
@@ -100,6 +109,12 @@ it('returns a server to its previous version if it refuses the new one', () => {
   const host = hostWith({ isProven: false, refuses: 2 });
   expect(host.switchTo(2)).toBe('write 2,try-restart,write 1,restart');
   expect(host.memory.failure?.cause).toContain('401');
+});
+
+it('lets a server start with a closed port if it does not start with a held one, and remembers that', () => {
+  const host = hostWith({ isProven: false, callsOwnPort: true });
+  expect(host.switchTo(2)).toBe('write 2,try-restart,write 1,restart,write 2,restart');
+  expect([host.switchTo(3), host.isUp, host.memory.failure]).toEqual(['write 3,try-restart', true, undefined]);
 });
 
 it.for(['hasFront', 'isDrainable'] as const)('writes nothing until %s', (key) => {

@@ -9,19 +9,15 @@ import { hasLoaded, type Restart, type UnitMemory } from './unit-memory.ts';
 const RELOAD_MS = 10_000;
 const RELOADED_STAY_MS = 5_000;
 
-export function orderOf(
-  { run, restart }: UnitMemory,
-  files: readonly UnitFile[],
-  facts: UnitFacts,
-  isDraining: boolean,
-): Order {
+export function orderOf(memory: UnitMemory, files: readonly UnitFile[], facts: UnitFacts, isDraining: boolean): Order {
+  const { run, restart } = memory;
   const versions = files.map(({ name, secret = '', holding }) => [
     secret,
     { has: versionIn(run?.loaded[name]?.holding ?? holding), next: versionIn(holding) },
   ]);
   const step = restart === undefined ? (isDraining ? 'drain' : 'serve') : restart.reloads ? 'reload' : 'restart';
   return {
-    step,
+    step: isHeld(memory) || restart?.reloads ? step : 'serve',
     invocation: restart?.from ?? (isDraining ? facts.invocation : (run?.invocation ?? '')),
     versions: Object.fromEntries(versions),
     isUrgent: files.some(({ isUrgent }) => isUrgent),
@@ -56,7 +52,12 @@ export function judgeReload(restart: Restart, look: RestartLook): RestartVerdict
     : { is: 'pending', restart: { ...restart, readyAtMs } };
 }
 
+/** Whether its front, if it has one, holds requests during a restart. */
+export function isHeld({ needsClosedPort, failure }: UnitMemory): boolean {
+  return !needsClosedPort && !failure?.closesPort;
+}
+
 /** A front that does not answer has nothing to wait for. */
-export function isDrained(front: FrontState | undefined, { invocation }: UnitFacts): boolean {
-  return front === undefined || front.drained === invocation;
+export function isDrained(memory: UnitMemory, { front, facts }: RestartLook): boolean {
+  return front === undefined || !isHeld(memory) || front.drained === facts.invocation;
 }

@@ -55,7 +55,7 @@ export interface FrontState {
   readonly drained?: string | undefined;
   /** A connection has arrived through the diversion at each port. */
   readonly isDiverted?: boolean;
-  /** Why a new front has not taken the port. */
+  /** Why the front does not work with the server. */
   readonly obstacle?: 'silent' | 'refuses' | 'unguarded' | undefined;
 }
 

@@ -185,7 +185,7 @@ export class Beside {
       : { to, token, isWayBack: token.version < (last?.backend.token.version ?? 0) };
     const readiness = check && !found ? 'waiting' : await front.probe(backend, timeoutMs, isLate());
     if (readiness !== 'ready' && readiness !== 'worse') {
-      if (this.#isTrial && isLate()) this.#obstacle = readiness === 'unguarded' ? 'unguarded' : 'silent';
+      if (isLate()) this.#obstacle = readiness === 'unguarded' ? 'unguarded' : 'silent';
       return;
     }
     // The server or the order may have changed while the front was asking.
@@ -197,7 +197,7 @@ export class Beside {
     this.#served = { invocation, told, version: found?.token.version, isProven };
     const refuses = front.claims().some(({ kind }) => kind === 'refused');
     this.#isTrial &&= refuses;
-    this.#obstacle = this.#isTrial ? 'refuses' : undefined;
+    this.#obstacle = refuses ? 'refuses' : undefined;
     this.#server = 'expected';
     this.#setFates();
   }
@@ -214,11 +214,13 @@ export class Beside {
   }
 
   #setFates(): Fates {
+    // A front that has started since the version was disabled knows it only by its number.
+    const versions = [this.#last?.backend.token.version, this.#last?.isProven ? undefined : this.#served?.told];
     const fates = fatesOf({
       role: roleOf(this.#plan),
       isAside: this.#isTrial || this.#order?.given.step === 'leave',
       server: this.#server,
-      hasDisabledVersion: this.#parts.check?.hasDisabledVersion === true,
+      hasDisabledVersion: versions.some((version) => this.#parts.check?.isDisabled(version)),
       isStopping: this.#isStopping,
     });
     this.#parts.setFates(fates);

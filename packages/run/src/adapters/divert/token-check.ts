@@ -26,9 +26,8 @@ export class TokenCheck {
     this.#search = new Search(plan.places);
   }
 
-  get hasDisabledVersion(): boolean {
-    const [last, accept = []] = [this.#last, this.tokens?.accept];
-    return last !== undefined && accept.every(({ version }) => version !== last.version);
+  isDisabled(version: number | undefined): boolean {
+    return version !== undefined && this.tokens?.accept.every((token) => token.version !== version) === true;
   }
 
   /** An unreadable file leaves the last tokens valid. */
@@ -45,7 +44,7 @@ export class TokenCheck {
   /** `told` is the version that the server should have. After a reload, nothing else will do. */
   async find(question: Question, told: number | undefined, isReload: boolean): Promise<FoundVersion | undefined> {
     const { accept = [], send } = this.read() ?? {};
-    const known = this.hasDisabledVersion && this.#last ? [...accept, this.#last] : accept;
+    const known = this.#last && this.isDisabled(this.#last.version) ? [...accept, this.#last] : accept;
     const likely = [told, send].map((wanted) => known.find(({ version }) => version === wanted)).find(Boolean);
     if (likely === undefined) return undefined;
     const ask = () =>
