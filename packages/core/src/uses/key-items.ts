@@ -51,7 +51,7 @@ export function listFronted(participants: readonly Participant[]): string[] {
   const wrapped = new Set(listWrapped(participants));
   return participants.flatMap(({ id, tokenFiles }) =>
     (tokenFiles ?? []).flatMap(({ name, programs = [] }) => {
-      const isFronted = programs.every((one) => one.handover === 'holds' && wrapped.has(serviceId(id, one.service)));
+      const isFronted = programs.every((one) => wrapped.has(serviceId(id, one.service)));
       return programs.length > 0 && isFronted ? serviceId(id, name) : [];
     }),
   );

@@ -94,7 +94,7 @@ export interface TokenFileState {
   readonly onlySigns?: boolean | undefined;
   readonly reencrypters?: readonly Reencrypter[] | undefined;
   readonly programs?:
-    | readonly (Pick<Program, 'service'> & Partial<Pick<Program, 'id' | 'state' | 'pendingEdit' | 'handover'>>)[]
+    | readonly (Pick<Program, 'service'> & Partial<Pick<Program, 'id' | 'state' | 'pendingEdit'>>)[]
     | undefined;
   /** Each of its programs waits for a turn to restart. */
   readonly takesTurns?: boolean | undefined;
