@@ -61,8 +61,8 @@ async function rotateToken(): Promise<void> {
   await type('secret', 'scan', 'fleet-token');
   say(
     'These daemons check the token, so on a real host you would now run',
-    '`rollcall service connect UNIT --listen :PORT`, which starts each through',
-    '`rollcall run`. The demo has no systemd, so it runs that command itself.',
+    '`rollcall service connect UNIT --listen :PORT`, which puts a front before',
+    'each. The demo has no systemd, so it starts them through `rollcall run`.',
     'The code of the daemons stays the same.',
   );
   await fleet.startDaemons();
