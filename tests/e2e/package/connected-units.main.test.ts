@@ -222,7 +222,7 @@ while True: tcp.accept()[0].close()`;
 
     // A wrapper that checks tokens goes only with --force, and never while callers may send two versions.
     const unwrap = 'rollcall service connect moved.service --unwrap --yes';
-    await machine.run(`${CONNECT} moved --listen 127.0.0.1:8002`);
+    await machine.run(`${CONNECT} moved --listen 127.0.0.1:8002 --to 127.0.0.1:8005`);
     expect(await machine.run(`${unwrap} 2>&1 || true`)).toContain('unit_needs_wrapper');
     await machine.run('rollcall rotation start moved --auto');
     await eventually(`rollcall rotation status moved | grep ': observe'`);
