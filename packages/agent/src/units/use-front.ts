@@ -1,6 +1,6 @@
 /** What a front beside a unit changes about its turn: requests are held first, and a probe can prove a reload. */
 import { versionIn } from '@rollcall/core/internal/run';
-import type { FrontState, Order } from '@rollcall/run/internal/fronts';
+import type { Order } from '@rollcall/run/internal/fronts';
 import { judgeRestart, type RestartLook, type RestartVerdict } from './judge-restart.ts';
 import { hasProcess, type UnitFacts, type UnitFile } from './unit-facts.ts';
 import { hasLoaded, type Restart, type UnitMemory } from './unit-memory.ts';

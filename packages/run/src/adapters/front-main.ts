@@ -62,6 +62,8 @@ async function main(): Promise<void> {
   if (process.geteuid?.() === 0) throw new RollcallError('front_unsupported', { cause: `${plan.user} is root` });
   // An error in one request must not end the others.
   process.on('uncaughtException', warnAbout);
+  // From the removal of the package, which cannot write an order.
+  process.on('SIGUSR2', () => beside.follow({ step: 'leave', invocation: '', versions: {}, isFromCommand: true }));
   process.once('SIGTERM', () => void beside.stop().finally(() => process.exit(0)));
   await front.listen();
   await beside.run();

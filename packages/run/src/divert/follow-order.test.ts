@@ -1,5 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { afterSilence, fatesOf, nextAction, replaces, type Standing, toldVersion, type View } from './follow-order.ts';
+import {
+  afterSilence,
+  fatesOf,
+  findRefused,
+  nextAction,
+  replaces,
+  type Standing,
+  toldVersion,
+  type View,
+} from './follow-order.ts';
 import type { Order } from './messages.ts';
 
 const order = (step: Order['step'], more: Partial<Order> = {}): Order => ({
@@ -51,6 +60,14 @@ describe('the next action', () => {
 
 it('expects the version of the files from each later run, and after a reload', () => {
   expect([view('serve'), view('serve', { invocation: 'b' }), view('reload')].map(toldVersion)).toEqual([1, 2, 2]);
+});
+
+it('names the version that a server should have, and has refused', () => {
+  const next = { invocation: 'b', served: { ...served, invocation: 'b', told: 2 } };
+  expect(findRefused(view('restart', next))).toBe(2);
+  expect(findRefused(view('serve', { ...next, served: { ...next.served, isProven: false } }))).toBe(2);
+  expect(findRefused(view('restart', { ...next, served: { ...next.served, version: 2 } }))).toBeUndefined();
+  expect([view('serve'), view('reload'), view('restart', { invocation: 'b' })].map(findRefused).join('')).toBe('');
 });
 
 it('serves again when the agent falls silent, unless the restart has begun', () => {

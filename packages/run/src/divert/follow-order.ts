@@ -60,6 +60,14 @@ export function toldVersion({ order, secret, invocation }: View): number | undef
   return invocation === order?.invocation && order.step !== 'reload' ? versions?.has : versions?.next;
 }
 
+/** The version that the server has refused although it should have it. The front then gives it the one that it took. */
+export function findRefused(view: View): number | undefined {
+  const [{ served, order, invocation }, told] = [view, toldVersion(view)];
+  const isSettled = served?.invocation === invocation && served.isProven && order?.step !== 'reload';
+  const hasChosenOther = served?.told === told && served?.invocation === invocation;
+  return (isSettled || hasChosenOther) && served?.version !== told ? told : undefined;
+}
+
 /** Neither the agent nor a command ends a restart of the other. And a command names no versions, so the agent's stay. */
 export function replaces(given: Order, current: Order | undefined): boolean {
   if (given.step !== 'serve' || current === undefined || given.isFromCommand === current.isFromCommand) return true;

@@ -12,7 +12,7 @@ export interface FrontPlan {
   readonly front: string;
   readonly user: string;
   /** For each listener of the front, where it asks whether the server is ready. */
-  readonly ports: readonly (Endpoint & { readonly readyPath?: string | undefined })[];
+  readonly ports: readonly FrontPort[];
   readonly routes: readonly Route[];
   readonly holdLimit: number;
   readonly holdTimeoutMs: number;
@@ -23,6 +23,12 @@ export interface FrontPlan {
     | (Pick<ProxyPlan, 'places' | 'sharesPort' | 'exemptPaths' | 'trustedProxies'> &
         Readonly<Record<'secret' | 'path', string>>)
     | undefined;
+}
+
+export interface FrontPort extends Endpoint {
+  readonly readyPath?: string | undefined;
+  /** The addresses at which other programs have the same port. */
+  readonly neighbors: readonly string[];
 }
 
 export interface Order {

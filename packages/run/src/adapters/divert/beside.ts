@@ -6,6 +6,7 @@ import {
   afterSilence,
   type Fates,
   fatesOf,
+  findRefused,
   nextAction,
   replaces,
   type Served,
@@ -58,6 +59,8 @@ export class Beside {
   #last:
     | { readonly invocation: string; readonly backend: Backend; readonly isProven: boolean; isEnded?: true }
     | undefined;
+  /** A new run that is worse than the last. Its requests wait for the way back. */
+  #rejected: string | undefined;
   #findingSinceMs: number | undefined;
   #obstacle: FrontState['obstacle'];
 
@@ -71,12 +74,15 @@ export class Beside {
   follow(given: Order): FrontState {
     if (replaces(given, this.#view().order)) this.#order = { given, atMs: performance.now() };
     this.#setFates();
-    const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(this.#view())];
+    const view = this.#view();
+    const [served, action] = [this.#isTrial ? undefined : this.#served, nextAction(view)];
+    const isRejected = served === undefined && this.#rejected === view.invocation;
     return {
       secret: this.#plan.check?.secret,
       ...(served && { serving: served.invocation, version: served.version }),
+      ...(isRejected && { serving: view.invocation }),
       isProven: this.#last?.isProven === true,
-      isWorse: this.#parts.front.isWorse(),
+      isWorse: isRejected || this.#parts.front.isWorse() || findRefused(view) !== undefined,
       ...((action === 'wait' || action === 'end_streams') && { drained: given.invocation }),
       isDiverted: this.#parts.ports.every(({ hasArrival }) => hasArrival),
       obstacle: this.#obstacle,
@@ -95,8 +101,10 @@ export class Beside {
       front.look(check?.read());
       this.#setFates();
       const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor);
+      const version = findRefused(this.#view());
       check?.claim([
         ...front.claims(),
+        ...(version === undefined ? [] : [{ kind: 'refused', version, id: process.pid } as const]),
         ...bypassed.map(({ port: id }) => ({ kind: 'bypassed', version: 0, id }) as const),
       ]);
     };
@@ -191,6 +199,8 @@ export class Beside {
     // The server or the order may have changed while the front was asking.
     const now = this.#view();
     if (now.invocation !== invocation || nextAction(now) !== 'find') return;
+    this.#rejected = readiness === 'worse' && now.order?.step === 'restart' ? invocation : undefined;
+    if (this.#rejected !== undefined) return;
     front.serve(backend);
     const isProven = found?.isProven === true;
     this.#last = { invocation, backend, isProven };

@@ -1,7 +1,7 @@
 /** Keeps proving that new connections reach the front, and finds those that do not. */
 import { isIPv6, type Server, Socket } from 'node:net';
 import { readTcpListeners, readTcpSockets, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
-import type { FrontPlan } from '../../divert/messages.ts';
+import type { FrontPlan, FrontPort } from '../../divert/messages.ts';
 import { isSource } from '../../divert/slots.ts';
 
 /** A connection that waits in the server's backlog has no owner yet, so one look without any is not enough. */
@@ -16,13 +16,13 @@ export class WatchedPort {
   hasSideDoor = false;
   /** A connection has come through the diversion. */
   hasArrival = false;
-  readonly #own: FrontPlan['ports'][number];
+  readonly #own: FrontPort;
   readonly #routes: FrontPlan['routes'];
   #looksLeft = CLEAR_LOOKS;
   #quietLooks = 0;
   #test: Socket | undefined;
 
-  constructor(own: FrontPlan['ports'][number], routes: FrontPlan['routes']) {
+  constructor(own: FrontPort, routes: FrontPlan['routes']) {
     this.#own = own;
     this.#routes = routes.filter(({ port }) => port === own.port);
   }
@@ -49,7 +49,7 @@ export class WatchedPort {
   }
 
   async isListening(): Promise<boolean> {
-    return (await this.#readListeners()).some((one) => this.#covers(one));
+    return (await this.#readListeners()).some((one) => this.#covers(one) || this.#isWider(one));
   }
 
   /** Call this once a second. `isOpen`: new connections pass the front by. */
@@ -57,8 +57,7 @@ export class WatchedPort {
     this.#quietLooks = isDiverted ? this.#quietLooks + 1 : 0;
     if (isDiverted && (!this.hasArrival || this.#quietLooks % TEST_AFTER_LOOKS === 0)) this.#sendTest();
     const listeners = await this.#readListeners();
-    const owner = listeners.find((one) => this.#covers(one))?.uid;
-    this.hasSideDoor = listeners.some((one) => !this.#covers(one) && one.uid === (owner ?? one.uid));
+    this.hasSideDoor = listeners.some((one) => !this.#covers(one) && !this.#own.neighbors.includes(one.address));
     if (isOpen) this.distrust();
     // The table of all connections can be long, and no new one goes around the diversion.
     if (this.#looksLeft === 0) return;
@@ -83,6 +82,11 @@ export class WatchedPort {
 
   #covers({ address }: TcpSocket): boolean {
     return this.#routes.some((route) => [address, isIPv6(address) ? '::' : '0.0.0.0'].includes(route.address));
+  }
+
+  /** The server has since opened all addresses, and so still has the diverted ones. */
+  #isWider({ address }: TcpSocket): boolean {
+    return ['0.0.0.0', '::'].includes(address) && !this.#own.neighbors.includes(address);
   }
 
   #isDirect(socket: TcpSocket): boolean {
