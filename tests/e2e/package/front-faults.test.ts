@@ -61,6 +61,30 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
     expect(await host.ask('shared', before)).toBe('401');
   });
 
+  it.for([
+    ['its old token', '$(cat /etc/shared.token)'],
+    ['another token', 'another'],
+  ])('blocks a rotation, and loses no request, if a server restarts with %s', async ([, stored]) => {
+    const outcomes = await host.callDuring('shared', async () => {
+      await host.run(`printf %s ${stored} > /srv/stored-8002; rollcall rotation start shared --auto all`);
+      await host.eventually('test ! -e /srv/stored-8002');
+      await host.eventually('rollcall rotation status shared | grep 401');
+      await host.eventually("rollcall rotation status shared | grep ': done'");
+    });
+    expect(outcomes).toBe(ALL_SERVED);
+  });
+
+  it('restarts a server first that has not loaded its token, and keeps its front when its file is named again', async () => {
+    await host.run(`echo TOKEN=earlier > /etc/checking.env; systemctl restart checking; sleep 2
+      echo TOKEN=${first('checking')} > /etc/checking.env; ${CONNECT} checking --listen :8001`);
+    expect(await host.ask('checking')).toBe('200');
+    const said = await host.run('rollcall service remove /etc/checking.env --force 2>&1 || true');
+    expect([said.includes('unit_depends'), await host.run('systemctl is-active rollcall-front-checking')]).toEqual([
+      true,
+      'active',
+    ]);
+  });
+
   it('does not restart a server whose reload has stopped working', async () => {
     await host.rotate('nginx');
     const run = await host.invocationOf('nginx');
@@ -100,12 +124,14 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
   });
 
   it('opens no unchecked port when the package is removed, and returns with it', async () => {
-    const said = await host.run('dpkg -r rollcall 2>&1');
-    expect(said).toMatch(/Warning: Rollcall may be all that checks the token of open\.service/);
+    await isServed('nginx');
+    expect(await host.callDuring('nginx', () => host.run('dpkg -r rollcall > said 2>&1'))).toBe(ALL_SERVED);
+    expect(await host.run('cat said')).toMatch(/Warning: Rollcall may be all that checks the token of open\.service/);
     const answers = async (): Promise<string[]> => [await host.ask('open', 'wrong'), await host.ask('nginx')];
     expect(await answers()).toEqual(['000', '200']);
     await host.reboot();
-    await host.eventually('systemctl is-active open nginx held shared && curl -s 127.0.0.1:8004');
+    await host.eventually('systemctl is-active open nginx held shared && ss -Hlnt | grep :8004');
+    expect(await host.run('curl -sm 2 127.0.0.1:8004 || echo closed')).toBe('closed');
     expect(await answers()).toEqual(['000', '200']);
     await host.run('dpkg -i rollcall_*.deb');
     await isServed('open');

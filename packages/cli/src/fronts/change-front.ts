@@ -41,14 +41,21 @@ export interface Started {
   readonly isBypassed: boolean;
 }
 
-/** After an error, call `undoFront`. */
-export async function startFront(context: Context, setup: AgentSetup, { to, wanted }: FrontChange): Promise<Started> {
+/** `renew` restarts a server that may not have loaded its token yet. After an error, call `undoFront`. */
+export async function startFront(
+  context: Context,
+  setup: AgentSetup,
+  { from, to, wanted }: FrontChange,
+  renew?: () => Promise<void>,
+): Promise<Started> {
   const { machine } = context.io;
   await machine.addUser(to.user);
   if (wanted !== undefined) await register(context, await reread(context, setup), wanted, { owner: to.user });
+  // The new front then has a trial, which would open a port that the former one guards.
+  if (from !== undefined && !guards(from)) await endDiversion(context, from);
   await applyPlan(context, setup, to);
   const isRunning = needsRestart(await readProperties(context, to.unit));
-  const { isProven = false } = isRunning ? await awaitServing(context, to) : {};
+  const { isProven = false } = isRunning ? await awaitServing(context, to, renew) : {};
   if (guards(to)) await putGuard(context, setup, to, isProven);
   if (!isRunning || wanted?.service === undefined) return { isProven, isBypassed: false };
   const isBypassed = ({ check }: Checked): boolean => check.problem?.code === 'run_front_bypassed';
@@ -79,9 +86,7 @@ export async function removeFront(context: Context, setup: AgentSetup, plan: Fro
   const { configFiles, machine } = context.io;
   const paths = pathsOf(setup, plan.unit);
   await removeGuard(context, setup, plan);
-  await orderFront(plan.front, 'leave');
-  if (await machine.hasUnit(plan.front)) await machine.systemctl(['disable', '--now'], plan.front);
-  await configFiles.removeTree(pinsOf(plan.front));
+  await endDiversion(context, plan);
   await configFiles.remove(paths.unit);
   await machine.systemctl(['daemon-reload']);
   await machine.systemctl(['reset-failed'], plan.front).catch(() => undefined);
@@ -90,6 +95,12 @@ export async function removeFront(context: Context, setup: AgentSetup, plan: Fro
   // Last, so that an interrupted removal can be repeated.
   await configFiles.remove(paths.plan);
   await configFiles.removeIfEmpty(dirname(paths.plan));
+}
+
+async function endDiversion({ io: { configFiles, machine } }: Context, { front }: FrontPlan): Promise<void> {
+  await orderFront(front, 'leave');
+  if (await machine.hasUnit(front)) await machine.systemctl(['disable', '--now'], front);
+  await configFiles.removeTree(pinsOf(front));
 }
 
 async function applyPlan({ io: { configFiles, machine } }: Context, setup: AgentSetup, plan: FrontPlan): Promise<void> {
@@ -101,10 +112,11 @@ async function applyPlan({ io: { configFiles, machine } }: Context, setup: Agent
   await machine.systemctl(['restart'], plan.front);
 }
 
-async function awaitServing(context: Context, plan: FrontPlan): Promise<FrontState> {
+async function awaitServing(context: Context, plan: FrontPlan, renew?: () => Promise<void>): Promise<FrontState> {
   const { clock } = context.io;
   for (const untilMs = clock.monotonic() + READY_MS; clock.monotonic() < untilMs; await clock.sleep(POLL_MS)) {
     const state = await orderFront(plan.front, 'serve');
+    if (state?.obstacle === 'refuses' && renew) return renew().then(() => awaitServing(context, plan));
     if (state?.obstacle === 'unguarded') throw new RollcallError('run_port_unguarded');
     if (state?.obstacle !== undefined) throw new RollcallError('front_failed', { cause: OBSTACLES[state.obstacle] });
     if (state?.serving !== undefined && state.isDiverted) return state;

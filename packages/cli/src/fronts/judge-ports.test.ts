@@ -35,10 +35,15 @@ it('leaves a unit to the wrapper if a front would lack its limits or its address
   expect(found).toEqual([false, true, true, true]);
 });
 
-it('takes only the addresses of the server, and closes the other family where it may be the only check', () => {
+it('takes only the addresses of the server, and closes the others where it may be the only check', () => {
   expect(routes(port(undefined, at('::', { takesBoth: true })))).toEqual(['0.0.0.0 front', ':: front']);
   expect(routes(port(undefined, at('0.0.0.0')))).toEqual(['0.0.0.0 front']);
   expect(routes(port(undefined, at('0.0.0.0')), true)).toEqual(['0.0.0.0 front', ':: closed']);
   expect(routes(port(undefined, at('0.0.0.0'), at('::', {}, false)), true)).toEqual(['0.0.0.0 front']);
-  expect(routes(port('127.0.0.1', at('::1'), at('127.0.0.1')), true)).toEqual(['127.0.0.1 front', '::1 front']);
+  expect(routes(port('127.0.0.1', at('::1'), at('127.0.0.1')), true)).toEqual([
+    '127.0.0.1 front',
+    '::1 front',
+    '0.0.0.0 closed',
+    ':: closed',
+  ]);
 });

@@ -50,16 +50,16 @@ export function findPortObstacle({ listen: { host, port }, listeners }: WantedPo
   return obstacles.find(([applies]) => applies)?.[1];
 }
 
-/** `guards`: the front may be the only check. Such a port stays closed in a family that the server has not opened yet. */
+/** `guards`: the front may be the only check. Such a port stays closed at the addresses that the server opens later. */
 export function routesOf(wanted: readonly WantedPort[], guards: boolean): Pick<FrontPlan, 'ports' | 'routes'> {
   const ports = [...new Map(wanted.map((one) => [one.listen.port, one])).values()];
   const parts = ports.map(({ listen: { port }, readyPath, listeners }, listener) => {
     const addresses = addressesOf(listeners.filter(({ isOwn }) => isOwn));
-    const closes = guards && listeners.every(({ isOwn }) => isOwn) && addresses.some((one) => ALL.includes(one));
-    const closed = closes ? ALL.filter((one) => !addresses.includes(one)) : [];
+    const neighbors = listeners.flatMap(({ isOwn, address }) => (isOwn ? [] : address)).sort();
+    const closed = guards && neighbors.length === 0 ? ALL.filter((one) => !addresses.includes(one)) : [];
     const [first = ''] = addresses;
     return {
-      own: { address: { '0.0.0.0': '127.0.0.1', '::': '::1' }[first] ?? first, port, readyPath },
+      own: { address: { '0.0.0.0': '127.0.0.1', '::': '::1' }[first] ?? first, port, readyPath, neighbors },
       routes: [
         ...addresses.map((address) => ({ address, port, listener })),
         ...closed.map((address) => ({ address, port, listener: ports.length })),

@@ -2,7 +2,7 @@
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { needsRestart } from '@rollcall/core/internal/units';
-import { type ConfigSource, readAgentConfig } from '@rollcall/protocol';
+import { type ConfigSource, readAgentConfig, shellWord } from '@rollcall/protocol';
 import type { Credential } from '@rollcall/run/internal/credentials';
 import { removeFront } from '../fronts/change-front.ts';
 import { readFront } from '../fronts/front-files.ts';
@@ -14,7 +14,7 @@ import { type AgentSetup, readStatus, tokenFilesOf } from '../services/local-age
 import { manageFile, readHeldSecrets, releaseFile, reread } from '../services/managed-files.ts';
 import type { Context } from '../verb.ts';
 import { deleteTokenFiles } from './delete-token-files.ts';
-import { type Connection, readConnections, unneeded, withoutFile } from './drop-in.ts';
+import { type Connection, hasFront, readConnections, unneeded, withoutFile } from './drop-in.ts';
 import { guardUnitKey } from './guard-keys.ts';
 import { guardList } from './guard-list.ts';
 import { guardMove } from './guard-move.ts';
@@ -182,6 +182,14 @@ export async function assertNotRotating(context: Context, setup: AgentSetup, fro
       accepts.length > 1 && (secret === checked || (isWrapped && isKey && secrets.includes(secret))),
   );
   if (rotating) throw new RollcallError('unit_rotating', { secret: rotating.secret });
+}
+
+/** Throws `unit_depends` if a unit would lose its last file, and with it a front that may be its only check. */
+export function assertFrontsStay(connections: readonly Connection[], paths: readonly string[]): void {
+  const { unit } = connections.find((one) => hasFront(one) && one.needs.every((need) => paths.includes(need))) ?? {};
+  const hint =
+    unit && `That would also end its front. Remove the unit first: \`rollcall service remove ${shellWord(unit)}\`.`;
+  if (hint) throw new RollcallError('unit_depends', { hint });
 }
 
 /** Takes a file from the chosen units without a wrapper. A unit without another file is no longer connected. */

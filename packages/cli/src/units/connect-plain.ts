@@ -26,7 +26,7 @@ export interface Connected {
 /** Throws `front_failed`, `unit_change_undone` or `unit_down`. */
 export async function connectPlain(context: Context, before: AgentSetup, plan: PlainPlan): Promise<Connected> {
   const { unit, from, to, files, front, startTimeoutMs } = plan;
-  let restarts = plan.restart !== undefined;
+  const restarts = plan.restart !== undefined;
   // Here, --force only says that the program checks the token itself.
   if (from?.isWrapped && restarts) await assertNotRotating(context, before, from);
   await guardKeys(context, before, plan);
@@ -36,13 +36,21 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
     await restoreAgent(context, before, to.needs);
   };
   let [openers, started]: [Openers?, Started?] = [];
+  let hasRestarted = false;
+  const restartOnce = async (holder?: string): Promise<void> => {
+    if (hasRestarted) return;
+    hasRestarted = true;
+    openers = await restart(context, plan, holder, async () => {
+      await undo();
+      await restoreContents(context, originals);
+    });
+  };
   try {
     for (const file of files) {
       const content = await readIfFile(context, file.path);
       if (await manageFile(context, before, file)) originals.set(file.path, content);
     }
-    if (front !== undefined) started = await startFront(context, before, front);
-    if (plan.mayProbe && started?.isProven) restarts = false;
+    if (front !== undefined) started = await startFront(context, before, front, plan.isStale ? restartOnce : undefined);
     if (from?.isWrapped) {
       const setup = await reread(context, before);
       await switchUnit(context, {
@@ -54,11 +62,8 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
         restarts,
         startTimeoutMs,
       });
-    } else if (restarts)
-      openers = await restart(context, plan, async () => {
-        await undo();
-        await restoreContents(context, originals);
-      });
+      hasRestarted = restarts;
+    } else if (restarts && !(plan.mayProbe && started?.isProven)) await restartOnce(configOf(to).front);
     await putConnection(context, before, to);
   } catch (error) {
     if (front !== undefined) await undoFront(context, before, front);
@@ -67,15 +72,21 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
   }
   if (front !== undefined) await releaseFormer(context, before, front);
   if (from !== undefined) await release(context, await reread(context, before), from);
-  return { hasRestarted: restarts, openers, front: started };
+  return { hasRestarted, openers, front: started };
 }
 
-async function restart(context: Context, plan: PlainPlan, undo: () => Promise<void>): Promise<Openers | undefined> {
+/** `front` is the unit that holds the requests meanwhile. */
+async function restart(
+  context: Context,
+  plan: PlainPlan,
+  front: string | undefined,
+  undo: () => Promise<void>,
+): Promise<Openers | undefined> {
   const { id } = plan.unit;
   const reloadUnitFiles = async (): Promise<void> => {
     if (plan.files.some(({ isUnitFile }) => isUnitFile)) await context.io.machine.systemctl(['daemon-reload']);
   };
-  const restartAndProve = await prepareRestart(context, id, plan.startTimeoutMs, configOf(plan.to).front);
+  const restartAndProve = await prepareRestart(context, id, plan.startTimeoutMs, front);
   await reloadUnitFiles();
   context.progress(`Restarting ${id}, and checking that it stays up.`);
   const { result: cause, openers } = await context.io.machine.watchOpeners(plan.watched, restartAndProve);

@@ -110,6 +110,10 @@ export function configOf({ path: file, text }: Connection): UnitConfig {
   return readAgentConfig({ file, text }, {}).units?.[0] as UnitConfig;
 }
 
+export function hasFront(connection: Connection): boolean {
+  return !connection.isWrapped && configOf(connection).front !== undefined;
+}
+
 export async function readConnections({ io }: Context, { dropIns }: AgentSetup): Promise<Connection[]> {
   if (io.configFiles.uid !== 0) return [];
   const connections: Connection[] = [];

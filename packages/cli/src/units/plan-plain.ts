@@ -22,6 +22,8 @@ export interface PlainPlan extends UnitSurvey {
   readonly restart: string | undefined;
   /** A probe of the front can show the same as that restart. */
   readonly mayProbe: boolean;
+  /** A file has changed since the unit started. */
+  readonly isStale: boolean;
 }
 
 /** `changed` are the files that have changed since the unit started. */
@@ -73,7 +75,7 @@ export function planPlain(
   ];
   const restart = needsRestart(unit.properties) ? reasons.find(Boolean) || undefined : undefined;
   const mayProbe = !stale && files.length === 1 && secrets.join() === front?.to.check?.secret;
-  return { ...survey, to, startTimeoutMs, front, watched, restart, mayProbe };
+  return { ...survey, to, startTimeoutMs, front, watched, restart, mayProbe, isStale: stale !== undefined };
 }
 
 /** Throws `config_invalid`, as the agent would. */

@@ -14,7 +14,7 @@ import {
 } from '../../services/managed-files.ts';
 import { readSettingFlags, type Settings } from '../../services/settings.ts';
 import { tryReload } from '../../services/try-reload.ts';
-import { detachFile } from '../../units/change-unit.ts';
+import { assertFrontsStay, detachFile } from '../../units/change-unit.ts';
 import { putConnection } from '../../units/connect-plain.ts';
 import { type Connection, readConnections, withMoreFiles } from '../../units/drop-in.ts';
 import { guardFileKeys } from '../../units/guard-keys.ts';
@@ -60,6 +60,13 @@ export async function withFiles(
   const from = connections.find(({ unit }) => unit === daemon);
   const to = daemon === undefined ? undefined : withMoreFiles(setup, daemon, from, plans);
   if (to !== undefined) assertValid(setup, to);
+  // The reload takes the place of that unit's restart.
+  const isReplaced = ({ unit, isByFile }: Connection): boolean | undefined =>
+    Object.keys(settings).length > 0 && (unit === unitIdOf(String(settings['reload_unit'])) || (force && isByFile));
+  assertFrontsStay(
+    connections.filter(isReplaced),
+    plans.map(({ path }) => path),
+  );
   await guardFileKeys(context, setup, plans, { dropOldKey });
   const reloaded = plans.filter((plan) => plan.dropIns.some((one) => changes.includes(one)));
   const warnings = await tryReload(
@@ -69,9 +76,6 @@ export async function withFiles(
     reloaded.map(({ path }) => path),
   );
 
-  // The reload takes the place of that unit's restart.
-  const isReplaced = ({ unit, isByFile }: Connection): boolean | undefined =>
-    Object.keys(settings).length > 0 && (unit === unitIdOf(String(settings['reload_unit'])) || (force && isByFile));
   using _held = context.io.machine.holdInterrupts();
   const text: string[] = [];
   for (const plan of plans) {

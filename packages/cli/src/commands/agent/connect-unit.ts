@@ -12,7 +12,7 @@ import { type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import type { Openers } from '../../setup/machine.ts';
 import { chooseWrapper } from '../../units/choose-wrapper.ts';
 import { connectPlain } from '../../units/connect-plain.ts';
-import { configOf } from '../../units/drop-in.ts';
+import { configOf, hasFront } from '../../units/drop-in.ts';
 import { assertConnectable, findObstacle } from '../../units/judge-unit.ts';
 import { findLateKeys, moveOldData } from '../../units/move-old-data.ts';
 import { surveyUnit, type UnitSurvey } from '../../units/plan-files.ts';
@@ -116,8 +116,7 @@ async function listChangedSinceStart({ io }: Context, unit: Unit, paths: readonl
 }
 
 function formatPlainPlan({ unit, from, to, files, restart, mayProbe, options }: PlainPlan): string[] {
-  const hasFront = configOf(to).front !== undefined;
-  const mayReload = !hasFront && unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
+  const mayReload = !hasFront(to) && unit.properties['CanReload'] === 'yes' && files.every(({ isLoaded }) => !isLoaded);
   const paths = files.map(({ path }) => shellWord(path)).join(' ');
   const reload = `rollcall service connect ${paths} --reload-unit ${shellWord(unit.id)}${choiceFlags(options)}`;
   const ports = from?.ports.join(' and ');

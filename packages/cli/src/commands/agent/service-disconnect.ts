@@ -9,8 +9,8 @@ import { readFront } from '../../fronts/front-files.ts';
 import { wrap } from '../../output/page.ts';
 import { type AgentChoice, type AgentSetup, choiceFlags } from '../../services/local-agent.ts';
 import { releaseFile } from '../../services/managed-files.ts';
-import { detachFile, disconnectUnit } from '../../units/change-unit.ts';
-import { type Connection, configOf, readConnections } from '../../units/drop-in.ts';
+import { assertFrontsStay, detachFile, disconnectUnit } from '../../units/change-unit.ts';
+import { type Connection, hasFront, readConnections } from '../../units/drop-in.ts';
 import { unitIdOf } from '../../units/read-unit.ts';
 import type { Context, Result } from '../../verb.ts';
 
@@ -48,6 +48,7 @@ export async function disconnect(
     throw new RollcallError('unit_depends', { hint });
   }
   if (!isFile && !/\.service$|@/.test(name)) return undefined;
+  assertFrontsStay(connections, [need]);
   if (isFile) await detachFile(context, setup, need, () => true);
   const changed = isFile && (await releaseFile(context, setup, name));
   return { json: { name, changed }, text: [changed ? formatReleased(need) : `${printable(name)} is not connected.`] };
@@ -80,10 +81,6 @@ async function removeUnit(
     json: { name, changed: true, unit, restarted, released },
     text: text.flatMap((line) => wrap(line, context.view.width)),
   };
-}
-
-function hasFront(connection: Connection): boolean {
-  return !connection.isWrapped && configOf(connection).front !== undefined;
 }
 
 function formatReleased(need: string): string {
