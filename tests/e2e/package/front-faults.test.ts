@@ -44,7 +44,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 1_200_000 }, () => {
   it('lets callers of a shared port through when it is killed, and the rotation waits for it', async () => {
     await host.run('systemctl kill -s KILL rollcall-front-shared; systemctl stop rollcall-front-shared');
     expect([await host.ask('shared'), await host.ask('shared', 'wrong')]).toEqual(['200', '401']);
-    await host.run('rollcall rotation start shared --auto all --force');
+    await host.run('rollcall rotation start shared --auto all');
     await host.eventually('rollcall rotation status shared | grep -e front_stopped -e run_not_running');
     await host.run('systemctl start rollcall-front-shared');
     await host.eventually("rollcall rotation status shared | grep ': done'");
