@@ -17,6 +17,8 @@ import type { FrontChange } from './plan-front.ts';
 const POLL_MS = 200;
 const READY_MS = 60_000;
 const CHECK_MS = 15_000;
+/** A front looks for direct connections once a second, and most callers close an idle one within five. */
+const BYPASS = { lookMs: 1_500, looks: 4 } as const;
 
 const OBSTACLES = {
   silent: 'The server does not answer. --listen needs HTTP without TLS at that port, and --hold takes any protocol.',
@@ -67,6 +69,15 @@ export async function startFront(
   const problem = checked && !checked.check.ok && !isBypassed(checked) && checked.check.problem;
   if (problem) throw new RollcallError('front_failed', { cause: `${problem.text} ${problem.hint}` });
   return { isProven, isBypassed: checked !== undefined && isBypassed(checked) };
+}
+
+/** Whether callers keep connections from before the front. It cannot hold their requests, so a restart may cut one. */
+export async function staysBypassed({ io }: Context, { front }: FrontPlan): Promise<boolean> {
+  for (let look = 0; look < BYPASS.looks; look += 1) {
+    await io.clock.sleep(BYPASS.lookMs);
+    if ((await orderFront(front, 'serve'))?.hasBypass !== true) return false;
+  }
+  return true;
 }
 
 /** Call this when the new front has replaced the former one for good. */

@@ -1,7 +1,7 @@
 /** Connects a unit without a wrapper, and undoes that if the unit does not come back from its restart. */
 import { RollcallError } from '@rollcall/core/errors';
 import { shellWord } from '@rollcall/protocol';
-import { releaseFormer, type Started, startFront, undoFront } from '../fronts/change-front.ts';
+import { releaseFormer, type Started, startFront, staysBypassed, undoFront } from '../fronts/change-front.ts';
 import { loadAgent } from '../optional-package.ts';
 import { type AgentSetup, readStatus } from '../services/local-agent.ts';
 import { manageFile, releaseFile, reread } from '../services/managed-files.ts';
@@ -18,6 +18,8 @@ import { switchUnit } from './switch-unit.ts';
 
 export interface Connected {
   readonly hasRestarted: boolean;
+  /** It has not restarted, because that could have cut a request. */
+  readonly isSpared: boolean;
   /** Who has opened the watched files, if that could be seen. */
   readonly openers: Openers | undefined;
   readonly front: Started | undefined;
@@ -36,7 +38,7 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
     await restoreAgent(context, before, to.needs);
   };
   let [openers, started]: [Openers?, Started?] = [];
-  let hasRestarted = false;
+  let [hasRestarted, isSpared] = [false, false];
   const restartOnce = async (holder?: string): Promise<void> => {
     if (hasRestarted) return;
     hasRestarted = true;
@@ -51,6 +53,8 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
       if (await manageFile(context, before, file)) originals.set(file.path, content);
     }
     if (front !== undefined) started = await startFront(context, before, front, plan.isStale ? restartOnce : undefined);
+    const isDue = restarts && !(plan.mayProbe && started?.isProven);
+    isSpared = isDue && !plan.isStale && front !== undefined && (await staysBypassed(context, front.to));
     if (from?.isWrapped) {
       const setup = await reread(context, before);
       await switchUnit(context, {
@@ -63,7 +67,7 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
         startTimeoutMs,
       });
       hasRestarted = restarts;
-    } else if (restarts && !(plan.mayProbe && started?.isProven)) await restartOnce(configOf(to).front);
+    } else if (isDue && !isSpared) await restartOnce(configOf(to).front);
     await putConnection(context, before, to);
   } catch (error) {
     if (front !== undefined) await undoFront(context, before, front);
@@ -72,7 +76,9 @@ export async function connectPlain(context: Context, before: AgentSetup, plan: P
   }
   if (front !== undefined) await releaseFormer(context, before, front);
   if (from !== undefined) await release(context, await reread(context, before), from);
-  return { hasRestarted, openers, front: started };
+  // A restart ends the connections from before.
+  if (hasRestarted && started) started = { ...started, isBypassed: false };
+  return { hasRestarted, isSpared, openers, front: started };
 }
 
 /** `front` is the unit that holds the requests meanwhile. */

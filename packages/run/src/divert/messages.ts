@@ -61,6 +61,8 @@ export interface FrontState {
   readonly drained?: string | undefined;
   /** A connection has arrived through the diversion at each port. */
   readonly isDiverted?: boolean;
+  /** Some connections reach the server directly. */
+  readonly hasBypass?: boolean;
   /** Why the front does not work with the server. */
   readonly obstacle?: 'silent' | 'refuses' | 'unguarded' | undefined;
 }
@@ -74,6 +76,7 @@ const state = decode.object({
   isWorse: decode.flag,
   drained: invocation,
   isDiverted: decode.flag,
+  hasBypass: decode.flag,
   obstacle: decode.ifOneOf(['silent', 'refuses', 'unguarded']),
 });
 

@@ -90,7 +90,7 @@ async function withoutWrapper(
   if ((restart ?? front) !== undefined)
     await context.confirm(`Connect ${restart && !plan.mayProbe ? 'and restart ' : ''}${unit.id}?`, options);
   using _held = context.io.machine.holdInterrupts();
-  const { hasRestarted, openers, front: started } = await connectPlain(context, setup, plan);
+  const { hasRestarted, isSpared, openers, front: started } = await connectPlain(context, setup, plan);
   const outcome = isJob(unit.properties)
     ? 'Each run reads the current version.'
     : !needsRestart(await readProperties(context, unit.id))
@@ -99,6 +99,10 @@ async function withoutWrapper(
         ? 'It has restarted, and stays up.'
         : 'It already has the current version.';
   const { seen, warnings } = describeOpeners(hasRestarted ? plan : { ...plan, watched: [] }, openers, options);
+  if (isSpared)
+    warnings.push(
+      `Warning: Rollcall has not seen ${unit.id} read ${printable(plan.watched.join(' and '))}. It left out the restart, which could have cut a request on a connection from before the front.`,
+    );
   return {
     json: jsonOf(plan, true, hasRestarted),
     notes: [...warnings, ...(front && started ? describeBypass(front.to, started) : [])].flatMap((line) =>

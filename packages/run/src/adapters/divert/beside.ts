@@ -85,6 +85,7 @@ export class Beside {
       isWorse: isRejected || this.#parts.front.isWorse() || findRefused(view) !== undefined,
       ...((action === 'wait' || action === 'end_streams') && { drained: given.invocation }),
       isDiverted: this.#parts.ports.every(({ hasArrival }) => hasArrival),
+      hasBypass: this.#parts.ports.some(({ hasBypass }) => hasBypass),
       obstacle: this.#obstacle,
     };
   }
