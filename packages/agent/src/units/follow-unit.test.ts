@@ -257,3 +257,32 @@ describe('a daemon that does not come back', () => {
     expect([host.pass(600).runs, host.report.state]).toEqual([[1, 2, 1], 'reloaded']);
   });
 });
+
+describe('a daemon that its reload ends', () => {
+  function reloadAndEnd(wasStopped: boolean) {
+    const host = inTurn();
+    const look = (memory: UnitMemory) =>
+      followUnit(memory, {
+        ...{ files: [{ ...host.file, secret: 'api' }], facts: { ...host.facts, canReload: true }, nowMs: host.nowMs },
+        ...{ hasTurn: true, peers: [], startTimeoutMs: START_TIMEOUT_MS },
+        front: { secret: 'api', isProven: true, drained: 'run-1' },
+        ending: host.state === 'running' ? undefined : { wasStopped, exit: undefined },
+      });
+    host.write(2);
+    const reload = look(host.memory);
+    expect(reload.request).toBe('reload');
+    host.state = 'inactive';
+    return look(reload.memory);
+  }
+
+  it('starts at once with the new version, and is not reloaded again', () => {
+    const { request, memory } = reloadAndEnd(false);
+    expect([request, memory.failure, memory.ignoresReload]).toEqual(['restart', undefined, true]);
+    expect(memory.restart).toMatchObject({ from: 'run-1', reloads: undefined, isWayBack: false });
+  });
+
+  it('stays down if someone has stopped it', () => {
+    const { request, memory } = reloadAndEnd(true);
+    expect([request, memory.restart]).toEqual([undefined, undefined]);
+  });
+});

@@ -44,7 +44,12 @@ const MAX_RETRY_MS = 3_600_000;
 export function followUnit(last: UnitMemory, look: Look): Step {
   const seen = byFile(look.files, ({ holding, writes }) => ({ holding, writes }));
   if (look.facts.isJob) return { memory: { seen, run: noteRun(last, look).run } };
-  const memory = { ...judge(last, noteRun(last, look), look), seen };
+  const noted = { ...noteReloadEnd(noteRun(last, look), look), seen };
+  if (isReloading(last.restart) && isEndedByReload(look)) {
+    const restart = { ...last.restart, reloads: undefined, readyAtMs: undefined };
+    return { memory: { ...noted, restart }, request: 'restart' };
+  }
+  const memory = judge(last, noted, look);
   if (memory.restart !== undefined) return { memory };
   if (memory.failure?.isReturning) return goBack(memory, memory.failure, look);
   return mayRestart(memory, look) ? goForward(memory, look) : { memory };
@@ -58,6 +63,22 @@ function noteRun(memory: UnitMemory, { facts, files, startTimeoutMs }: Look): Un
   const loaded = byFile(files, (file) => (known?.loaded ?? memory.seen)[file.name] ?? atFirstSight(file));
   const hasStayedUp = known?.hasStayedUp === true || facts.runningForMs >= startTimeoutMs;
   return { ...memory, run: { ...known, invocation: facts.invocation, loaded, hasStayedUp }, isCrashed: undefined };
+}
+
+function isReloading(restart: Restart | undefined): restart is Restart {
+  return restart?.reloads !== undefined && restart.isAfterBoot !== true;
+}
+
+/** Some units have an ExecReload whose signal ends their program, as Debian's node_exporter does. */
+function noteReloadEnd(memory: UnitMemory, { facts }: Look): UnitMemory {
+  const { restart } = memory;
+  const hasEnded = isReloading(restart) && (!hasProcess(facts) || facts.invocation !== restart.from);
+  return hasEnded ? { ...memory, ignoresReload: true } : memory;
+}
+
+/** During a reload: nobody has stopped the program, and systemd has not started it again. */
+function isEndedByReload({ facts, ending }: Look): boolean {
+  return ['inactive', 'failed'].includes(facts.state) && !facts.isQueued && ending?.wasStopped !== true;
 }
 
 function judge(last: UnitMemory, memory: UnitMemory, look: Look): UnitMemory {
