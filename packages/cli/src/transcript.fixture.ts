@@ -141,6 +141,7 @@ const readOnlyMachine: Io['machine'] = {
   ownAddresses: () => [],
   askPort: refuse,
   inspectPort: refuse,
+  listOwnConnections: refuse,
   tryDiversion: refuse,
   addUser: refuse,
   removeUser: refuse,

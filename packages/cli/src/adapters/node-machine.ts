@@ -14,7 +14,7 @@ import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
 import type { BackgroundCommand, BackgroundProcess, Machine, UnitCommand } from '../setup/machine.ts';
 import { askPort, ownAddresses } from './ask-port.ts';
 import { holdInterrupts } from './interrupts.ts';
-import { addUser, inspectPort, removeUser } from './node-ports.ts';
+import { addUser, inspectPort, listOwnConnections, removeUser } from './node-ports.ts';
 import { socketsOf } from './unit-sockets.ts';
 import { watchOpeners } from './watch-openers.ts';
 
@@ -45,6 +45,7 @@ export const nodeMachine: Machine = {
   ownAddresses,
   askPort,
   inspectPort,
+  listOwnConnections,
   tryDiversion: async () => (await import('@rollcall/run/internal/divert')).tryDiversion(),
   addUser,
   removeUser,

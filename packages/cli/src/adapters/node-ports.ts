@@ -3,8 +3,10 @@ import { execFile } from 'node:child_process';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { RollcallError } from '@rollcall/core/errors';
-import { readTcpSockets } from '@rollcall/protocol/internal/tcp-sockets';
+import { readTcpSockets, type TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
 import type { PortListener } from '../fronts/judge-ports.ts';
+
+type Endpoint = TcpSocket['remote'];
 
 const run = promisify(execFile);
 const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };
@@ -12,6 +14,23 @@ const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' };
 export async function inspectPort(controlGroup: string, port: number): Promise<PortListener[]> {
   const { readListenerOptions } = await import('@rollcall/run/internal/divert');
   const listeners = (await readTcpSockets(port)).filter(({ isListening }) => isListening);
+  const holders = await findHolders(controlGroup);
+  return listeners.map(({ address, inode }) => {
+    const holder = holders.get(`socket:[${inode}]`);
+    return { address, isOwn: holder !== undefined, options: holder && readListenerOptions(...holder) };
+  });
+}
+
+export async function listOwnConnections(controlGroup: string, port: number): Promise<string[]> {
+  const [sockets, holders] = [await readTcpSockets(port, new Set([port])), await findHolders(controlGroup)];
+  const own = sockets.filter(({ isListening, inode }) => !isListening && holders.has(`socket:[${inode}]`));
+  const pairOf = (from: Endpoint, to: Endpoint): string => `${from.address} ${from.port} ${to.address} ${to.port}`;
+  const pairs = new Set(own.map((one) => pairOf(one, one.remote)));
+  return own.flatMap((one) => (one.port === port && pairs.has(pairOf(one.remote, one)) ? one.inode : []));
+}
+
+/** By the target of each descriptor in the control group. */
+async function findHolders(controlGroup: string): Promise<Map<string, readonly [pid: number, fd: number]>> {
   const holders = new Map<string, readonly [pid: number, fd: number]>();
   for (const pid of controlGroup === '' ? [] : (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     const groups = (await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '')).split('\n');
@@ -22,10 +41,7 @@ export async function inspectPort(controlGroup: string, port: number): Promise<P
       if (!holders.has(target)) holders.set(target, [Number(pid), Number(fd)]);
     }
   }
-  return listeners.map(({ address, inode }) => {
-    const holder = holders.get(`socket:[${inode}]`);
-    return { address, isOwn: holder !== undefined, options: holder && readListenerOptions(...holder) };
-  });
+  return holders;
 }
 
 export async function addUser(name: string): Promise<void> {

@@ -58,6 +58,7 @@ export async function startFront(
   await applyPlan(context, setup, to);
   const isRunning = needsRestart(await readProperties(context, to.unit));
   const { isProven = false } = isRunning ? await awaitServing(context, to, renew) : {};
+  if (isRunning) await nameOwnConnections(context, to);
   if (guards(to)) await putGuard(context, setup, to, isProven);
   if (!isRunning || wanted?.service === undefined) return { isProven, isBypassed: false };
   const isBypassed = ({ check }: Checked): boolean => check.problem?.code === 'run_front_bypassed';
@@ -133,6 +134,19 @@ async function awaitServing(context: Context, plan: FrontPlan, renew?: () => Pro
     if (state?.serving !== undefined && state.isDiverted) return state;
   }
   throw new RollcallError('front_failed', { cause: 'No connection to the server has passed through the front.' });
+}
+
+/** Such a connection, as etcd has for its HTTP gateway, would hold every switch until somebody restarts the server. */
+async function nameOwnConnections(context: Context, { unit, front, ports }: FrontPlan): Promise<void> {
+  const { ControlGroup = '' } = await readProperties(context, unit);
+  const found = await Promise.all(ports.map(({ port }) => context.io.machine.listOwnConnections(ControlGroup, port)));
+  await sendOrder(front, {
+    step: 'serve',
+    invocation: '',
+    versions: {},
+    isFromCommand: true,
+    ownConnections: found.flat(),
+  });
 }
 
 async function putGuard({ io }: Context, setup: AgentSetup, plan: FrontPlan, checksItself: boolean): Promise<void> {

@@ -57,6 +57,8 @@ export interface Machine {
   askPort(question: Question): Promise<Answer>;
   /** The listeners at this TCP port. Those of a process in the control group are its own. */
   inspectPort(controlGroup: string, port: number): Promise<readonly PortListener[]>;
+  /** The inodes of the sockets at this TCP port whose caller is in the control group too. */
+  listOwnConnections(controlGroup: string, port: number): Promise<readonly string[]>;
   /** Resolves to the reason if the kernel cannot divert a port. */
   tryDiversion(): Promise<string | undefined>;
   /** A system user with its own group. Both can be repeated. */

@@ -45,6 +45,8 @@ export interface Order {
   readonly isUrgent?: boolean | undefined;
   /** From `service connect` or `service remove`, whose restart the agent does not know of. */
   readonly isFromCommand?: boolean | undefined;
+  /** The inodes of the server's connections to itself, which are no callers. Only root can tell them from others. */
+  readonly ownConnections?: readonly string[] | undefined;
 }
 
 export interface FrontState {

@@ -72,6 +72,7 @@ export class Beside {
   }
 
   follow(given: Order): FrontState {
+    for (const port of this.#parts.ports) port.ownConnections = given.ownConnections ?? port.ownConnections;
     if (replaces(given, this.#view().order)) this.#order = { given, atMs: performance.now() };
     this.#setFates();
     const view = this.#view();

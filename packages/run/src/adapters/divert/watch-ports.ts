@@ -16,6 +16,8 @@ export class WatchedPort {
   hasSideDoor = false;
   /** A connection has come through the diversion. */
   hasArrival = false;
+  /** The inodes of the server's connections to itself. */
+  ownConnections: readonly string[] = [];
   readonly #own: FrontPort;
   readonly #routes: FrontPlan['routes'];
   #looksLeft = CLEAR_LOOKS;
@@ -91,6 +93,7 @@ export class WatchedPort {
 
   #isDirect(socket: TcpSocket): boolean {
     const { isListening, inode, uid, remote } = socket;
+    if (this.ownConnections.includes(inode)) return false;
     return !isListening && inode !== '0' && uid !== process.geteuid?.() && !isSource(remote) && this.#covers(socket);
   }
 }
